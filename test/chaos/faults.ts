@@ -301,7 +301,7 @@ const change = async (
   body?: object,
 ): Promise<void> => {
   const countdown = new Countdown(MOVED_MS_MAX);
-  for (let refusal = ''; ; await sleep(500)) {
+  for (let rejection = ''; ; await sleep(500)) {
     try {
       const response = await fetch(cluster.nodes[0].url(`/v1/cluster/members/${path}`), {
         method,
@@ -310,11 +310,11 @@ const change = async (
       });
       const text = await response.text();
       if (response.status === 202) return;
-      refusal = text;
+      rejection = text;
     } catch (error) {
-      refusal = (error as Error).message;
+      rejection = (error as Error).message;
     }
-    if (countdown.isOver) throw new Error(`${method} ${path}: ${refusal}`);
+    if (countdown.isOver) throw new Error(`${method} ${path}: ${rejection}`);
   }
 };
 

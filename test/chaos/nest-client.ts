@@ -3,7 +3,7 @@ import { ClientProxyFactory, Transport, type ClientProxy } from '@nestjs/microse
 import { isErrorCode, type Rng } from '#kernel';
 import { firstValueFrom, timeout } from 'rxjs';
 import type { Appended, CallResult, ChaosClient, Command, CommandResult } from './chaos-client.js';
-import { PATIENT, Persistence, type Patience, type Refusal } from './persistence.js';
+import { PATIENT, Persistence, type Patience, type Rejection } from './persistence.js';
 
 /** Lost connections are what this is about: Nest's own lines about them say nothing new. */
 Logger.overrideLogger(false);
@@ -73,7 +73,7 @@ export class NestChaosClient implements ChaosClient {
         const answer = proxy.send<A>({ cmd }, payload).pipe(timeout(this.patience.attemptMs));
         return { value: read(await firstValueFrom(answer)) };
       } catch (thrown) {
-        return refusalOf(thrown);
+        return rejectionOf(thrown);
       }
     });
   }
@@ -85,7 +85,7 @@ export class NestChaosClient implements ChaosClient {
 }
 
 /** An answer of ours has a code and an outcome; the rest is what the client makes of its connection. */
-const refusalOf = (thrown: unknown): Refusal => {
+const rejectionOf = (thrown: unknown): Rejection => {
   const { code, outcome, name } = thrown as { code?: unknown; outcome?: unknown; name?: unknown };
   if (isErrorCode(code)) return { code, certain: outcome === 'rejected' };
   return { code: name === 'TimeoutError' ? 'timeout' : 'connection-lost', certain: code === 'ECONNREFUSED' };

@@ -16,7 +16,7 @@ export const PATIENT: Patience = { attemptMs: 4_000, callMs: CALL_MS_MAX };
 /** Asks once and soon asks anew: some of its questions are always fresh when a node that stood still, or was cut off, answers again. */
 export const IMPATIENT: Patience = { attemptMs: 1_000, callMs: 0 };
 
-export interface Refusal {
+export interface Rejection {
   readonly code: string;
   /** This attempt had no effect and will have none. */
   readonly certain: boolean;
@@ -51,7 +51,7 @@ export class Persistence<Gateway> {
   ) {}
 
   /** `attempt` resolves with a value or a refusal, and rejects with nothing. */
-  async call<T>(attempt: (gateway: Gateway) => Promise<{ readonly value: T } | Refusal>): Promise<CallResult<T>> {
+  async call<T>(attempt: (gateway: Gateway) => Promise<{ readonly value: T } | Rejection>): Promise<CallResult<T>> {
     const deadline = performance.now() + this.patience.callMs;
     let inDoubt = false;
     for (let i = 0; ; i++) {

@@ -7,7 +7,7 @@ import {
   type Command,
   type CommandResult,
 } from './chaos-client.js';
-import { PATIENT, Persistence, type Patience, type Refusal } from './persistence.js';
+import { PATIENT, Persistence, type Patience, type Rejection } from './persistence.js';
 
 /** What a read said, and the offset that it says it reflects. */
 export interface LeaseRead {
@@ -40,7 +40,7 @@ export class RestChaosClient implements ChaosClient {
       const answer = await this.request(address, `/v1/views/${view}/entries/${key}`, { method: 'GET' });
       if ('certain' in answer) return answer;
       const isThere = answer.status < 300;
-      if (!isThere && !isMissing(answer)) return refusalOf(answer);
+      if (!isThere && !isMissing(answer)) return rejectionOf(answer);
       return { value: { value: isThere ? answer.text : null, offset: answer.offset } };
     });
   }
@@ -119,11 +119,11 @@ export class RestChaosClient implements ChaosClient {
       const answer = await this.request(address, path, init);
       if ('certain' in answer) return answer;
       if (missing !== undefined && isMissing(answer)) return { value: missing };
-      return answer.status < 300 ? { value: read(answer) } : refusalOf(answer);
+      return answer.status < 300 ? { value: read(answer) } : rejectionOf(answer);
     });
   }
 
-  private async request(address: string, path: string, init: RequestInit): Promise<Answer | Refusal> {
+  private async request(address: string, path: string, init: RequestInit): Promise<Answer | Rejection> {
     try {
       const response = await fetch(`http://${address}${path}`, {
         ...init,
@@ -165,7 +165,7 @@ const problemOf = ({ text }: Answer): Problem => {
 
 const isMissing = (answer: Answer): boolean => answer.status === 404 && problemOf(answer).code === 'unknown-entry';
 
-const refusalOf = (answer: Answer): Refusal => {
+const rejectionOf = (answer: Answer): Rejection => {
   const { code, outcome } = problemOf(answer);
   return { code: isErrorCode(code) ? code : `http-${answer.status}`, certain: outcome === 'rejected' };
 };

@@ -47,11 +47,11 @@ export class Scenario {
           return [word.slice(0, at), word.slice(at + 1)];
         }),
     );
-    this.carryOut(command, { words: words.filter((word) => !word.includes('=')), named });
+    this.execute(command, { words: words.filter((word) => !word.includes('=')), named });
     return this.lines;
   }
 
-  private carryOut(command: string, { words, named }: { words: string[]; named: Map<string, string> }): void {
+  private execute(command: string, { words, named }: { words: string[]; named: Map<string, string> }): void {
     const { cluster } = this;
     const node = (): ClusterNode => cluster.node(Number(words[0]));
     const list = (name: string): number[] => (named.get(name) ?? '').split(',').filter(Boolean).map(Number);

@@ -289,7 +289,7 @@ export class Client {
   /* ---- keys with a lifetime ---- */
 
   private putExpiring(): void {
-    const { queue, expiry, departedEntries, ledger } = this.world;
+    const { queue, expiry, removedEntries, ledger } = this.world;
     const key = `t.c${this.number}.${this.written}`;
     const value = this.value();
     const ttlMs = 200 + randomBelow(this.rng, 4000);
@@ -307,7 +307,7 @@ export class Client {
       (answer, doubt) => {
         if ('value' in answer) {
           expiry.written(key, queue.now);
-          departedEntries.wrote(key, value, queue.now);
+          removedEntries.wrote(key, value, queue.now);
         }
         const offset = 'value' in answer ? answer.value.offset : null;
         ledger.wrote({ topic: THINGS, value, fate: this.fateOf(answer, doubt), offset, once: true });
@@ -345,12 +345,12 @@ export class Client {
 
   /** Reads an entry that may have expired. */
   private lookBack(key: string, invokedAt: number): void {
-    const { expiry, departedEntries, queue } = this.world;
+    const { expiry, removedEntries, queue } = this.world;
     this.ask(
-      (gateway) => gateway.reads.getOrDeparted(ITSELF, THINGS, Buffer.from(key), { kind: 'linearizable' }),
+      (gateway) => gateway.reads.getOrRemoved(ITSELF, THINGS, Buffer.from(key), { kind: 'linearizable' }),
       (answer) => {
         if ('value' in answer) {
-          departedEntries.looked(key, answer.value, invokedAt, `client ${this.number}`);
+          removedEntries.looked(key, answer.value, invokedAt, `client ${this.number}`);
           expiry.read(key, answer.value.entry !== null, invokedAt, queue.now);
         }
         this.done();

@@ -35,7 +35,7 @@ const { values: options } = parseArgs({
   },
 });
 
-const refuse = (message: string): never => {
+const reject = (message: string): never => {
   process.stderr.write(`${message}\n`);
   process.exit(2);
 };
@@ -43,11 +43,11 @@ const refuse = (message: string): never => {
 const whole = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): number | null => {
   const text = options[name];
   if (text === undefined) return null;
-  return /^\d{1,10}$/.test(text) ? Number(text) : refuse(`--${name} is a whole number`);
+  return /^\d{1,10}$/.test(text) ? Number(text) : reject(`--${name} is a whole number`);
 };
 
 const { mutant, scenario } = options;
-if (mutant !== undefined && !isMutantName(mutant)) refuse(`mutants: ${Object.keys(MUTANTS).join(', ')}`);
+if (mutant !== undefined && !isMutantName(mutant)) reject(`mutants: ${Object.keys(MUTANTS).join(', ')}`);
 const root = join(import.meta.dirname, '..', '..', '..');
 const copy = mutant === undefined ? null : copyWithMutant(MUTANTS[mutant as keyof typeof MUTANTS], root);
 const program = join(copy ?? root, 'dist', 'test', 'sim');
@@ -57,9 +57,9 @@ const { SCENARIOS, isScenarioName } = (await import(
 )) as typeof import('./scenarios/index.js');
 if (copy !== null) rmSync(copy, { recursive: true });
 const nodes = whole('nodes');
-if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) refuse(`--nodes is 1 to ${NODES_MAX}`);
+if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to ${NODES_MAX}`);
 if (scenario !== undefined && scenario !== 'all' && !isScenarioName(scenario))
-  refuse(`scenarios: all, ${Object.keys(SCENARIOS).join(', ')}`);
+  reject(`scenarios: all, ${Object.keys(SCENARIOS).join(', ')}`);
 
 const commit = (): string => {
   try {

@@ -107,7 +107,7 @@ export const MUTANTS = {
   'looks-back-in-the-archive-alone': [
     {
       file: 'apps/materializer/src/reads/readable.js',
-      find: '(projection ?? view).leaving(key, at.time ?? view.logTime)',
+      find: '(projection ?? view).awaitingArchive(key, at.time ?? view.logTime)',
       replace: 'null',
     },
   ],

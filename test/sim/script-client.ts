@@ -59,9 +59,7 @@ export class ScriptClient {
     const session = new RedisSession(0, redis, NOBODY);
     const words = [textOfScript, '1', keys.shelf, name, keys.count, keys.stream].map((word) => Buffer.from(word));
     const plan = redis.commands.get('eval')!.plan(words, session) as ScriptPlan;
-    const reply = await (isSent
-      ? redis.carryOut(plan, session)
-      : redis.scripts.run(plan.job, plan.keys, null, session));
+    const reply = await (isSent ? redis.execute(plan, session) : redis.scripts.run(plan.job, plan.keys, null, session));
     session.end();
     const writer = new ByteWriter(64);
     writeReply(writer, reply, 2);

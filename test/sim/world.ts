@@ -17,7 +17,7 @@ import { decodePeerFrame } from '../../libs/replica/src/testing/index.js';
 import { DiskDown } from '../../libs/storage/src/testing/index.js';
 import { ApplyNeverThrowsChecker } from './checkers/apply-never-throws.js';
 import { BoundsChecker } from './checkers/bounds.js';
-import { DepartedEntriesChecker } from './checkers/departed-entries.js';
+import { RemovedEntriesChecker } from './checkers/removed-entries.js';
 import { DurableAcknowledgementsChecker } from './checkers/durable-acknowledgements.js';
 import { DurableQuorumChecker } from './checkers/durable-quorum.js';
 import { DurableReadsChecker } from './checkers/durable-reads.js';
@@ -111,7 +111,7 @@ export class World {
   readonly freshReads = new FreshReadsChecker();
   readonly travellers = new TravellersChecker();
   readonly expiry: ExpiryChecker;
-  readonly departedEntries = new DepartedEntriesChecker();
+  readonly removedEntries = new RemovedEntriesChecker();
   readonly keptAcknowledgements = new KeptAcknowledgementsChecker();
   readonly keptSuffix = new KeptSuffixChecker();
   readonly oneChange = new OneChangeChecker();
@@ -437,15 +437,15 @@ export class World {
   /** A host that has applied everything has all that expired, or its archive does. */
   private lookBack(machine: Machine): void {
     const { views } = machine;
-    for (const text of views === null ? [] : this.departedEntries.keys()) {
+    for (const text of views === null ? [] : this.removedEntries.keys()) {
       const key = Buffer.from(text);
       const partition = partitionOf(key, this.swarm.partitions);
       const { model } = this.references.get(this.things[partition].group)!;
       const at = { offset: asOffset(0), time: null };
-      void views!.getOrDeparted({ view: THINGS, partition, key, at, timeoutMs: 1000 }).then(
+      void views!.getOrRemoved({ view: THINGS, partition, key, at, timeoutMs: 1000 }).then(
         (read) => {
           if (read.position.offset !== model.offset) return;
-          this.departedEntries.looked(text, read, this.queue.now, `the host on node ${machine.id}`);
+          this.removedEntries.looked(text, read, this.queue.now, `the host on node ${machine.id}`);
         },
         // The archive's answer may also be lost.
         () => undefined,

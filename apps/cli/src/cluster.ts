@@ -33,16 +33,16 @@ const main = async (): Promise<number> => {
   const nodes = Number(values.nodes);
   const basePort = Number(values['base-port']);
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX)
-    return refuse(`--nodes ${String(values.nodes)}: a whole number from 1 to ${NODES_MAX}`);
+    return reject(`--nodes ${String(values.nodes)}: a whole number from 1 to ${NODES_MAX}`);
   if (!Number.isInteger(basePort) || basePort < 1024 || basePort > 64_000)
-    return refuse(`--base-port ${String(values['base-port'])}: a whole number from 1024 to 64000`);
+    return reject(`--base-port ${String(values['base-port'])}: a whole number from 1024 to 64000`);
 
   const options: Record<string, string> = {};
   const own = new Set(['nodes', 'data', 'base-port', 'split', 'help']);
   const isOneProcess = nodes === 1 && values.split !== true;
   for (let i = 0; i < tokens.length; i++) {
     const token = tokens[i];
-    if (token.kind === 'positional') return refuse(`${token.value}: not understood`);
+    if (token.kind === 'positional') return reject(`${token.value}: not understood`);
     if (token.kind !== 'option' || own.has(token.name)) continue;
     const next = tokens[i + 1];
     if (token.value !== undefined) options[token.name] = token.value;
@@ -56,7 +56,7 @@ const main = async (): Promise<number> => {
   const shared = isOneProcess ? undefined : options['data-dir'];
   if (shared !== undefined) {
     if (tokens.some((token) => token.kind === 'option' && token.name === 'data'))
-      return refuse('--data and --data-dir mean the same here: give one of them');
+      return reject('--data and --data-dir mean the same here: give one of them');
     delete options['data-dir'];
   }
   const dataDir = resolve(shared ?? String(values.data));
@@ -115,7 +115,7 @@ const main = async (): Promise<number> => {
   return stopped;
 };
 
-const refuse = (message: string): number => {
+const reject = (message: string): number => {
   console.error(`cluster: ${message}\n\n${usage}`);
   return 2;
 };

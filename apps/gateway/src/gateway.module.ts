@@ -14,7 +14,7 @@ import type { ViewQuery } from '#views';
 import { AdminPassword } from './access/admin-password.js';
 import { Access } from './access/access.js';
 import { SYSTEM_TIME, type GatewayLimits, type GatewayTime } from './service/gateway-options.js';
-import { Refusals } from './access/refusals.js';
+import { Rejections } from './access/rejections.js';
 import type { TokenIssuer } from './access/token-issuer.js';
 import { GatewayServices } from './service/gateway-services.js';
 import { MeasuredLog } from './service/measured-log.js';
@@ -90,17 +90,17 @@ export class GatewayModule {
             });
           },
         },
-        Refusals,
+        Rejections,
         {
           provide: Access,
-          inject: [COMMAND_LOG, Refusals],
-          useFactory: async ({ cluster }: LogPorts, refusals: Refusals) =>
+          inject: [COMMAND_LOG, Rejections],
+          useFactory: async ({ cluster }: LogPorts, rejections: Rejections) =>
             new Access({
               cluster: cluster ?? null,
               time: parts.time ?? SYSTEM_TIME,
-              refused: (refusal) => refusals.report(refusal),
+              refused: (rejection) => rejections.report(rejection),
               usersRequired: usersRequired(parts.options),
-              issuer: await issuerOf(parts, refusals),
+              issuer: await issuerOf(parts, rejections),
             }),
         },
         {
@@ -124,13 +124,15 @@ const usersRequired = ({ bind, insecure, adminPasswordFile, jwtIssuer }: Tidelin
 
 const issuerOf = async (
   { options, time = SYSTEM_TIME }: GatewayModuleOptions,
-  refusals: Refusals,
+  rejections: Rejections,
 ): Promise<TokenIssuer | null> => {
   const { jwtIssuer, jwtAudience, jwtClaim, jwtUser } = options;
   if (jwtIssuer === null) return null;
   // Most nodes start without it, and sooner.
   const { TokenIssuer } = await import('./access/token-issuer.js');
-  return new TokenIssuer({ jwtIssuer, jwtAudience, jwtClaim, jwtUser }, time, (refusal) => refusals.report(refusal));
+  return new TokenIssuer({ jwtIssuer, jwtAudience, jwtClaim, jwtUser }, time, (rejection) =>
+    rejections.report(rejection),
+  );
 };
 
 /** All nodes of other regions are away, and this one goes on answering what it can. */

@@ -182,7 +182,7 @@ export class LogProcess implements LogCopies, LogNodes {
       peers: [],
       limits: { connectionsMax: options.connectionsMax },
       onHello: (remote) => this.hear(remote),
-      refusal: (remote) => this.refusalOf(remote),
+      rejection: (remote) => this.rejectionOf(remote),
       runs: this.directory.runs,
       countEveryMs: scale.countDirectoriesEveryMs,
       onRefused: (peer, error) => this.refusedBy(peer, error),
@@ -387,7 +387,7 @@ export class LogProcess implements LogCopies, LogNodes {
   /** Reports of this node's copies count only when nodes that are gone cannot change them any more. */
   private followMembers({ metadata }: MetadataFollower): void {
     if (metadata.lostAt > this.metadataOffset) {
-      this.network.refuseAgain();
+      this.network.disconnectRejectedPeers();
       this.recovery.follow(metadata);
     }
     this.metadataOffset = metadata.offset;
@@ -452,11 +452,11 @@ export class LogProcess implements LogCopies, LogNodes {
   }
 
   /** A directory gets its id once, so a node with another one is not the one that has it. */
-  private refusalOf({ nodeId, directory = '', program = FIRST_PROGRAM }: Hello): TidelineError | null {
+  private rejectionOf({ nodeId, directory = '', program = FIRST_PROGRAM }: Hello): TidelineError | null {
     const members = this.follower?.metadata.members;
     const record = members?.nodes.get(nodeId as NodeId);
     if (record?.state === 'gone') return removedNode(record);
-    const isolated = this.recovery.refusalOf(nodeId as NodeId);
+    const isolated = this.recovery.rejectionOf(nodeId as NodeId);
     if (isolated !== null) return isolated;
     const outdated = members === undefined ? null : outdatedProgram(program, members, nodeId as NodeId);
     if (outdated !== null) return outdated;
@@ -475,7 +475,7 @@ export class LogProcess implements LogCopies, LogNodes {
   }
 
   /** Why nodes without credentials are refused: from the first user on nobody comes without them. Nodes that are there already know each other, and stay. */
-  get refusalOfStrangers(): TidelineError | null {
+  get rejectionOfStrangers(): TidelineError | null {
     if (this.follower === null) return null;
     const { users, members } = this.follower.metadata;
     if (users.all.size === 0 || [...members.nodes.values()].filter(({ state }) => state !== 'gone').length > 1)

@@ -16,7 +16,7 @@ import {
   endRefused,
   fatal,
   peerTlsOf,
-  refusePeers,
+  rejectPeers,
   type TidelineLogger,
   type TidelineOptions,
 } from '#platform';
@@ -182,7 +182,7 @@ export class RaftLogModule {
                 series.observe(elapsedMs / 1000);
               },
             });
-            if (options.app === 'standalone') refusePeers(options, () => log.refusalOfStrangers);
+            if (options.app === 'standalone') rejectPeers(options, () => log.rejectionOfStrangers);
             return log;
           },
         },

@@ -75,7 +75,7 @@ export class RegionRecovery implements RecoveryCalls {
     if (from !== null && !this.isRevived) {
       directory.isolateFrom(from);
       this.isolatedAtMs = this.nowMs;
-      log.network.refuseAgain();
+      log.network.disconnectRejectedPeers();
     }
     const gone = [...(metadata?.members.nodes.values() ?? [])].filter(({ leaving }) => leaving === 'lost');
     const without = [...gone.map(({ id }) => id), ...(this.isRevived ? directory.isolatedFrom : [])];
@@ -100,7 +100,7 @@ export class RegionRecovery implements RecoveryCalls {
   }
 
   /** Why nothing is taken from a node; null: it is. */
-  refusalOf(node: NodeId): TidelineError | null {
+  rejectionOf(node: NodeId): TidelineError | null {
     if (!this.log.directory.isolatedFrom.includes(node)) return null;
     return new TidelineError('not-ready', `the cluster is about to go on without node ${node}`);
   }

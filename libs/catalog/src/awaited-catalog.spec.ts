@@ -3,7 +3,7 @@ import { TidelineError, asLogTime, asOffset, asPartitionId, type Scheduler } fro
 import { openOrAwait } from './awaited-catalog.js';
 import { openCatalog, type Catalog } from './catalog.js';
 
-const refusal = (code: string): TidelineError =>
+const rejection = (code: string): TidelineError =>
   new TidelineError('not-ready', `the catalog cannot be used: ${code}`, {
     cause: Object.assign(new Error(code), { code }),
   });
@@ -45,7 +45,7 @@ const entry = {
 
 describe('a catalog whose server is away when a process starts', () => {
   test('is opened when the server is back; what views need waits for it, reads of the archive are refused', async () => {
-    const { opening, reports, later } = openingAfter(refusal('ECONNREFUSED'), refusal('57P03'));
+    const { opening, reports, later } = openingAfter(rejection('ECONNREFUSED'), rejection('57P03'));
     const catalog = await openOrAwait(opening);
     await expect(catalog.ping()).rejects.toThrow('ECONNREFUSED');
     await expect(catalog.archive.latest('v', entry.key)).rejects.toMatchObject({ code: 'not-ready' });
@@ -64,7 +64,7 @@ describe('a catalog whose server is away when a process starts', () => {
   });
 
   test('is not waited for any more when the process stops', async () => {
-    const { opening, due } = openingAfter(refusal('ENOTFOUND'));
+    const { opening, due } = openingAfter(rejection('ENOTFOUND'));
     const catalog = await openOrAwait(opening);
     const listed = catalog.snapshots.list();
     await catalog.close();
@@ -73,7 +73,7 @@ describe('a catalog whose server is away when a process starts', () => {
   });
 
   test.each(['28P01', '3D000', 'DEPTH_ZERO_SELF_SIGNED_CERT'])('ends the start when it says %s', async (code) => {
-    const { opening } = openingAfter(refusal(code));
+    const { opening } = openingAfter(rejection(code));
     await expect(openOrAwait(opening)).rejects.toThrow(code);
   });
 });

@@ -93,7 +93,7 @@ async function migrate(dataSource: DataSource): Promise<void> {
     if (dataSource.options.type === 'postgres') {
       await runner.query('SELECT pg_advisory_xact_lock($1)', [MIGRATION_LOCK]);
     }
-    refuseUnknownTables(dataSource, await executor.getExecutedMigrations());
+    rejectUnknownTables(dataSource, await executor.getExecutedMigrations());
     await executor.executePendingMigrations();
     await runner.commitTransaction();
   } catch (error) {
@@ -105,7 +105,7 @@ async function migrate(dataSource: DataSource): Promise<void> {
 }
 
 /** Tables made by a later version, or by one from before the first release, are left alone. */
-function refuseUnknownTables({ migrations }: DataSource, made: readonly Migration[]): void {
+function rejectUnknownTables({ migrations }: DataSource, made: readonly Migration[]): void {
   const known = migrations.map(({ name }) => name);
   const unknown = made.find(({ name }) => !known.includes(name));
   if (unknown === undefined) return;

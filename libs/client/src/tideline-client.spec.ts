@@ -275,7 +275,7 @@ describe('writing', () => {
 
   test('a gateway that says overloaded is asked again, later', async () => {
     const { time, client, one, orders } = await setUp();
-    one.refusals = [new TidelineError('overloaded', 'full'), new TidelineError('overloaded', 'full')];
+    one.rejections = [new TidelineError('overloaded', 'full'), new TidelineError('overloaded', 'full')];
     await time.until(client.set('orders', 'a', '1'));
     expect(orders.values).toEqual(['1']);
   });
@@ -293,7 +293,7 @@ describe('writing', () => {
     const { time, client, one, two, three } = await setUp({ timeoutMs: 500 });
     await time.until(client.set('orders', 'warm', 'up'));
     const nobody = Array.from({ length: 1_000 }, () => new TidelineError('no-leader', 'nobody'));
-    for (const gateway of [one, two, three]) gateway.refusals = [...nobody];
+    for (const gateway of [one, two, three]) gateway.rejections = [...nobody];
     const error = await time.until(errorOf(client.set('orders', 'a', '1')));
     expect(error).toMatchObject({ code: 'no-leader', outcome: 'rejected' });
   });

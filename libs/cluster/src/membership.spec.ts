@@ -296,7 +296,7 @@ describe('a node that is to leave', () => {
   };
   const wish = (node: number, what: NodeWish) => wishedNode(asNodeId(node), what, { metadata, beats });
   const grant = (node: number, what: NodeWish): void => record({ [nodeKey(asNodeId(node))]: wish(node, what)! });
-  const refusal = (node: number, what: NodeWish): unknown => {
+  const rejection = (node: number, what: NodeWish): unknown => {
     try {
       return wish(node, what);
     } catch (error) {
@@ -323,11 +323,11 @@ describe('a node that is to leave', () => {
 
   test('is not drained when the others are too few, or have no room', () => {
     beats.set(asNodeId(2), beatOf(2, { logs: [{ ...emptyLog(1), bytes: 5000 * 1024 ** 3 }] }));
-    expect(refusal(2, 'drain')).toMatchObject({ code: 'no-room', details: { missing: 'disk' } });
+    expect(rejection(2, 'drain')).toMatchObject({ code: 'no-room', details: { missing: 'disk' } });
     grant(4, 'drain');
     const few = { code: 'no-room', details: { missing: 'nodes' }, message: expect.stringContaining('--join') };
-    expect(refusal(1, 'drain')).toMatchObject(few);
-    expect(refusal(1, 'remove')).toMatchObject(few);
+    expect(rejection(1, 'drain')).toMatchObject(few);
+    expect(rejection(1, 'remove')).toMatchObject(few);
   });
 
   test('is drained when its topic is spread and nodes of other regions can vote; else those of home have to be enough', () => {
@@ -337,7 +337,7 @@ describe('a node that is to leave', () => {
         [nodeKey(id)]: { id, directory, addresses, region: regions[id - 1], zone, holds, state: 'up', since: 0 },
       });
     record({ cluster: { ...metadata.members.cluster, home: 'eu' } });
-    expect(refusal(1, 'drain')).toMatchObject({
+    expect(rejection(1, 'drain')).toMatchObject({
       code: 'no-room',
       message: expect.stringContaining('there is 1 node in region eu'),
     });
@@ -346,12 +346,12 @@ describe('a node that is to leave', () => {
   });
 
   test('is not removed while it is away; is replaced only then, and only if that leaves a majority', () => {
-    expect(refusal(2, 'replace')).toMatchObject({ code: 'node-up', message: expect.stringContaining('remove 2') });
+    expect(rejection(2, 'replace')).toMatchObject({ code: 'node-up', message: expect.stringContaining('remove 2') });
     beats.delete(asNodeId(2));
-    expect(refusal(2, 'remove')).toMatchObject({ code: 'node-away', message: expect.stringContaining('replace 2') });
+    expect(rejection(2, 'remove')).toMatchObject({ code: 'node-away', message: expect.stringContaining('replace 2') });
     expect(wish(2, 'replace')).toMatchObject({ state: 'gone' });
     beats.delete(asNodeId(3));
-    expect(refusal(2, 'replace')).toMatchObject({
+    expect(rejection(2, 'replace')).toMatchObject({
       code: 'majority-lost',
       details: { partitions: ['orders/0', 'orders/1'] },
     });
@@ -371,7 +371,7 @@ describe('a node that is to leave', () => {
       [2, 'drain'],
       [9, 'remove'],
     ] as const)
-      expect(refusal(id, what)).toMatchObject({ code: 'not-a-member' });
+      expect(rejection(id, what)).toMatchObject({ code: 'not-a-member' });
   });
 });
 

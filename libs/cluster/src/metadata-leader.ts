@@ -126,7 +126,7 @@ export class MetadataLeader {
     while (this.canDecide()) {
       const command = this.levelCommand() ?? this.upkeepCommand() ?? this.queue.shift() ?? this.wantedCommand();
       if (command === null) return;
-      this.carryOut(command);
+      this.execute(command);
     }
   }
 
@@ -138,7 +138,7 @@ export class MetadataLeader {
     return group.isEstablishedLeader && this.metadata.offset >= group.commitOffset;
   }
 
-  private carryOut({ decide, done }: Command): void {
+  private execute({ decide, done }: Command): void {
     const { group, clock } = this.parts;
     let records: readonly RecordInput[];
     try {

@@ -245,9 +245,9 @@ describe('the leader of the metadata, about nodes', () => {
     const { leader } = nodes.get(cluster.others(machine)[0])!;
     machine.group(0).transferLeadership(cluster.others(machine)[0].id, () => undefined);
     cluster.time.runUntil(() => cluster.leader(0) === cluster.others(machine)[0]);
-    const refusal = leader.changeNode({ node: asNodeId(1), wish: 'drain' }).catch((error: Error) => error.message);
+    const rejection = leader.changeNode({ node: asNodeId(1), wish: 'drain' }).catch((error: Error) => error.message);
     await beatFor(2000);
-    expect(await passing(cluster, refusal)).toContain('has 3 copies, and without node 1 there are 2 nodes');
+    expect(await passing(cluster, rejection)).toContain('has 3 copies, and without node 1 there are 2 nodes');
   });
 
   test('knows the last leader of a partition until the next one reports itself', async () => {

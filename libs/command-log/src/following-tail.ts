@@ -39,7 +39,7 @@ export const followTail = (source: TailSource, from: Offset, creditBytes: number
     let waitsForRelease = false;
     let ended = false;
     let forgetClose = (): void => undefined;
-    let cancelRefusal: (() => void) | null = null;
+    let cancelRejection: (() => void) | null = null;
     /** Replicas that no longer have the position, since the last chunk. */
     const refusedBy = new Set<LogNode>();
     /** Replicas that broke off since the last chunk: the others first. */
@@ -48,7 +48,7 @@ export const followTail = (source: TailSource, from: Offset, creditBytes: number
     const stop = (): void => {
       ended = true;
       cancelWait?.();
-      cancelRefusal?.();
+      cancelRejection?.();
       inner?.unsubscribe();
       forgetClose();
     };
@@ -102,7 +102,7 @@ export const followTail = (source: TailSource, from: Offset, creditBytes: number
         avoided.add(node);
         if (error.code === 'offset-out-of-range') {
           refusedBy.add(node);
-          cancelRefusal ??= source.scheduler.after(OTHERS_MS_MAX, () => fail(error));
+          cancelRejection ??= source.scheduler.after(OTHERS_MS_MAX, () => fail(error));
           if (replicas.every((replica) => refusedBy.has(replica))) fail(error);
           else connect();
         } else if (error.retriable || error.code === 'storage-damaged') {
@@ -122,8 +122,8 @@ export const followTail = (source: TailSource, from: Offset, creditBytes: number
             attempt = 0;
             avoided.clear();
             refusedBy.clear();
-            cancelRefusal?.();
-            cancelRefusal = null;
+            cancelRejection?.();
+            cancelRejection = null;
             subscriber.next(hold(chunk));
           },
           error: brokeOff,

@@ -15,4 +15,4 @@ export * from './recovery.js';
 export * from './remote-log-node-directory.js';
 export * from './remote-log-node.js';
 export * from './routing-command-log.js';
-export { checkSharedRecord, refuseOfShared } from './shared-records.js';
+export { checkSharedRecord, rejectOnSharedTopic } from './shared-records.js';

@@ -349,7 +349,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     const target = await this.calls.lookUp(asked);
     const deadline = this.clock.monotonicMs() + options.maxWaitMs + this.timeoutMs;
     const refusedBy = new Set<LogNode>();
-    let refusal: TidelineError | null = null;
+    let rejection: TidelineError | null = null;
     for (let attempt = 0; ; attempt++) {
       const partition = this.map.has(target) ? this.map.partition(target) : null;
       // Replicas trim each for itself: only when all have let go of the offset is it gone.
@@ -369,7 +369,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
         }
         if (error.code === 'offset-out-of-range') {
           refusedBy.add(node);
-          refusal = error;
+          rejection = error;
           if (replicas.length === 1) throw error;
           continue;
         } else if (!error.retriable && error.code !== 'storage-damaged') {
@@ -377,7 +377,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
         }
       }
       // A leader that is away for good does not say so.
-      if (this.calls.isClosed || this.clock.monotonicMs() >= deadline) throw refusal ?? error;
+      if (this.calls.isClosed || this.clock.monotonicMs() >= deadline) throw rejection ?? error;
       void this.map.refresh();
       await this.calls.sleep(retryDelayMs(attempt, { rng: this.rng }));
     }

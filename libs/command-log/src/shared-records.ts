@@ -1,12 +1,12 @@
 import { TidelineError } from '#kernel';
 import type { RecordInput } from '#wire';
 
-export const refuseOfShared = (what: string): never => {
+export const rejectOnSharedTopic = (what: string): never => {
   throw new TidelineError('method-not-allowed', `${what}: others read this topic of Kafka, and would not see it so`);
 };
 
 /** Topics that others read take records that mean the same to everybody. @throws TidelineError `method-not-allowed` */
 export const checkSharedRecord = ({ op, ttlMs }: Pick<RecordInput, 'op' | 'ttlMs'>): void => {
-  if (op !== undefined) refuseOfShared('conditions and commands have no effect');
-  if (ttlMs !== undefined) refuseOfShared('a time to live has no effect');
+  if (op !== undefined) rejectOnSharedTopic('conditions and commands have no effect');
+  if (ttlMs !== undefined) rejectOnSharedTopic('a time to live has no effect');
 };

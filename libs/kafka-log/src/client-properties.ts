@@ -34,7 +34,7 @@ export class ClientProperties {
   /** `seeds`: given otherwise; where there are none the file names them. @throws TidelineError `bad-option` */
   access(seeds: readonly BrokerAddress[]): BrokerAccess {
     const protocol = this.get('security.protocol').toUpperCase() || 'PLAINTEXT';
-    if (!/^(SASL_)?(PLAINTEXT|SSL)$/.test(protocol)) throw this.refuse('security.protocol', `is ${protocol}`);
+    if (!/^(SASL_)?(PLAINTEXT|SSL)$/.test(protocol)) throw this.reject('security.protocol', `is ${protocol}`);
     return {
       seeds: seeds.length > 0 ? seeds : this.seeds(),
       tls: protocol.endsWith('SSL') ? this.tls() : null,
@@ -46,17 +46,17 @@ export class ClientProperties {
   get registry(): RegistryAccess | null {
     const url = this.get('schema.registry.url').split(',')[0];
     if (url === '') return null;
-    if (!URL.canParse(url)) throw this.refuse('schema.registry.url', `is ${url}, which is no URL`);
+    if (!URL.canParse(url)) throw this.reject('schema.registry.url', `is ${url}, which is no URL`);
     const login = this.get('basic.auth.user.info') || this.get('schema.registry.basic.auth.user.info');
     return { url, login: login || null };
   }
 
   private seeds(): BrokerAddress[] {
     const seeds = this.get('bootstrap.servers').split(',').filter(Boolean);
-    if (seeds.length === 0) throw this.refuse('bootstrap.servers', 'is missing');
+    if (seeds.length === 0) throw this.reject('bootstrap.servers', 'is missing');
     return seeds.map((text) => {
       const [, host, port] = /^\s*(?:\w+:\/\/)?\[?([^\]]+?)\]?:(\d{1,5})\s*$/.exec(text) ?? [];
-      if (host === undefined) throw this.refuse('bootstrap.servers', `has ${text}, which is no HOST:PORT`);
+      if (host === undefined) throw this.reject('bootstrap.servers', `has ${text}, which is no HOST:PORT`);
       return { host, port: Number(port) };
     });
   }
@@ -65,12 +65,12 @@ export class ClientProperties {
     const name = this.get('sasl.mechanism') || 'GSSAPI';
     const mechanism = SASL_MECHANISMS.find((known) => known === name);
     if (mechanism === undefined) {
-      throw this.refuse('sasl.mechanism', `is ${name}; known are ${SASL_MECHANISMS.join(', ')}`);
+      throw this.reject('sasl.mechanism', `is ${name}; known are ${SASL_MECHANISMS.join(', ')}`);
     }
     const jaas = this.get('sasl.jaas.config');
     const valueOf = (option: string): string => {
       const [, text] = new RegExp(`\\b${option}\\s*=\\s*"((?:[^"\\\\]|\\\\.)*)"`).exec(jaas) ?? [];
-      if (text === undefined) throw this.refuse('sasl.jaas.config', `has no ${option}="…"`);
+      if (text === undefined) throw this.reject('sasl.jaas.config', `has no ${option}="…"`);
       return text.replaceAll(/\\(.)/g, '$1');
     };
     return { mechanism, username: valueOf('username'), password: valueOf('password') };
@@ -100,17 +100,17 @@ export class ClientProperties {
     try {
       text = readFileSync(path, 'latin1');
     } catch (error) {
-      throw this.refuse(name, `cannot be read: ${(error as Error).message}`);
+      throw this.reject(name, `cannot be read: ${(error as Error).message}`);
     }
     if (text.includes('-----BEGIN')) return text;
     const pem =
       store === 'truststore'
         ? `keytool -exportcert -rfc -keystore ${path} -alias ALIAS > ca.pem`
         : `keytool -importkeystore -srckeystore ${path} -destkeystore key.p12 -deststoretype PKCS12 && openssl pkcs12 -in key.p12 -out key.pem`;
-    throw this.refuse(name, `is not PEM. Make it so, and name the new file: ${pem}`);
+    throw this.reject(name, `is not PEM. Make it so, and name the new file: ${pem}`);
   }
 
-  private refuse(name: string, why: string): TidelineError {
+  private reject(name: string, why: string): TidelineError {
     return new TidelineError('bad-option', `${name} in ${this.file} ${why}`);
   }
 }

@@ -96,7 +96,7 @@ export class KafkaCommandLog implements CommandLog {
 
   /** Why topics cannot be read, in words. */
   get problems(): readonly string[] {
-    return [...this.topicList.problems.values(), ...this.tails.refusals];
+    return [...this.topicList.problems.values(), ...this.tails.rejections];
   }
 
   /** Sentences that say which records others have written and readers do not see yet. */

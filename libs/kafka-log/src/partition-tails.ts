@@ -30,7 +30,7 @@ class PartitionTail {
   /** Records that others have written and that an open transaction hides. */
   hiddenRecords = 0;
   /** Why the brokers do not let this node read, in words; null: they do. */
-  refusal: string | null = null;
+  rejection: string | null = null;
   private readonly records: CommittedRecords;
 
   constructor(
@@ -148,8 +148,8 @@ export class PartitionTails {
   }
 
   /** Sentences that say which partitions this node may not read. */
-  get refusals(): readonly string[] {
-    return [...new Set([...this.tails].flatMap(({ refusal }) => refusal ?? []))];
+  get rejections(): readonly string[] {
+    return [...new Set([...this.tails].flatMap(({ rejection }) => rejection ?? []))];
   }
 
   /** Called when leaders may have changed. */
@@ -251,13 +251,13 @@ export class PartitionTails {
     const { errorCode } = answer;
     try {
       if (errorCode === KafkaError.none) {
-        tail.refusal = null;
+        tail.rejection = null;
         if (answer.records!.length > 0 && this.tails.delete(tail)) this.tails.add(tail);
         await tail.take(answer);
         return null;
       }
       const error = errorOfPartition(errorCode, `partition ${tail.partition} of topic ${tail.topic.logTopic.name}`);
-      if (error.code === 'forbidden') tail.refusal = error.message;
+      if (error.code === 'forbidden') tail.rejection = error.message;
       if (errorCode !== KafkaError.offsetOutOfRange) return error;
       tail.fail(error);
       return null;

@@ -1,5 +1,5 @@
 import { KafkaError, produce, writeBatch, type KafkaRecord } from '#kafka';
-import { checkSharedRecord, refuseOfShared, type AppendResult, type Target } from '#command-log';
+import { checkSharedRecord, rejectOnSharedTopic, type AppendResult, type Target } from '#command-log';
 import { TidelineError, asLogTime, type ErrorCode } from '#kernel';
 import { USER_HEADER, batchSessionHigh, checkBatch, decodeRecords, type LogRecord } from '#wire';
 import type { BrokerConnection } from './broker-connection.js';
@@ -25,7 +25,7 @@ const IN_DOUBT: readonly number[] = [KafkaError.requestTimedOut, KafkaError.notE
  */
 export const plainRecordsOf = (batch: Buffer): KafkaRecord[] => {
   checkBatch(batch);
-  if (batchSessionHigh(batch) !== 0) refuseOfShared('an Idempotency-Key has no effect');
+  if (batchSessionHigh(batch) !== 0) rejectOnSharedTopic('an Idempotency-Key has no effect');
   return decodeRecords(batch).map(plainRecordOf);
 };
 
@@ -53,8 +53,8 @@ export const sendRecords = async (
     { timeoutMs },
   );
   const [{ errorCode, baseOffset, logAppendTimeMs, errorMessage }] = answer.topics[0].partitions;
-  const refusal = REFUSALS.get(errorCode);
-  if (refusal !== undefined) throw new TidelineError(refusal[0], errorMessage ?? refusal[1]);
+  const rejection = REFUSALS.get(errorCode);
+  if (rejection !== undefined) throw new TidelineError(rejection[0], errorMessage ?? rejection[1]);
   const place = `partition ${partition} of topic ${topic}`;
   if (IN_DOUBT.includes(errorCode)) {
     throw new TidelineError('timeout', `Kafka does not say in time whether ${place} has the records`);

@@ -134,12 +134,12 @@ const listenWith =
       server.listen(address.port, address.host, () => {
         server.off('error', failed);
         const isTls = (tls.peers ?? tls.server) !== undefined;
-        resolve(new TcpListener(server, hello, handler, withDefaults(limits), isTls, tls.refusal ?? NO_REJECTION));
+        resolve(new TcpListener(server, hello, handler, withDefaults(limits), isTls, tls.rejection ?? NO_REJECTION));
       });
     });
 
 /** A side that has the key shows no certificate. */
-const refuseCertificate = (_host: string, { subject }: PeerCertificate): Error | undefined =>
+const rejectCertificate = (_host: string, { subject }: PeerCertificate): Error | undefined =>
   subject === undefined ? undefined : new Error('it shows a certificate instead of knowing the key');
 
 /** Returns a socket, and the name of the event after which it can be used. */
@@ -148,7 +148,7 @@ const openSocket = (target: HostPort, { client, peers }: TransportTls): [Socket,
     const { key: psk } = peers;
     const pskCallback = (): PSKCallbackNegotation => ({ psk, identity: 'tideline' });
     return [
-      connectTls({ ...target, ...WITH_KEY, pskCallback, checkServerIdentity: refuseCertificate }),
+      connectTls({ ...target, ...WITH_KEY, pskCallback, checkServerIdentity: rejectCertificate }),
       'secureConnect',
     ];
   }

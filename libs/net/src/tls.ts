@@ -18,7 +18,7 @@ export interface TransportTls {
   /** Nodes among themselves. */
   readonly peers?: PeerIdentity;
   /** Returns the reason why nobody may connect at the moment, or null. */
-  readonly refusal?: () => TidelineError | null;
+  readonly rejection?: () => TidelineError | null;
 }
 
 export type PeerIdentity =

@@ -34,4 +34,4 @@ export * from './process-end.js';
 export { toRpcException, toRpcPayload, type RpcPayload } from './rpc-payload.js';
 export { checkParsedJson, parseJson, UNSAFE_NAMES, type JsonLimits } from './safe-json.js';
 export { runServer, type ServerApp } from './run-server.js';
-export { TlsFiles, peerTlsOf, refusePeers, tlsOf } from './tls-files.js';
+export { TlsFiles, peerTlsOf, rejectPeers, tlsOf } from './tls-files.js';

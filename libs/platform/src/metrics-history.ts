@@ -152,7 +152,7 @@ export class MetricsHistory {
     const key = `${name} ${of}`;
     let ring = this.rings.get(key);
     if (ring === undefined) {
-      if (this.rings.size >= HISTORY_SERIES_MAX) this.dropDeparted();
+      if (this.rings.size >= HISTORY_SERIES_MAX) this.dropEndedSeries();
       if (this.rings.size >= HISTORY_SERIES_MAX) return;
       this.rings.set(key, (ring = { name, of, values: new Float32Array(HISTORY_VALUES).fill(NaN) }));
     }
@@ -160,7 +160,7 @@ export class MetricsHistory {
   }
 
   /** Makes room by the series of topics, views and groups that have been gone for an hour. */
-  private dropDeparted(): void {
+  private dropEndedSeries(): void {
     for (const [key, { values }] of this.rings) if (values.every(Number.isNaN)) this.rings.delete(key);
   }
 

@@ -90,21 +90,23 @@ export const tlsOf = (options: TidelineOptions, say: (message: string) => void =
   return files;
 };
 
-type Refusal = () => TidelineError | null;
+type Rejection = () => TidelineError | null;
 
-const refusals = new WeakMap<TidelineOptions, Refusal>();
+const rejections = new WeakMap<TidelineOptions, Rejection>();
 
 /** Lets no other node connect as long as there is a reason, on nodes that know each other by nothing. */
-export const refusePeers = (options: TidelineOptions, refusal: Refusal): void => {
-  refusals.set(options, refusal);
+export const rejectPeers = (options: TidelineOptions, rejection: Rejection): void => {
+  rejections.set(options, rejection);
 };
 
 /** Returns the TLS that nodes use among themselves, for the transport of libs/net. @throws TidelineError `bad-option` */
 export const peerTlsOf = (
   options: TidelineOptions,
-): { readonly peers: { readonly identity: TlsFiles } | { readonly key: Buffer } } | { readonly refusal: Refusal } => {
+):
+  | { readonly peers: { readonly identity: TlsFiles } | { readonly key: Buffer } }
+  | { readonly rejection: Rejection } => {
   const identity = options.peerCa === null ? null : tlsOf(options);
   if (identity !== null) return { peers: { identity } };
   const key = joinKeyOf(options);
-  return key === null ? { refusal: () => refusals.get(options)?.() ?? null } : { peers: { key } };
+  return key === null ? { rejection: () => rejections.get(options)?.() ?? null } : { peers: { key } };
 };

@@ -456,11 +456,11 @@ describe('section 5.4', () => {
     for (const id of [3, 4]) cluster.give(id, { terms: [1], term: 3 });
     cluster.give(5, { terms: [1, 3], term: 3 });
     // S3 hears of the noop once, and refuses it since it lacks the entry before. S2 has the entry, and does not get the noop.
-    let refusals = 0;
+    let rejections = 0;
     cluster.isLost = (message) => {
       if (message.to > 3) return message.type === 'append-request';
       if (message.from === 5) return true;
-      return isNoop(message) && (message.to !== 3 || refusals++ > 0);
+      return isNoop(message) && (message.to !== 3 || rejections++ > 0);
     };
     const s1 = elected(cluster);
     expect(s1.core.term).toBe(4);

@@ -177,14 +177,14 @@ export class FrameDecoder {
     const length = readU32(bytes, at);
     const version = bytes[at + 4];
     if (version !== FRAME_VERSION)
-      return this.refuse('unsupported-version', `frame version ${version}`, { frameVersion: version });
+      return this.reject('unsupported-version', `frame version ${version}`, { frameVersion: version });
     if (length < FRAME_HEADER_BYTES || length > this.frameBytesMax) {
-      return this.refuse('malformed-frame', `frame of ${length} bytes; the limit is ${this.frameBytesMax}`);
+      return this.reject('malformed-frame', `frame of ${length} bytes; the limit is ${this.frameBytesMax}`);
     }
     return true;
   }
 
-  private refuse(
+  private reject(
     code: 'malformed-frame' | 'unsupported-version',
     message: string,
     details: Readonly<Record<string, number>> = {},
@@ -198,7 +198,7 @@ export class FrameDecoder {
   private begin(header: Buffer, headerAt: number, chunk: Buffer, at: number): number {
     const type = header[headerAt + 5];
     if (type < 1 || type > FRAME_TYPE_MAX) {
-      this.refuse('malformed-frame', `frame type ${type}`);
+      this.reject('malformed-frame', `frame type ${type}`);
       return at;
     }
     const length = readU32(header, headerAt) - FRAME_HEADER_BYTES;

@@ -380,21 +380,21 @@ service('view-service-v1', () => {
     answer: { keys: [{ key: Buffer.from('k'), type: 'hash' }], next: null, position },
   });
   request('stats', view.stats, { request: undefined, answer: stats });
-  request('getOrDeparted', view.getOrDeparted, {
+  request('getOrRemoved', view.getOrRemoved, {
     request: { view: 'orders', partition: 3, key: Buffer.from('k'), at: { offset, time: logTime }, timeoutMs: 2000 },
-    answer: { entry: plainEntry, departed: null, position },
+    answer: { entry: plainEntry, removed: null, position },
   });
-  request('getOrDeparted-archived', view.getOrDeparted, {
+  request('getOrRemoved-archived', view.getOrRemoved, {
     request: { view: 'orders', partition: 3, key: Buffer.from('k'), at: { offset, time: null }, timeoutMs: 2000 },
     answer: {
       entry: null,
-      departed: { ...plainEntry, partition: 3, archivedAt: CREATED + 9, evicted: false },
+      removed: { ...plainEntry, partition: 3, archivedAt: CREATED + 9, evicted: false },
       position,
     },
   });
-  request('getOrDeparted-waiting', view.getOrDeparted, {
+  request('getOrRemoved-waiting', view.getOrRemoved, {
     request: { view: 'orders', partition: 3, key: Buffer.from('k'), at: { offset, time: null }, timeoutMs: 2000 },
-    answer: { entry: null, departed: { ...plainEntry, partition: 3, archivedAt: null, evicted: true }, position },
+    answer: { entry: null, removed: { ...plainEntry, partition: 3, archivedAt: null, evicted: true }, position },
   });
   request('archive', view.archive, {
     request: {

@@ -48,7 +48,7 @@ export {
   type ArchivedEntryMessage,
   type ArchiveRequest,
   type ArchiveResponse,
-  type DepartedEntry,
+  type RemovedEntry,
   type KeyCommand,
   type ViewPartitionStats,
   type ViewStatsMessage,

@@ -271,10 +271,10 @@ describe('idempotency', () => {
 
 test('nothing is stored under an empty key; what an earlier version stored there is read and removed', async () => {
   const client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
-  const refusal = { code: 'bad-request', message: expect.stringContaining('the key is empty') };
-  await expect(client.set('default', '', 'x')).rejects.toMatchObject(refusal);
-  await expect(client.append('default', { key: '', value: 'x' })).rejects.toMatchObject(refusal);
-  await expect(client.command('default', '', 'incr')).rejects.toMatchObject(refusal);
+  const rejection = { code: 'bad-request', message: expect.stringContaining('the key is empty') };
+  await expect(client.set('default', '', 'x')).rejects.toMatchObject(rejection);
+  await expect(client.append('default', { key: '', value: 'x' })).rejects.toMatchObject(rejection);
+  await expect(client.command('default', '', 'incr')).rejects.toMatchObject(rejection);
   const append = (value: string | null) =>
     request(gateway.server)
       .post('/v1/topics/default/records')

@@ -344,10 +344,10 @@ describe('a watch', () => {
   });
 
   test('that cannot begin for a moment waits for it, since an EventSource gives up at any other status', async () => {
-    let refusals = 2;
+    let rejections = 2;
     class StartingViews extends FoldingViews {
       override watch(request: Parameters<FoldingViews['watch']>[0]): ReturnType<FoldingViews['watch']> {
-        if (refusals-- > 0) return throwError(() => new TidelineError('not-ready', 'the view is being built'));
+        if (rejections-- > 0) return throwError(() => new TidelineError('not-ready', 'the view is being built'));
         return super.watch(request);
       }
     }
@@ -355,7 +355,7 @@ describe('a watch', () => {
     try {
       const watch = open('/v1/views/default/watch', {}, own);
       expect((await watch.first(1))[0].event).toBe('live');
-      expect([watch.status, refusals]).toEqual([200, -1]);
+      expect([watch.status, rejections]).toEqual([200, -1]);
     } finally {
       await own.stop();
     }

@@ -137,13 +137,13 @@ describe('users', () => {
       password: 'lovelace',
     });
     for (const topic of ['wide', 'absent']) {
-      const refusal = { code: 'forbidden', message: expect.stringContaining(`the right "write ${topic}" is needed`) };
-      await expect(client.append(topic, { value: 'x' })).rejects.toMatchObject(refusal);
-      await expect(client.set(topic, 'k', 'x')).rejects.toMatchObject(refusal);
+      const rejection = { code: 'forbidden', message: expect.stringContaining(`the right "write ${topic}" is needed`) };
+      await expect(client.append(topic, { value: 'x' })).rejects.toMatchObject(rejection);
+      await expect(client.set(topic, 'k', 'x')).rejects.toMatchObject(rejection);
       const reading = { code: 'forbidden', message: expect.stringContaining(`the right "read ${topic}" is needed`) };
       await expect(client.tail(topic)[Symbol.asyncIterator]().next()).rejects.toMatchObject(reading);
       const answer = await ada('post', `/v1/topics/${topic}/records`).send({ records: [{ value: 'x' }] });
-      expect(answer.body).toMatchObject({ code: 'forbidden', detail: refusal.message });
+      expect(answer.body).toMatchObject({ code: 'forbidden', detail: rejection.message });
     }
     await client.close();
     await admin('put', '/v1/users/Ada').send({ password: 'lovelace' }).expect(400);

@@ -181,11 +181,11 @@ export class FoldingViews implements ViewQuery {
     };
   }
 
-  async getOrDeparted(request: Parameters<ViewQuery['getOrDeparted']>[0]) {
+  async getOrRemoved(request: Parameters<ViewQuery['getOrRemoved']>[0]) {
     const { entry = null, position } = await this.get(request);
     const { view, key } = request;
     const gone = this.archived.filter((archived) => archived.view === view && archived.key.equals(key));
-    return { entry, departed: entry === null ? (gone.at(-1) ?? null) : null, position };
+    return { entry, removed: entry === null ? (gone.at(-1) ?? null) : null, position };
   }
 
   async getMany({ keys, bytesMax, ...request }: Parameters<ViewQuery['getMany']>[0]) {

@@ -10,7 +10,7 @@ import { Faults, SETTLED_MS } from './faults.js';
 /** A node is started with a data directory that is in use, of another version, old or empty. */
 export class DirectoryFaults extends Faults {
   private refuses(machine: Machine, code: ErrorCode): void {
-    let refusal: unknown = null;
+    let rejection: unknown = null;
     try {
       openDataDirectory({
         fs: machine.disk,
@@ -18,12 +18,12 @@ export class DirectoryFaults extends Faults {
         rng: this.rng,
       }).close();
     } catch (error) {
-      refusal = error;
+      rejection = error;
     }
     must(
-      isTidelineError(refusal, code),
+      isTidelineError(rejection, code),
       8,
-      () => `the directory of node ${machine.id} was not refused with ${code} but: ${String(refusal)}`,
+      () => `the directory of node ${machine.id} was not refused with ${code} but: ${String(rejection)}`,
     );
   }
 

@@ -184,7 +184,7 @@ export const SCENARIOS = {
         }
       }
       must(world.expiry.absences > 0, 24, 'entries were to expire');
-      must(world.departedEntries.waiting > 0, 29, 'entries were to be found on their way to the archive');
+      must(world.removedEntries.waiting > 0, 29, 'entries were to be found on their way to the archive');
     },
   },
 
@@ -254,9 +254,9 @@ export const SCENARIOS = {
       serves(world, 5000);
       // Cut off or down, it is behind: as a voter it would be missed in the next majority.
       for (const group of world.groups) {
-        const refusal = change(world, group, { voters: [...voters, learner.id], learners: [] });
-        world.runUntil(() => refusal.code !== null, 2000);
-        must(refusal.code === 'learner-lagging', 15, `a learner that is down is promoted: ${refusal.code}`);
+        const rejection = change(world, group, { voters: [...voters, learner.id], learners: [] });
+        world.runUntil(() => rejection.code !== null, 2000);
+        must(rejection.code === 'learner-lagging', 15, `a learner that is down is promoted: ${rejection.code}`);
       }
       learner.start();
       world.run(3000);

@@ -41,21 +41,21 @@ export const looksAfterItself =
 /** An operator who does not give up. */
 export const wished = (world: World, { id: node }: Machine, wish: 'stay' | 'drain' | 'remove' | 'replace'): void => {
   let isGranted = false;
-  let refusal = '';
+  let rejection = '';
   const ask = (): void => {
     void world
       .leader(META_GROUP)
       ?.commandLog?.controller.changeNode({ node, wish })
       .then(
         () => (isGranted = true),
-        (error: Error) => world.trace.note((refusal = error.message)),
+        (error: Error) => world.trace.note((rejection = error.message)),
       );
   };
   for (let i = 0; i < 20 && !isGranted; i++) {
     ask();
     world.runUntil(() => isGranted, 3000);
   }
-  must(isGranted, 27, () => `node ${node} cannot ${wish}: ${refusal}`);
+  must(isGranted, 27, () => `node ${node} cannot ${wish}: ${rejection}`);
   world.trace.note(`node ${node} is to ${wish}`);
 };
 

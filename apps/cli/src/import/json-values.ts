@@ -43,7 +43,7 @@ export class JsonValues {
     const rows: Row[] = [];
     this.scan(rows);
     if (this.start >= 0 && this.at - this.start > VALUE_CHARS_MAX)
-      this.refuse(this.start, `a value begins that is longer than ${VALUE_CHARS_MAX} characters; ${UNCLOSED}`);
+      this.reject(this.start, `a value begins that is longer than ${VALUE_CHARS_MAX} characters; ${UNCLOSED}`);
     return rows;
   }
 
@@ -51,10 +51,10 @@ export class JsonValues {
   end(): Row[] {
     const rows: Row[] = [];
     if (this.start >= 0) {
-      if (this.depth > 0 || this.isQuoted) this.refuse(this.start, `a value begins that does not end; ${UNCLOSED}`);
+      if (this.depth > 0 || this.isQuoted) this.reject(this.start, `a value begins that does not end; ${UNCLOSED}`);
       this.complete(this.text.length, rows);
     }
-    if (this.array === 'open') this.refuse(this.text.length, 'the array does not end; the file is cut off');
+    if (this.array === 'open') this.reject(this.text.length, 'the array does not end; the file is cut off');
     return rows;
   }
 
@@ -91,12 +91,12 @@ export class JsonValues {
   }
 
   private begin(char: string): void {
-    if (this.array === 'closed') this.refuse(this.at, 'something follows the array');
+    if (this.array === 'closed') this.reject(this.at, 'something follows the array');
     if (char === '[' && this.array === 'none' && this.last === 'nothing') {
       this.array = 'open';
       return;
     }
-    if (this.array === 'open' && this.last === 'value') this.refuse(this.at, 'a comma is missing between two values');
+    if (this.array === 'open' && this.last === 'value') this.reject(this.at, 'a comma is missing between two values');
     this.start = this.at;
     if (char === '"') this.isQuoted = true;
     else if (char === '{' || char === '[') this.depth = 1;
@@ -104,7 +104,7 @@ export class JsonValues {
 
   /** Handles a comma between elements, or the end of the array. */
   private separate(char: ',' | ']'): void {
-    if (this.last === 'comma' || (char === ',' && this.last === 'nothing')) this.refuse(this.at, 'a value is missing');
+    if (this.last === 'comma' || (char === ',' && this.last === 'nothing')) this.reject(this.at, 'a value is missing');
     if (char === ',') this.last = 'comma';
     else this.array = 'closed';
   }
@@ -116,7 +116,7 @@ export class JsonValues {
     try {
       rows.push({ line, json, value: JSON.parse(json) as unknown });
     } catch (error) {
-      this.refuse(start, (error as Error).message);
+      this.reject(start, (error as Error).message);
     }
     this.last = 'value';
     this.start = -1;
@@ -131,7 +131,7 @@ export class JsonValues {
     return this.line;
   }
 
-  private refuse(position: number, problem: string): never {
+  private reject(position: number, problem: string): never {
     throw new UsageError(`line ${this.lineAt(position)} is not JSON: ${problem}`);
   }
 }

@@ -8,7 +8,7 @@ import type { GatewayTime } from '../service/gateway-options.js';
 import { credentialOfCookie, loginCookie } from './login-cookie.js';
 import { PasswordAttempts } from './password-attempts.js';
 import type { TokenIssuer } from './token-issuer.js';
-import { Account, type ClosedReason, type Door, type Refusal, type RefusalReport, type User } from './user.js';
+import { Account, type ClosedReason, type Door, type Rejection, type RejectionReport, type User } from './user.js';
 
 /** Credentials without a name are a token, or the password of the user `default`. */
 export interface Credentials {
@@ -31,7 +31,7 @@ export interface AccessOptions {
   readonly usersRequired: boolean;
   /** Knows further users; null: nobody does. */
   readonly issuer?: TokenIssuer | null;
-  readonly refused?: (refusal: RefusalReport) => void;
+  readonly refused?: (rejection: RejectionReport) => void;
 }
 
 interface Cookie {
@@ -165,23 +165,23 @@ export class Access {
     await this.until(() => this.caughtUp, STARTING.message);
     const known = this.identifyNow(credentials, visitor.door);
     if (known !== null) return known;
-    const refuse = (reason: Refusal, error: TidelineError): TidelineError => {
+    const reject = (reason: Rejection, error: TidelineError): TidelineError => {
       // A name that no user has may be a secret in the wrong place, so it is not reported.
       const name = this.users.has(credentials?.name ?? '') ? credentials!.name : null;
       this.options.refused?.({ door: visitor.door, reason, name, message: error.message });
       return error;
     };
     if (credentials === null) {
-      throw refuse('no-credentials', new TidelineError('unauthorized', CREDENTIALS_NEEDED.message));
+      throw reject('no-credentials', new TidelineError('unauthorized', CREDENTIALS_NEEDED.message));
     }
     const given = await this.options.issuer
       ?.accountOf(credentials.secret, () => this.users)
       .catch((error: TidelineError) => {
-        throw error.code === 'unauthorized' ? refuse('wrong-credentials', error) : error;
+        throw error.code === 'unauthorized' ? reject('wrong-credentials', error) : error;
       });
-    const account = given ?? (await this.own(credentials, visitor, refuse));
+    const account = given ?? (await this.own(credentials, visitor, reject));
     if (account === null) {
-      throw refuse('wrong-credentials', new TidelineError('unauthorized', 'the name or the password is wrong'));
+      throw reject('wrong-credentials', new TidelineError('unauthorized', 'the name or the password is wrong'));
     }
     if (this.verified.size >= VERIFIED_MAX) this.verified.delete(this.verified.keys().next().value!);
     this.verified.set(this.digestOf(credentials), account);
@@ -218,13 +218,13 @@ export class Access {
   private async own(
     credentials: Credentials,
     visitor: Visitor,
-    refuse: (reason: Refusal, error: TidelineError) => TidelineError,
+    reject: (reason: Rejection, error: TidelineError) => TidelineError,
   ): Promise<Account | null> {
     // At the first start the password of a file takes a moment.
     const { usersRequired, issuer } = this.options;
     if (usersRequired && !issuer) await this.until(() => this.users.size > 0, 'there are no users yet');
     return this.lookAt(credentials, visitor).catch((error: TidelineError) => {
-      throw error.code === 'overloaded' ? refuse('too-many-tries', error) : error;
+      throw error.code === 'overloaded' ? reject('too-many-tries', error) : error;
     });
   }
 

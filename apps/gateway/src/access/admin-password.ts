@@ -39,7 +39,7 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
     const { bind, insecure, jwtIssuer } = this.options;
     const { password } = this;
     if (password !== null) void this.untilDone(() => this.users.ensureAdmin(password));
-    else if (!isLoopback(bind) && !insecure && jwtIssuer === null) void this.untilDone(() => this.refuseWithoutUsers());
+    else if (!isLoopback(bind) && !insecure && jwtIssuer === null) void this.untilDone(() => this.rejectWithoutUsers());
   }
 
   beforeApplicationShutdown(): void {
@@ -48,7 +48,7 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
   }
 
   /** The cluster may have users; a node that can be reached from other machines and knows of none would only keep everybody out. */
-  private async refuseWithoutUsers(): Promise<void> {
+  private async rejectWithoutUsers(): Promise<void> {
     await this.users.known();
     if (this.users.count > 0) return;
     const way = 'start with --admin-password-file FILE, whose first line is the password of the user admin';

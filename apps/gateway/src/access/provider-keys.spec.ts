@@ -16,21 +16,21 @@ let issuer: string;
 let keys: object[];
 /** The issuer that the provider says it is. */
 let calledSelf: string;
-let refusal: { status: number; headers: Record<string, string> } | null;
+let rejection: { status: number; headers: Record<string, string> } | null;
 let questions: number;
 let nowMs: number;
 let provided: ProviderKeys;
 beforeEach(async () => {
   provider = createServer(({ url }, response) => {
     questions++;
-    if (refusal !== null) response.writeHead(refusal.status, refusal.headers).end();
+    if (rejection !== null) response.writeHead(rejection.status, rejection.headers).end();
     else if (url === '/keys') response.end(JSON.stringify({ keys }));
     else response.end(JSON.stringify({ issuer: calledSelf, jwks_uri: `${issuer}/keys` }));
   });
   await new Promise<void>((listening) => provider.listen(0, '127.0.0.1', listening));
   issuer = calledSelf = `http://127.0.0.1:${(provider.address() as AddressInfo).port}`;
   keys = [KEYS[0]];
-  refusal = null;
+  rejection = null;
   questions = 0;
   nowMs = 0;
   const clock: Clock = { monotonicMs: () => nowMs, wallMs: () => Date.UTC(2026, 0, 1) + nowMs };
@@ -73,18 +73,18 @@ test.each([
   ['seconds', '60'],
   ['a date', 'Thu, 01 Jan 2026 00:01:00 GMT'],
 ])('a provider that wants to be left alone is, for %s', async (_form, retryAfter) => {
-  refusal = { status: 429, headers: { 'retry-after': retryAfter } };
+  rejection = { status: 429, headers: { 'retry-after': retryAfter } };
   for (let i = 0; i < 3; i++) await expect(find('a')).rejects.toEqual(notReady(60_000, 'status 429'));
   expect(questions).toBe(1);
-  refusal = null;
+  rejection = null;
   nowMs = 60_000;
   await find('a');
 });
 
 test('a provider that answers with an error is asked again a little later', async () => {
-  refusal = { status: 500, headers: {} };
+  rejection = { status: 500, headers: {} };
   await expect(find('a')).rejects.toEqual(notReady(5_000, 'status 500'));
-  refusal = null;
+  rejection = null;
   nowMs = 5_000;
   await find('a');
 });

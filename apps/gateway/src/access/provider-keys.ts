@@ -18,7 +18,7 @@ interface KeySet {
 }
 
 /** The provider answered, but not with what it was asked for. */
-class ProviderRefusal extends Error {
+class ProviderRejection extends Error {
   constructor(
     message: string,
     /** How long it wants to be left alone. */
@@ -82,7 +82,7 @@ export class ProviderKeys {
       return this.keySet;
     } catch (error) {
       const { message, cause } = error as Error;
-      const waitMs = Math.max(PAUSE_MS, error instanceof ProviderRefusal ? error.retryAfterMs : 0);
+      const waitMs = Math.max(PAUSE_MS, error instanceof ProviderRejection ? error.retryAfterMs : 0);
       this.failure = {
         message: cause instanceof Error ? cause.message : message,
         untilMs: this.clock.monotonicMs() + waitMs,
@@ -95,8 +95,8 @@ export class ProviderKeys {
     const document = await this.read(`${this.issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
     const { issuer, jwks_uri: url } = document as { readonly issuer?: unknown; readonly jwks_uri?: unknown };
     // Discovery 1.0, 4.3: else one provider could speak for another.
-    if (issuer !== this.issuer) throw new ProviderRefusal(`it calls itself ${String(issuer)}`);
-    if (typeof url !== 'string') throw new ProviderRefusal('it does not say where they are');
+    if (issuer !== this.issuer) throw new ProviderRejection(`it calls itself ${String(issuer)}`);
+    if (typeof url !== 'string') throw new ProviderRejection('it does not say where they are');
     return url;
   }
 
@@ -104,7 +104,7 @@ export class ProviderKeys {
     const response = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
     if (response.ok) return response.json();
     await response.body?.cancel();
-    throw new ProviderRefusal(`it answers with status ${response.status}`, this.retryAfterMs(response));
+    throw new ProviderRejection(`it answers with status ${response.status}`, this.retryAfterMs(response));
   }
 
   /** RFC 9110, 10.2.3: seconds, or a date. */

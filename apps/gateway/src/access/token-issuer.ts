@@ -3,7 +3,7 @@ import { AccessRules, type KnownUser } from '#access';
 import { TidelineError, isTidelineError } from '#kernel';
 import type { GatewayTime } from '../service/gateway-options.js';
 import { ProviderKeys } from './provider-keys.js';
-import { Account, type RefusalReport } from './user.js';
+import { Account, type RejectionReport } from './user.js';
 
 /** All signatures of RFC 7518 and RFC 8037 with a key that is public; `Ed25519` is the name that RFC 9864 gives to EdDSA with that curve. */
 const ALGORITHMS = ['RS', 'PS', 'ES'].flatMap((family) => [256, 384, 512].map((bits) => `${family}${bits}`));
@@ -56,7 +56,7 @@ export class TokenIssuer {
   constructor(
     private readonly options: TokenOptions,
     private readonly time: GatewayTime,
-    private readonly refused?: (refusal: RefusalReport) => void,
+    private readonly refused?: (rejection: RejectionReport) => void,
   ) {
     this.keys = new ProviderKeys(options.jwtIssuer, time.clock);
   }

@@ -3,14 +3,14 @@ import { TidelineError, type ErrorCode } from '#kernel';
 import { RecordUser, checkEncodedHeaders, checkHeaders, type RecordCursor, type RecordInput } from '#wire';
 
 /** Why somebody was refused. */
-export type Refusal = 'no-credentials' | 'wrong-credentials' | 'credentials-ended' | 'not-allowed' | 'too-many-tries';
+export type Rejection = 'no-credentials' | 'wrong-credentials' | 'credentials-ended' | 'not-allowed' | 'too-many-tries';
 
 /** The protocol by which somebody comes. */
 export type Door = 'http' | 'native' | 'nest-tcp' | 'redis' | 'grpc' | 'kafka';
 
-export interface RefusalReport {
+export interface RejectionReport {
   readonly door: Door;
-  readonly reason: Refusal;
+  readonly reason: Rejection;
   /** The user's name; null: nobody was identified. */
   readonly name: string | null;
   readonly message: string;
@@ -36,7 +36,7 @@ export class Account {
     readonly name: string,
     /** Null: it opens nothing, or nothing any more. */
     public rules: AccessRules | null,
-    readonly report: (refusal: RefusalReport) => void = () => undefined,
+    readonly report: (rejection: RejectionReport) => void = () => undefined,
     public closed: ClosedReason = {
       code: 'unauthorized',
       message: `the credentials of ${name} are not valid any more`,
@@ -170,16 +170,16 @@ export class User {
     const { rules } = this.account;
     if (rules !== null) return rules;
     const { code, message } = this.account.closed;
-    return this.refuse(this.name === '' ? 'no-credentials' : 'credentials-ended', code, message);
+    return this.reject(this.name === '' ? 'no-credentials' : 'credentials-ended', code, message);
   }
 
   /** `right`: the rule that would allow it. */
   private forbid(what: string, right: string): never {
     const message = `user ${this.name} may not ${what}: the right "${right}" is needed`;
-    return this.refuse('not-allowed', 'forbidden', message);
+    return this.reject('not-allowed', 'forbidden', message);
   }
 
-  private refuse(reason: Refusal, code: ErrorCode, message: string): never {
+  private reject(reason: Rejection, code: ErrorCode, message: string): never {
     this.account.report({ door: this.door, reason, name: this.name, message });
     throw new TidelineError(code, message);
   }

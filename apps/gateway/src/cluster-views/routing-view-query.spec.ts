@@ -35,7 +35,7 @@ interface FakeHost {
   readonly waited: number[];
   readonly address: string;
   readonly asked: number[];
-  refuse: TidelineError | null;
+  reject: TidelineError | null;
   stop(): Promise<void>;
 }
 
@@ -54,7 +54,7 @@ const host = async (name: string): Promise<FakeHost> => {
   const handler: ConnectionHandler = {
     request: (method, payload, responder) => {
       asked.push(method);
-      if (fake.refuse) return responder.fail(fake.refuse);
+      if (fake.reject) return responder.fail(fake.reject);
       if (method === viewServiceV1.get.method) {
         waited.push(viewServiceV1.get.decodeRequest(payload).at.offset);
         responder.ok(viewServiceV1.get.encodeResponse({ entry, position }));
@@ -88,7 +88,7 @@ const host = async (name: string): Promise<FakeHost> => {
     address: `127.0.0.1:${listener.port}`,
     asked,
     waited,
-    refuse: null,
+    reject: null,
     stop: () => listener.close(),
   };
   return fake;
@@ -176,7 +176,7 @@ describe('views elsewhere', () => {
 
   test('are asked of the next when a host is not ready', async () => {
     const [a, b] = [await host('a'), await host('b')];
-    a.refuse = new TidelineError('not-ready', 'starting');
+    a.reject = new TidelineError('not-ready', 'starting');
     const query = queryOver(a.address, b.address);
     for (let i = 0; i < 3; i++) expect(await get(query)).toBe('b');
   });

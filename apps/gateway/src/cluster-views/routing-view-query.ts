@@ -138,7 +138,7 @@ export class RoutingViewQuery implements ViewQuery {
   }
 
   readonly get = this.read('get');
-  readonly getOrDeparted = this.read('getOrDeparted');
+  readonly getOrRemoved = this.read('getOrRemoved');
   readonly getMany = this.read('getMany');
   readonly readCommands = this.read('readCommands');
   readonly scan = this.read('scan');

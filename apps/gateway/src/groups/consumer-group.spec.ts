@@ -196,7 +196,7 @@ class Group {
 
   constructor(readonly clients: readonly Client[]) {}
 
-  carryOut(): void {
+  execute(): void {
     const { record, answers } = this.machine.takeEffects();
     if (record) this.stored = decodeGroup(encodeGroup(record));
     for (const answer of answers) {
@@ -259,7 +259,7 @@ class Group {
       client.waits = false;
       this.fail(client, error);
     }
-    this.carryOut();
+    this.execute();
   }
 
   /** Another node takes over with what is stored: whoever waited hears nothing, and asks again. */
@@ -313,12 +313,12 @@ describe.each([
           else if (action === 'take over') group.takeOver();
           else if (action === 'leave') {
             codeOf(() => group.machine.leave(client.speaker, group.now));
-            group.carryOut();
+            group.execute();
             client.forget();
           } else {
             group.now += who * 500;
             group.machine.expire(group.now);
-            group.carryOut();
+            group.execute();
           }
           group.check();
         }
@@ -328,7 +328,7 @@ describe.each([
           for (const client of clients) group.step(client);
           group.now += 500;
           group.machine.expire(group.now);
-          group.carryOut();
+          group.execute();
           group.check();
         }
         assert(isShared(), 'not all partitions are shared out');

@@ -185,11 +185,11 @@ export class ConsumerGroup {
     };
     if (before !== null && before.id !== id) this.replace(before, member, nowMs);
     else if (before !== null && this.needsNoRound(before, member, request.memberId === '')) {
-      this.refuse(before, rebalancing());
+      this.reject(before, rebalancing());
       this.members.set(id, member);
       this.answerJoin(member, nowMs);
     } else {
-      if (before !== null) this.refuse(before, rebalancing());
+      if (before !== null) this.reject(before, rebalancing());
       this.members.set(id, member);
       this.protocolType = request.protocolType;
       this.beginRound(nowMs);
@@ -206,7 +206,7 @@ export class ConsumerGroup {
     )
       throw error('inconsistent-protocol', `the group has chosen ${this.protocol}`);
     if (this.current === 'joining') throw rebalancing();
-    this.refuse(member, rebalancing());
+    this.reject(member, rebalancing());
     this.members.set(member.id, { ...member, waitsFor: 'sync' });
     if (this.current === 'assigning') {
       if (member.id !== this.leader) return;
@@ -307,7 +307,7 @@ export class ConsumerGroup {
 
   /** A static member has started again: it gets the place that it had, and whoever has its former id is told so. */
   private replace(before: Member, member: Member, nowMs: number): void {
-    this.refuse(before, fenced(before.instanceId!));
+    this.reject(before, fenced(before.instanceId!));
     const formerLeader = this.leader;
     // The order of the members stays, so that the leader shares out as before.
     const members = [...this.members.values()].map((each) => (each === before ? member : each));
@@ -332,7 +332,7 @@ export class ConsumerGroup {
   private beginRound(nowMs: number): void {
     if (this.current !== 'joining') {
       for (const member of this.members.values()) {
-        if (member.waitsFor === 'sync') this.refuse(member, rebalancing());
+        if (member.waitsFor === 'sync') this.reject(member, rebalancing());
       }
       this.waitsForMore = this.current === 'empty';
       this.roundEndsAtMs = nowMs + (this.waitsForMore ? FIRST_ROUND_MS : this.rebalanceTimeoutMs);
@@ -395,13 +395,13 @@ export class ConsumerGroup {
   }
 
   private remove(member: Member, nowMs: number): void {
-    this.refuse(member, unknownMember(member.id));
+    this.reject(member, unknownMember(member.id));
     this.members.delete(member.id);
     this.beginRound(nowMs);
   }
 
   /** The member waits no more; without effect on one that does not wait. */
-  private refuse({ id, waitsFor }: Member, reason: TidelineError): void {
+  private reject({ id, waitsFor }: Member, reason: TidelineError): void {
     if (waitsFor === null) return;
     this.answers.push({ memberId: id, call: waitsFor, error: reason });
     const member = this.members.get(id);

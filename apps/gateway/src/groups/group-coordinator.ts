@@ -139,7 +139,7 @@ export class GroupCoordinator {
     const answer = act(live);
     // Where storing fails first, nobody waits for it.
     answer.catch(() => undefined);
-    this.carryOut(live);
+    this.applyEffects(live);
     await live.stored.catch((error: unknown) => {
       throw isTidelineError(error, 'condition-failed') ? elsewhere() : error;
     });
@@ -173,7 +173,7 @@ export class GroupCoordinator {
     };
   }
 
-  private carryOut(live: LiveGroup): void {
+  private applyEffects(live: LiveGroup): void {
     const { record, answers } = live.machine.takeEffects();
     if (record) void this.storeNext(live, { record });
     for (const answer of answers) {
@@ -262,7 +262,7 @@ export class GroupCoordinator {
     for (const live of due) {
       if (live.isGone) continue;
       live.machine.expire(this.nowMs);
-      this.carryOut(live);
+      this.applyEffects(live);
     }
   }
 }

@@ -4,7 +4,13 @@ import type { HistoryPage } from '../service/entry-history.js';
 import { recordToJson, resultToJson } from '#wire';
 import type { GatewayServices } from '../service/gateway-services.js';
 import type { EntryRead, ScanRead } from '../service/read-path.js';
-import { departedToJson, entryToJson, keyToJson, parkedEventToJson, versionToJson } from '../service/record-json.js';
+import {
+  removedEntryToJson,
+  entryToJson,
+  keyToJson,
+  parkedEventToJson,
+  versionToJson,
+} from '../service/record-json.js';
 import type { RecordPage } from '../service/record-reader.js';
 import { formatPosition } from '../service/stream-position.js';
 import type { SearchPage } from '../service/topic-search.js';
@@ -98,13 +104,13 @@ export const scanToJson = async (page: ScanRead, values: boolean, services: Gate
 };
 
 /** The entry, or the one that was removed; null: there is none. */
-export const readToJson = ({ entry, departed = null }: EntryRead, { isJson }: GatewayServices): string | null => {
+export const readToJson = ({ entry, removed = null }: EntryRead, { isJson }: GatewayServices): string | null => {
   if (entry !== null) return entryToJson(entry, isJson);
-  return departed && departedToJson(departed, isJson);
+  return removed && removedEntryToJson(removed, isJson);
 };
 
 export const archiveToJson = async ({ entries, cursor }: ArchivePage, services: GatewayServices): Promise<string> =>
-  `{"entries":${await arrayToJson(entries, (entry) => departedToJson(entry, services.isJson))},"cursor":${JSON.stringify(cursor)}}`;
+  `{"entries":${await arrayToJson(entries, (entry) => removedEntryToJson(entry, services.isJson))},"cursor":${JSON.stringify(cursor)}}`;
 
 export const deadLettersToJson = async (
   events: readonly ParkedEvent[],

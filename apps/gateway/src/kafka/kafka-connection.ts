@@ -194,7 +194,7 @@ export class KafkaConnection implements KafkaClient {
         .every(({ state, handler }) => state === 'done' || mayShare(handler, request.handler));
       if (!mayBegin) return;
       request.state = 'begun';
-      void this.carryOut(request);
+      void this.execute(request);
     }
   }
 
@@ -202,7 +202,7 @@ export class KafkaConnection implements KafkaClient {
     return this.requests.filter((request) => request.state === state);
   }
 
-  private async carryOut(request: Request): Promise<void> {
+  private async execute(request: Request): Promise<void> {
     const { header, body, handler } = request;
     const { access } = this.server;
     try {

@@ -58,7 +58,7 @@ const serveUser = (services: GatewayServices, user: User): ConnectionHandler => 
     const bytesMax = Math.min(request.bytesMax, limits.scanBytesMax);
     const asked = { ...request, index, limit, bytesMax };
     const page = await reads.scan(user, request.view, asked, readOf(request), request.timeoutMs || undefined);
-    const positions = page.foundations.map(({ partition, position }) => ({ partition, ...position }));
+    const positions = page.readPositions.map(({ partition, position }) => ({ partition, ...position }));
     return { entries: page.entries, more: page.more, positions };
   };
   return serveCalls(

@@ -85,7 +85,7 @@ export const entryOperations = (services: GatewayServices) => {
         const entry = await (at !== undefined
           ? history.at(user, view, key, momentOf(at))
           : archived
-            ? reads.getOrDeparted(...asked)
+            ? reads.getOrRemoved(...asked)
             : reads.get(...asked));
         return {
           entry,
@@ -107,13 +107,13 @@ export const entryOperations = (services: GatewayServices) => {
       run: async ({ view, ...query }, { user, reserve }) => {
         await reserve(limits.scanBytesMax);
         const page = await reads.scan(user, view, scanOf(query, limits), consistencyAsked(query), query.timeoutMs);
-        const { foundations } = page;
-        const [{ position, term, node }] = foundations;
-        const offsets = foundations.map((each) => `${each.partition}:${each.position.offset}`).join(',');
+        const { readPositions } = page;
+        const [{ position, term, node }] = readPositions;
+        const offsets = readPositions.map((each) => `${each.partition}:${each.position.offset}`).join(',');
         return {
           json: await scanToJson(page, query.values, services),
-          reflects: { offset: foundations.length === 1 ? position.offset : offsets, term, node },
-          logTime: asLogTime(Math.max(...foundations.map(({ time }) => time))),
+          reflects: { offset: readPositions.length === 1 ? position.offset : offsets, term, node },
+          logTime: asLogTime(Math.max(...readPositions.map(({ time }) => time))),
         };
       },
     }),

@@ -106,7 +106,7 @@ export class RedisConnection implements RedisClient {
   private async work(): Promise<void> {
     this.working = true;
     try {
-      await this.carryOutAll();
+      await this.executeAll();
     } catch (error) {
       this.session.quits = true;
       this.write(
@@ -128,7 +128,7 @@ export class RedisConnection implements RedisClient {
     else if (this.socket.isPaused()) this.socket.resume();
   }
 
-  private async carryOutAll(): Promise<void> {
+  private async executeAll(): Promise<void> {
     const { reader, server, session } = this;
     // Commands on entries that came together, or scripts that follow each other: one of the two is empty.
     let arrival: Arrival | null = null;

@@ -88,7 +88,7 @@ export class RedisServer {
   }
 
   /** A command by itself, with no others of its connection under way. Rejects only where there is no database. */
-  async carryOut(plan: Plan, session: RedisSession): Promise<Reply> {
+  async execute(plan: Plan, session: RedisSession): Promise<Reply> {
     if (plan.does === 'answer') return plan.reply;
     if (plan.does === 'script') return this.scripts.runOne(plan, session);
     if (plan.does === 'wait') {

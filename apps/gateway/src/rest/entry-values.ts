@@ -47,7 +47,7 @@ export const sendValue = (
   { headers }: FastifyRequest,
   reply: FastifyReply,
   { answerMemory }: GatewayServices,
-  { entry: current, departed: removed = null, position, time, ...leader }: EntryRead,
+  { entry: current, removed = null, position, time, ...leader }: EntryRead,
 ): FastifyReply => {
   const entry = current ?? removed;
   const bytes = entry?.value.length ?? 0;

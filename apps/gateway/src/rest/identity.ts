@@ -33,7 +33,7 @@ export const identifyRequests = (fastify: FastifyInstance, access: Access): void
         done(error as Error);
       }
     };
-    const refuse = (error: Error): void => {
+    const reject = (error: Error): void => {
       if (needed === 'open') enter(access.guest('http'));
       else done(error);
     };
@@ -46,9 +46,9 @@ export const identifyRequests = (fastify: FastifyInstance, access: Access): void
       const known =
         (cookie !== undefined && access.withCookie(cookie, 'http')) || access.identifyNow(credentials, 'http');
       if (known !== null) return enter(known);
-      access.identify(credentials, { door: 'http', address: request.ip }).then(enter, refuse);
+      access.identify(credentials, { door: 'http', address: request.ip }).then(enter, reject);
     } catch (error) {
-      refuse(error as Error);
+      reject(error as Error);
     }
   });
 };

@@ -36,13 +36,13 @@ export interface ConsistencyFields {
 
 /** @throws TidelineError `bad-request` when a field is missing or belongs to another consistency */
 export const consistencyOf = ({ consistency, minOffset, maxLagMs }: ConsistencyFields): Consistency => {
-  const refuse = (parameter: string, why: string): never => {
+  const reject = (parameter: string, why: string): never => {
     throw new TidelineError('bad-request', `${parameter} ${why}`, { details: { parameter } });
   };
-  if (maxLagMs !== null && consistency !== 'bounded') refuse('maxLagMs', 'goes with consistency=bounded');
+  if (maxLagMs !== null && consistency !== 'bounded') reject('maxLagMs', 'goes with consistency=bounded');
   const seen = minOffset === null ? {} : { after: minOffset };
   if (consistency !== 'bounded') return { kind: consistency ?? 'default', ...seen };
   return maxLagMs === null
-    ? refuse('maxLagMs', 'is needed with consistency=bounded')
+    ? reject('maxLagMs', 'is needed with consistency=bounded')
     : { kind: 'bounded', maxLagMs, ...seen };
 };

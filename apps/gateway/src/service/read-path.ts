@@ -17,7 +17,7 @@ import {
   type ArchivePage,
   type ArchiveRequest,
   type CopiedStates,
-  type DepartedEntry,
+  type RemovedEntry,
   type Entry,
   type HashScanPage,
   type KeyCommand,
@@ -40,20 +40,20 @@ import { checkPartition, partitionOfKeys, partitionsOf, type TopicDirectory } fr
 import type { User } from '../access/user.js';
 
 /** The state that an answer about data rests on: what the view had applied, and the partition's leader as last heard. */
-export interface Foundation extends PartitionLeader {
+export interface ReadPosition extends PartitionLeader {
   readonly partition: number;
   readonly position: Position;
   /** Log time at which expiry was judged. */
   readonly time: LogTime;
 }
 
-export interface EntryRead extends Foundation {
+export interface EntryRead extends ReadPosition {
   readonly entry: Entry | null;
   /** Where nothing is live, and it was asked for: what of the key has expired or was evicted last. */
-  readonly departed?: DepartedEntry | null;
+  readonly removed?: RemovedEntry | null;
 }
 
-export interface CommandsRead extends Foundation {
+export interface CommandsRead extends ReadPosition {
   /** The results in the order of the commands. */
   readonly results: readonly ApplyResult[];
 }
@@ -88,7 +88,7 @@ export interface ScanRead {
   readonly entries: readonly Entry[];
   /** There may be more after the last entry. */
   readonly more: boolean;
-  readonly foundations: readonly Foundation[];
+  readonly readPositions: readonly ReadPosition[];
 }
 
 export interface GetManyRequest {
@@ -177,7 +177,7 @@ export class ReadPath {
   }
 
   /** Reads like `get`. Where no entry is live, the answer is the one that departed last, whether the archive has it by now or not. */
-  async getOrDeparted(
+  async getOrRemoved(
     user: User,
     viewName: string,
     key: Buffer,
@@ -191,7 +191,7 @@ export class ReadPath {
       this.usualPlaceOf(key, topic) ?? (await this.findPlace(view, topic, key, consistency, deadlineMs));
     const at = await this.points.pointFor(topic, partition, consistency, deadlineMs);
     const asked = { view, partition, key, at, timeoutMs: this.points.remainingMs(deadlineMs) };
-    const found = await this.parts.views.getOrDeparted(asked);
+    const found = await this.parts.views.getOrRemoved(asked);
     const time = at.time ?? found.position.logTime;
     return { ...found, partition, time, ...this.leaderFor(topic, partition, at) };
   }
@@ -361,7 +361,7 @@ export class ReadPath {
     }
     return {
       ...merged,
-      foundations: pages.map(({ partition, position, asked: { at }, term, node }) => {
+      readPositions: pages.map(({ partition, position, asked: { at }, term, node }) => {
         return { partition, position, time: at.time ?? position.logTime, term, node };
       }),
     };

@@ -12,7 +12,7 @@ import {
   type RecordHeader,
   type RecordInput,
 } from '#wire';
-import { isReadCommand, type DepartedEntry, type Entry, type ParkedEvent } from '#views';
+import { isReadCommand, type RemovedEntry, type Entry, type ParkedEvent } from '#views';
 import type { EntryVersion } from './entry-versions.js';
 import type { GatewayLimits } from './gateway-options.js';
 
@@ -265,10 +265,10 @@ export const versionToJson = ({ record, change, command, entry }: EntryVersion, 
 };
 
 /** Why an entry was removed. */
-export const causeOf = ({ evicted }: DepartedEntry): 'evicted' | 'expired' => (evicted ? 'evicted' : 'expired');
+export const causeOf = ({ evicted }: RemovedEntry): 'evicted' | 'expired' => (evicted ? 'evicted' : 'expired');
 
 /** An entry that expired or was evicted: as it was, where, why, and when it was archived; null: not yet. */
-export const departedToJson = (entry: DepartedEntry, isJson: JsonCheck): string => {
+export const removedEntryToJson = (entry: RemovedEntry, isJson: JsonCheck): string => {
   const { partition, archivedAt } = entry;
   const archived = archivedAt === null ? 'null' : JSON.stringify(isoTime(archivedAt));
   const more = `"partition":${partition},"archivedAt":${archived},"cause":"${causeOf(entry)}"`;

@@ -166,9 +166,9 @@ describe('whatever happens to hosts, archives and connections', () => {
       for (const name of NAMES) await trouble.start(name);
       for (let step = 0; step < STEPS; step++) await trouble.step();
       await trouble.allIsWell();
-      const departed = await rows(reference);
-      expect(departed.length).toBeGreaterThan(10);
-      for (const name of NAMES) expect({ name, archived: await archived(name) }).toEqual({ name, archived: departed });
+      const removed = await rows(reference);
+      expect(removed.length).toBeGreaterThan(10);
+      for (const name of NAMES) expect({ name, archived: await archived(name) }).toEqual({ name, archived: removed });
       copies += trouble.copies;
     },
   );

@@ -13,7 +13,7 @@ afterEach(async () => {
 const BEGUN = 'what other archives have and this one lacks is copied';
 
 /** Host two was down while entries departed, and host one has a snapshot from after that; the log begins there. */
-const behind = async (world: World, departed: readonly RecordInput[]): Promise<Host> => {
+const behind = async (world: World, removed: readonly RecordInput[]): Promise<Host> => {
   const { time, host, append, snapshot, trim } = world;
   const one = await host('one');
   const two = await host('two');
@@ -21,7 +21,7 @@ const behind = async (world: World, departed: readonly RecordInput[]): Promise<H
   await time.advance(2000);
   await snapshot(two);
   await two.crash();
-  await append(...departed);
+  await append(...removed);
   await time.advance(3000);
   await append(put('live', '1'), put('later', '1', 60_000));
   await time.advance(10);

@@ -12,7 +12,7 @@ import {
   type ConcurrencyLimit,
 } from '#kernel';
 import type { Position } from '#views';
-import { archiveServiceV1, type ArchivedEntriesPage, type ArchivedEntriesRequest, type LeavingEntry } from '#wire';
+import { archiveServiceV1, type ArchivedEntriesPage, type ArchivedEntriesRequest, type EntryToArchive } from '#wire';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { Subject } from 'rxjs';
 import { archiveNameOf, type SnapshotSource, type SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -153,7 +153,7 @@ export class ArchiveCopy {
     });
   }
 
-  private async archive(entries: readonly LeavingEntry[]): Promise<void> {
+  private async archive(entries: readonly EntryToArchive[]): Promise<void> {
     if (entries.length === 0) return;
     const { archive, source, events } = this.options;
     const { view, partition } = source;

@@ -96,16 +96,16 @@ const start = async (settings: Partial<ViewSettings> = {}) => {
   const now = (): Promise<Barrier> => time.until(log.barrier(TARGET));
   const lookBack = async (views: ViewHost, name: string, at: ReadPoint): Promise<string | null> => {
     const request = { view: VIEW, partition: 0, key: Buffer.from(name), at, timeoutMs: 1000 };
-    const { entry, departed: gone } = await views.getOrDeparted(request);
+    const { entry, removed: gone } = await views.getOrRemoved(request);
     expect(entry === null || gone === null).toBe(true);
     if (entry !== null) return `${String(entry.value)} live`;
     if (gone === null) return null;
     return `${String(gone.value)} ${gone.evicted ? 'evicted' : 'expired'}, ${gone.archivedAt === null ? 'waiting' : 'archived'}`;
   };
-  const departed = async (views: ViewHost, name: string): Promise<string | null> =>
+  const removed = async (views: ViewHost, name: string): Promise<string | null> =>
     time.until(lookBack(views, name, await now()));
   const inMemory = (views: ViewHost): number => views.hosted.partitionStats()[0].entries;
-  return { time, log, archive, host, append, get, now, lookBack, departed, inMemory, ...first };
+  return { time, log, archive, host, append, get, now, lookBack, removed, inMemory, ...first };
 };
 
 describe('a view with an archive', () => {
@@ -306,7 +306,7 @@ describe('a view with an archive', () => {
   });
 
   test('answers questions about its archive', async () => {
-    const { time, append, departed, views } = await start();
+    const { time, append, removed, views } = await start();
     await append(put('a', '1', 1000), put('b', '2', 2000));
     await time.advance(10_000);
     const all = { view: VIEW, key: null, from: null, to: null, limit: 1, cursor: null };
@@ -319,42 +319,42 @@ describe('a view with an archive', () => {
     expect(entries.map(({ value }) => String(value))).toEqual(['2']);
     await append(put('b', '3', 1000));
     await time.advance(10_000);
-    expect(await departed(views, 'b')).toBe('3 expired, archived');
-    expect(await departed(views, 'z')).toBeNull();
+    expect(await removed(views, 'b')).toBe('3 expired, archived');
+    expect(await removed(views, 'z')).toBeNull();
     await expect(views.archive({ ...all, view: 'nowhere' })).rejects.toMatchObject({ code: 'unknown-view' });
   });
 });
 
 describe('a read that may look back', () => {
   test('finds what has expired while the archive is down, the newest of its key, and what is live first', async () => {
-    const { time, archive, append, departed, views } = await start();
+    const { time, archive, append, removed, views } = await start();
     archive.down = true;
     await append(put('a', '1', 1000));
-    expect(await departed(views, 'a')).toBe('1 live');
+    expect(await removed(views, 'a')).toBe('1 live');
     await time.advance(2000);
-    expect(await departed(views, 'a')).toBe('1 expired, waiting');
+    expect(await removed(views, 'a')).toBe('1 expired, waiting');
     await append({ key: Buffer.from('a'), value: null });
-    expect(await departed(views, 'a')).toBe('1 expired, waiting');
+    expect(await removed(views, 'a')).toBe('1 expired, waiting');
     await append(put('a', '2', 1000));
-    expect(await departed(views, 'a')).toBe('2 live');
+    expect(await removed(views, 'a')).toBe('2 live');
     await time.advance(2000);
-    expect(await departed(views, 'a')).toBe('2 expired, waiting');
+    expect(await removed(views, 'a')).toBe('2 expired, waiting');
     await append(put('a', '3'));
     await append({ key: Buffer.from('a'), value: null });
-    expect(await departed(views, 'a')).toBe('2 expired, waiting');
+    expect(await removed(views, 'a')).toBe('2 expired, waiting');
     expect(archive.reads).toBe(0);
     archive.down = false;
     await time.advance(31_000);
-    expect(await departed(views, 'a')).toBe('2 expired, archived');
+    expect(await removed(views, 'a')).toBe('2 expired, archived');
   });
 
   test('finds it while it goes from memory to the archive, however slow that is to answer', async () => {
-    const { time, archive, append, now, lookBack, departed, inMemory, views } = await start();
+    const { time, archive, append, now, lookBack, removed, inMemory, views } = await start();
     const writing = held();
     archive.hold = writing.promise;
     await append(put('a', '1', 1000));
     await time.advance(2000);
-    expect([archive.attempts, await departed(views, 'a')]).toEqual([1, '1 expired, waiting']);
+    expect([archive.attempts, await removed(views, 'a')]).toEqual([1, '1 expired, waiting']);
     const at = await now();
     // It leaves memory while the archive, if that was asked before, still says that it has nothing.
     const reading = held();
@@ -365,11 +365,11 @@ describe('a read that may look back', () => {
     expect(inMemory(views)).toBe(0);
     reading.release();
     expect(await read).toMatch(/^1 expired/);
-    expect(await departed(views, 'a')).toBe('1 expired, archived');
+    expect(await removed(views, 'a')).toBe('1 expired, archived');
   });
 
   test('finds it on a host that has just started, and on one that has it from the log alone', async () => {
-    const { time, archive, append, departed, host, views } = await start();
+    const { time, archive, append, removed, host, views } = await start();
     archive.down = true;
     await append(put('a', '1', 1000), put('b', '1', 1000));
     await time.advance(2000);
@@ -378,28 +378,28 @@ describe('a read that may look back', () => {
     views.close();
     const next = host();
     await time.advance(10);
-    expect([await departed(next.views, 'a'), await departed(next.views, 'b')]).toEqual([
+    expect([await removed(next.views, 'a'), await removed(next.views, 'b')]).toEqual([
       '1 expired, waiting',
       '1 expired, waiting',
     ]);
   });
 
   test('finds what had to make room', async () => {
-    const { archive, append, departed, views } = await start({ maxEntries: 1 });
+    const { archive, append, removed, views } = await start({ maxEntries: 1 });
     archive.down = true;
     await append(put('a', '1'), put('b', '1'));
-    expect([await departed(views, 'a'), await departed(views, 'b')]).toEqual(['1 evicted, waiting', '1 live']);
+    expect([await removed(views, 'a'), await removed(views, 'b')]).toEqual(['1 evicted, waiting', '1 live']);
   });
 
   test('finds nothing that was deleted alive, and nothing in a view without an archive', async () => {
-    const { archive, append, departed, views } = await start();
+    const { archive, append, removed, views } = await start();
     archive.down = true;
     await append(put('a', '1', 1000), { key: Buffer.from('a'), value: null });
-    expect(await departed(views, 'a')).toBeNull();
+    expect(await removed(views, 'a')).toBeNull();
     const plain = await start({ archive: false });
     await plain.append(put('a', '1', 1000));
-    expect(await plain.departed(plain.views, 'a')).toBe('1 live');
+    expect(await plain.removed(plain.views, 'a')).toBe('1 live');
     await plain.time.advance(1000);
-    expect(await plain.departed(plain.views, 'a')).toBeNull();
+    expect(await plain.removed(plain.views, 'a')).toBeNull();
   });
 });

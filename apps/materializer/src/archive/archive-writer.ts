@@ -7,7 +7,7 @@ import {
   type Scheduler,
   type TidelineError,
 } from '#kernel';
-import type { LeavingEntry, MapView } from '#views';
+import type { EntryToArchive, MapView } from '#views';
 import { Subject } from 'rxjs';
 import { archiveNameOf, type SnapshotSource } from '../snapshots/snapshot-store.js';
 import type { ViewEvent } from '../view-events.js';
@@ -41,7 +41,7 @@ export class ArchiveWriter {
   /** True from when a batch is given to the archive until it is out of memory. */
   private isWriting = false;
   /** The batch that the archive has and that is still in memory; null: none. */
-  private archived: readonly LeavingEntry[] | null = null;
+  private archived: readonly EntryToArchive[] | null = null;
   private isScheduled = false;
   private failures = 0;
   private cancelRetry: (() => void) | null = null;
@@ -116,7 +116,7 @@ export class ArchiveWriter {
     });
   }
 
-  private readonly archiveEntry = ({ contentType, expiresAt, ...entry }: LeavingEntry): ArchiveEntry => ({
+  private readonly archiveEntry = ({ contentType, expiresAt, ...entry }: EntryToArchive): ArchiveEntry => ({
     ...entry,
     view: archiveNameOf(this.options.source),
     partition: this.options.source.partition,

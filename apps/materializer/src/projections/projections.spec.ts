@@ -341,9 +341,9 @@ describe('a new version', () => {
     world.archive.write = () => Promise.reject(new TidelineError('not-ready', 'the archive is down'));
     const first = world.host([Leases]);
     await world.append(0, event('a', 'x'));
-    expect(await world.getOrDeparted(first, 'a')).toEqual({ state: { count: 1, last: 'x' }, archived: null });
+    expect(await world.getOrRemoved(first, 'a')).toEqual({ state: { count: 1, last: 'x' }, archived: null });
     await world.time.advance(2000);
-    expect(await world.getOrDeparted(first, 'a')).toEqual({ state: { count: 1, last: 'x' }, archived: false });
+    expect(await world.getOrRemoved(first, 'a')).toEqual({ state: { count: 1, last: 'x' }, archived: false });
     await world.time.until(first.finish(1000));
     first.close();
     const release = gate(world);
@@ -351,10 +351,10 @@ describe('a new version', () => {
     await world.time.advance(3000);
     release();
     await world.time.advance(1000);
-    expect(await world.getOrDeparted(second, 'a')).toEqual({ state: { count: 1, last: 'x' }, archived: false });
+    expect(await world.getOrRemoved(second, 'a')).toEqual({ state: { count: 1, last: 'x' }, archived: false });
     world.archive.write = write;
     await world.time.advance(31_000);
-    expect(await world.getOrDeparted(second, 'a')).toEqual({ state: { count: 1, last: 'x' }, archived: true });
+    expect(await world.getOrRemoved(second, 'a')).toEqual({ state: { count: 1, last: 'x' }, archived: true });
   });
 
   test('is not ready before it has anything to show when nothing is left of the old one', async () => {

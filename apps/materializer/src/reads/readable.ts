@@ -1,7 +1,7 @@
 import { ByteWriter, TidelineError } from '#kernel';
 import type {
   ApplyResult,
-  DepartedEntry,
+  RemovedEntry,
   Entry,
   Position,
   ReadCommandsRequest,
@@ -21,12 +21,12 @@ export const entryAt = (
 });
 
 /** Returns the entry of the key that has expired or was evicted and is still in memory, where none is live. */
-export const departedAt = (
+export const removedEntryAt = (
   { view, projection }: HostedPartition,
   { key, partition, at }: { readonly key: Buffer; readonly partition: number; readonly at: ReadPoint },
-): DepartedEntry | null => {
-  const leaving = (projection ?? view).leaving(key, at.time ?? view.logTime);
-  return leaving === null ? null : { ...leaving, partition, archivedAt: null };
+): RemovedEntry | null => {
+  const waiting = (projection ?? view).awaitingArchive(key, at.time ?? view.logTime);
+  return waiting === null ? null : { ...waiting, partition, archivedAt: null };
 };
 
 export const noDataTypes = (view: string): TidelineError =>

@@ -24,7 +24,7 @@ import type { ArchiveReader } from '../archive/archive-reader.js';
 import type { HostedViews } from '../hosted-views.js';
 import { REPLACED, type HostedPartition } from '../partition/hosted-partition.js';
 import { watchPartition } from './partition-watch.js';
-import { answersAt, copiesAt, departedAt, entryAt, foundAt, noDataTypes } from './readable.js';
+import { answersAt, copiesAt, removedEntryAt, entryAt, foundAt, noDataTypes } from './readable.js';
 
 /** Keys put in order before a scan between looks at the clock. */
 const SCAN_STEP_KEYS = 100;
@@ -34,7 +34,7 @@ type Asked<
     | 'get'
     | 'readCommands'
     | 'scanHashes'
-    | 'getOrDeparted'
+    | 'getOrRemoved'
     | 'getMany'
     | 'scan'
     | 'results'
@@ -111,15 +111,15 @@ export class ViewReader implements ViewQuery {
     return this.when(request, request.at.offset, (hosted) => entryAt(hosted, request));
   }
 
-  async getOrDeparted(request: Asked<'getOrDeparted'>): ReturnType<ViewQuery['getOrDeparted']> {
+  async getOrRemoved(request: Asked<'getOrRemoved'>): ReturnType<ViewQuery['getOrRemoved']> {
     const { source, isArchiveComplete, ...read } = await this.when(request, request.at.offset, (hosted) => {
       const { entry, position } = entryAt(hosted, request);
-      const departed = entry === null ? departedAt(hosted, request) : null;
-      return { source: hosted.source, isArchiveComplete: hosted.isArchiveComplete, entry, departed, position };
+      const removed = entry === null ? removedEntryAt(hosted, request) : null;
+      return { source: hosted.source, isArchiveComplete: hosted.isArchiveComplete, entry, removed, position };
     });
-    if (read.entry !== null || read.departed !== null) return read;
+    if (read.entry !== null || read.removed !== null) return read;
     // Memory first: what leaves it meanwhile is in the archive by then.
-    return { ...read, departed: await this.reading.archive.latest(source, request.key, isArchiveComplete) };
+    return { ...read, removed: await this.reading.archive.latest(source, request.key, isArchiveComplete) };
   }
 
   getMany(request: Asked<'getMany'>): ReturnType<ViewQuery['getMany']> {

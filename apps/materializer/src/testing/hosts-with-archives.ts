@@ -172,8 +172,8 @@ export const startHosts = async (closing: (() => Promise<void> | void)[]) => {
   const lookBack = async ({ views }: Host, key: string): Promise<string | null> => {
     const at = { offset: asOffset(0), time: null };
     const request = { view: VIEW, partition: 0, key: Buffer.from(key), at, timeoutMs: 1000 };
-    const { departed } = await time.until(views.getOrDeparted(request));
-    return departed === null ? null : String(departed.value);
+    const { removed } = await time.until(views.getOrRemoved(request));
+    return removed === null ? null : String(removed.value);
   };
   const list = async ({ views }: Host): Promise<number> => {
     const request = { view: VIEW, key: null, from: null, to: null, limit: 1000, cursor: null };

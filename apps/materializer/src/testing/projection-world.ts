@@ -111,13 +111,13 @@ export class World {
   }
 
   /** Reads like `get`; a state that has expired does as well. */
-  async getOrDeparted(host: ViewHost, key: string, linearizable = true): Promise<unknown> {
+  async getOrRemoved(host: ViewHost, key: string, linearizable = true): Promise<unknown> {
     const barrier = await this.time.until(this.log.barrier({ topic: 'events', partition: 0 }));
     const at = linearizable ? barrier : { offset: asOffset(0), time: null };
     const asked = { view: 'leases', partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 };
-    const { entry, departed } = await this.time.until(host.getOrDeparted(asked));
-    const { value } = entry ?? departed ?? { value: Buffer.from('null') };
-    return { state: JSON.parse(value.toString()) as unknown, archived: departed && departed.archivedAt !== null };
+    const { entry, removed } = await this.time.until(host.getOrRemoved(asked));
+    const { value } = entry ?? removed ?? { value: Buffer.from('null') };
+    return { state: JSON.parse(value.toString()) as unknown, archived: removed && removed.archivedAt !== null };
   }
 
   async described(host: ViewHost): Promise<ProjectionDescription> {

@@ -262,8 +262,8 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
 
     test('refuses a limit that is none, and numbers that do not fit', async () => {
       for (const limit of [0, -1, 1.5, Number.NaN, ARCHIVE_QUERY_ENTRIES_MAX + 1]) {
-        const refusal: unknown = await archive.query({ view: 'v', limit }).catch((error: unknown) => error);
-        expect(isTidelineError(refusal, 'bad-request')).toBe(true);
+        const rejection: unknown = await archive.query({ view: 'v', limit }).catch((error: unknown) => error);
+        expect(isTidelineError(rejection, 'bad-request')).toBe(true);
       }
       await expect(archive.write([entry(2 ** 53, { view: 'odd' })])).rejects.toThrow('whole number');
       expect((await archive.query({ view: 'odd', limit: 1 })).entries).toEqual([]);

@@ -132,7 +132,7 @@ export class FakeGateway implements ConnectionHandler {
   /** False: as over a log that does not recognise repeated batches. */
   hasSessions = true;
   /** Errors that answer the next appends, which have no effect. */
-  refusals: TidelineError[] = [];
+  rejections: TidelineError[] = [];
   /** Keys that are not answered together with others. */
   readonly answeredAlone = new Set<string>();
   openStreams = 0;
@@ -175,8 +175,8 @@ export class FakeGateway implements ConnectionHandler {
         return answer(service.describe, payload, responder, () => this.cluster.describe(this.id));
       case service.append.method:
         return answer(service.append, payload, responder, ({ topic, partition: index, acks, batch }) => {
-          const refusal = this.refusals.shift();
-          if (refusal) throw refusal;
+          const rejection = this.rejections.shift();
+          if (rejection) throw rejection;
           const partition = this.cluster.partition(topic, index);
           const receipt = partition.append(Buffer.from(batch));
           if (this.answersToLose > 0) {

@@ -138,7 +138,7 @@ export class JsonConnection extends TcpSocket {
       // No message is read while answers wait to be sent. Received bytes are taken up again after that.
       while (this.writable && this.readMessage());
     } catch (error) {
-      this.refuse(toTidelineError(error));
+      this.reject(toTidelineError(error));
     }
   }
 
@@ -168,7 +168,7 @@ export class JsonConnection extends TcpSocket {
   }
 
   /** Says why, with an error that belongs to no request, and ends. */
-  refuse(error: TidelineError): void {
+  reject(error: TidelineError): void {
     if (this.ended) return;
     this.sendText(packetText({ err: errorPayload(error), isDisposed: true }));
     this.flush();

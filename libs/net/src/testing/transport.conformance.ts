@@ -118,7 +118,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
         connection.request(3, payload, { timeoutMs }, (error, answer) => resolve({ error, payload: answer }));
       });
 
-    const refusal = async (attempt: Promise<unknown>): Promise<TidelineError> => {
+    const rejection = async (attempt: Promise<unknown>): Promise<TidelineError> => {
       const error: unknown = await attempt.then(
         () => null,
         (reason: unknown) => reason,
@@ -430,7 +430,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
     test('a connection to another cluster is refused on either side', async () => {
       const { world, client, listener } = await open().then((opened) => ({ ...opened, client: opened.world.client }));
       const attempt = client.connect(listener.address, helloOf({ clusterId: 'other' }), null);
-      expect((await world.run(refusal(attempt))).code).toBe('cluster-mismatch');
+      expect((await world.run(rejection(attempt))).code).toBe('cluster-mismatch');
       await world.until(() => listener.connections === 0);
     });
 
@@ -439,9 +439,9 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       const { address } = listener;
       await world.run(listener.close());
       const attempt = world.client.connect(address, helloOf(), null, { timeoutMs: 2000 });
-      expect(await world.run(refusal(attempt))).toMatchObject({ code: 'connection-lost', outcome: 'rejected' });
+      expect(await world.run(rejection(attempt))).toMatchObject({ code: 'connection-lost', outcome: 'rejected' });
       const nonsense = world.client.connect('no address', helloOf(), null);
-      expect((await world.run(refusal(nonsense))).code).toBe('bad-option');
+      expect((await world.run(rejection(nonsense))).code).toBe('bad-option');
     });
 
     test('an attempt that is given up is not heard of again', async () => {
@@ -460,7 +460,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(listener.port).toBeGreaterThan(0);
       expect(listener.address).toBe(`127.0.0.1:${listener.port}`);
       const second = world.server.listen({ host: '127.0.0.1', port: listener.port }, helloOf(), new Handler());
-      expect((await world.run(refusal(second))).code).toBe('address-in-use');
+      expect((await world.run(rejection(second))).code).toBe('address-in-use');
     });
 
     test('more connections than allowed are refused, and there is room again when one goes', async () => {
@@ -468,7 +468,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       const first = await connect();
       await connect();
       const third = world.client.connect(listener.address, helloOf(), null);
-      expect((await world.run(refusal(third))).code).toBe('overloaded');
+      expect((await world.run(rejection(third))).code).toBe('overloaded');
       first.close();
       await world.until(() => listener.connections === 1);
       await connect();

@@ -26,52 +26,52 @@ const PORTS = {
 /** Finds values that are each allowed, but not together. */
 export function checkTogether(options: TidelineOptions): Conflict[] {
   const conflicts: Conflict[] = [];
-  const refuse = (option: OptionName, message: string): void => {
+  const reject = (option: OptionName, message: string): void => {
     conflicts.push({ option, message });
   };
 
-  checkTls(options, refuse);
+  checkTls(options, reject);
   if (isWildcard(options.advertiseHost)) {
-    refuse('advertise-host', 'must be an address others can connect to');
+    reject('advertise-host', 'must be an address others can connect to');
   }
   const elsewhere = options.join.find(({ host }) => !isLoopback(host));
   if (elsewhere !== undefined && options.app !== 'gateway' && isLoopback(options.advertiseHost)) {
-    refuse(
+    reject(
       'join',
       `${elsewhere.host} is another machine, which cannot reach this node at ${options.advertiseHost}: pass --bind ADDRESS`,
     );
   }
   if (options.heartbeatMs * 3 >= options.electionTimeoutMs) {
-    refuse(
+    reject(
       'heartbeat-ms',
       `must be less than a third of election-timeout-ms: ${options.heartbeatMs} is not, of ${options.electionTimeoutMs}`,
     );
   }
-  if (options.watch && options.views === null) refuse('watch', 'needs --views, whose files it follows');
+  if (options.watch && options.views === null) reject('watch', 'needs --views, whose files it follows');
   const hasBrokers = options.kafka.length > 0 || options.kafkaConfig !== null;
-  if (hasBrokers && options.kafkaTopics.length === 0) refuse('kafka-topics', 'names the topics that are to be read');
-  if (!hasBrokers && options.kafkaTopics.length > 0) refuse('kafka', 'names the brokers that have kafka-topics');
-  checkPorts(options, refuse);
-  checkSizes(options, refuse);
+  if (hasBrokers && options.kafkaTopics.length === 0) reject('kafka-topics', 'names the topics that are to be read');
+  if (!hasBrokers && options.kafkaTopics.length > 0) reject('kafka', 'names the brokers that have kafka-topics');
+  checkPorts(options, reject);
+  checkSizes(options, reject);
   if (needsLog(options.app) && options.join.length === 0) {
-    refuse('join', `a ${options.app} needs nodes of the cluster that it works for, e.g. --join 127.0.0.1`);
+    reject('join', `a ${options.app} needs nodes of the cluster that it works for, e.g. --join 127.0.0.1`);
   }
   return conflicts;
 }
 
 const OR_TRUSTED = 'or --insecure if the network itself is trusted';
 
-function checkTls(options: TidelineOptions, refuse: (option: OptionName, message: string) => void): void {
+function checkTls(options: TidelineOptions, reject: (option: OptionName, message: string) => void): void {
   const { app, bind, tlsCert, tlsKey, tlsElsewhere, peerCa, insecure } = options;
   if ((tlsCert === null) !== (tlsKey === null)) {
-    refuse(tlsCert === null ? 'tls-key' : 'tls-cert', 'goes with the other one: --tls-cert FILE --tls-key FILE');
+    reject(tlsCert === null ? 'tls-key' : 'tls-cert', 'goes with the other one: --tls-cert FILE --tls-key FILE');
   }
-  if (peerCa !== null && tlsCert === null) refuse('peer-ca', 'needs --tls-cert and --tls-key, which it has signed');
+  if (peerCa !== null && tlsCert === null) reject('peer-ca', 'needs --tls-cert and --tls-key, which it has signed');
   if (isLoopback(bind) || insecure) return;
   const hasClients = app === 'standalone' || app === 'gateway';
   if (!hasClients || tlsCert !== null || tlsElsewhere) return;
   const proxy = '--tls-elsewhere if a proxy in front ends TLS';
-  refuse(
+  reject(
     'bind',
     `${bind} can be reached from other machines: add --tls-cert FILE --tls-key FILE, ${proxy}, ${OR_TRUSTED}`,
   );
@@ -79,29 +79,29 @@ function checkTls(options: TidelineOptions, refuse: (option: OptionName, message
 
 const needsLog = (app: AppName): boolean => app === 'materializer' || app === 'gateway';
 
-function checkPorts(options: TidelineOptions, refuse: (option: OptionName, message: string) => void): void {
+function checkPorts(options: TidelineOptions, reject: (option: OptionName, message: string) => void): void {
   const taken = new Map<number, string>();
   for (const [name, key] of Object.entries(PORTS) as Array<[keyof typeof PORTS, (typeof PORTS)[keyof typeof PORTS]]>) {
     const port = options[key];
     if (port === 0 || !OPTION_TABLE[name].apps.includes(options.app)) continue;
     const other = taken.get(port);
     if (other === undefined) taken.set(port, name);
-    else refuse(name, `${port} is the ${other} as well`);
+    else reject(name, `${port} is the ${other} as well`);
   }
 }
 
-function checkSizes(options: TidelineOptions, refuse: (option: OptionName, message: string) => void): void {
+function checkSizes(options: TidelineOptions, reject: (option: OptionName, message: string) => void): void {
   if (options.recordBytesMax > options.requestBytesMax) {
-    refuse('record-bytes-max', `${options.recordBytesMax} is more than request-bytes-max (${options.requestBytesMax})`);
+    reject('record-bytes-max', `${options.recordBytesMax} is more than request-bytes-max (${options.requestBytesMax})`);
   }
   if (options.keyBytesMax > options.recordBytesMax) {
-    refuse('key-bytes-max', `${options.keyBytesMax} is more than record-bytes-max (${options.recordBytesMax})`);
+    reject('key-bytes-max', `${options.keyBytesMax} is more than record-bytes-max (${options.recordBytesMax})`);
   }
   if (options.headerBytesMax > options.recordBytesMax) {
-    refuse('header-bytes-max', `${options.headerBytesMax} is more than record-bytes-max (${options.recordBytesMax})`);
+    reject('header-bytes-max', `${options.headerBytesMax} is more than record-bytes-max (${options.recordBytesMax})`);
   }
   if (options.segmentBytes < options.requestBytesMax + SEGMENT_SPARE_BYTES) {
-    refuse(
+    reject(
       'segment-bytes',
       `${options.segmentBytes} does not hold the largest request (${options.requestBytesMax} + ${SEGMENT_SPARE_BYTES})`,
     );

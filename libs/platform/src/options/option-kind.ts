@@ -26,16 +26,16 @@ export interface OptionKind<T> {
   /** The allowed values, as the end of the sentence "must be …". */
   readonly allowed: string;
   /** The value, or a Refusal. Paths are made absolute from `cwd`. */
-  parse(text: string, cwd: string): T | Refusal;
+  parse(text: string, cwd: string): T | Rejection;
   format(value: T): string;
 }
 
 /** The reason why a text is no value of its kind. Without one the message is `allowed`. */
-export class Refusal {
+export class Rejection {
   constructor(readonly reason?: string) {}
 }
 
-const REFUSED = new Refusal();
+const REFUSED = new Rejection();
 
 interface Range {
   readonly min: number;
@@ -111,10 +111,10 @@ const PATH_MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^[a-z][a-z0-9+.-]+:\/\//i, 'is a URL: write a path'],
 ];
 
-const absolutePath = (text: string, cwd: string): string | Refusal => {
+const absolutePath = (text: string, cwd: string): string | Rejection => {
   if (text === '') return REFUSED;
   const mistake = PATH_MISTAKES.find(([pattern]) => pattern.test(text));
-  return mistake === undefined ? resolve(cwd, text) : new Refusal(mistake[1]);
+  return mistake === undefined ? resolve(cwd, text) : new Rejection(mistake[1]);
 };
 
 export const path: OptionKind<string> = {
@@ -152,10 +152,10 @@ export const catalogUrl: OptionKind<string> = {
     const file = /^sqlite:(?:\/\/)?(.+)$/.exec(text)?.[1];
     if (file !== undefined) {
       const path = absolutePath(file, cwd);
-      return path instanceof Refusal ? path : `sqlite:${path}`;
+      return path instanceof Rejection ? path : `sqlite:${path}`;
     }
     if (!/^postgres(ql)?:\/\//.test(text) || AROUND_URL.test(text) || !URL.canParse(text)) return REFUSED;
-    return new URL(text).pathname.length > 1 ? text : new Refusal('must name a database');
+    return new URL(text).pathname.length > 1 ? text : new Rejection('must name a database');
   },
   format: String,
 };
@@ -166,7 +166,7 @@ const LIST_ITEMS_MAX = 64;
 function list<T>(
   items: string,
   allowed: string,
-  parseItem: (text: string) => T | Refusal,
+  parseItem: (text: string) => T | Rejection,
   formatItem: (item: T) => string,
   identities: ReadonlyArray<(item: T) => string>,
 ): OptionKind<readonly T[]> {
@@ -175,16 +175,16 @@ function list<T>(
     allowed,
     parse: (text) => {
       const parts = text.split(',').map((part) => part.trim());
-      if (parts.length > LIST_ITEMS_MAX) return new Refusal(`has ${parts.length} items; at most ${LIST_ITEMS_MAX}`);
+      if (parts.length > LIST_ITEMS_MAX) return new Rejection(`has ${parts.length} items; at most ${LIST_ITEMS_MAX}`);
       const seen = new Set<string>();
       const values: T[] = [];
       for (const part of parts) {
         const value = parseItem(part);
-        if (value instanceof Refusal)
-          return new Refusal(`${JSON.stringify(part)} ${value.reason ?? `is not ${allowed}`}`);
+        if (value instanceof Rejection)
+          return new Rejection(`${JSON.stringify(part)} ${value.reason ?? `is not ${allowed}`}`);
         for (const [index, identity] of identities.entries()) {
           const id = identity(value);
-          if (seen.has(`${index} ${id}`)) return new Refusal(`names ${id} twice`);
+          if (seen.has(`${index} ${id}`)) return new Rejection(`names ${id} twice`);
           seen.add(`${index} ${id}`);
         }
         values.push(value);
@@ -297,15 +297,15 @@ const VIEW_LIMIT_SYNTAX: readonly ViewLimitSyntax[] = [
 const VIEW_SYNTAX = ['+archive', ...VIEW_LIMIT_SYNTAX.map(({ word }) => `+${word}=…`)].join(' ');
 
 /** Returns the setting that a part such as `ttl=30s` makes. */
-const parseViewSetting = (part: string): Partial<ViewSettings> | Refusal => {
+const parseViewSetting = (part: string): Partial<ViewSettings> | Rejection => {
   if (part === 'archive') return { archive: true };
   const [word, text = ''] = part.split(/=(.*)/s);
   const syntax = VIEW_LIMIT_SYNTAX.find((each) => each.word === word);
-  if (!syntax) return new Refusal(`has +${part}; a topic may have ${VIEW_SYNTAX}`);
+  if (!syntax) return new Rejection(`has +${part}; a topic may have ${VIEW_SYNTAX}`);
   const value = syntax.parse(text);
   if (isViewLimit(syntax.limit, value)) return { [syntax.limit]: value };
   const { min, max } = VIEW_LIMITS[syntax.limit];
-  return new Refusal(`has +${part}; ${word} may be ${syntax.format(min)} to ${syntax.format(max)}`);
+  return new Rejection(`has +${part}; ${word} may be ${syntax.format(min)} to ${syntax.format(max)}`);
 };
 
 export const topics: OptionKind<readonly TopicOption[]> = list(
@@ -314,19 +314,19 @@ export const topics: OptionKind<readonly TopicOption[]> = list(
   (text) => {
     const [spec, ...parts] = text.split('+');
     const [topic, partitions = '1', ...rest] = spec.split(':');
-    if (isReservedName(topic)) return new Refusal('begins with __, which is kept for the system');
+    if (isReservedName(topic)) return new Rejection('begins with __, which is kept for the system');
     if (rest.length > 0 || nameProblem(topic) !== null) return REFUSED;
     const number = /^\d{1,4}$/.test(partitions) ? Number(partitions) : 0;
     if (number < 1 || number > PARTITIONS_MAX) {
-      return new Refusal(`has ${partitions} partitions; allowed are 1 to ${PARTITIONS_MAX}`);
+      return new Rejection(`has ${partitions} partitions; allowed are 1 to ${PARTITIONS_MAX}`);
     }
     let view = VIEW_DEFAULTS;
     const seen = new Set<string>();
     for (const part of parts) {
       const setting = parseViewSetting(part);
-      if (setting instanceof Refusal) return setting;
+      if (setting instanceof Rejection) return setting;
       const [word] = part.split('=');
-      if (seen.has(word)) return new Refusal(`has +${word} twice`);
+      if (seen.has(word)) return new Rejection(`has +${word} twice`);
       seen.add(word);
       view = { ...view, ...setting };
     }

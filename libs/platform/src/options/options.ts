@@ -114,17 +114,17 @@ export function loadOptions(sources: OptionSources): TidelineOptions {
   for (const name of OPTION_NAMES) {
     const spec: OptionSpec<unknown> = OPTION_TABLE[name];
     const given = flags.get(name) ?? env.get(name) ?? file.given.get(name);
-    let value: unknown = new kind.Refusal();
+    let value: unknown = new kind.Rejection();
     if (given) {
       spelled.set(name, given);
       value = spec.kind.parse(given.text, cwd);
-      if (value instanceof kind.Refusal) {
+      if (value instanceof kind.Rejection) {
         const message = value.reason ?? `must be ${spec.kind.allowed}`;
         problems.push({ option: given.spelling, value: shown(spec, given.text), message });
       }
     }
     // The fallback stands in for a refused value, so that the checks below find the other mistakes.
-    if (value instanceof kind.Refusal) {
+    if (value instanceof kind.Rejection) {
       value = typeof spec.fallback === 'function' ? spec.fallback(basis as unknown as Basis) : spec.fallback;
     }
     basis[name] = value;
@@ -228,7 +228,7 @@ function readConfigFile(
 ): { given: GivenOptions; path: string | undefined } {
   const given: GivenOptions = new Map();
   const path = kind.path.parse(config?.text ?? CONFIG_FILE, sources.cwd);
-  if (path instanceof kind.Refusal) {
+  if (path instanceof kind.Rejection) {
     const message = path.reason ?? `must be ${kind.path.allowed}`;
     problems.push({ option: config!.spelling, value: config!.text, message });
     return { given, path: undefined };

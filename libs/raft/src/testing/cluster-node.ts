@@ -138,10 +138,10 @@ export class ClusterNode {
 
   drain(): void {
     if (this.inTurn) return;
-    while (this.core.hasReady()) this.carryOut(this.core.ready());
+    while (this.core.hasReady()) this.processReady(this.core.ready());
   }
 
-  private carryOut(ready: Ready): void {
+  private processReady(ready: Ready): void {
     for (const entry of ready.entries) this.encode(entry);
     this.host.observe(this, ready);
     if (ready.persist !== null) this.volatile.write(ready);

@@ -26,9 +26,9 @@ export const leadershipLost = (outcome: 'rejected' | 'unknown'): TidelineError =
 export const storageError = (error: Error): TidelineError =>
   error instanceof TidelineError ? error : new TidelineError('internal', error.message, { cause: error });
 
-type Refusal = Extract<ChangeResult, { ok: false }>;
+type Rejection = Extract<ChangeResult, { ok: false }>;
 
-export const changeRefused = (group: GroupId, { reason, leader }: Refusal): TidelineError => {
+export const changeRefused = (group: GroupId, { reason, leader }: Rejection): TidelineError => {
   switch (reason) {
     case 'not-leader':
       return notLeader(group, leader);

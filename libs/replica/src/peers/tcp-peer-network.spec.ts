@@ -14,7 +14,7 @@ const until = async (condition: () => boolean): Promise<void> => {
 
 const time = { scheduler: systemScheduler, rng: new SeededRng(7) };
 const heard: string[] = [];
-const refusals: string[] = [];
+const rejections: string[] = [];
 const lost: NodeId[] = [];
 
 const listen = async (
@@ -26,7 +26,7 @@ const listen = async (
     transport: tcpTransport,
     hello: { nodeId: id, clusterId: 'spec', software: 'spec', addresses: {}, directory: `disk of ${id}` },
     peers: [],
-    onRefused: (peer, error) => refusals.push(`${peer}: ${error.message}`),
+    onRefused: (peer, error) => rejections.push(`${peer}: ${error.message}`),
     ...options,
   });
   const receiver = {
@@ -39,7 +39,7 @@ const listen = async (
 
 beforeEach(() => {
   heard.length = 0;
-  refusals.length = 0;
+  rejections.length = 0;
   lost.length = 0;
 });
 
@@ -92,7 +92,7 @@ describe('a node that is not who it says it is', () => {
 
   test('is told so, and neither heard nor spoken to', async () => {
     const known = await listen(1, {
-      refusal: ({ directory }) =>
+      rejection: ({ directory }) =>
         directory === 'disk of 2' ? new TidelineError('directory-foreign', 'not the disk of before') : null,
     });
     const stranger = await listen(2, {});
@@ -101,9 +101,9 @@ describe('a node that is not who it says it is', () => {
     await until(() => {
       stranger.network.post(asNodeId(1), Buffer.from('from the stranger'));
       known.network.post(asNodeId(2), Buffer.from('to the stranger'));
-      return refusals.length > 0;
+      return rejections.length > 0;
     });
-    expect(refusals[0]).toBe('1: not the disk of before');
+    expect(rejections[0]).toBe('1: not the disk of before');
     expect(heard).toEqual([]);
     await known.network.close();
     await stranger.network.close();
@@ -122,9 +122,9 @@ describe('a node that is not who it says it is', () => {
     older.network.setPeers([known.address]);
     await until(() => {
       older.network.post(asNodeId(1), Buffer.from('from an older copy'));
-      return refusals.length > 0;
+      return rejections.length > 0;
     });
-    expect(refusals[0]).toMatch(/^1: the data directory of node 2 is an older copy of itself/);
+    expect(rejections[0]).toMatch(/^1: the data directory of node 2 is an older copy of itself/);
     expect(heard).toEqual([]);
     expect([...runs.refused]).toEqual([2]);
     await known.network.close();

@@ -36,7 +36,7 @@ export interface TcpPeerNetworkOptions {
   /** A peer said hello: its addresses by service. The last call for a peer counts. */
   readonly onHello?: (hello: Hello) => void;
   /** Why a node that said hello is not taken for the peer it says it is; null when it is. */
-  readonly refusal?: (hello: Hello) => TidelineError | null;
+  readonly rejection?: (hello: Hello) => TidelineError | null;
   /** The runs of this node's data directory. Peers that come with an older copy of theirs are refused. */
   readonly runs?: DirectoryRuns;
   /** How often it counts; COUNT_EVERY_MS unless given. */
@@ -106,19 +106,19 @@ export class TcpPeerNetwork implements PeerNetwork {
 
   /** One who is not who it says it is hears nothing and is not heard. */
   private admits(connection: Connection): boolean {
-    const { refusal, onHello } = this.options;
-    const error = refusal?.(connection.remote) ?? null;
+    const { rejection, onHello } = this.options;
+    const error = rejection?.(connection.remote) ?? null;
     if (error === null) onHello?.(connection.remote);
     else connection.goAway(error);
     return error === null;
   }
 
   /** Ends the connections of peers that are refused by now: nothing that is still on its way is taken. */
-  refuseAgain(): void {
-    const { refusal } = this.options;
+  disconnectRejectedPeers(): void {
+    const { rejection } = this.options;
     const dialled = [...this.dialled.values()].flatMap(({ connection }) => connection ?? []);
     for (const connection of [...this.admitted, ...dialled]) {
-      const error = refusal?.(connection.remote) ?? null;
+      const error = rejection?.(connection.remote) ?? null;
       if (error === null) continue;
       this.admitted.delete(connection);
       connection.goAway(error);

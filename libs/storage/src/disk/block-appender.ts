@@ -94,7 +94,7 @@ export class BlockAppender {
       memory.copy(this.kept, 0, filled - partial, filled);
       this.direct.write([memory.subarray(0, length)], at, (error) => {
         staging.give(memory);
-        if (error && isRefusal(error)) {
+        if (error && isRejection(error)) {
           this.closeSync();
           // Nothing of it was written.
           this.plain.write(rest.buffers, rest.position, done);
@@ -155,12 +155,12 @@ export const openDirectSync = (
   try {
     return fs.openSync(path, { ...options, direct: true });
   } catch (error) {
-    if (isRefusal(error as Error)) return null;
+    if (isRejection(error as Error)) return null;
     throw error;
   }
 };
 
 /** Tells whether a kernel refused a direct write. It has written nothing then. */
-export const isRefusal = (error: Error): boolean => (error as NodeJS.ErrnoException).code === 'EINVAL';
+export const isRejection = (error: Error): boolean => (error as NodeJS.ErrnoException).code === 'EINVAL';
 
 export const roundUp = (position: number, step: number): number => Math.ceil(position / step) * step;

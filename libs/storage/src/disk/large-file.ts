@@ -1,4 +1,4 @@
-import { BlockAppender, isRefusal, openDirectSync, roundUp } from './block-appender.js';
+import { BlockAppender, isRejection, openDirectSync, roundUp } from './block-appender.js';
 import type { DiskCallback, DiskFile, FileSystem } from './file-system.js';
 import { DIRECT_BLOCK_BYTES } from './aligned-buffers.js';
 
@@ -88,7 +88,7 @@ export class LargeFileReader {
       // Lent only when another piece came back: meanwhile another read may have found that it is refused; and there may be smaller pieces only.
       if (this.direct === null || memory.length < wanted) return again();
       direct.readInto(memory.subarray(0, wanted), position - before, (error, count) => {
-        if (error !== null && isRefusal(error)) {
+        if (error !== null && isRejection(error)) {
           this.closeDirectSync();
           return again();
         }

@@ -1,5 +1,5 @@
 import { assert } from '#kernel';
-import { BlockAppender, isRefusal, openDirectSync, roundUp } from '../disk/block-appender.js';
+import { BlockAppender, isRejection, openDirectSync, roundUp } from '../disk/block-appender.js';
 import type { DiskCallback, DiskFile, FileSystem } from '../disk/file-system.js';
 import { encodeSegmentFooter } from './format.js';
 import type { Segment } from './segment.js';
@@ -145,7 +145,7 @@ export class SegmentWriter {
 
   private filled(to: number, error: Error | null): void {
     this.fillingFrom = -1;
-    if (error && isRefusal(error) && this.zeros !== ZEROS) {
+    if (error && isRejection(error) && this.zeros !== ZEROS) {
       // No direct writes here after all; the data will find that, too, and the zeros go the other way from then on.
       this.fillFile?.closeSync();
       this.fillFile = null;

@@ -129,7 +129,7 @@ class Host {
 }
 
 /** Removes a few entries that have expired; gives those that went to the archive. */
-const departedFrom = (view: MapView): readonly unknown[] => {
+const removedFrom = (view: MapView): readonly unknown[] => {
   if (!view.archives) return [view.expire({ until: view.logTime, max: 3 })];
   const batch = view.toArchive({ max: 3, bytesMax: 1_000_000 });
   view.archived(batch);
@@ -161,7 +161,7 @@ describe('a collection in blocks', () => {
         for (const each of steps) {
           if (each === 'restart') blocked.restart();
           else if (each === 'expire') {
-            const [expected, gone] = hosts.map(({ view }) => departedFrom(view));
+            const [expected, gone] = hosts.map(({ view }) => removedFrom(view));
             // The queue of the archive is in no snapshot.
             if (!steps.includes('restart')) deepStrictEqual(gone, expected);
           } else if (each === 'snapshot') frozen.push({ blocks: blocked.view.freeze(), digest: whole.view.digest });

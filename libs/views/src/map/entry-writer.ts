@@ -2,7 +2,7 @@ import { asLogTime, asOffset, assert, slotOf, type LogTime, type Offset } from '
 import { SizeLimit } from '../memory/size-limit.js';
 import type { Slot } from '../memory/slot.js';
 import { EntryDraft, EntryFlag } from '../memory/stored-entry.js';
-import { Departures } from '../removal/departures.js';
+import { Removals } from '../removal/removals.js';
 import type { ViewState } from '../state/view-state.js';
 import { ChangeListeners } from './change-listeners.js';
 import type { KeyScans } from './key-scans.js';
@@ -26,7 +26,7 @@ export class EntryWriter {
   /** The entry that `put` stores. Its log time is that of the batch being applied. */
   readonly draft = new EntryDraft();
   readonly changes = new ChangeListeners();
-  readonly departures: Departures;
+  readonly removals: Removals;
   /** The bytes of keys given to `put`, by words; null: there is no such view. */
   words: DataView | null = null;
   /** Time to live of entries that are written without one; −1: none. */
@@ -41,7 +41,7 @@ export class EntryWriter {
     private readonly scans: KeyScans,
     { archive = false, defaultTtlMs, maxEntries = null, maxBytes = null }: EntryWriterOptions,
   ) {
-    this.departures = new Departures(state, archive, (slot, bucket) => this.removeDue(slot, bucket));
+    this.removals = new Removals(state, archive, (slot, bucket) => this.removeDue(slot, bucket));
     this.defaultTtlMs = defaultTtlMs ?? -1;
     if (maxEntries === null && maxBytes === null) return;
     this.limit = new SizeLimit(maxEntries ?? Infinity, maxBytes ?? Infinity);
@@ -56,7 +56,7 @@ export class EntryWriter {
 
   /** Memory taken by the order of use, and by entries that wait for the archive. */
   get bytes(): number {
-    return (this.limit?.order.bytes ?? 0) + this.departures.queueBytes;
+    return (this.limit?.order.bytes ?? 0) + this.removals.queueBytes;
   }
 
   /** Stores the draft, whose value, expiry and data type are set, under the record's key. `bucket`: as `Slot.find` gave it. */
@@ -72,7 +72,7 @@ export class EntryWriter {
     draft.contentType = contentType;
     draft.typeStart = draft.typeEnd = -1;
     if (cursor.headerCount > 0) this.readContentType(cursor);
-    if (bucket >= 0 && (this.departures.archives || this.changes.any)) this.leaveExpired(slot, bucket);
+    if (bucket >= 0 && (this.removals.archives || this.changes.any)) this.leaveExpired(slot, bucket);
     if (this.limit !== null && bucket >= 0) this.limit.leave(slot.load(bucket));
     const now = slot.put(bucket, draft);
     if (bucket < 0) this.scans.add(cursor);
@@ -117,7 +117,7 @@ export class EntryWriter {
     const old = slot.load(bucket);
     const alive = old.expiresAt > this.draft.logTime;
     this.scans.remove(old);
-    if (!alive && this.departures.archives) this.departures.push(this.state.viewOf(old));
+    if (!alive && this.removals.archives) this.removals.push(this.state.viewOf(old));
     this.limit?.leave(old);
     if (this.changes.any) {
       if (alive) this.changes.deleted(old.key, offset);
@@ -141,7 +141,7 @@ export class EntryWriter {
   private makeRoom(limit: SizeLimit): void {
     const { logTime } = this.draft;
     while (limit.exceeded) {
-      if (this.departures.makeRoom(asLogTime(logTime))) continue;
+      if (this.removals.makeRoom(asLogTime(logTime))) continue;
       const usedAt = limit.order.first();
       const hash = limit.order.firstHash;
       const slot = this.state.slot(slotOf(hash));
@@ -154,7 +154,7 @@ export class EntryWriter {
   private evict(slot: Slot, bucket: number): void {
     const old = slot.load(bucket);
     this.scans.remove(old);
-    if (this.departures.archives) this.departures.push(this.state.viewOf(old), asLogTime(this.draft.logTime));
+    if (this.removals.archives) this.removals.push(this.state.viewOf(old), asLogTime(this.draft.logTime));
     this.limit!.leave(old);
     if (this.changes.any) this.changes.expired(old.key, asOffset(old.offset), true);
     slot.remove(bucket, true);
@@ -165,7 +165,7 @@ export class EntryWriter {
   private leaveExpired(slot: Slot, bucket: number): void {
     const old = slot.load(bucket);
     if (old.expiresAt > this.draft.logTime) return;
-    if (this.departures.archives) this.departures.push(this.state.viewOf(old));
+    if (this.removals.archives) this.removals.push(this.state.viewOf(old));
     if (this.changes.any) this.changes.expired(old.key, asOffset(old.offset));
   }
 

@@ -22,10 +22,10 @@ import {
   writeFoundPart,
   writeNotAnswered,
   writeNothingFound,
-  type LeavingEntry,
+  type EntryToArchive,
 } from '#wire';
 import type { StoredEntry } from '../memory/stored-entry.js';
-import type { ArchiveBatchLimits } from '../removal/departures.js';
+import type { ArchiveBatchLimits } from '../removal/removals.js';
 import { DigestMarks } from '../snapshots/digest-marks.js';
 import { SnapshotWriter } from '../snapshots/snapshot-writer.js';
 import type { ApplyResult, Entry, HashScanPage, KeyCommand, Position, ScanPage } from '../state/view-query.js';
@@ -119,12 +119,12 @@ export class MapView {
 
   /** Entries that expire or are evicted wait for the archive. */
   get archives(): boolean {
-    return this.writer.departures.archives;
+    return this.writer.removals.archives;
   }
 
   /** Taken by entries that still have to be archived but are out of the index. Whoever feeds the view bounds it. */
   get archiveQueueBytes(): number {
-    return this.writer.departures.queueBytes;
+    return this.writer.removals.queueBytes;
   }
 
   /** Number of entries that had to make room, since the process started. */
@@ -298,9 +298,9 @@ export class MapView {
     return this.commands.states(keys, time);
   }
 
-  /** See `Departures.leaving`. */
-  leaving(key: Uint8Array, time: LogTime): LeavingEntry | null {
-    return this.writer.departures.leaving(key, time);
+  /** See `Removals.awaitingArchive`. */
+  awaitingArchive(key: Uint8Array, time: LogTime): EntryToArchive | null {
+    return this.writer.removals.awaitingArchive(key, time);
   }
 
   /**
@@ -348,27 +348,27 @@ export class MapView {
   /* ---- expiry ---- */
 
   nextExpiry(): LogTime | null {
-    return this.writer.departures.nextExpiry();
+    return this.writer.removals.nextExpiry();
   }
 
-  /** See `Departures.earliestToArchive`. */
+  /** See `Removals.earliestToArchive`. */
   earliestToArchive(): LogTime | null {
-    return this.writer.departures.earliestToArchive();
+    return this.writer.removals.earliestToArchive();
   }
 
-  /** See `Departures.expire`. */
+  /** See `Removals.expire`. */
   expire(request: { readonly until: LogTime; readonly max: number }): number {
-    return this.writer.departures.expire(request);
+    return this.writer.removals.expire(request);
   }
 
-  /** See `Departures.toArchive`. */
-  toArchive(limits: ArchiveBatchLimits): readonly LeavingEntry[] {
-    return this.writer.departures.toArchive(limits);
+  /** See `Removals.toArchive`. */
+  toArchive(limits: ArchiveBatchLimits): readonly EntryToArchive[] {
+    return this.writer.removals.toArchive(limits);
   }
 
-  /** See `Departures.archived`. */
-  archived(batch: readonly LeavingEntry[]): number {
-    return this.writer.departures.archived(batch);
+  /** See `Removals.archived`. */
+  archived(batch: readonly EntryToArchive[]): number {
+    return this.writer.removals.archived(batch);
   }
 
   /* ---- changes ---- */

@@ -321,7 +321,7 @@ test('what is no state is an error and no state', () => {
 });
 
 describe('a class that is no sound projection is refused', () => {
-  const refusal = (type: new () => object): string => {
+  const rejection = (type: new () => object): string => {
     try {
       definitionOf(type);
       return 'taken';
@@ -350,11 +350,11 @@ describe('a class that is no sound projection is refused', () => {
         return null;
       }
     }
-    expect(refusal(Plain)).toBe('class Plain is not marked with @View');
-    expect(refusal(NoVersion)).toContain('version is a whole number');
-    expect(refusal(NoMethods)).toContain('no method is marked with @Apply');
-    expect(refusal(BadName)).toContain('is no name');
-    expect(refusal(Async)).toContain('neither async nor a generator');
+    expect(rejection(Plain)).toBe('class Plain is not marked with @View');
+    expect(rejection(NoVersion)).toContain('version is a whole number');
+    expect(rejection(NoMethods)).toContain('no method is marked with @Apply');
+    expect(rejection(BadName)).toContain('is no name');
+    expect(rejection(Async)).toContain('neither async nor a generator');
     expect(() => {
       class Twice {
         @Apply('x')

@@ -7,7 +7,7 @@ import {
   batchLength,
   batchLogTime,
   type ParkedEvent,
-  type LeavingEntry,
+  type EntryToArchive,
 } from '#wire';
 import type { ViewChangeListener } from '../map/change-listeners.js';
 import type { ScanRequest } from '../map/key-scans.js';
@@ -299,8 +299,8 @@ export class Projection {
   }
 
   /** See `MapView.leaving`. */
-  leaving(key: Buffer, time: LogTime): LeavingEntry | null {
-    return isReservedKey(key) ? null : this.map.leaving(key, time);
+  awaitingArchive(key: Buffer, time: LogTime): EntryToArchive | null {
+    return isReservedKey(key) ? null : this.map.awaitingArchive(key, time);
   }
 
   /** See `MapView.prepareScan`. */

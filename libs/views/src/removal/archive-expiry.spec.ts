@@ -2,7 +2,7 @@ import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
 import { describe, expect, test } from '@jest/globals';
 import { SeededRng, asLogTime, hashKey, randomBelow, randomChance } from '#kernel';
 import type { RecordInput } from '#wire';
-import type { LeavingEntry } from '#wire';
+import type { EntryToArchive } from '#wire';
 import { MapView } from '../map/map-view.js';
 import { BatchSource } from '../testing/batch-source.js';
 import type { Entry } from '../state/view-query.js';
@@ -15,7 +15,7 @@ const put = (key: string, value: string, ttlMs?: number): RecordInput => ({
 const remove = (key: string): RecordInput => ({ key: Buffer.from(key), value: null });
 const randomOf = (rng: SeededRng, names: readonly string[]): string => names[randomBelow(rng, names.length)];
 /** What the archive is to have next. */
-const due = (view: MapView, max = 1000, bytesMax = 1e9): readonly LeavingEntry[] => view.toArchive({ max, bytesMax });
+const due = (view: MapView, max = 1000, bytesMax = 1e9): readonly EntryToArchive[] => view.toArchive({ max, bytesMax });
 const shown = (entries: readonly Entry[]): string[] =>
   entries.map(({ key, value }) => `${String(key)}=${String(value)}`);
 
@@ -131,7 +131,7 @@ describe('a view with an archive', () => {
         if (old && old.expiresAt <= at) expired.push(`${key} ${old.offset}`);
         alive.delete(key);
       };
-      const write = (batch: readonly LeavingEntry[]): void => {
+      const write = (batch: readonly EntryToArchive[]): void => {
         for (const { key, offset } of batch) {
           const name = `${String(key)} ${offset}`;
           // New to the archive: later than all it has of the key.
@@ -148,9 +148,9 @@ describe('a view with an archive', () => {
           .filter((name) => name.startsWith(`${key} `))
           .map((name) => Number(name.slice(key.length)));
         const last = Math.max(0, ...offsets, own && own.expiresAt <= view.logTime ? own.offset : 0);
-        strictEqual(view.leaving(Buffer.from(key), view.logTime)?.offset ?? newest.get(key) ?? 0, last);
+        strictEqual(view.awaitingArchive(Buffer.from(key), view.logTime)?.offset ?? newest.get(key) ?? 0, last);
       };
-      let underWay: readonly LeavingEntry[] = [];
+      let underWay: readonly EntryToArchive[] = [];
       for (let step = 0; step < 400; step++) {
         const at = source.logTime + randomBelow(rng, 5);
         const key = randomOf(rng, names);
@@ -182,7 +182,7 @@ describe('a view with an archive that may hold only so much', () => {
   const CAN_HOLD = 5;
   const names = [...keysOfOneHash(), 'a', 'b', 'c', 'd', 'e', 'f'];
   const kept = (view: MapView): string => names.filter((name) => view.get(Buffer.from(name), view.logTime)).join();
-  const named = ({ key, offset, expiresAt, evicted }: LeavingEntry): string =>
+  const named = ({ key, offset, expiresAt, evicted }: EntryToArchive): string =>
     `${String(key)} ${offset} ${expiresAt} ${evicted}`;
 
   test('lets go of what has expired before anything that is alive', () => {
@@ -207,11 +207,11 @@ describe('a view with an archive that may hold only so much', () => {
       const busy = new MapView({ archive: true, maxEntries: CAN_HOLD });
       const idle = new MapView({ archive: true, maxEntries: CAN_HOLD });
       const archived = new Set<string>();
-      const write = (batch: readonly LeavingEntry[]): void => {
+      const write = (batch: readonly EntryToArchive[]): void => {
         for (const entry of batch) archived.add(named(entry));
         busy.archived(batch);
       };
-      let underWay: readonly LeavingEntry[] = [];
+      let underWay: readonly EntryToArchive[] = [];
       for (let step = 0; step < 300; step++) {
         source.logTime += randomBelow(rng, 6);
         const name = randomOf(rng, names);
@@ -234,7 +234,7 @@ describe('a view with an archive that may hold only so much', () => {
 
 describe('what is on its way to the archive, by key', () => {
   const leaving = (view: MapView, key: string, time = view.logTime): string | null => {
-    const entry = view.leaving(Buffer.from(key), time);
+    const entry = view.awaitingArchive(Buffer.from(key), time);
     return entry === null ? null : `${shown([entry]).join()} ${entry.expiresAt}${entry.evicted ? ' evicted' : ''}`;
   };
 

@@ -1,12 +1,12 @@
 import { hashKey, type LogTime } from '#kernel';
-import type { LeavingEntry } from '#wire';
+import type { EntryToArchive } from '#wire';
 import type { Entry } from '../state/view-query.js';
 
 /** About how many bytes an entry takes in the queue besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 256;
 
 /** Bytes of its own, so that a small entry does not keep a whole chunk of the arena. */
-export const copyOfEntry = (entry: Entry): LeavingEntry => ({
+export const copyOfEntry = (entry: Entry): EntryToArchive => ({
   evicted: false,
   ...entry,
   key: Buffer.from(entry.key),
@@ -16,7 +16,7 @@ export const copyOfEntry = (entry: Entry): LeavingEntry => ({
 export const sizeOfEntry = (entry: Entry): number => entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
 
 interface Waiting {
-  readonly entry: LeavingEntry;
+  readonly entry: EntryToArchive;
   readonly hash: number;
   /** Number of the one before it whose key has the same hash; −1: there was none. It may be archived meanwhile. */
   readonly before: number;
@@ -47,7 +47,7 @@ export class ArchiveQueue {
   }
 
   /** Takes an entry from another queue, or a copy. */
-  take(entry: LeavingEntry): void {
+  take(entry: EntryToArchive): void {
     const hash = hashKey(entry.key);
     const before = this.last.get(hash) ?? -1;
     this.last.set(hash, this.firstNumber + this.waiting.length);
@@ -65,13 +65,13 @@ export class ArchiveQueue {
   }
 
   /** The one that has waited longest; undefined: there is none. */
-  get oldest(): LeavingEntry | undefined {
+  get oldest(): EntryToArchive | undefined {
     return this.waiting[this.head]?.entry;
   }
 
   /** The entries that have waited longest: so many at most, of about so many bytes, or one. */
-  first({ max, bytesMax }: { readonly max: number; readonly bytesMax: number }): LeavingEntry[] {
-    const first: LeavingEntry[] = [];
+  first({ max, bytesMax }: { readonly max: number; readonly bytesMax: number }): EntryToArchive[] {
+    const first: EntryToArchive[] = [];
     let bytes = 0;
     for (let at = this.head; at < this.waiting.length && first.length < max; at++) {
       const { entry } = this.waiting[at];
@@ -83,7 +83,7 @@ export class ArchiveQueue {
   }
 
   /** The one under the key that came last: those of a key come as they were written. */
-  newest(hash: number, key: Uint8Array): LeavingEntry | null {
+  newest(hash: number, key: Uint8Array): EntryToArchive | null {
     let at = (this.last.get(hash) ?? -1) - this.firstNumber;
     while (at >= this.head) {
       const { entry, before } = this.waiting[at];

@@ -18,15 +18,15 @@ const request = message({
 export type ArchivedEntriesRequest = Decoded<typeof request>;
 
 /** An entry on its way out of memory, by the archive. `evicted`: while it was alive; `expiresAt` is when. */
-const leavingEntry = joined(entry, message({ evicted: bool }));
-export type LeavingEntry = Decoded<typeof leavingEntry>;
+const entryToArchive = joined(entry, message({ evicted: bool }));
+export type EntryToArchive = Decoded<typeof entryToArchive>;
 
 const page = message({
   /** False while this archive itself is being copied from others. */
   isComplete: bool,
   /** The newest of this host. Who finds it in its own catalog has the same database, and nothing to copy. */
   snapshot: optional(message({ host: text, offset })),
-  entries: list(leavingEntry),
+  entries: list(entryToArchive),
   /** Null: there are no more. */
   cursor: optional(text),
 });

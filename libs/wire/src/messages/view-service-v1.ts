@@ -26,11 +26,11 @@ import { entry, position, result, viewRead, watchEvents } from './entry-v1.js';
  * An entry that expired, or was evicted while it was alive; `expiresAt` is when. `archivedAt`: milliseconds since the Unix epoch, by the clock of the host
  * that was first to write the entry to the archive; null: it is in memory still, and on its way there.
  */
-const removedEntry = <ArchivedAt>(archivedAt: Codec<ArchivedAt>) =>
+const removedEntryWith = <ArchivedAt>(archivedAt: Codec<ArchivedAt>) =>
   joined(joined(message({ partition: varint }), entry), message({ archivedAt, evicted: bool }));
 
-const departedEntry = removedEntry(optional(u64));
-export type DepartedEntry = Decoded<typeof departedEntry>;
+const removedEntry = removedEntryWith(optional(u64));
+export type RemovedEntry = Decoded<typeof removedEntry>;
 
 const key = message({ ...viewRead, key: bytes });
 
@@ -71,7 +71,7 @@ const viewStats = message({
 });
 export type ViewStatsMessage = Decoded<typeof viewStats>;
 
-const archivedEntry = removedEntry(u64);
+const archivedEntry = removedEntryWith(u64);
 export type ArchivedEntryMessage = Decoded<typeof archivedEntry>;
 
 const archivePage = message({ entries: list(archivedEntry), cursor: optional(text) });
@@ -98,13 +98,13 @@ export type ArchiveRequest = Decoded<typeof archiveRequest>;
 export const viewServiceV1 = {
   get: requestCall(0x0301, key, message({ entry: optional(entry), position })),
   /**
-   * Where nothing is live, `departed` is what was written last under the key of all that has expired or was evicted: in memory while it waits for the
+   * Where nothing is live, `removed` is what was written last under the key of all that has expired or was evicted: in memory while it waits for the
    * archive, in the archive after that. Null for a view without one.
    */
-  getOrDeparted: requestCall(
+  getOrRemoved: requestCall(
     0x0307,
     key,
-    message({ entry: optional(entry), departed: optional(departedEntry), position }),
+    message({ entry: optional(entry), removed: optional(removedEntry), position }),
   ),
   /** When the answer has `bytesMax`, what is left of the keys is not answered. */
   getMany: requestCall(0x0306, message({ ...viewRead, bytesMax: u32, keys: list(bytes) }), foundTogether),

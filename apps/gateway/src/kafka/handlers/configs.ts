@@ -69,14 +69,14 @@ const describeHandler = handler({
             }),
         };
       } catch (error) {
-        return { ...resource, ...refusalOf(error), configs: [] };
+        return { ...resource, ...rejectionOf(error), configs: [] };
       }
     });
     return { results: await Promise.all(results) };
   },
 });
 
-const refusalOf = (error: unknown): { readonly errorCode: number; readonly errorMessage: string } => ({
+const rejectionOf = (error: unknown): { readonly errorCode: number; readonly errorMessage: string } => ({
   errorCode: errorNumberOf(error),
   errorMessage: toTidelineError(error).message,
 });
@@ -103,7 +103,7 @@ const alter = async (
     if (touchesRetention && !validateOnly) await server.services.topics.alter(client.user, name, { retention });
     return { errorCode: KafkaError.none, errorMessage: null };
   } catch (error) {
-    return refusalOf(error);
+    return rejectionOf(error);
   }
 };
 

@@ -50,18 +50,18 @@ const waitFor = ({ take, keys, sizeOf, giveBack }: Waiting, timeout: Buffer, ses
   };
   checked(take, session);
   const attempt = async (again: boolean): Promise<Reply | null> => {
-    const found = await server.carryOut(sizes, session);
+    const found = await server.execute(sizes, session);
     // An entry of another type is for `take` to reject, but only for whoever finds it when it comes.
     const isEmpty = (size: Reply): boolean =>
       (size.tag === 'integer' && size.value === 0) ||
       (again && size.tag === 'error' && size.value.startsWith('WRONGTYPE'));
     if (found.tag === 'list' && found.value.every(isEmpty)) return null;
     if (again && session.hasLeft) return null;
-    const taken = await server.carryOut(take, session);
+    const taken = await server.execute(take, session);
     // Another client may have been faster.
     if (taken.tag === 'none' || taken.tag === 'no-list') return null;
     if ((session.ended || (again && session.hasLeft)) && taken.tag !== 'error' && giveBack !== null) {
-      await server.carryOut(giveBack(taken), session);
+      await server.execute(giveBack(taken), session);
       return null;
     }
     return taken;

@@ -100,7 +100,7 @@ const xread = (args: readonly Buffer[], session: RedisSession): Plan => {
     does: 'wait',
     run: async () => {
       const lastIds = await Promise.all(
-        keys.map((key, i) => (isNew[i] ? server.carryOut(lastIdOf(key), session) : result.bytes(ids[i]))),
+        keys.map((key, i) => (isNew[i] ? server.execute(lastIdOf(key), session) : result.bytes(ids[i]))),
       );
       const failed = lastIds.find(({ tag }) => tag === 'error');
       if (failed !== undefined) return failed;
@@ -108,9 +108,9 @@ const xread = (args: readonly Buffer[], session: RedisSession): Plan => {
         reading,
         lastIds.map((id) => (id.tag === 'bytes' ? id.value : Buffer.from('0'))),
       );
-      if (timeoutMs === null || session.transaction !== null) return server.carryOut(from, session);
+      if (timeoutMs === null || session.transaction !== null) return server.execute(from, session);
       const attempt = async (): Promise<Reply | null> => {
-        const found = await server.carryOut(from, session);
+        const found = await server.execute(from, session);
         return found.tag === 'no-list' ? null : found;
       };
       const database = await server.database(session);

@@ -82,7 +82,7 @@ const execute = async (
           areAll ? { commands, watched, isTransaction: true } : null,
           session,
         )
-      : session.server.carryOut(together(ofEntries, watched), session));
+      : session.server.execute(together(ofEntries, watched), session));
     if (reply.tag !== 'list') return reply;
     replies = reply.value;
   }
@@ -92,7 +92,7 @@ const execute = async (
   try {
     for (const plan of plans) {
       all.push(
-        isEntryPlan(plan) || plan.does === 'script' ? replies[next++] : await session.server.carryOut(plan, session),
+        isEntryPlan(plan) || plan.does === 'script' ? replies[next++] : await session.server.execute(plan, session),
       );
     }
   } finally {
@@ -103,7 +103,7 @@ const execute = async (
 
 /** Nothing is kept on a server but the versions that the client has seen, so a change of leader does no harm. */
 const watch = async (keys: readonly Buffer[], session: RedisSession): Promise<Reply> => {
-  const versions = await session.server.carryOut(
+  const versions = await session.server.execute(
     { does: 'read', calls: keys.map((key) => callOf(key, 'version')), combine: list },
     session,
   );

@@ -15,7 +15,7 @@ export interface ScriptJob {
   /** Makes the reply of those to the steps. */
   readonly combine: (replies: readonly Reply[]) => Reply;
   /** The reply if the steps are not to be taken; null: they are to be taken. @throws MissingCopy */
-  readonly refuse?: (commands: ScriptedCommands) => Reply | null;
+  readonly reject?: (commands: ScriptedCommands) => Reply | null;
 }
 
 interface Waiting extends ScriptPlace {
@@ -131,7 +131,7 @@ export class ScriptQueue {
     for (let restarts = 0; restarts < RESTARTS_MAX; restarts++) {
       const takeBack = commands.mark();
       try {
-        return job.refuse?.(commands) ?? job.combine(await this.takeSteps(job, commands));
+        return job.reject?.(commands) ?? job.combine(await this.takeSteps(job, commands));
       } catch (error) {
         takeBack();
         if (error instanceof MissingCopy) await this.copy(error.keys, copies, at);

@@ -105,14 +105,14 @@ export class ScriptedCommands {
     }
     try {
       const plan = checked(known.plan(args, this.session), this.session);
-      return this.carryOut(name, args, plan);
+      return this.runPlan(name, args, plan);
     } catch (error) {
       if (error instanceof MissingCopy || error instanceof AskedOutside) throw error;
       return argumentErrorReply(name, error);
     }
   }
 
-  private carryOut(name: string, args: readonly Buffer[], plan: Plan): Reply {
+  private runPlan(name: string, args: readonly Buffer[], plan: Plan): Reply {
     if (plan.does === 'answer') return plan.reply;
     if (plan.does === 'script') return this.runJob(plan.job);
     if (plan.does !== 'wait') return this.execute(plan);

@@ -13,7 +13,7 @@ export const transactionJob = (
   plans: readonly (EntryPlan | ScriptPlan)[],
   watched: readonly Pick<WatchedKey, 'key' | 'version'>[],
 ): ScriptJob => ({
-  refuse: (commands) => (watched.some(({ key, version }) => commands.versionOf(key) !== version) ? CHANGED : null),
+  reject: (commands) => (watched.some(({ key, version }) => commands.versionOf(key) !== version) ? CHANGED : null),
   steps: plans.map(
     (plan) => (commands) => (plan.does === 'script' ? commands.runJob(plan.job) : commands.execute(plan)),
   ),

@@ -1,5 +1,5 @@
 import { asLogTime, assert, hashKey, slotOf, type LogTime } from '#kernel';
-import type { LeavingEntry } from '#wire';
+import type { EntryToArchive } from '#wire';
 import { ArchiveQueue, copyOfEntry, sizeOfEntry } from './archive-queue.js';
 import type { Slot } from '../memory/slot.js';
 import type { Entry } from '../state/view-query.js';
@@ -25,7 +25,7 @@ interface Due {
  * Entries that leave a view since they have expired or had to make room. With an archive they stay, invisible, until the archive has them: those in the index
  * there, and those that were overwritten, deleted or evicted in a queue.
  */
-export class Departures {
+export class Removals {
   private readonly queue: ArchiveQueue | null;
 
   constructor(
@@ -55,7 +55,7 @@ export class Departures {
    * has expired by then, or else in the queue. Null: nothing is, or the view has no archive. What the archive has of the key is older, unless it is
    * this one.
    */
-  leaving(key: Uint8Array, time: LogTime): LeavingEntry | null {
+  awaitingArchive(key: Uint8Array, time: LogTime): EntryToArchive | null {
     if (this.queue === null) return null;
     const hash = hashKey(key);
     const stored = this.state.slots[slotOf(hash)]?.lookUp(hash, key) ?? null;
@@ -117,7 +117,7 @@ export class Departures {
    * Copies of entries that the archive is to have next: first those in the queue, then those in the index, earliest first; of one key in the order in which
    * they were written. All of them stay until `archived` is called with them, and are given again if it is not.
    */
-  toArchive({ max, bytesMax, isOverdue }: ArchiveBatchLimits): readonly LeavingEntry[] {
+  toArchive({ max, bytesMax, isOverdue }: ArchiveBatchLimits): readonly EntryToArchive[] {
     assert(this.queue !== null, 'a view without an archive');
     const { state } = this;
     const batch = this.queue.first({ max, bytesMax });
@@ -140,7 +140,7 @@ export class Departures {
   }
 
   /** The archive has these, which `toArchive` gave last. Returns how many left memory because they had expired, and not to make room. */
-  archived(batch: readonly LeavingEntry[]): number {
+  archived(batch: readonly EntryToArchive[]): number {
     let expired = 0;
     for (const entry of batch) {
       if (this.queue!.oldest === entry) this.queue!.shift();

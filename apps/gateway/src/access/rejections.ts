@@ -1,14 +1,14 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { systemClock } from '#kernel';
 import { Metrics, TidelineLogger } from '#platform';
-import type { RefusalReport } from './user.js';
+import type { RejectionReport } from './user.js';
 
 const LOG_EVERY_MS = 1000;
 const REMEMBERED_MAX = 10_000;
 
 /** Counts who is refused, and logs it once a second for each user and reason. */
 @Injectable()
-export class Refusals {
+export class Rejections {
   private readonly loggedMs = new Map<string, number>();
 
   constructor(
@@ -16,7 +16,7 @@ export class Refusals {
     @Inject(TidelineLogger) private readonly logger: TidelineLogger,
   ) {}
 
-  report({ door, reason, name, message }: RefusalReport): void {
+  report({ door, reason, name, message }: RejectionReport): void {
     this.metrics.counter('tideline_access_denied_total').inc({ door, reason });
     const key = `${reason} ${name}`;
     const nowMs = systemClock.monotonicMs();

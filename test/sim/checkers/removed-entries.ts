@@ -5,7 +5,7 @@ import { must } from '../violation.js';
  * 29: an entry of a view with an archive that was acknowledged, and that nobody overwrites or deletes, is live or has departed: a read that looks back finds
  * it at any time, through any gateway, whatever becomes of the archive. And it finds what was written.
  */
-export class DepartedEntriesChecker {
+export class RemovedEntriesChecker {
   /** Looks that found what had gone: on its way to the archive, or in it. */
   waiting = 0;
   archived = 0;
@@ -24,14 +24,14 @@ export class DepartedEntriesChecker {
   /** `who`: for the message. */
   looked(
     key: string,
-    { entry, departed = null }: Pick<EntryRead, 'entry' | 'departed'>,
+    { entry, removed = null }: Pick<EntryRead, 'entry' | 'removed'>,
     invokedAt: number,
     who: string,
   ): void {
-    must(entry === null || departed === null, 29, () => `${who} finds key ${key} live and departed`);
+    must(entry === null || removed === null, 29, () => `${who} finds key ${key} live and departed`);
     const written = this.written.get(key);
     if (written === undefined || written.at >= invokedAt) return;
-    const found = entry ?? departed;
+    const found = entry ?? removed;
     must(
       found !== null,
       29,
@@ -42,8 +42,8 @@ export class DepartedEntriesChecker {
       29,
       () => `${who} finds key ${key} with what was not written under it`,
     );
-    if (departed === null) return;
-    if (departed.archivedAt === null) this.waiting++;
+    if (removed === null) return;
+    if (removed.archivedAt === null) this.waiting++;
     else this.archived++;
   }
 }
