@@ -2,14 +2,14 @@ import { defineConfig } from 'vite';
 
 export default defineConfig({
   root: import.meta.dirname,
-  // Relative: the console also works below a path of a proxy.
+  // A relative base lets the console work behind a proxy's path prefix.
   base: './',
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
   build: {
     outDir: '../../dist/console',
     emptyOutDir: true,
     target: 'es2023',
-    // Data URLs are no part of what the content policy allows.
+    // The content security policy allows no data URLs.
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
   },

@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
 import { parseExact } from './exact-json';
 
-/** An error that the server answered (RFC 9457), or the reason why it could not be asked. */
+/** An error that the server answered (RFC 9457), or a failure to reach the server. */
 export class Problem extends Error {
   constructor(
     message: string,
@@ -19,16 +19,16 @@ export interface Answer<T> {
   readonly headers: Headers;
 }
 
-/** When the server was last heard, since when it does not answer; null: it does. */
+/** The time of the server's last answer while it is unreachable; null while it answers. */
 export const silentSince = signal<number | null>(null);
 let heardAt = Date.now();
-/** Set when a request was not allowed for want of a login. */
+/** Whether a request was rejected with status 401. */
 export const loginNeeded = signal(false);
 /** The name of the user who is logged in; empty while there are no users. */
 export const user = signal('');
-/** How often somebody has logged in: what was refused before is asked for again. */
+/** The number of logins so far. Pages load their data again when it changes. */
 export const logins = signal(0);
-/** Log time less the time of this machine, as last heard: lifetimes are counted by the server's clock. */
+/** The log time of the last answer minus the browser's time. Countdowns to expiry use the server's clock. */
 export const clockSkewMs = signal(0);
 
 const TIMEOUT_MS = 15_000;
@@ -41,12 +41,12 @@ const problemOf = async (response: Response): Promise<Problem> => {
   return new Problem(detail, code, response.status, outcome as Problem['outcome'], details);
 };
 
-/** Relative to the page, which may lie below a path of a proxy. @throws (rejects) Problem */
+/** Sends a request. The path is relative to the page, which a proxy may serve below a prefix. @throws (rejects) Problem */
 export const ask = async (path: string, init: RequestInit = {}): Promise<Response> => {
   const isWrite = init.method !== undefined && init.method !== 'GET';
   let response: Response;
   try {
-    // An entry whose lifetime was changed has the ETag it had: a browser would show the headers it kept.
+    // An entry keeps its ETag when its time to live changes, so a browser's cache would show stale headers.
     response = await fetch(`.${path}`, { cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS), ...init });
   } catch (error) {
     if (init.signal?.aborted) throw error;
@@ -85,6 +85,6 @@ export const send = async <T>(
   return (text === '' ? null : parseExact(text)) as T;
 };
 
-/** A key in a path: bytes that no browser takes for `..`. */
+/** Returns the path of an entry. The key is in base64url, so that no browser takes it for `..`. */
 export const keyPath = (view: string, key: string, rest = ''): string =>
   `/v1/views/${encodeURIComponent(view)}/entries/${key}${rest}?keyEncoding=base64url`;

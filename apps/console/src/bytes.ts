@@ -9,10 +9,10 @@ const toBase64 = (bytes: Uint8Array): string => {
 
 const toUrl = (base64: string): string => base64.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 
-/** Bytes that a Base64 text stands for. */
+/** Returns the number of bytes that a Base64 text encodes. */
 export const sizeOfBase64 = (base64: string): number => Math.floor((base64.replace(/=+$/, '').length * 3) / 4);
 
-/** The key of a record or an entry as addresses have it (base64url); null: it has none. */
+/** Returns the key of a record or an entry in base64url, as URLs have it; null if there is no key. */
 export const keyOf = (item: { readonly key?: string | null; readonly keyBase64?: string }): string | null => {
   if (item.keyBase64 !== undefined) return toUrl(item.keyBase64);
   return typeof item.key === 'string' ? keyOfText(item.key) : null;
@@ -20,11 +20,11 @@ export const keyOf = (item: { readonly key?: string | null; readonly keyBase64?:
 
 export const keyOfText = (text: string): string => toUrl(toBase64(new TextEncoder().encode(text)));
 
-/** Behind all keys that begin so, as Base64: no text has this byte. */
+/** Returns, in Base64, a key that sorts after all keys in the folder: UTF-8 never contains the byte 0xff. */
 export const behindFolder = (folder: string): string =>
   toBase64(new Uint8Array([...new TextEncoder().encode(folder), 0xff]));
 
-/** A key for people: text with what would not be seen made visible, other bytes as hex. */
+/** Formats a key for display: text with its invisible characters escaped, other bytes as hex. */
 export const keyText = (key: string): string => {
   const bytes = ofBase64(key);
   try {
@@ -39,7 +39,7 @@ export const keyText = (key: string): string => {
   }
 };
 
-/** The text itself, to be sent again; null: it is none. */
+/** Returns the key as unescaped text; null if it is not valid UTF-8. */
 export const plainKey = (key: string): string | null => {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(ofBase64(key));
@@ -53,6 +53,6 @@ export interface ShownValue {
   readonly valueBase64?: string;
 }
 
-/** The Base64 of a value that is no text. Text may have it as well, where its content type is wrong. */
+/** Returns the Base64 of a binary value. A text with a wrong content type may have both fields, and counts as text. */
 export const bytesOnly = ({ value, valueBase64 }: ShownValue): string | undefined =>
   value === undefined ? valueBase64 : undefined;

@@ -7,7 +7,7 @@ export interface Partition {
   readonly term: number;
   readonly replicas: readonly number[];
   readonly learners: readonly number[];
-  /** Null, as where the log begins: nobody could tell in time. */
+  /** Null if no node answered in time. The same holds for `logStartOffset`. */
   readonly commitOffset: number | null;
   readonly logStartOffset: number | null;
 }
@@ -106,19 +106,19 @@ export const topics = signal<readonly Topic[] | null>(null);
 export const views = signal<readonly View[] | null>(null);
 export const cluster = signal<Cluster | null>(null);
 export const checks = signal<readonly Check[] | null>(null);
-/** Why the last answer did not come. */
+/** The error of each resource whose last request failed. */
 export const problems = signal<Partial<Record<'topics' | 'views' | 'cluster', Problem>>>({});
-/** Records a second, the last minutes, newest last; by topic. */
+/** Records per second in the last minutes, by topic, newest last. */
 export const rates = signal<ReadonlyMap<string, readonly number[]>>(new Map());
-/** Records that are not yet in a view, the last minutes, newest last; by view. */
+/** Records not yet applied in the last minutes, by view, newest last. */
 export const lags = signal<ReadonlyMap<string, readonly number[]>>(new Map());
 
 const EVERY_MS = 2000;
-/** Pauses are so many times as long as it takes to answer. */
+/** The pause between two polls is at least this multiple of the time that a poll took. */
 const ASKING_SHARE = 5;
 const RATES_KEPT = 60;
 
-/** Records written to the topic; the last known number while a partition does not say its own. */
+/** Returns the sum of the topic's commit offsets, or the previous sum while one of them is unknown. */
 const written = ({ name, partitions }: Topic): number =>
   partitions.some(({ commitOffset }) => commitOffset === null)
     ? (before?.offsets.get(name) ?? 0)
@@ -141,7 +141,7 @@ const measure = (list: readonly Topic[]): void => {
   before = { at, offsets };
 };
 
-/** Once now; what one part cannot say, or this user may not know, does not hold up the others. */
+/** Polls the cluster once. A resource that fails, or that the user may not read, does not affect the other resources. */
 export const refresh = async (): Promise<void> => {
   const failed: { [part in keyof typeof problems.value]: Problem } = {};
   const part = async <T>(name: keyof typeof failed, take: (data: T) => void): Promise<void> => {
@@ -171,12 +171,12 @@ export const refresh = async (): Promise<void> => {
   problems.value = failed;
 };
 
-/** While the tab is seen, and at once when it is seen again. */
+/** Polls while the tab is visible, and immediately when it becomes visible again. */
 export const keepFresh = (): void => {
   const run = async (): Promise<void> => {
     const began = performance.now();
     if (!document.hidden) await refresh();
-    // A cluster of many partitions, or a busy one, is asked less often.
+    // A large or busy cluster is polled less often.
     setTimeout(() => void run(), Math.max(EVERY_MS, ASKING_SHARE * (performance.now() - began)));
   };
   void run();

@@ -1,10 +1,10 @@
 import { user } from './api';
 import type { RecordFilter } from './filter';
 
-/** One word for a shell, whatever is in it. */
+/** Quotes a text as one shell word. */
 const word = (text: string): string => (/^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
-/** Commands that do the same in a shell; null where there is none. */
+/** Commands that repeat what a page shows; null where a tool has no such command. */
 export interface Commands {
   readonly curl: string;
   readonly tideline: string | null;
@@ -16,7 +16,7 @@ const curl = (path: string): string => {
   return `curl ${login}${word(new URL(`.${path}`, location.href).href)}`;
 };
 
-/** `key`: as text; null: it is none. */
+/** `key` is the key as text, or null if it is binary. */
 export const entryCommands = (path: string, view: string, key: string | null): Commands => ({
   curl: curl(path),
   tideline: key === null ? null : `npx tideline get ${word(key)} --view ${view}`,
@@ -29,7 +29,7 @@ export const recordCommands = (topic: string, partition: number, offset: number)
   typescript: `await client.fetch(${JSON.stringify(topic)}, { partition: ${partition}, from: ${offset} });`,
 });
 
-/** `path`: of the search that the page shows. */
+/** `path` is the URL of the search that the page shows. */
 export const logCommands = (path: string, topic: string, filter: RecordFilter): Commands => {
   const { contains, key, keyPrefix, type, where } = filter;
   const options = Object.entries({ key, prefix: keyPrefix, type, where }).flatMap(([name, given]) =>

@@ -3,10 +3,10 @@ export interface Line {
   readonly text: string;
 }
 
-/** Lines beyond which two texts are shown one after the other, since comparing takes the product of both. */
+/** Longer texts are shown one after the other, since the cost of comparing is the product of their line counts. */
 const LINES_MAX = 2000;
 
-/** Compares two texts line by line. The longest common run of lines stays. */
+/** Compares two texts line by line, by their longest common subsequence. */
 export const difference = (before: string, after: string): readonly Line[] => {
   const a = before.split('\n');
   const b = after.split('\n');

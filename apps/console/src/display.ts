@@ -3,7 +3,7 @@ import { bytesOnly, sizeOfBase64, type ShownValue } from './bytes';
 import { textOf } from './exact-json';
 import { timeOf } from './time-field';
 
-/** Times are shown in UTC, or as the browser's place has them. */
+/** Whether times are shown in UTC rather than in the browser's time zone. */
 export const inUtc = signal(localStorage.getItem('time') !== 'local');
 
 const two = (n: number): string => String(n).padStart(2, '0');
@@ -27,7 +27,7 @@ const counts = new Intl.NumberFormat('en');
 export const countText = (count: number): string => counts.format(count);
 const smallFigures = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 const largeFigures = new Intl.NumberFormat('en', { maximumSignificantDigits: 3, notation: 'compact' });
-/** A measured value in at most five characters: `0.42`, `1,204`, `12.8K`. */
+/** Formats a measured value in at most five characters: `0.42`, `1,204`, `12.8K`. */
 export const figureText = (value: number): string => {
   if (value < 100) return smallFigures.format(value);
   return value < 10_000 ? countText(Math.round(value)) : largeFigures.format(value);
@@ -41,7 +41,7 @@ export const sizeText = (bytes: number): string => {
   return `${unit === 0 || size >= 100 ? Math.round(size) : size.toFixed(1)} ${units[unit]}`;
 };
 
-/** How long: `0:27`, `3 h 20 min`, `12 days`. */
+/** Formats a duration: `0:27`, `3 h 20 min`, `12 days`. */
 export const spanText = (ms: number): string => {
   const seconds = Math.max(0, Math.ceil(ms / 1000));
   if (seconds < 3600) return `${Math.floor(seconds / 60)}:${two(seconds % 60)}`;
@@ -52,7 +52,7 @@ export const spanText = (ms: number): string => {
 /** Characters of a value in a row of a list. */
 const ROW_TEXT = 240;
 
-/** A value on one line. */
+/** Formats a value on one line. */
 export const valueLine = (item: ShownValue): string => {
   const bytes = bytesOnly(item);
   if (bytes !== undefined) return `${sizeText(sizeOfBase64(bytes))} of bytes`;

@@ -4,7 +4,7 @@ import { behindFolder, keyOf } from './bytes';
 import { ROW_HEIGHT } from './parts/rows';
 import { path } from './record-log';
 
-/** Entries are listed by key, as folders of keys that begin alike, or with those that expire soonest first. */
+/** Entries are listed by key, as folders of keys with a common prefix, or by expiry time. */
 export type ListOrder = 'keys' | 'tree' | 'expiry';
 
 export interface Entry {
@@ -14,10 +14,10 @@ export interface Entry {
   readonly valueBase64?: string;
   readonly offset?: number;
   readonly expiresAt?: string;
-  /** The common beginning of the keys that this row stands for; its own key comes behind them. */
+  /** The common prefix of the keys that this row stands for. The row's own key sorts after them. */
   readonly folder?: string;
   keys?: number;
-  /** There may be more of them. */
+  /** Whether the folder may have more keys than were counted. */
   isCut?: boolean;
 }
 
@@ -28,18 +28,18 @@ interface Page {
 
 const PAGE = 200;
 export const ENTRIES_MAX = 10_000;
-/** Entries that are sorted by their expiry. */
+/** The most entries that are read to be sorted by expiry. */
 export const SORTED_MAX = 5000;
 const SORTED_PAGE = 1000;
 const REFRESH_MS = 2000;
-/** Entries read again at a time: those on the screen. */
+/** Entries read by one refresh: enough to fill the screen. */
 const REFRESHED = 60;
-/** Requests for the rows of a tree at a time: each passes one large folder. */
+/** The most requests for one page of the tree. Each request skips one large folder. */
 const FOLDERS_AT_ONCE = 20;
 
 type Read = (after: string | null, limit: number) => Promise<Page>;
 
-/** `carts/` of `carts/7`, `user:` of `user:7:name`. */
+/** Returns the next level of a key: `carts/` of `carts/7`, `user:` of `user:7:name`. */
 const folderOf = ({ key = '' }: Entry, prefix: string): string | null => {
   const end = key.slice(prefix.length).search(/[/:]./s);
   return end < 0 ? null : key.slice(0, prefix.length + end + 1);
@@ -80,7 +80,7 @@ const readByExpiry = async (read: Read): Promise<Page> => {
 const NOT_BEGUN = new AbortController();
 NOT_BEGUN.abort();
 
-/** Entries of a view, page by page; those on the screen are read again every two seconds. */
+/** Loads the entries of a view page by page, and refreshes the visible rows every two seconds. */
 export const useEntries = (view: string, prefix: string, order: ListOrder) => {
   const [entries, setEntries] = useState<readonly Entry[]>([]);
   const [problem, setProblem] = useState<Problem | null>(null);
@@ -110,7 +110,7 @@ export const useEntries = (view: string, prefix: string, order: ListOrder) => {
     } catch (error) {
       if (error instanceof Problem && !signal.aborted) setProblem(error);
     } finally {
-      // A request for another prefix has been aborted, and says nothing of this one.
+      // An aborted request belongs to an earlier prefix, and must not clear the flag of the current one.
       if (!signal.aborted) busy.current = false;
     }
   };
@@ -123,7 +123,7 @@ export const useEntries = (view: string, prefix: string, order: ListOrder) => {
       setEntries(shown.current);
       setComplete(page.cursor === null);
     });
-  /** Reads the rows on the screen again. Those before and after them stay. */
+  /** Reads the visible rows again. The rows before and after them stay. */
   const refresh = (): Promise<void> =>
     guarded(async () => {
       const all = shown.current;
@@ -133,7 +133,7 @@ export const useEntries = (view: string, prefix: string, order: ListOrder) => {
       const page = await read(before, REFRESHED);
       const last = page.entries.at(-1);
       const end = page.cursor === null ? all.length : all.findIndex((entry) => keyOf(entry) === keyOf(last!)) + 1;
-      // The last of them was not there before: what follows it is found by its place in the order.
+      // `end` is 0 if the last entry read is new to the list. The rows after it are then dropped, and loaded again on demand.
       const rest = end > 0 ? end : Math.min(all.length, first + REFRESHED);
       if (page.cursor === null) {
         cursor.current = null;

@@ -1,4 +1,4 @@
-/** A number that a double cannot hold, or that was written otherwise than JavaScript would: its text. */
+/** The source text of a number that a double cannot hold, or that JavaScript would print differently. */
 export class ExactNumber {
   constructor(readonly source: string) {}
 }
@@ -10,13 +10,13 @@ const exact: Reviver = (_key, value, context) =>
     ? new ExactNumber(context.source)
     : value;
 
-/** Digits that may not survive: most texts have none, and are parsed faster. */
+/** Matches numbers that parsing may change. Most texts have none, and are parsed without the slow reviver. */
 const SUSPECT = /\d{16}|\d\.\d*0\b|\d[eE]/;
 
 export const parseExact = (text: string): unknown =>
   SUSPECT.test(text) ? JSON.parse(text, exact as Parameters<typeof JSON.parse>[1]) : JSON.parse(text);
 
-/** JSON text with numbers as they were; `indent` spaces a level, 0: on one line. */
+/** Returns JSON text with numbers in their original form. `indent` is the spaces per level; 0 gives one line. */
 export const textOf = (value: unknown, indent = 0, depth = 0): string => {
   if (value instanceof ExactNumber) return value.source;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'null';

@@ -1,6 +1,6 @@
 /**
- * What a filter line says: `key:order-1 type:placed item=tea qty>1 some words`, by the names that the routes for records have for it. `key:order-*` is a
- * prefix. Words stand together, somewhere in the record; what is in quotes, as in JSON, is a word whatever it looks like.
+ * A parsed filter line such as `key:order-1 type:placed item=tea qty>1 some words`. Fields are named like the routes' parameters.
+ * `key:order-*` is a prefix. The plain words form one phrase to search for. Text in JSON quotes always counts as a plain word.
  */
 export interface RecordFilter {
   readonly key: string | null;
@@ -40,7 +40,7 @@ export const parseFilter = (line: string): RecordFilter => {
   return { key, keyPrefix, type, contains: words.join(' ') || null, where: conditions.join(' ') || null };
 };
 
-/** A member further inside of a value; undefined: there is none. */
+/** Returns the nested member of a value at `path`, or undefined. */
 export const memberAt = (value: unknown, path: readonly string[]): unknown => {
   let at = value;
   for (const name of path) {

@@ -12,7 +12,7 @@ const topicNamed = async (name: string, settings: object): Promise<void> => {
 
 export const BRIEF = { view: 'sessions', key: 'ada' };
 
-/** An entry that expires in 30 s, in a view with an archive. */
+/** Writes an entry that expires in 30 s to a view with an archive. */
 export const writeBriefEntry = async (idempotencyKey: string): Promise<{ partition: number; offset: number }> => {
   await topicNamed(BRIEF.view, { view: { archive: true } });
   const body = JSON.stringify({ user: 'Ada', cart: ['tea', 'rice'] });
@@ -20,7 +20,7 @@ export const writeBriefEntry = async (idempotencyKey: string): Promise<{ partiti
   return send('PUT', path, body, { 'content-type': 'application/json', 'idempotency-key': idempotencyKey });
 };
 
-/** Orders that are placed, and most of them paid and sent. */
+/** Writes the events of sample orders: all are placed, some are also paid and sent. */
 export const writeSampleOrders = async (idempotencyKey: string): Promise<{ partition: number; lastOffset: number }> => {
   await topicNamed('orders', { partitions: 8 });
   const records = Array.from({ length: SAMPLE_ORDERS }, (_, i) => {

@@ -6,7 +6,7 @@ const NOON = Date.parse('2026-03-01T12:00:00.000Z');
 
 type Values = readonly (number | null)[];
 
-/** `seconds`: from noon to the last values. */
+/** `seconds` is the time from noon to the newest values. */
 const node = (id: number, seconds: number, values: Readonly<Record<string, Values>>): NodeHistory => ({
   node: id,
   stepMs: STEP_MS,

@@ -1,4 +1,4 @@
-/** How the figures of several nodes, topics, views or groups become one; the names are those of `GET /v1/history`. */
+/** The way to combine each series over nodes, topics, views or groups. The names are those of `GET /v1/history`. */
 const COMBINE = {
   recordsIn: 'sum',
   recordsOut: 'sum',
@@ -20,16 +20,16 @@ export type SeriesName = keyof typeof COMBINE;
 
 /** The answer of one node to `GET /v1/history`. */
 export interface NodeHistory {
-  /** Null: a gateway by itself. */
+  /** Null for a gateway that runs as a process of its own. */
   readonly node: number | null;
   readonly stepMs: number;
-  /** When the last values were taken. */
+  /** The time of the newest values. */
   readonly at: string;
   readonly series: readonly {
     readonly name: string;
     /** The topic, view or group; null: the whole node. */
     readonly of: string | null;
-    /** Oldest first; null: there was none. */
+    /** The values, oldest first; null for a step without a value. */
     readonly values: readonly (number | null)[];
   }[];
 }
@@ -48,7 +48,7 @@ export interface MergedHistory {
 }
 
 const VALUES_MAX = 360;
-/** Five minutes: the charts of a node that has just started are not stretched further. */
+/** Five minutes of values: the shortest time axis, for a node that has just started. */
 const VALUES_MIN = 30;
 
 const combined = (name: SeriesName, one: number | null, other: number): number => {
@@ -57,13 +57,14 @@ const combined = (name: SeriesName, one: number | null, other: number): number =
   return COMBINE[name] === 'highest' ? Math.max(one, other) : Math.min(one, other);
 };
 
-/** Puts the values of nodes side by side by the time at which they were taken. All nodes take them in the same steps, but not at the same moment. */
+/** Aligns the values of several nodes by time. All nodes sample at the same interval, but not at the same moment. */
 export const mergeHistories = (nodes: readonly NodeHistory[]): MergedHistory => {
   if (nodes.length === 0) return { times: [], values: () => [] };
   const [{ stepMs }] = nodes;
   const placed = nodes.map(({ at, series }) => ({ series, last: Math.floor(Date.parse(at) / stepMs) }));
   const lasts = placed.map(({ last }) => last);
-  // A sum that lacks some nodes would seem to fall: the newest and the oldest step are shown when all have them. A node whose clock is wrong is not waited for.
+  // A sum that lacks some nodes would seem to fall, so the newest and the oldest step are shown only if all nodes have them. At most one
+  // step is dropped, in case a node's clock is wrong.
   const end = Math.max(Math.min(...lasts), Math.max(...lasts) - 1);
   const firsts = placed.map(({ series, last }) => last + 1 - (series[0]?.values.length ?? 0));
   const oldest = Math.min(Math.max(...firsts), Math.min(...firsts) + 1);
@@ -87,7 +88,7 @@ export const mergeHistories = (nodes: readonly NodeHistory[]): MergedHistory => 
   };
 };
 
-/** The lowest free room and the highest of all others; null: there is no value. */
+/** Returns the lowest value of free disk space, and the highest of any other series; null if there is no value. */
 export const worstOf = (name: SeriesName, values: readonly (number | null)[]): number | null => {
   const known = values.filter((value) => value !== null);
   if (known.length === 0) return null;

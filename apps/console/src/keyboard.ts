@@ -1,4 +1,4 @@
-/** Keys that work everywhere; what they act on says so by an attribute. */
+/** The global keyboard shortcuts. Their targets are marked with `data-` attributes. */
 export const KEYS: readonly (readonly [string, string])[] = [
   ['Ctrl K', 'search, or go to a page, a topic or a key'],
   ['/', 'to the filter'],

@@ -2,19 +2,19 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { Problem, logins } from './api';
 
 export interface Loaded<T> {
-  /** The last that came; kept while something newer is on its way, and when it does not come. */
+  /** The last result. It is kept while a newer one loads, and when reloading fails. */
   readonly data: T | null;
   readonly problem: Problem | null;
-  /** It has taken so long that one should see it. */
+  /** Whether loading has taken long enough to show an indicator. */
   readonly slow: boolean;
   reload(): void;
 }
 
 const SLOW_MS = 300;
-/** Time until the next attempt after no answer at all. */
+/** Time until the next attempt when the server was unreachable. */
 const RETRY_MS = 3000;
 
-/** Returns what `load` gives, and loads again when `name` changes and every `everyMs` while the tab is seen. */
+/** Returns the result of `load`. Loads again when `name` changes, and every `everyMs` while the tab is visible. */
 export const useLoaded = <T>(
   name: string,
   load: (signal: AbortSignal) => Promise<T>,
@@ -37,7 +37,7 @@ export const useLoaded = <T>(
       let againMs = everyMs;
       const slow = setTimeout(() => setState((old) => ({ ...old, slow: true })), SLOW_MS);
       try {
-        // A tab that was opened behind others loads once, too.
+        // A tab that was opened in the background loads once, too.
         const data = document.hidden && isLoaded ? null : await latest.current(ended.signal);
         if (ended.signal.aborted) return;
         isLoaded = true;

@@ -156,7 +156,7 @@ const App = (): JSX.Element => (
   </>
 );
 
-/** Where the focus went with the page that had it, the next Tab leads into the new one. */
+/** When navigation removes the focused element, the focus moves to the new page, so that Tab continues there. */
 let pathBefore = route.value.path.join('/');
 effect(() => {
   const path = route.value.path.join('/');

@@ -18,7 +18,7 @@ export const PAGES: readonly (readonly [string, readonly string[]])[] = [
   ['Users', ['users']],
 ];
 
-/** Where the typed text may lead, best first. */
+/** Returns the links that match the typed text, best first. */
 const placesFor = (text: string): (readonly [string, string])[] => {
   const places: (readonly [string, string])[] = [
     ...PAGES.map(([name, to]) => [name, link(to)] as const),
@@ -40,7 +40,7 @@ const placesFor = (text: string): (readonly [string, string])[] => {
   return [...found, ...keys, ...searches];
 };
 
-/** One line to go anywhere. */
+/** Shows the command palette: a search field that leads to any page, topic or key. */
 export const Palette = ({ onClose }: { onClose: () => void }): JSX.Element => {
   const [text, setText] = useState('');
   const [at, setAt] = useState(0);

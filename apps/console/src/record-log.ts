@@ -22,39 +22,39 @@ interface SearchPage {
   readonly total: number;
 }
 
-/** Rows in memory, seen ones and those that wait while the page is paused. */
+/** The most rows that are shown, and the most that are buffered while the log is paused. */
 export const ROWS_MAX = 10_000;
 const PAGE = 100;
 const RETRY_MS_MAX = 10_000;
-/** New rows are shown this often, or less where it takes the browser long to draw them. */
+/** The shortest time between two updates of the rows. It grows when the browser is slow to draw them. */
 const SHOW_EVERY_MS = 100;
 const DRAWING_SHARE = 3;
-/** More at a time do not stand out. */
+/** New rows are highlighted only if no more than this many arrive at once. */
 const STANDING_OUT_MAX = 10;
 
 type State = 'live' | 'paused' | 'connecting' | 'closed';
 
 /**
- * A topic's log, newest first: what is there by search, what comes by a tail that begins where the search did. Paused, new rows wait; when too many do, the
- * stream is closed and its position kept, and goes on from there later. So nothing is lost, and the page does not grow.
+ * A topic's log, newest first. A search loads the existing records, and a tail adds the records that follow them.
+ * While the log is paused, new rows are buffered. A full buffer closes the stream, which later resumes at its position.
  */
 export class RecordLog {
   readonly rows = signal<readonly LogRow[]>([]);
-  /** So many of the first rows have just come. */
+  /** The number of rows at the top that are highlighted as new. */
   readonly arrived = signal(0);
-  /** Rows that wait while it is paused. */
+  /** The number of rows buffered during a pause. */
   readonly waiting = signal(0);
   readonly state = signal<State>('connecting');
-  /** Why there is no stream, or the search stopped. */
+  /** The error that ended the stream or the search. */
   readonly problem = signal<Problem | null>(null);
   readonly searching = signal(false);
   readonly progress = signal<{ readonly searched: number; readonly total: number } | null>(null);
-  /** All that is older has been shown. */
+  /** Whether the search has reached the start of the log. */
   readonly complete = signal(false);
 
   private pending: LogRow[] = [];
   private position = '';
-  /** Where the search goes on; empty: it is not known yet where it begins. */
+  /** The cursor of the search; empty until its start is known, null at its end. */
   private cursor: string | null = '';
   private readonly whole = new AbortController();
   private stream: AbortController | null = null;
@@ -78,7 +78,6 @@ export class RecordLog {
     this.arrived.value = 0;
   }
 
-  /** Goes on where it was paused. */
   resume(): void {
     this.state.value = 'connecting';
     this.show();
@@ -86,7 +85,7 @@ export class RecordLog {
     else this.state.value = 'live';
   }
 
-  /** Leaves out what came meanwhile. */
+  /** Starts again at the end of the log, and drops the buffered rows. */
   async jumpToNow(): Promise<void> {
     this.stream?.abort();
     this.stream = null;
@@ -100,7 +99,7 @@ export class RecordLog {
     await this.start();
   }
 
-  /** Offsets that the stream has not come to yet. 0 where the server leaves records out: then its position follows only now and then. */
+  /** Returns the stream's lag in offsets. With a filter it is 0, since the server then reports the position only now and then. */
   behind(ends: TopicEnds['partitions']): number {
     if (Object.values(this.query.filter).some((part) => part !== null)) return 0;
     const seen = new Map(this.position.split(',').map((text) => text.split(':') as [string, string]));
@@ -110,7 +109,7 @@ export class RecordLog {
     }, 0);
   }
 
-  /** More of what is older. */
+  /** Loads the next page of older records. */
   async older(): Promise<void> {
     if (this.cursor === '' || this.searching.value || this.complete.value || this.rows.value.length >= ROWS_MAX) return;
     this.searching.value = true;
@@ -203,7 +202,7 @@ export class RecordLog {
       if (this.pending.length >= ROWS_MAX) this.stopStream();
       return;
     }
-    // At a high rate only the newest of them will ever be seen.
+    // At a high rate only the newest rows are ever shown.
     if (this.pending.length > 2 * ROWS_MAX) this.pending = this.pending.slice(-ROWS_MAX);
     this.showing ??= setTimeout(() => this.show(), this.showEveryMs);
   }
@@ -241,7 +240,7 @@ export class RecordLog {
   };
 }
 
-/** Every record begins so: `{"partition":3,"offset":1042,`. */
+/** Reads the position without parsing the record, which always begins like `{"partition":3,"offset":1042,`. */
 const positionOf = (data: string): string => {
   const [, partition, offset] = /^\{"partition":(\d+),"offset":(\d+)/.exec(data) ?? [];
   return `${partition}:${offset}`;

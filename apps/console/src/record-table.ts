@@ -2,8 +2,8 @@ import { textOf } from './exact-json';
 import type { LogRecord } from './records';
 
 /**
- * Records as the table that `tideline export --log` writes and `tideline import` reads; apps/cli/src/import/record-table.ts draws it. An apostrophe in front
- * keeps a cell text that a spreadsheet would take for a formula.
+ * Records as the CSV that `tideline export --log` writes and `tideline import` reads: see apps/cli/src/import/record-table.ts.
+ * A leading apostrophe keeps a spreadsheet from taking a cell for a formula.
  */
 const HEAD = '\ufeffpartition,offset,timestamp,key,keyBase64,type,value,valueBase64,headers,ttlMs,opBase64\r\n';
 const FORMULA = /^\s*[=+\-@\uff1d\uff0b\uff0d\uff20]|^[\t\r\n']|^$/;
@@ -12,7 +12,7 @@ const quoted = (text: string): string => (/[",;\t\r\n]/.test(text) ? `"${text.re
 const textCell = (text: string | null | undefined): string =>
   text === null || text === undefined ? '' : quoted(FORMULA.test(text) ? `'${text}` : text);
 
-/** The text that is stored. The server shows it as JSON only where the content type says that it is. */
+/** Returns the value's stored text. The server sends a value as parsed JSON only if its content type is JSON. */
 const valueText = ({ value, headers = {} }: LogRecord): string | null => {
   if (value === undefined || value === null) return null;
   const type = Object.entries(headers).find(([name]) => name.toLowerCase() === 'content-type')?.[1];

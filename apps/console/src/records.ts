@@ -17,7 +17,7 @@ export interface LogRecord {
   readonly opBase64?: string;
 }
 
-/** A row of a log. What came from a stream is read when it is looked at: thousands a second pass, and some forty are seen. */
+/** A row of a log. A streamed record is parsed on first use: thousands arrive each second, and about forty are visible. */
 export class LogRow {
   private known: LogRecord | null = null;
 
@@ -36,7 +36,7 @@ export class LogRow {
   }
 }
 
-/** Name of the command of a record that has one: its bytes are a version, a length, the name (see op-v1.ts of the server). */
+/** Returns the name of a record's command, or null. The bytes are a version, a length and the name (op-v1.ts of the server). */
 export const commandOf = ({ opBase64 }: LogRecord): string | null => {
   if (opBase64 === undefined) return null;
   const bytes = atob(opBase64);

@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 
-/** Where the page is: `#/topics/orders?type=placed`. All of a page's state is here, so that a link leads to what is seen. */
+/** The parsed URL fragment: `#/topics/orders?type=placed`. It holds all of a page's state, so that a link restores the page. */
 export interface Route {
   readonly path: readonly string[];
   readonly query: URLSearchParams;
@@ -33,7 +33,7 @@ export const linkWith = (changes: Query): string => {
   return link(path, { ...Object.fromEntries(query), ...changes });
 };
 
-/** `replace`: going back leads past the page as it was. */
+/** Navigates. With `replace`, the current entry of the browser's history is replaced. */
 export const go = (to: string, { replace = false } = {}): void => {
   if (replace) history.replaceState(null, '', to);
   else location.hash = to;

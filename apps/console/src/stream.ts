@@ -19,8 +19,8 @@ const eventOf = (block: string): StreamEvent | null => {
 };
 
 /**
- * Server-Sent Events by `fetch`, piece by piece as they come; resolves when the server closes. EventSource would say neither why a stream could not
- * be had nor that the server ended it. @throws (rejects) Problem; when aborted, whatever the browser says
+ * Reads Server-Sent Events with `fetch`, and resolves when the server closes the stream. EventSource would report neither the cause of a
+ * failure nor a regular end. @throws (rejects) Problem, or the browser's error when aborted
  */
 export const readEvents = async (
   path: string,

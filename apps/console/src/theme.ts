@@ -9,7 +9,7 @@ const darkSystem = matchMedia('(prefers-color-scheme: dark)');
 const systemIsDark = signal(darkSystem.matches);
 darkSystem.addEventListener('change', ({ matches }) => (systemIsDark.value = matches));
 
-/** The theme that is seen: styles follow by themselves, what is drawn on a canvas is drawn again. */
+/** Whether the effective theme is dark. Styles follow it by themselves; canvases must be drawn again. */
 export const isDark = computed(() => (theme.value === 'auto' ? systemIsDark.value : theme.value === 'dark'));
 
 effect(() => {

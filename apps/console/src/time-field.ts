@@ -1,6 +1,6 @@
 const TYPED = /^(\d{4}-\d\d-\d\d)?(?:(?:^|[ T])(\d\d:\d\d(?::\d\d(?:\.\d+)?)?))?$/;
 
-/** A time typed as the page shows times, for an address or the server; without a day it is of today. What has a zone, or is none, stays as it is. */
+/** Converts a typed time to ISO 8601; the day defaults to today. Text that has a zone, or is no time, is only trimmed. */
 export const timeOf = (text: string, shown: { readonly inUtc: boolean; readonly today: string }): string => {
   const typed = text.trim();
   const match = typed === '' ? null : TYPED.exec(typed);

@@ -57,7 +57,7 @@ export const Archive = (): JSX.Element => {
     }),
     REFRESH_MS,
   );
-  // The list does not move while somebody reads it: newer entries wait until they are asked for.
+  // The list does not move while it is read: newer entries appear only on a click.
   const kept = useRef<Page | null>(null);
   const [, showNew] = useState(0);
   if (kept.current === null || kept.current.asked !== latest?.asked || kept.current.entries.length === 0)

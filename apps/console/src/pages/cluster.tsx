@@ -10,13 +10,13 @@ import { useWrite, type Write } from '../parts/write';
 import { go, linkWith, route } from '../route';
 
 const STATES: Readonly<Record<string, 'good' | 'bad'>> = { up: 'good', away: 'bad' };
-/** Partitions shown of a topic before somebody asks for all. */
+/** Partitions shown per topic until the user expands it. */
 const PARTITIONS_SHOWN = 16;
 const MOVES_SHOWN = 8;
 
 interface Action {
   readonly name: string;
-  /** Describes the consequences, for a question before it is done; null: it can be taken back. */
+  /** Describes the consequences for a confirmation dialog; null if the action is reversible and needs none. */
   what(node: ClusterNode): string | null;
   readonly done: string;
   send(path: string): Promise<unknown>;
@@ -110,7 +110,7 @@ const Disk = ({ of: { disk, fullInDays } }: { of: ClusterNode }): JSX.Element =>
   </>
 );
 
-/** Copies on their way to other nodes. */
+/** Lists the copies that are moving to other nodes. */
 const Moves = ({ of: moves }: { of: Cluster['moves'] }): JSX.Element => (
   <div class="notice busy" role="status">
     {moves.slice(0, MOVES_SHOWN).map(({ topic, partition, from, to, percent }) => (
@@ -124,7 +124,7 @@ const Moves = ({ of: moves }: { of: Cluster['moves'] }): JSX.Element => (
   </div>
 );
 
-/** Reports are some seconds old: a copy that keeps up may seem to be behind by what was written since. */
+/** Describes a follower. Reports are seconds old, so a follower that keeps up may seem to lag by the latest writes. */
 const followsText = (last: number, copy: { readonly offset: number } | undefined): string => {
   const behind = copy === undefined ? 0 : Math.max(0, last - copy.offset);
   return behind === 0 ? 'follows' : `follows, ${countText(behind)} behind`;
@@ -213,7 +213,7 @@ const Events = ({ of: events }: { of: Cluster['events'] }): JSX.Element => (
   </section>
 );
 
-/** The last hour of the cluster, or of the node that the address names. */
+/** Shows the last hour of the cluster, or of the node that the URL names. */
 const ClusterCharts = ({ nodes }: { nodes: readonly ClusterNode[] }): JSX.Element => {
   const node = route.value.query.get('node');
   return (

@@ -19,12 +19,12 @@ interface Entry {
   readonly offset: number;
   readonly contentType: string;
   readonly expiresAt: number | null;
-  /** Why it is no longer live. */
+  /** The cause of the entry's removal; null if it is live. */
   readonly removed: string | null;
   readonly text: string | null;
 }
 
-/** The bytes as text if they are some, and as JSON if they call themselves so. */
+/** Decodes the body as text if it is valid UTF-8, and as JSON if its content type says so. */
 const readEntry = async (response: Response): Promise<Entry> => {
   const bytes = new Uint8Array(await response.arrayBuffer());
   const contentType = response.headers.get('content-type') ?? '';
@@ -41,7 +41,7 @@ const readEntry = async (response: Response): Promise<Entry> => {
       try {
         return { ...facts, value: parseExact(text), text };
       } catch {
-        // It says so and is none: it is shown as the text it is.
+        // A value that is not valid JSON despite its content type is shown as text.
       }
     }
     return { ...facts, value: text, text };
@@ -52,7 +52,7 @@ const readEntry = async (response: Response): Promise<Entry> => {
   }
 };
 
-/** Counted by the server's clock. */
+/** Counts down to an entry's expiry by the server's clock. */
 const Expiry = ({ at, onOver }: { at: number; onOver: () => void }): JSX.Element => {
   const [now, setNow] = useState(Date.now());
   const leftMs = at - now - clockSkewMs.value;
@@ -144,7 +144,7 @@ const Editor = ({
 
 const TTL_STEP_MS = 30_000;
 
-/** One entry, beside the list: its value, how long it lives, and its past. */
+/** Shows one entry beside the list: its value, its time to live and its history. */
 export const EntryPanel = ({
   view,
   entryKey,
@@ -157,7 +157,7 @@ export const EntryPanel = ({
   onChange: () => void;
 }): JSX.Element => {
   const { query } = route.value;
-  /** An offset is a moment of one partition, so it is said of this entry alone; a time of the whole list. */
+  /** `version` is an offset in one partition, so it applies to this entry alone. `at` is a time, and applies to the whole list. */
   const at = query.get('version') ?? query.get('at');
   const [editing, setEditing] = useState(false);
   const [changed, setChanged] = useState(0);

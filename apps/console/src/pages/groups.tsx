@@ -76,7 +76,7 @@ export const Groups = (): JSX.Element => {
   );
 };
 
-/** Says where a group without members goes on in a topic. */
+/** Resets the offsets that a group without members has committed in a topic. */
 const Reset = ({ path, topics, onDone }: { path: string; topics: readonly string[]; onDone: () => void }) => {
   const write = useWrite();
   const [asked, setAsked] = useState<{ readonly topic: string; readonly to: 'earliest' | 'latest' } | null>(null);

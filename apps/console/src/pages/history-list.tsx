@@ -29,7 +29,7 @@ const changeText = ({ change, command, expiresAt }: Version, after: Version | un
   if (change === 'none') return `${command ?? 'write'}, without effect`;
   if (change === 'touch') return `${command}: another lifetime`;
   if (change === 'delete') return 'deleted';
-  // Replaced after it had expired, or not at all.
+  // A version has expired if its expiry time came before the next version or, for the newest version, before now.
   const end = after?.logTime ?? Date.now() + clockSkewMs.value;
   const over =
     expiresAt !== undefined && Date.parse(expiresAt) <= end ? `, expired ${timeText(Date.parse(expiresAt))}` : '';
@@ -52,7 +52,7 @@ export const HistoryList = ({
   const [problem, setProblem] = useState<Problem | null>(null);
   const [busy, setBusy] = useState(false);
   const last = pages.at(-1);
-  /** Asks until something is found, or the log ends. */
+  /** Loads pages until a version is found or the log ends. */
   const load = async (before: readonly History[], signal?: AbortSignal): Promise<void> => {
     setBusy(true);
     try {

@@ -4,7 +4,7 @@ import { Problem, loginNeeded, logins, send, user } from '../api';
 import { refresh } from '../cluster-state';
 import { Dialog, Trouble } from '../parts/basics';
 
-/** From now on a cookie says who asks. @throws (rejects) Problem */
+/** Logs in. A cookie authenticates all later requests. @throws (rejects) Problem */
 export const logIn = async (name: string, password: string): Promise<void> => {
   const account = await send<{ user: string }>('POST', '/v1/login', { ...(name && { user: name }), password });
   user.value = account.user;
@@ -13,7 +13,7 @@ export const logIn = async (name: string, password: string): Promise<void> => {
   await refresh();
 };
 
-/** The form lies over the page, which stays as it was. */
+/** Shows the login form in a dialog, so that the page keeps its state. */
 export const Login = (): JSX.Element => {
   const [problem, setProblem] = useState<Problem | null>(null);
   const submit = async (form: HTMLFormElement): Promise<void> => {

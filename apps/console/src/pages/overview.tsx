@@ -37,7 +37,7 @@ const Connect = ({ onClose }: { onClose: () => void }): JSX.Element => {
 export const Overview = (): JSX.Element => {
   const [connecting, setConnecting] = useState(false);
   const write = useWrite();
-  /** Where it leads is there when the topic is known. */
+  /** Returns the click handler of a first step. It refreshes the topics before it navigates, since the target page needs the new topic. */
   const first = (what: string, work: typeof writeBriefEntry | typeof writeSampleOrders, to: string) => async () => {
     if (!(await write.run(what, work))) return;
     await refresh();
@@ -48,7 +48,7 @@ export const Overview = (): JSX.Element => {
   const perSecond = list.reduce((sum, { name }) => sum + (rates.value.get(name)?.at(-1) ?? 0), 0);
   const lists = [...rates.value.values()];
   const length = Math.max(0, ...lists.map((values) => values.length));
-  // A topic that came later has fewer; the newest are last.
+  // A newer topic has fewer samples, so the lists are aligned at their ends.
   const total = Array.from({ length }, (_, i) => lists.reduce((sum, list) => sum + (list.at(i - length) ?? 0), 0));
   const lag = (views.value ?? []).reduce((sum, view) => sum + (view.lag ?? 0), 0);
   const entries = (views.value ?? []).reduce((sum, view) => sum + (view.entries ?? 0), 0);

@@ -27,7 +27,7 @@ const inputOf = ({ record }: LogRow): string => {
   );
 };
 
-/** A JSON value as its text: every digit of it arrives. */
+/** Builds the request body. A JSON value is sent as text, so that its numbers keep every digit. */
 const requestOf = (draft: string): string => {
   const record = parseExact(draft) as { readonly value?: unknown; readonly headers?: object };
   const { value, headers } = record;
@@ -36,7 +36,7 @@ const requestOf = (draft: string): string => {
   return textOf({ records: [{ ...record, value: textOf(value), headers: typed }] });
 };
 
-/** One record, beside the log. */
+/** Shows one record beside the log. */
 export const RecordPanel = ({ row, topic, hasView }: { row: LogRow; topic: string; hasView: boolean }): JSX.Element => {
   const { record, key, position } = row;
   const [draft, setDraft] = useState<string | null>(null);

@@ -133,7 +133,7 @@ const Follow = ({ log, topic, isPast }: { log: RecordLog; topic: Topic; isPast: 
   );
 };
 
-/** @throws (rejects) what to tell of a record that is not there, or not any more */
+/** @throws (rejects) an error to display if the record does not exist or was removed */
 const fetchRecord = async (topic: string, position: string): Promise<LogRow> => {
   const [partition, offset] = position.split(':');
   const query = `partition=${partition}&from=${offset}&limit=1`;
@@ -165,7 +165,7 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
   useEffect(() => {
     setMissing(null);
     if (open === null) return;
-    // The list stands still while a record is open, so that its place stays in sight.
+    // The list is paused while a record is open, so that its row stays visible.
     log.pause();
     if (opened === null)
       void fetchRecord(topic.name, open).then(setFetched, (error: Error) =>

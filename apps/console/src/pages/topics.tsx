@@ -144,7 +144,7 @@ export const Topics = (): JSX.Element => {
   );
 };
 
-/** There are fewer copies than wished until there are as many nodes. */
+/** Formats the number of copies, which is below the configured number while the cluster has too few nodes. */
 const copiesText = ({ copies, partitions }: Topic): string => {
   const fewest = Math.min(...partitions.map(({ replicas }) => replicas.length));
   return fewest < copies ? `${fewest} of ${copies}` : String(copies);

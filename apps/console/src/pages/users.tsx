@@ -96,11 +96,11 @@ const UserForm = ({
 
 const logOut = async (): Promise<void> => {
   await send('DELETE', '/v1/login').catch(() => undefined);
-  // Nothing of what this user could see stays in the page.
+  // Reloading removes all of this user's data from the page.
   location.reload();
 };
 
-/** A question that is asked before something is done. */
+/** An action that the user must confirm. */
 interface Asked {
   readonly title: string;
   readonly yes: string;

@@ -64,7 +64,7 @@ export const Views = (): JSX.Element => (
   </>
 );
 
-/** An entry as it was at a moment, in a row of the list. */
+/** Shows the value that an entry had at a past time, in a row of the list. */
 const Then = ({ view, entryKey, at }: { view: string; entryKey: string; at: string }): JSX.Element => {
   const { data, problem } = useLoaded(`${view} ${entryKey} ${at}`, async (signal) => {
     try {
@@ -85,7 +85,7 @@ const Expires = ({ at }: { at: string }): JSX.Element => {
 
 const SLIDER_STEPS = 1000;
 
-/** Any moment that the log still holds. */
+/** Shows a slider that selects any time that the log still covers. */
 const AsOf = ({ view, at }: { view: View; at: string | null }): JSX.Element => {
   const { data: startMs } = useLoaded(`start of ${view.topic}`, async (signal) => {
     const { data } = await getJson<{ records: LogRecord[] }>(

@@ -47,7 +47,7 @@ export const CopyAs = ({ of: { curl, tideline, typescript } }: { of: Commands })
   </span>
 );
 
-/** A command to be copied. */
+/** Shows a command with a button that copies it. */
 export const Command = ({ text, name = 'Command' }: { text: string; name?: string }): JSX.Element => (
   <div class="command">
     <pre tabIndex={0} aria-label={name}>
@@ -62,7 +62,7 @@ const troubleName = ({ outcome, code }: Problem): string => {
   return code === 'forbidden' ? 'Not allowed' : 'Problem';
 };
 
-/** Shows an error, and what helps. */
+/** Shows an error, with its children as advice. */
 export const Trouble = ({
   problem,
   children,
@@ -77,7 +77,7 @@ export const Trouble = ({
     </div>
   );
 
-/** Lists the problems of the cluster, each with what helps. */
+/** Lists the problems of the cluster. */
 export const Problems = ({
   of: problems,
 }: {
@@ -92,7 +92,7 @@ export const Problems = ({
   </>
 );
 
-/** A word that says how something is; its colour says the same. */
+/** Shows a state as a coloured word. */
 export const State = ({ is, children }: { is: 'good' | 'busy' | 'bad'; children: ComponentChildren }): JSX.Element => (
   <span class={`state ${is}`}>{children}</span>
 );
@@ -110,7 +110,7 @@ export const Sparkline = ({ values }: { values: readonly number[] }): JSX.Elemen
   );
 };
 
-/** A native dialog: closes by Escape, and gives the focus back. */
+/** Shows a native dialog, which closes on Escape and restores the focus. */
 export const Dialog = ({
   title,
   onClose,
@@ -135,7 +135,7 @@ export const Dialog = ({
   );
 };
 
-/** Says what will happen before it does. */
+/** Asks the user to confirm an action. */
 export const Confirm = ({
   title,
   yes,

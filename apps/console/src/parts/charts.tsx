@@ -13,15 +13,15 @@ import { Trouble } from './basics';
 export interface Chart {
   readonly title: string;
   readonly areBytes?: boolean;
-  /** One or two, each with what the legend calls it. */
+  /** One or two lines, each with its label in the legend. */
   readonly lines: readonly (Line & { readonly label: string })[];
 }
 
-/** Time between two loads of the charts, ms: nodes take new values as often. */
+/** Time between two loads of the charts. Nodes sample at the same interval. */
 const REFRESH_MS = 10_000;
 /** Time that a row of the table sums up. */
 const ROW_MS = 5 * 60_000;
-/** An event is named when the pointer is so near to its mark, as a part of the time shown. */
+/** The distance from the pointer within which an event is named, as a fraction of the time shown. */
 const NEAR = 0.01;
 
 const textOf = ({ areBytes }: Chart): ((value: number) => string) => (areBytes ? sizeText : figureText);
@@ -33,11 +33,11 @@ interface Histories {
   readonly missing: readonly number[];
 }
 
-/** The last hour of a topic, view or group as all nodes have it; of the empty name, that of the cluster. */
+/** Loads the last hour of a topic, view or group from all nodes. An empty name stands for the whole cluster. */
 const load = async (of: string, signal: AbortSignal): Promise<Histories> => {
   const askNode = async (node: string): Promise<NodeHistory> =>
     (await (await ask(`/v1/history?of=${encodeURIComponent(of)}${node}`, { signal })).json()) as NodeHistory;
-  // The process that answers may be a gateway by itself, which is none of the nodes.
+  // The process that answers may be a separate gateway, which is none of the nodes.
   const own = await askNode('');
   const others = (cluster.value?.nodes ?? []).filter(({ id }) => id !== own.node);
   const missing: number[] = [];
@@ -113,7 +113,7 @@ const Canvas = ({
   return <div ref={place} />;
 };
 
-/** Says the figures under the pointer, or else the newest. */
+/** Shows the values under the pointer, or else the newest. */
 const Legend = ({
   chart,
   values,
@@ -136,7 +136,7 @@ const Legend = ({
   </figcaption>
 );
 
-/** Says the time under the pointer, and what happened then. */
+/** Shows the time under the pointer, and the events near it. */
 const Moment = ({
   shown: { times, marks },
   pointed,
@@ -218,7 +218,7 @@ const Panel = ({ of: charts, node = null, pick, children }: ChartsProps): JSX.El
   const names = charts.flatMap(({ lines }) => lines.map(({ name, of }) => `${name} ${of}`)).join();
   const shown = useMemo(() => data && shownOf(charts, node, data), [data, node, names]);
   const missing = (data?.missing ?? []).filter((id) => node === null || id === node);
-  // The login has changed since the cluster was seen.
+  // The user has changed since the cluster was last polled.
   if (problem?.code === 'forbidden') return null;
   return (
     <section class="charts" aria-label="The last hour">
@@ -253,7 +253,7 @@ const Panel = ({ of: charts, node = null, pick, children }: ChartsProps): JSX.El
             >
               {shown && drawing.data && (
                 <Canvas
-                  // Colours and times on a canvas do not follow by themselves.
+                  // A canvas must be drawn again when the theme or the time zone changes.
                   key={`${isDark.value} ${inUtc.value}`}
                   draw={drawing.data.Plot}
                   chart={chart}
@@ -271,11 +271,11 @@ const Panel = ({ of: charts, node = null, pick, children }: ChartsProps): JSX.El
 };
 
 interface ChartsProps {
-  /** All about the same topic, view or group, or about none. */
+  /** Charts that are all about the same topic, view or group, or all about the cluster. */
   readonly of: readonly Chart[];
   /** Null: the whole cluster. */
   readonly node?: number | null;
-  /** Where a click on a moment leads, and what is said about it beside the pointer's time. */
+  /** The action for a click on a chart, and the hint that is shown beside the pointer's time. */
   readonly pick?: { readonly hint: string; go(ms: number): void };
   readonly children?: ComponentChildren;
 }

@@ -3,7 +3,7 @@ import { difference } from '../difference';
 
 const MARKS = { same: ' ', added: '+', removed: '−' };
 
-/** Two texts in one, with what changed. */
+/** Shows two texts in one, with the changed lines marked. */
 export const Difference = ({ before, after }: { before: string; after: string }): JSX.Element => (
   <pre class="diff" tabIndex={0} aria-label="Changes">
     {difference(before, after).map(({ kind, text }, i) => (

@@ -3,13 +3,13 @@ import 'uplot/dist/uPlot.min.css';
 
 export interface PlotOptions {
   readonly lines: number;
-  /** Names a figure on the axis. */
+  /** Formats a value for the axis. */
   text(value: number): string;
-  /** Names a time on the axis, ms since 1970. */
+  /** Formats a time (ms since 1970) for the axis. */
   timeText(ms: number): string;
   /** Whether the figures are bytes, whose round numbers are powers of two. */
   readonly areBytes: boolean;
-  /** Told the index of the time under the pointer; null: it has left. */
+  /** Is called with the index of the time under the pointer, or with null when the pointer leaves. */
   onPoint(index: number | null): void;
 }
 
@@ -26,13 +26,13 @@ const AXIS_WIDTH = 50;
 const MINUTE_STEPS = [1, 2, 5, 10, 15, 20, 30, 60].map((minutes) => minutes * 60);
 const POWERS_OF_TWO = Array.from({ length: 50 }, (_, i) => 2 ** i);
 
-/** Single values between gaps, which no line shows. */
+/** Returns the indexes of single values between gaps, which a line would not show. */
 const lonePoints = (values: ArrayLike<number | null | undefined>): number[] =>
   Array.from(values, (value, i) =>
     (value ?? null) !== null && (values[i - 1] ?? values[i + 1] ?? null) === null ? i : -1,
   ).filter((i) => i >= 0);
 
-/** Draws lines over time in an element, as wide as that is. All plots of a page have one pointer line. */
+/** Draws time series at the full width of an element. All plots of a page share one cursor. */
 export class Plot {
   private readonly plot: UPlot;
   private readonly resized: ResizeObserver;

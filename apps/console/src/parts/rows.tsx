@@ -2,14 +2,14 @@ import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 
 export const ROW_HEIGHT = 28;
-/** Rows beyond what is seen, above and below. */
+/** Rows rendered above and below the visible ones. */
 const SPARE = 6;
 
-/** Tab leads past the other rows to what is beside them; `j`, `k` and the arrows lead from row to row. */
+/** Makes only one row a tab stop, so that Tab leads on to the panel. `j`, `k` and the arrow keys move between rows. */
 export const tabIndexOf = (isOpen: boolean, anyOpen: boolean, index: number): number =>
   isOpen || (!anyOpen && index === 0) ? 0 : -1;
 
-/** A long table of which only the rows that are seen are in the page. */
+/** Shows a long table, and renders only its visible rows. */
 export const Rows = <T,>({
   name,
   columns,
@@ -23,13 +23,13 @@ export const Rows = <T,>({
   /** Name and class of each column. */
   columns: readonly (readonly [string, string])[];
   rows: readonly T[];
-  /** A row of `role="row"`. */
+  /** Renders an element with `role="row"`. */
   row: (item: T, index: number) => JSX.Element;
-  /** The last rows are seen. */
+  /** Is called when the last rows become visible. */
   onEnd?: () => void;
-  /** The reader has left the top, or is back there. */
+  /** Is called with the scroll position in pixels. */
   onScroll?: (top: number) => void;
-  /** Below the last row. */
+  /** Content below the last row. */
   children?: ComponentChildren;
 }): JSX.Element => {
   const element = useRef<HTMLDivElement>(null);

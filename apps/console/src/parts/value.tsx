@@ -4,7 +4,7 @@ import { bytesOnly, sizeOfBase64, type ShownValue } from '../bytes';
 import { sizeText } from '../display';
 import { textOf } from '../exact-json';
 
-/** Characters of a large value that are shown before somebody asks for all. */
+/** Characters of a large value that are shown until the user expands it. */
 const SHOWN = 4096;
 
 const hexOf = (base64: string): string => {
@@ -26,7 +26,7 @@ export const prettyText = (item: ShownValue): string => {
   return typeof item.value === 'string' ? item.value : textOf(item.value, 2);
 };
 
-/** A value as it is: text, JSON with every digit, or bytes. The first 4 KiB, the rest when asked for. */
+/** Shows a value as text, as JSON with every digit, or as hex. A long value is cut; a text can then be expanded. */
 export const Value = ({ of: item }: { of: ShownValue }): JSX.Element => {
   const [whole, setWhole] = useState(false);
   if (item.value === null) return <p class="muted">No value: this record deletes its key.</p>;

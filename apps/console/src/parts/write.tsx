@@ -19,11 +19,11 @@ export interface Write {
   readonly outcome: JSX.Element | null;
 }
 
-/** Also where the page is not from a secure origin, and `crypto.randomUUID` is missing. */
+/** Returns a random idempotency key. `crypto.randomUUID` is missing on pages from an insecure origin. */
 const newKey = (): string =>
   [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, '0')).join('');
 
-/** A write, and how it ended. One of unknown outcome is tried again under the same Idempotency-Key: it takes effect once. */
+/** Runs a write and shows its outcome. A retry after an unknown outcome has the same Idempotency-Key, so it takes effect once. */
 export const useWrite = (): Write => {
   const [busy, setBusy] = useState(false);
   const [outcome, setOutcome] = useState<JSX.Element | null>(null);
