@@ -4,13 +4,13 @@ import type { World } from './world.js';
 
 interface Asker {
   readonly world: World;
-  /** The number that the asker's events have, and its place on the network. */
+  /** The owner of the caller's events, which is also its address on the network. */
   readonly owner: number;
   readonly rng: Rng;
   readonly patienceMs: number;
 }
 
-/** One question to one machine, and one answer; an error when none comes. `run` returns null where the process has not started. */
+/** Sends one request to a random machine; `done` gets the answer or an error. `run` returns null if the process is down. */
 export const ask = <T>(
   { world, owner, rng, patienceMs }: Asker,
   run: (machine: Machine) => Promise<T> | null,

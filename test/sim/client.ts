@@ -10,10 +10,10 @@ import type { World } from './world.js';
 import type { WriteFate } from './write-ledger.js';
 import { ITSELF } from '../../apps/gateway/src/access/user.js';
 
-/** A client that hears nothing asks elsewhere, or gives up. */
+/** Time after which a client without an answer tries another gateway, or stops trying. */
 const PATIENCE_MS = 5000;
 const ATTEMPTS_MAX = 4;
-/** Register keys live this long: what a checker has to search through stays small. */
+/** Registers get new keys this often, which keeps the search for a linearization small. */
 const KEY_EPOCH_MS = 8000;
 const REGISTERS = 4;
 const EXPIRING_KEPT = 12;
@@ -21,7 +21,7 @@ const LIMITED_TTL_MS_MAX = 3000;
 
 type Answer<T> = { readonly value: T } | { readonly error: TidelineError };
 
-/** Keys with a lifetime that all clients look at. */
+/** The latest keys with a time to live, which all clients read. */
 export class ExpiringKeys {
   readonly keys: string[] = [];
 
@@ -37,8 +37,8 @@ interface SessionState {
 }
 
 /**
- * A client program: one operation after the other, through whatever gateway, over connections that break. It retries under the same
- * idempotency key or sequence, gives up, and comes back; what it saw goes to the checkers.
+ * A client that runs one operation at a time, through random gateways, over connections that break.
+ * It retries a few times under the same idempotency key or sequence number, and reports all results to the checkers.
  */
 export class Client {
   completed = 0;
@@ -70,7 +70,7 @@ export class Client {
     this.stopped = true;
   }
 
-  /** The run is over: what was asked and not answered may have happened. */
+  /** Ends the run for this client. An unanswered request may have taken effect. */
   end(): void {
     this.abandon?.();
   }
@@ -115,7 +115,7 @@ export class Client {
     return machines[randomBelow(this.rng, machines.length)];
   }
 
-  /** One request to one gateway, one answer; `connection-lost` or `timeout` when none comes. */
+  /** Sends one request to a random gateway. Without an answer the error is `connection-lost` or `timeout`. */
   private ask<T>(run: (gateway: GatewayServices) => Promise<T>, done: (answer: Answer<T>) => void): void {
     const { network, queue } = this.world;
     const machine = this.gatewayMachine();
@@ -150,7 +150,7 @@ export class Client {
     );
   }
 
-  /** Asks again, elsewhere, as long as the outcome is unknown and it may. `doubt`: an attempt may have had an effect nobody told of. */
+  /** Retries retriable errors through random gateways. `doubt` says that an earlier attempt may have taken effect. */
   private insist<T>(
     attempts: number,
     run: (gateway: GatewayServices) => Promise<T>,
@@ -258,7 +258,7 @@ export class Client {
     );
   }
 
-  /** Every other one together with another key, as a client does that asks for both in one turn. */
+  /** Reads a key. Every second read goes through `getMany`, as when a client asks for two keys in one turn. */
   private async linearizableGet(gateway: GatewayServices, key: Buffer): Promise<FoundEntryMessage | null> {
     const consistency = { kind: 'linearizable' } as const;
     if (this.gets++ % 2 === 0) return (await gateway.reads.get(ITSELF, THINGS, key, consistency)).entry;
@@ -358,7 +358,7 @@ export class Client {
     );
   }
 
-  /** Lengthens or ends its life, if it is still there; one that has expired stays so. */
+  /** Changes the time to live of a key. An entry that has expired must not come back. */
   private renewExpiring(key: string): void {
     const [name, ...args] = [['touch'], ['expire', '3000'], ['expire', '100', 'lt'], ['expire', '0']][
       randomBelow(this.rng, 4)
@@ -413,7 +413,7 @@ export class Client {
     return { key: Buffer.from(`${TYPED_PREFIX}${type}.${randomBelow(rng, 3)}`), op };
   }
 
-  /** A few commands on keys of one partition, if some of these are there, or are not. */
+  /** Runs a few commands on keys of one partition, on the condition that a key is present, or absent. */
   private transact(): void {
     const { world, rng } = this;
     const partitions = world.things.length;
@@ -508,7 +508,7 @@ export class Client {
           }
           complete &&= fate === 'acknowledged';
           if (--open > 0) return;
-          // What did not get in leaves a gap, behind which only a higher epoch goes on.
+          // A batch that was not appended leaves a gap in the sequence, which only a higher epoch can pass.
           if (!complete) this.producer = { ...producer, epoch: producer.epoch + 1, firstNumber: 0 };
           this.done();
         },
@@ -552,7 +552,7 @@ export class Client {
       const fate = offsets.length > 0 ? 'acknowledged' : this.fateOf(last, doubted);
       this.world.ledger.wrote({ topic: EVENTS, value, fate, offset: offsets[0] ?? null, once: true });
       if ('error' in answer && answer.error.code === 'session-expired') this.evicted++;
-      // A number whose fate is unknown or that was refused ends the session.
+      // A sequence number that was rejected, or whose outcome is unknown, ends the session.
       if (fate !== 'acknowledged') this.session = null;
       this.done();
     };

@@ -17,7 +17,7 @@ import type { Network } from './network.js';
 
 /** How long a connection takes to notice that the process at its other end is gone. */
 const NOTICE_MS = 300;
-/** Time until it is said that nobody listens at an address. */
+/** Time until a connection to an address without a listener is refused. */
 const REFUSED_MS = 1;
 const CONNECT_TIMEOUT_MS = 2000;
 const NO_BYTES = Buffer.alloc(0);
@@ -36,8 +36,8 @@ interface Door {
 }
 
 /**
- * All connections between the processes of a world: the counterpart of framed TCP. Calls and streams arrive once and whole, or the connection breaks.
- * One-way messages are datagrams, which may be lost, doubled and overtaken; only the first of a connection comes before all others.
+ * All connections between the processes of a world, in place of framed TCP. Calls and streams arrive once and whole, or the connection
+ * breaks. One-way messages may be lost, duplicated and reordered, except that a connection's first arrives first.
  */
 export class Connections {
   readonly doors = new Map<string, Door>();
@@ -46,7 +46,7 @@ export class Connections {
   constructor(
     readonly queue: EventQueue,
     readonly network: Network,
-    /** Sees each one-way message when it is sent. */
+    /** Is called for each one-way message when it is sent. */
     readonly posted: (from: NodeId, to: NodeId, method: number, payload: Buffer) => void,
   ) {}
 
@@ -54,7 +54,7 @@ export class Connections {
     return [...this.open].filter(({ process }) => process.owner === owner);
   }
 
-  /** The process has ended without a word, and the others notice some time later. */
+  /** Drops the connections of a process that has crashed. Its peers notice after `NOTICE_MS`. */
   crash(owner: NodeId): void {
     for (const [address, { process }] of this.doors) if (process.owner === owner) this.doors.delete(address);
     for (const end of this.endsOf(owner)) {
@@ -63,7 +63,7 @@ export class Connections {
     }
   }
 
-  /** The connections of a process break, and everybody notices at once. */
+  /** Breaks the connections of a process. Both ends notice immediately. */
   disconnect(owner: NodeId): void {
     for (const end of this.endsOf(owner)) {
       for (const each of [end, end.other]) each.endSoon(lost(end.remoteAddress, 'reset'));
@@ -174,12 +174,12 @@ class ConnectionEnd implements Connection {
   readonly level = THIS_PROGRAM.level;
   isOpen = true;
   private hasEnded = false;
-  /** Why the other side has ended it. */
+  /** The error with which the other end closed the connection. */
   reason: TidelineError | null = null;
   other!: ConnectionEnd;
   private hasPosted = false;
   private hasHeard = false;
-  /** Calls and streams under way, and those who want to know of the end. */
+  /** The close listeners, including those of calls and streams in flight. */
   private readonly listeners = new Set<(error: TidelineError | null) => void>();
 
   constructor(
@@ -275,7 +275,7 @@ class ConnectionEnd implements Connection {
     const { network, posted } = process.connections;
     const bytes = joined(payload);
     posted(process.owner, other.process.owner, method, bytes);
-    // A copy: nobody shares memory over a wire, and a message may arrive twice.
+    // The bytes are copied: processes share no memory, and a message may arrive twice.
     const arrive = (): void => other.handler?.post(method, Buffer.from(bytes), other);
     if (this.hasPosted) {
       network.frame(process.owner, other.process.owner, () => {
@@ -292,7 +292,7 @@ class ConnectionEnd implements Connection {
   }
 
   flush(): void {
-    // What is sent leaves at once.
+    // Nothing is buffered.
   }
 
   close(): void {
@@ -309,13 +309,13 @@ class ConnectionEnd implements Connection {
     const { network } = process.connections;
     const tell = (): void => other.end(error);
     network.message(process.owner, other.process.owner, tell, () => other.endSoon(error));
-    // Before the other side has heard it, who dials is told why.
+    // A peer that is still dialling fails with this reason, even before the close reaches it.
     if (error !== null) other.reason = error;
     this.isOpen = false;
     this.endSoon(null);
   }
 
-  /** Ends the connection in an event of its own: nobody is called back from within a call. */
+  /** Ends the connection in an event of its own, so that no callback runs within the caller's call. */
   endSoon(error: TidelineError | null): void {
     const { connections, owner } = this.process;
     connections.queue.after(0, owner, () => this.end(error));
@@ -330,7 +330,7 @@ class ConnectionEnd implements Connection {
     this.handler?.closed?.(this, error);
   }
 
-  /** The process is gone: nobody here is told anything. */
+  /** Closes this end without notifying its listeners, as when the process is gone. */
   vanish(): void {
     this.isOpen = false;
     this.hasEnded = true;
@@ -347,7 +347,7 @@ class ConnectionEnd implements Connection {
   }
 }
 
-/** Items in the order in which they were sent. The consumer has its end of it, and the producer the other one. */
+/** A stream that delivers items in the order sent. One object serves both the producer and the consumer. */
 class Stream implements StreamProducer, StreamSubscription {
   readonly level = THIS_PROGRAM.level;
   private sent = 0;

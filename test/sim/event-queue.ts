@@ -9,12 +9,12 @@ interface OwnedTimer extends Timer {
   readonly owner: Owner;
 }
 
-/** Deferred tasks of one event; more is a loop that never ends. */
+/** The most deferred tasks of one event. More are taken for an endless loop. */
 const TASKS_PER_EVENT_MAX = 100_000;
 
 /**
- * Virtual time, and the one queue of all that happens in it. An event is a task with all that it defers and all promise reactions that follow
- * from it; then the checkers look. Events of one moment run in the order in which they were asked for.
+ * Virtual time and the queue of all events. An event is a task together with all tasks that it defers and all promise reactions.
+ * The checkers run after each event. Events of the same moment run in the order in which they were scheduled.
  */
 export class EventQueue {
   /** Milliseconds since the start. */
@@ -25,7 +25,7 @@ export class EventQueue {
   private order = 0;
   private deferred: (() => void)[] = [];
   private readonly timers = new TimerHeap<OwnedTimer>();
-  /** Events of a paused owner wait until then. */
+  /** The end of each owner's pause, until which its events wait. */
   private readonly pausedUntil = new Map<Owner, number>();
 
   get size(): number {
@@ -44,7 +44,7 @@ export class EventQueue {
     this.deferred.push(task);
   }
 
-  /** The scheduler of one life of one owner. `rate`: how fast its timers run. */
+  /** Returns the scheduler for one life of one owner. `rate` is the speed of its timers. */
   scheduler(owner: Owner, isAlive: () => boolean, rate = 1): Scheduler {
     return {
       defer: (task) => this.defer(() => isAlive() && task()),
@@ -77,7 +77,7 @@ export class EventQueue {
         const paused = this.pausedUntil.get(owner);
         if (paused !== undefined) {
           if (paused > this.now) {
-            // With its order kept: what waits comes in the order in which it would have come.
+            // The timer keeps its `order`, which decides among the events that were postponed.
             first.at = paused;
             this.timers.push(first);
             continue;
@@ -93,7 +93,7 @@ export class EventQueue {
     }
   }
 
-  /** Runs all that is deferred and all promise reactions, until nothing is left. */
+  /** Runs deferred tasks and promise reactions until none is left. */
   settle(): void {
     drainMicrotasks();
     for (let count = 0; this.deferred.length > 0;) {

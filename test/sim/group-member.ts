@@ -12,7 +12,7 @@ const PATIENCE_MS = 1500;
 const THINK_MS = 120;
 const TIMES = { sessionTimeoutMs: 2000, rebalanceTimeoutMs: 2000 };
 
-/** A member of a consumer group that commits through one gateway after the other, and falls silent at times. */
+/** A member of a consumer group. It commits through random gateways, and sometimes falls silent. */
 export class GroupMember {
   private readonly name: string;
   private readonly owner: number;
@@ -34,7 +34,7 @@ export class GroupMember {
     if (this.number === 1) this.look();
   }
 
-  /** One of them also looks at what is committed. */
+  /** Polls the committed offsets. Only the first member does so. */
   private look(): void {
     this.ask(
       (gateway) => gateway.groups.store.offsets(GROUP),
@@ -71,7 +71,7 @@ export class GroupMember {
     );
   }
 
-  /** The others share out its partitions before it comes back. */
+  /** Leaves the group, which rebalances, and joins again later. */
   private leave(): void {
     this.ask(
       async (gateway) => (await gateway.groups.membersOf(ITSELF, GROUP)).leave({ group: GROUP, member: this.name }),
@@ -84,7 +84,7 @@ export class GroupMember {
       this.leave();
       return;
     }
-    // A silent member is given up, and does not know it.
+    // A silent member's session expires without its knowledge.
     const pauseMs = randomBelow(this.rng, 100) === 0 ? 3 * TIMES.sessionTimeoutMs : THINK_MS;
     this.later(pauseMs, () => {
       const speaker = { group: GROUP, member: this.name, generation: this.generation };

@@ -23,9 +23,9 @@ import type { Swarm } from './swarm.js';
 import type { Trace } from './trace.js';
 import { must, rethrowViolation } from './violation.js';
 
-/*
- * The region that is home is lost, an operator has the others go on without it, and the old home comes back at any moment. Whole log nodes in production code, as in other
- * runs, but with checkers of their own: records are lost here, which is a violation everywhere else.
+/**
+ * The home region is lost, an operator recovers the cluster without it, and the old home comes back at any moment.
+ * These runs have checkers of their own: records may be lost here, which is a violation in all other runs.
  */
 
 const HOME = 'eu';
@@ -35,7 +35,7 @@ const GROUPS = Array.from({ length: PARTITIONS }, (_, i) => asGroupId(i + 1));
 const PORTS = { log: 7410, peer: 7411 };
 const DATA = 'data';
 const EPOCH_MS = 1_700_000_000_000;
-/** Regions of the nodes: the metadata vote at home, or in each of three regions. */
+/** The regions of each cluster's nodes. The metadata's voters are at home, or in each of three regions. */
 const CLUSTERS = [
   ['eu', 'eu', 'eu', 'au', 'au'],
   ['eu', 'eu', 'eu', 'au'],
@@ -43,21 +43,21 @@ const CLUSTERS = [
   ['eu', 'eu', 'eu', 'au', 'us'],
 ] as const;
 /**
- * outage: nobody gives the region up, and it is away for longer than nodes are waited for. alone: the node that goes on as the only voter is cut off at that moment, and the old
- * home is back. any: everything comes when it likes.
+ * any: all events come at random times. alone: the node that becomes the only voter is cut off at that moment, and the old
+ * home comes back. outage: the operator does nothing, and home is down until after its nodes are marked away.
  */
 export const COURSES = ['any', 'any', 'any', 'alone', 'alone', 'outage'] as const;
 export type Course = (typeof COURSES)[number];
 const SETTLED_MS = 60_000;
 const WRITE_EVERY_MS = 120;
 const ATTEMPT_EVERY_MS = 700;
-/** An operator who hears nothing for so long tries again. */
+/** Time after which the operator repeats an unanswered recovery. */
 const ATTEMPT_TIMEOUT_MS = 30_000;
-/** All that was written is answered after this time, and on all disks. */
+/** Time for all writes to be answered and to reach all disks. */
 const QUIET_MS = 5_000;
-/** Longest time until nodes follow again that were about to go on without others. */
+/** The longest time until nodes that had begun a recovery follow their leaders again. */
 const FOLLOWING_MS = 90_000;
-/** Nodes that can hear each other have met after this time. */
+/** Time after which nodes that can reach each other have met. */
 const MEETING_MS = 8_000;
 
 /** A log node: its disk, and its process while that runs. */
@@ -181,10 +181,10 @@ export class LostHome {
   readonly voters: readonly NodeId[];
   readonly checker = new RecoveryChecker();
   private written = 0;
-  /** Everything that was cut is whole since then. */
+  /** The time at which the network was finally healed; 0 until then. */
   private wholeSinceMs = 0;
   private isRecovering = false;
-  /** Clients write no more. */
+  /** Whether the clients have stopped writing. */
   private hasEnded = false;
 
   constructor(
@@ -197,7 +197,7 @@ export class LostHome {
     this.connections = new Connections(this.queue, this.network, () => undefined);
     const clusters = CLUSTERS.filter((regions) => {
       if (course === 'alone') return regions.filter((region) => region === 'au').length > 1;
-      // Elsewhere nobody leads the metadata meanwhile.
+      // With fewer than three regions, the metadata would have no leader during the outage.
       return course === 'any' || new Set(regions).size === 3;
     });
     const regions = clusters[randomBelow(rng, clusters.length)];
@@ -293,7 +293,7 @@ export class LostHome {
     this.compare();
   }
 
-  /** Every node knows that the copies at home vote, and that each other region has one. */
+  /** Whether every node knows that the copies at home vote, and that each other region has one copy. */
   private get areCopiesPlaced(): boolean {
     const regionOf = (name: NodeId): string => this.nodes[nodeOfCopy(name) - 1].region;
     const regions = new Set(this.nodes.map(({ region }) => region));
@@ -313,7 +313,7 @@ export class LostHome {
     });
   }
 
-  /** All copies of the nodes that go on have the whole log. */
+  /** Whether all copies on running nodes have the whole log. */
   private get areAllUpToDate(): boolean {
     const up = this.nodes.flatMap(({ log }) => log ?? []);
     return [META_GROUP, ...GROUPS].every((id) => {
@@ -323,7 +323,7 @@ export class LostHome {
     });
   }
 
-  /** A client of that node, for as long as it runs. */
+  /** Keeps writing through one node until the clients stop. */
   private write(node: HomeNode): void {
     this.after(this.between(0, 2 * WRITE_EVERY_MS), () => {
       if (this.hasEnded) return;
@@ -334,7 +334,7 @@ export class LostHome {
     });
   }
 
-  /** An operator who tries until it is done, or until the region answers after all. */
+  /** Plays an operator who retries the recovery until it succeeds, or until the lost region answers after all. */
   private recover(): void {
     const { trace, checker, queue } = this;
     this.isRecovering = true;
@@ -372,7 +372,7 @@ export class LostHome {
     );
   }
 
-  /** One of the others loses power in the middle of it. */
+  /** Crashes a surviving node during the recovery. */
   private interrupt(): void {
     const node = this.left[randomBelow(this.rng, this.left.length)];
     this.trace.note(`node ${node.id} loses power`);
@@ -380,7 +380,7 @@ export class LostHome {
     this.after(this.between(100, 2500), () => node.start());
   }
 
-  /** A copy of the metadata has become the only voter. */
+  /** Is called when a node's copy of the metadata has become the only voter. */
   revived({ id }: HomeNode): void {
     this.trace.note(`node ${id} goes on alone`);
     if (this.course !== 'alone') return;
@@ -393,7 +393,7 @@ export class LostHome {
     this.after(this.between(3000, 8000), () => this.network.heal());
   }
 
-  /** The old home is back, and does not hear some of the others. */
+  /** Cuts the old home off from some of the surviving nodes. */
   private cutOff(): void {
     const hidden = this.left.filter(() => randomChance(this.rng, 0.7));
     this.trace.note(`region ${HOME} does not hear nodes ${hidden.map(({ id }) => id).join(' ')}`);
@@ -404,13 +404,13 @@ export class LostHome {
       }
   }
 
-  /** Whether nodes that can hear each other have done so by now. */
+  /** Whether the node has been running on a healed network for long enough to have met its peers. */
   haveMet(node: HomeNode): boolean {
     const { now } = this.queue;
     return this.wholeSinceMs > 0 && now - Math.max(this.wholeSinceMs, node.upSinceMs) > MEETING_MS;
   }
 
-  /** What the leaders have in the end is compared with all that was acknowledged. */
+  /** Compares the leaders' final logs with all acknowledged writes. */
   private compare(): void {
     for (const group of GROUPS) {
       const leader = this.nodes.find(({ log }) => log?.node.group(group)?.isEstablishedLeader === true);

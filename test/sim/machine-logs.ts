@@ -13,7 +13,7 @@ import type { World } from './world.js';
 /** The data directory on each machine's disk. */
 export const DATA = 'data';
 
-/** The logs of the process that runs on a machine. All that it writes to them is noted outside of it. */
+/** The logs of a machine's process. Every write to them is mirrored in a shadow log that outlives the process. */
 export class MachineLogs {
   readonly replicas: Replica[] = [];
   private readonly observed = new Map<GroupId, { readonly copy: NodeId; readonly log: ObservedLog }>();
@@ -23,7 +23,7 @@ export class MachineLogs {
     private readonly world: World,
   ) {}
 
-  /** The process has ended. */
+  /** Forgets the logs when the process has ended. */
   clear(): void {
     this.observed.clear();
     this.replicas.length = 0;
@@ -40,14 +40,14 @@ export class MachineLogs {
     return this.world.record(group).shadow(this.observed.get(group)!.copy);
   }
 
-  /** The process deletes a copy. */
+  /** Notes that the process deletes a copy. */
   remove(copy: CopyFolder): void {
     const closed = this.replicas.findIndex(({ group }) => group.id === copy.group && group.name === copy.name);
     if (closed >= 0) this.replicas.splice(closed, 1);
     this.world.record(copy.group).loseCopy(copy.name);
   }
 
-  /** The group takes part from now on: what its log holds is compared with what it held. */
+  /** Builds the shadow of a log that was just opened, and has the checkers compare it with the earlier shadow. */
   opened(group: Group): void {
     const { world } = this;
     const record = world.record(group.id);
@@ -62,10 +62,10 @@ export class MachineLogs {
       `the log of node ${this.machine.id} begins after ${log.baseOffset}, which is not committed`,
     );
     now.baseChain = baseChain;
-    // The node itself reads its log from the newest checkpoint on; reading more would find damage for it.
+    // The node reads its log from the newest checkpoint on. Reading more here would discover damage on the node's behalf.
     const [checkpoint] = log.checkpoints;
     const known = checkpoint !== undefined && before.chainAt(checkpoint.offset) !== null ? checkpoint.offset : 0;
-    // A trim that a power failure took back: what it had let go of is there again.
+    // A power failure may have undone a trim, so that trimmed entries are back.
     for (let i = record.indexOf(log.baseOffset + 1); i < record.committed.length; i++) {
       const entry = record.committed[i];
       if (entry.lastOffset > Math.min(before.baseOffset, known)) break;

@@ -42,21 +42,21 @@ import { simulatedRedis } from './simulated-redis.js';
 import { must } from './violation.js';
 import type { World } from './world.js';
 
-/** The time on a right clock when a run begins. */
+/** The time of a correct clock when a run begins. */
 export const EPOCH_MS = 1_700_000_000_000;
 const PORTS = { log: 7410, peer: 7411, view: 7412 };
-/** A node that nobody takes in is started again after this time. */
+/** Time after which a node that failed to join tries again. */
 const JOIN_AGAIN_MS = 500;
-/** Directories count more often than in production, where it is most of a run. */
+/** The interval at which data directories count up. The interval of production would be most of a run. */
 const COUNT_MS = 1000;
 
 /**
- * One machine: a disk and a clock that outlive the process, and the process while it runs: a log node, a host of views and a gateway as in the
- * standalone app, in production code from the first line to the last; only the ports differ.
+ * One machine: a disk and a clock that outlive the process, and the process while it runs.
+ * The process is a log node, a view host and a gateway as in the standalone app: production code on simulated ports.
  */
 export class Machine {
   readonly disk: SimulatedDisk;
-  /** Added to this machine's wall clock; it may be changed at will. */
+  /** The error of this machine's wall clock, which faults may change at any time. */
   wallOffsetMs = 0;
   /** The speed of its clocks and timers. */
   readonly rate: number;
@@ -64,7 +64,7 @@ export class Machine {
   private moves = 0;
   private hasJoined = false;
   private isRemoved = false;
-  /** Its disk has lost what it must not lose, and it says so: it does not start again, or not with all of its partitions, or its peers refuse it. */
+  /** The reason why the node can no longer take full part, such as a damaged or replaced disk; null if it can. */
   unusable: string | null = null;
 
   directory: DataDirectory | null = null;
@@ -74,7 +74,7 @@ export class Machine {
   gateway: GatewayServices | null = null;
   /** Null where no client sends scripts. */
   redis: RedisServer | null = null;
-  /** Lists the snapshots on its disk; synced at once. */
+  /** The catalog of the snapshots on this disk. Its changes are durable immediately. */
   private catalog = new InMemorySnapshotCatalog();
   private readonly logs: MachineLogs;
 
@@ -82,7 +82,7 @@ export class Machine {
     readonly id: NodeId,
     private readonly world: World,
     private readonly rng: SeededRng,
-    /** Others join when the cluster is there. */
+    /** Whether the node is one of the cluster's first nodes. The other nodes join later. */
     private readonly isFounder: boolean,
   ) {
     const { swarm, queue } = world;
@@ -107,7 +107,7 @@ export class Machine {
     return `node-${this.id}.${this.moves}`;
   }
 
-  /** It will have another address when it starts again. */
+  /** Gives the machine a new address for its next start. */
   move(): void {
     assert(!this.isUp, 'addresses change between a stop and a start');
     this.moves++;
@@ -138,22 +138,22 @@ export class Machine {
     return this.log?.local.leader ?? null;
   }
 
-  /** The nodes as this one has heard of them. */
+  /** The cluster's nodes, according to this node's metadata. */
   get nodeRecords(): readonly NodeRecord[] {
     return [...(this.controller?.metadata.members.nodes.values() ?? [])];
   }
 
-  /** It has read in the metadata which data directory the other one has, so it takes no other for it. */
+  /** Whether this node's metadata record the other machine's data directory, so that it rejects any other directory for that id. */
   knows({ id, directoryId }: Machine): boolean {
     return this.nodeRecords.some((node) => node.id === id && node.directory === directoryId);
   }
 
-  /** The cluster has not been told yet that nothing on its disk will come back. */
+  /** Whether the node is unusable, and the cluster has not removed it yet. */
   get isLost(): boolean {
     return this.unusable !== null && !this.isRemoved;
   }
 
-  /** The cluster has given it its id. */
+  /** Whether the cluster has given the node its id. */
   get isMember(): boolean {
     return this.hasJoined;
   }
@@ -171,7 +171,7 @@ export class Machine {
     return all.find((stats) => stats.view === THINGS && stats.partition === partition)?.offset ?? -1;
   }
 
-  /** Starts the process; it may die on the way, or refuse. */
+  /** Starts the process, which may crash during its start or refuse to start. */
   start(): void {
     assert(!this.isUp, 'a machine that is up is not started');
     if (this.unusable !== null && (!this.isOutcast || this.isOutdated)) return;
@@ -185,7 +185,7 @@ export class Machine {
   }
 
   private startFailed(thrown: unknown): void {
-    // What goes wrong with a data directory has the disk's own word as its cause.
+    // An error of the data directory has the disk's error as its cause.
     const error = thrown instanceof TidelineError && thrown.cause !== undefined ? thrown.cause : thrown;
     if (error instanceof DiskDown) {
       this.world.trace.note(`node ${this.id} dies while it starts`);
@@ -206,19 +206,19 @@ export class Machine {
     must(this.hasBadDisk, 10, () => `the disk of node ${this.id} has lost nothing, and it says: ${what}`);
   }
 
-  /** The id of its data directory, the last one if it is down. */
+  /** The id of the data directory. It is kept while the machine is down. */
   directoryId = '';
 
-  /** Its disk loses what was safe on it. */
+  /** Whether a fault has destroyed durable data on this disk. */
   hasBadDisk = false;
 
-  /** The peers do not take it for the node that it was: its disk is another. */
+  /** Whether the disk was replaced, so that the peers must reject the node. */
   isOutcast = false;
 
-  /** It has been told that its disk is an older one: it does not start again. */
+  /** Whether the node has learned that its disk was rolled back. It does not start again then. */
   private isOutdated = false;
 
-  /** Its disk is replaced by an empty one, or put back to a snapshot, and it is started under its old id. */
+  /** Replaces the disk with an empty one, or rolls it back to a snapshot. The node keeps its old id. */
   replaceDisk(snapshot: DiskSnapshot | null = null): void {
     if (this.isUp) this.kill();
     if (snapshot === null) this.disk.replace();
@@ -230,7 +230,7 @@ export class Machine {
     for (const record of this.world.records.values()) record.loseDisk(this.id);
   }
 
-  /** Its process ends, as the log process does. */
+  /** Ends the process of a node whose disk was rolled back, as the log process does. */
   private endOutdated(): void {
     must(this.hasBadDisk, 10, () => `the disk of node ${this.id} is taken for an older one`);
     this.world.trace.note(`node ${this.id} hears that its disk is an older one`);
@@ -303,7 +303,7 @@ export class Machine {
     this.world.trace.note(`node ${this.id}: ${text}`);
   }
 
-  /** Starts what a process of the standalone app has. */
+  /** Starts the parts of a standalone process. */
   private async run(environment: LogEnvironment, directory: DataDirectory): Promise<void> {
     const { world, id, address } = this;
     const { swarm } = world;
@@ -382,14 +382,14 @@ export class Machine {
         log: { preallocateFirstBytes: 4096, preallocateBytes: 8192, indexIntervalBytes: 2048 },
         reserve: { reserveBytes: 32_768, keptBelowBytes: Number.POSITIVE_INFINITY },
         countDirectoriesEveryMs: COUNT_MS,
-        // Where somebody changes members by hand nobody else does.
+        // Automatic moves are off in runs that change members by hand.
         movesCopies: swarm.copies !== 'all',
         limits: {
           messageBytesMax: swarm.messageBytesMax,
           recentBytesMax: 16_384,
           checkpointBytes: swarm.checkpointBytes,
           pendingAppendsMax: 1000,
-          // Clocks jump by hours here, and keys must outlive that: a retry is judged as one effect for good.
+          // Clocks jump by hours here, and keys must outlive that: the checkers expect one effect of a retry, however late.
           sessions: {
             sessionsMax: swarm.sessionsMax,
             idempotencyKeysMax: 50_000,
@@ -421,12 +421,12 @@ export class Machine {
     world.queue.defer(() => {
       if (this.life !== life) return;
       this.kill();
-      // The log of the metadata is lost, and no other copy takes its place.
+      // The metadata's log is lost on this node, and is not replaced by a new copy.
       if (isTidelineError(error, 'storage-damaged')) this.unusable = error.message;
     });
   }
 
-  /** Ends the process of a node that the others refuse, if it was removed or has an older disk. One with a new disk goes on, and must not be heard. */
+  /** Ends the process of a rejected node that was removed or rolled back. A node with a new disk keeps running, and must be ignored. */
   private endRefused({ code, details, message }: TidelineError): void {
     must(
       code === 'directory-foreign' && details['level'] === undefined,
@@ -440,13 +440,13 @@ export class Machine {
   private hearDamage(group: GroupId, state: string, error?: TidelineError): void {
     const { world } = this;
     this.damaged(error?.message ?? `damage ${state}`);
-    // What is under repair backs no commit.
+    // A log under repair does not count for a quorum.
     if (state === 'found' && this.group(group) === undefined) this.logs.shadow(group).durable = asOffset(0);
-    // Where nobody replaces the copy the node is of no use any more.
+    // If every node has a copy, a lost copy is not replaced, so the node is unusable.
     if (state === 'lost' && world.swarm.copies === 'all') this.unusable = error!.message;
   }
 
-  /** The cluster has removed it: whoever starts it again is told so. */
+  /** Stops a node that the cluster has removed, for good. */
   private retire(): void {
     this.unusable = 'it was removed';
     this.isRemoved = true;
@@ -455,13 +455,13 @@ export class Machine {
     });
   }
 
-  /** Copies of partitions that are looked for and deleted as the metadata say. */
+  /** Reports to the checker each copy that the process looks up or deletes. */
   private watchFolders(directory: DataDirectory): void {
     const { topicFolders } = this.world;
     const hasCopy = directory.hasCopy.bind(directory);
     const removeCopy = directory.removeCopy.bind(directory);
     directory.hasCopy = (copy) => {
-      // A disk that was put back has copies again that were deleted since.
+      // A disk that was rolled back has copies that were deleted since.
       if (!this.isOutcast) topicFolders.opening(directory, copy);
       return hasCopy(copy);
     };
@@ -472,7 +472,7 @@ export class Machine {
     };
   }
 
-  /** The other hosts are asked for theirs, and for digests. */
+  /** Returns the snapshot options of the view host, with the peers that it asks for snapshots and digests. */
   private snapshots({
     transport,
     clock,
@@ -507,34 +507,34 @@ export class Machine {
     };
   }
 
-  /** Somebody who does not speak the protocol talks to its gateway. */
+  /** Sends malformed bytes to the machine's gateway. */
   hearRudeness(rng: Rng): void {
     if (this.gateway !== null) talkRudely(this.gateway, this.gateway.time, rng);
   }
 
-  /** Power failure: what was not synced survives by chance. */
+  /** Cuts the power. Writes that were not synced survive by chance. */
   crash(): void {
     this.down();
     if (!this.disk.isDown) this.disk.crash();
   }
 
-  /** The process ends, the machine does not. */
+  /** Ends the process while the machine keeps running. */
   kill(): void {
     this.down();
     if (!this.disk.isDown) this.disk.stop();
   }
 
-  /** The process meets an error of its disk where it expects none: nobody catches it. */
+  /** Ends the process after an uncaught disk error. */
   die(error: Error): void {
     if (!this.isUp) return;
     this.world.trace.note(`node ${this.id} ends: ${error.message}`);
     this.kill();
   }
 
-  /** The disk has gone down by itself, in the middle of something. */
+  /** Takes the machine down if its disk has lost power in the middle of an operation. */
   followDisk(): void {
     if (this.isUp && this.disk.isDown) {
-      // What it knew when it died it may have told others.
+      // The node may have sent its last state to peers, so the checkers must see that state.
       for (const replica of this.replicas) this.world.observer.touched(replica);
       this.world.trace.note(`node ${this.id} loses power in the middle of a disk operation`);
       this.down();

@@ -17,7 +17,7 @@ import type { RunResult } from './run.js';
 import { NODES_MAX } from './swarm.js';
 import { Violation } from './violation.js';
 
-/** Every so many seeds one is run again: it must do the same (28). */
+/** Seeds that are multiples of this number are run twice, and must give the same trace (invariant 28). */
 const TWICE_EVERY = 50;
 
 const { values: options } = parseArgs({
@@ -30,7 +30,7 @@ const { values: options } = parseArgs({
     scenario: { type: 'string' },
     nodes: { type: 'string' },
     quiet: { type: 'boolean', default: false },
-    /** Go on after a failure; the exit code still says that there was one. */
+    /** Continues after a failure. The exit code still reports it. */
     'keep-going': { type: 'boolean', default: false },
   },
 });
@@ -77,7 +77,7 @@ const commit = (): string => {
   }
 };
 
-/** Scenarios that are played in turn with each seed; undefined: the swarm draws the course. */
+/** Scenarios that are played in turn with each seed; undefined stands for a run with random faults. */
 const stories = scenario === 'all' ? Object.keys(SCENARIOS) : [scenario];
 
 const replay = (seed: number, story: string | undefined): string =>
@@ -99,12 +99,12 @@ const report = (result: RunResult, story: string | undefined): void => {
 };
 
 const main = (): void => {
-  // Within a promise reaction: the run ends with it all the same, see rethrowViolation.
+  // A violation thrown in a promise reaction still ends the run: see rethrowViolation.
   process.on('unhandledRejection', (error) => {
     if (!(error instanceof Violation)) throw error;
   });
   const only = whole('seed');
-  // Errors are answers here, thousands of them; where they come from is of interest in a replay only.
+  // Thousands of errors are ordinary answers here, and their stacks matter only in a replay.
   if (only === null) Error.stackTraceLimit = 0;
   const from = only ?? whole('from') ?? 1;
   const minutes = whole('minutes');
@@ -162,7 +162,7 @@ const main = (): void => {
         `${runs} seeds, ${(simulatedMs / 1000).toFixed(0)} simulated s, ${((performance.now() - startedMs) / 1000).toFixed(0)} s`,
       );
     }
-    // Node keeps what a run has left, promises that were rejected above all, until the turn ends.
+    // Node keeps a run's leftovers, above all rejected promises, until the turn of the event loop ends.
     setImmediate(next, turn + 1);
   };
   const summarize = (): void => {
@@ -184,17 +184,17 @@ const main = (): void => {
   next(0);
 };
 
-/** Seconds of processor time so far: on a machine with other things to do they tell more than a clock. */
+/** Returns the processor time so far, in seconds. On a busy machine it says more than the wall clock. */
 const cpuSeconds = (): number => {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1e6;
 };
 
-/** One hash of many, in their order. */
+/** Combines trace hashes in their order. */
 const combine = (all: string, one: string): string =>
   (BigInt.asUintN(64, BigInt(`0x${all}`) * 0x100000001b3n) ^ BigInt(`0x${one === '' ? '0' : one}`))
     .toString(16)
     .padStart(16, '0');
 
-// Outside of any promise reaction: see microtasks.ts.
+// Runs must begin outside of any promise reaction: see microtasks.ts.
 setTimeout(main, 0);

@@ -1,10 +1,8 @@
 /**
- * Runs all promise reactions that are due, now, and returns when none is left. Gateways and clients are written with promises; the simulator's
- * loop is synchronous, and between two events everything that an event has set going must have come to rest, or the order of
- * events would depend on how many turns a promise takes.
- *
- * Node has one synchronous way to do it, `process._tickCallback` (0.13 µs when nothing is due, against some µs of an `await` of
- * setImmediate). It works outside of a promise reaction only, which is why `main.ts` starts its runs from a timer.
+ * Runs all pending promise reactions synchronously. The simulator's loop is synchronous, and all reactions to an event must finish before
+ * the next event, or the order of events would depend on how many turns a promise takes.
+ * Node's only way to do this is `process._tickCallback` (0.13 µs when idle, against some µs for awaiting setImmediate). It works only
+ * outside of a promise reaction, which is why `main.ts` starts its runs from a timer.
  */
 const tick: unknown = (process as unknown as Record<string, unknown>)['_tickCallback'];
 

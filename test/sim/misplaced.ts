@@ -2,7 +2,7 @@ import { META_GROUP, nodeOfCopy, type NodeId } from '#kernel';
 import { regionsOf } from '#cluster';
 import type { World } from './world.js';
 
-/** Why copies are not where they are to be; null: every partition has as many as it can have, all on nodes that stay, and nothing is on its way. */
+/** Describes a misplaced copy; null if every partition has all the copies it can have, on nodes that stay, and none is moving. */
 export const misplaced = (world: World): string | null => {
   const controller = world.leader(META_GROUP)?.controller;
   if (!controller) return 'nobody leads the metadata';
@@ -29,7 +29,10 @@ export const misplaced = (world: World): string | null => {
   return null;
 };
 
-/** Why copies are not in the regions where they are to be; null: voters are at home where it has the nodes, every other region of a topic has one copy, and no copy is elsewhere. */
+/**
+ * Describes a copy in a wrong region; null if there is none. Voters belong at home, as far as home has the nodes,
+ * and every other region of a topic has exactly one copy.
+ */
 export const strayed = (world: World): string | null => {
   const { members, topics, places } = world.leader(META_GROUP)!.controller!.metadata;
   const regionOf = (name: NodeId): string => members.nodes.get(nodeOfCopy(name))?.region ?? '';

@@ -2,7 +2,7 @@ import { GUARD, RecordCursor, decodeGuard, decodeOp, forEachBatch } from '#wire'
 import { readElements, readScores } from '../../libs/views/src/testing/index.js';
 import type { Entry } from '#views';
 
-/** Keys whose values are changed by commands of data types, and by nothing else. */
+/** The prefix of the keys that only commands of data types change. */
 export const TYPED_PREFIX = 'd.';
 
 type Value = number | Map<string, string> | Set<string> | SortedSet | string[];
@@ -20,8 +20,8 @@ class SortedSet {
 const isSorted = ({ contentType }: Entry): boolean => contentType?.endsWith('.sorted-set') === true;
 
 /**
- * A model of the commands of data types, written as plainly as can be: a counter is a number, a hash a Map, a set a Set, a sorted set a Map of scores, a list an array. Knows the
- * commands that the simulator's clients use.
+ * A plain model of the data type commands that the simulator's clients use.
+ * A counter is a number, a hash a Map, a set a Set, a sorted set a Map of scores, a list an array.
  */
 export class ModelOfTypes {
   commands = 0;
@@ -30,7 +30,7 @@ export class ModelOfTypes {
   readonly results = new Map<number, string>();
   private readonly cursor = new RecordCursor();
 
-  /** Whole transactions. */
+  /** Applies batches that contain only whole transactions. */
   applyBatches(batches: Uint8Array): void {
     let skipped = 0;
     forEachBatch(batches, (at) => {
@@ -38,7 +38,7 @@ export class ModelOfTypes {
     });
   }
 
-  /** Returns how many of `skipped` records that have no effect are still to come. */
+  /** Applies one batch. Takes and returns the number of records of a failed transaction that remain to be skipped. */
   private applyBatch(batches: Uint8Array, at: number, skippedBefore: number): number {
     let skipped = skippedBefore;
     for (this.cursor.reset(batches, at); this.cursor.next();) {
@@ -124,7 +124,7 @@ export class ModelOfTypes {
     }
   }
 
-  /** The content that an entry must have, in the words of `textOf`. */
+  /** Returns the expected content of each entry, in the format of `textOf`. */
   texts(): Map<string, string> {
     const texts = new Map<string, string>();
     for (const [key, value] of this.values) {

@@ -54,7 +54,7 @@ export const MUTANTS = {
       replace: 'return true; if (gap !== scan.gaps[0]',
     },
   ],
-  /** A coordinator that takes over does not look at what the last one has stored. */
+  /** A new coordinator ignores the state that its predecessor has stored. */
   'groups-begin-anew': [
     {
       file: 'apps/gateway/src/groups/group-coordinator.js',
@@ -66,7 +66,7 @@ export const MUTANTS = {
   'transaction-without-conditions': [
     { file: 'libs/views/src/map/record-commands.js', find: 'this.skipped = skipped;', replace: '' },
   ],
-  /** A script is carried out though others have changed entries that it found by itself. */
+  /** A script takes effect although undeclared entries that it has read have changed. */
   'scripts-guard-declared-keys-alone': [
     {
       file: 'apps/gateway/src/redis/scripts/script-queue.js',
@@ -74,7 +74,7 @@ export const MUTANTS = {
       replace: 'copies.conditions().slice(0, 1)',
     },
   ],
-  /** What a script writes goes to the partition of its first key. */
+  /** A script's writes all go to the partition of its first key. */
   'scripts-write-anywhere': [
     {
       file: 'apps/gateway/src/redis/scripts/scripted-commands.js',
@@ -153,7 +153,7 @@ export const MUTANTS = {
   'far-snapshots-count': [
     { file: 'libs/cluster/src/log-needs.js', find: 'home === null || near.length === 0', replace: 'true' },
   ],
-  /** Partitions go on elsewhere when a region does not answer, and nobody has said that it is gone. */
+  /** Partitions are recovered elsewhere as soon as a region does not answer, before an operator declares it lost. */
   'partitions-revived-before-nodes-are-gone': [
     {
       file: 'libs/cluster/src/recovery.js',
@@ -166,7 +166,7 @@ export const MUTANTS = {
       replace: "const isLeft = (id)=>nodes.get(id)?.state === 'up';",
     },
   ],
-  /** Whoever is left goes on listening to the nodes that it is about to go on without. */
+  /** The surviving nodes keep accepting messages from the nodes that they are about to exclude. */
   'lost-regions-still-heard': [
     {
       file: 'apps/raft-log/src/region-recovery.js',
@@ -244,7 +244,7 @@ export const MUTANTS = {
     { file: 'libs/raft/src/read-lease.js', find: 'state.nowMs < state.promisedUntilMs', replace: 'false' },
   ],
   'lease-outlives-transfer': [{ file: 'libs/raft/src/read-lease.js', find: ' || state.leaseGivenUp', replace: '' }],
-  /** No defect, but the assumption of leases does not hold. */
+  /** The code is unchanged, but clocks drift more than leases assume. */
   'clocks-beyond-the-bound': [],
   'commit-by-counting-old-terms': [
     { file: 'libs/raft/src/replication.js', find: 'if (offset < state.termFirstOffset) return;', replace: '' },
@@ -258,7 +258,7 @@ export const MUTANTS = {
 
 export type MutantName = keyof typeof MUTANTS;
 
-/** Defects of the Raft core that show only when messages meet as they seldom do, each under the name of the scenario in `test/scenarios` that finds it. */
+/** Defects of the Raft core that need a rare order of messages, each named after the scenario in `test/scenarios` that finds it. */
 export const SCENARIO_MUTANTS = {
   'joint-configuration-until-it-is-committed': [
     {
@@ -279,7 +279,7 @@ export const SCENARIO_MUTANTS = {
 export const isMutantName = (name: string): name is MutantName => Object.hasOwn(MUTANTS, name);
 
 /**
- * The compiled files that the replacements change, as they are afterwards.
+ * Returns the new texts of the compiled files that the replacements change.
  * @throws when a text is not in its file exactly once
  */
 export const replaceTexts = (replacements: readonly Replacement[], dist: string): Map<string, string> => {
@@ -293,7 +293,7 @@ export const replaceTexts = (replacements: readonly Replacement[], dist: string)
   return changed;
 };
 
-/** A copy of the compiled program with the defect in it, as `dist` in a new folder, which the caller removes. */
+/** Copies the compiled program, with the defect in it, to `dist` in a new folder. The caller removes the folder. */
 export const copyWithMutant = (mutant: readonly Replacement[], root: string): string => {
   const changed = replaceTexts(mutant, join(root, 'dist'));
   const folder = mkdtempSync(join(tmpdir(), 'tideline-mutant-'));

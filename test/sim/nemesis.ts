@@ -14,7 +14,7 @@ const RESTART_MS = 500;
 /** Every fault has a method in one of these classes. */
 type AllFaults = ProcessFaults & NetworkFaults & DiskFaults & DirectoryFaults & OperatorFaults;
 
-/** Does harm, as often as the swarm says, until it is told to stop; then it puts everything right again. */
+/** Injects faults at the swarm's rates until it is stopped, and then heals them. */
 export class Nemesis {
   readonly done: { [K in FaultKind]?: number } = {};
   private readonly scene: Scene;
@@ -49,7 +49,7 @@ export class Nemesis {
     });
   }
 
-  /** Everything is put right; machines whose disks are past help stay down. */
+  /** Heals all faults. Machines whose disks are beyond repair stay down. */
   stop(): void {
     const { world } = this;
     this.scene.isOver = true;
@@ -73,7 +73,7 @@ export class Nemesis {
     this.world.queue.after(RESTART_MS, 0, () => {
       for (const machine of this.world.machines) {
         if (!machine.isUp) machine.start();
-        // Whoever looks after the cluster gives up what does not come back.
+        // An operator replaces the nodes that will not come back.
         if (machine.isLost && this.world.swarm.copies !== 'all') this.operators.wish(machine, 'replace');
       }
       this.keepUp();

@@ -3,14 +3,14 @@ import type { EventQueue, Owner } from './event-queue.js';
 import { distanceMs } from './regions.js';
 import type { Swarm } from './swarm.js';
 
-/** A stray message is this much later than others at most. */
+/** The longest extra delay of a stray message. */
 const STRAY_MS = 1000;
-/** A connection whose other end does not answer breaks after this. */
+/** Time after which a connection breaks whose other end does not answer. */
 const BREAK_MS = 1500;
 
 /**
- * Every way from one place to another: nodes (1 … 7), clients (100 …). Peer frames may be lost, doubled, delayed and overtaken; calls are those
- * of a connection: they arrive once or the connection breaks. Links are cut one way at a time.
+ * The links between nodes (1 … 7) and clients (100 …), which are cut one direction at a time.
+ * Peer frames may be lost, duplicated, delayed and reordered. A connection's messages arrive once, or the connection breaks.
  */
 export class Network {
   private readonly cut = new Set<number>();
@@ -48,7 +48,7 @@ export class Network {
     this.clogged.clear();
   }
 
-  /** No faults from now on. */
+  /** Ends all network faults. */
   calm(): void {
     this.heal();
     this.lossRate = this.duplicationRate = this.strayRate = 0;
@@ -67,7 +67,7 @@ export class Network {
     return delay;
   }
 
-  /** One datagram. */
+  /** Sends one datagram. */
   frame(from: Owner, to: Owner, arrive: () => void): void {
     if (this.isCut(from, to) || (this.lossRate > 0 && randomChance(this.rng, this.lossRate))) {
       this.framesDropped++;
@@ -76,13 +76,13 @@ export class Network {
     const copies = this.duplicationRate > 0 && randomChance(this.rng, this.duplicationRate) ? 2 : 1;
     for (let i = 0; i < copies; i++) {
       this.queue.after(this.delay(from, to), to, () => {
-        // What is under way when a cut begins is lost with it.
+        // A cut also loses the frames in flight.
         if (!this.isCut(from, to)) arrive();
       });
     }
   }
 
-  /** One message of a connection: `arrive` at the other end, or `lost` at this one some time later. */
+  /** Sends one message of a connection: `arrive` runs at the other end, or `lost` runs at this end some time later. */
   message(from: Owner, to: Owner, arrive: () => void, lost: () => void): void {
     if (from === to) {
       this.queue.after(0, to, arrive);

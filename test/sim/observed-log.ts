@@ -8,7 +8,7 @@ export interface LogObserver {
   repaired(batches: readonly Uint8Array[]): void;
 }
 
-/** A production log with somebody who looks at what is asked of it and what it answers. */
+/** A production log that reports its requests and their results to an observer. */
 export class ObservedLog implements PartitionLog {
   constructor(
     readonly inner: PartitionLog,

@@ -13,7 +13,7 @@ export class GroupRecord {
   readonly leaders = new Map<number, NodeId>();
   /** The committed log from its beginning; bytes are always there. */
   readonly committed: ShadowEntry[] = [];
-  /** Every batch that anybody wrote, by the chain that ends with it. */
+  /** Every batch that any node wrote, by the chain that ends with it. */
   readonly bytesByChain = new Map<number, Uint8Array>();
   private readonly offsets: number[] = [];
   private readonly committedIn: number[] = [];
@@ -26,12 +26,12 @@ export class GroupRecord {
     return shadow;
   }
 
-  /** The node's disk is another from now on. */
+  /** Notes that the node's disk was replaced. */
   loseDisk(node: NodeId): void {
     for (const copy of this.shadows.keys()) if (nodeOfCopy(copy) === node) this.loseCopy(copy);
   }
 
-  /** It was deleted, or its disk is gone. */
+  /** Notes that a copy was deleted, or its disk lost. */
   loseCopy(copy: NodeId): void {
     const shadow = this.shadows.get(copy);
     if (shadow === undefined) return;
@@ -43,14 +43,14 @@ export class GroupRecord {
     return this.committed.length > 0 ? this.committed[this.committed.length - 1].lastOffset : asOffset(0);
   }
 
-  /** `term`: of the leader that committed it. */
+  /** `term` is the term of the leader that committed the entry. */
   commit(entry: ShadowEntry, term: number): void {
     this.committed.push(entry);
     this.committedIn.push(term);
     this.offsets.push(entry.lastOffset);
   }
 
-  /** End of what had been committed in terms before this one: a leader may learn late that it was elected. */
+  /** Returns the last offset committed in earlier terms. Later terms do not count: a leader may learn late of its election. */
   committedBefore(term: number): Offset {
     let end = this.committed.length;
     while (end > 0 && this.committedIn[end - 1] >= term) end--;
@@ -95,29 +95,29 @@ export interface Writer {
   readonly group: Group | null;
 }
 
-/** Looks at what happens, and throws a Violation when it may not. Every method is called as soon as the thing has happened. */
+/** Hooks that are called as soon as their event has happened. A hook throws a Violation if an invariant is broken. */
 export interface Checker {
   /** A frame's message leaves its sender. */
   sent?(record: GroupRecord, message: PeerMessage): void;
-  /** Called before the shadow follows. */
+  /** A node begins to persist; its shadow log is not updated yet. */
   persistBegins?(writer: Writer, request: PersistRequest): void;
   /** A node writes an entry; the shadow has it. */
   appended?(record: GroupRecord, shadow: ShadowLog, entry: ShadowEntry): void;
   /** A node that opens its log finds an entry in it. */
   reread?(record: GroupRecord, shadow: ShadowLog, entry: ShadowEntry): void;
-  /** A node has opened its log again; `before` is what it had written. */
+  /** A node has opened its log again; `before` is its shadow log from before the restart. */
   recovered?(record: GroupRecord, before: ShadowLog, now: ShadowLog): void;
   /** Called after each event of the node. */
   touched?(replica: Replica): void;
-  /** The node is in another term than after its last event. */
+  /** The node's term has changed since its last event. */
   termMoved?(replica: Replica, from: number): void;
   /** The node leads in a term, for the first time in this life. */
   elected?(replica: Replica): void;
-  /** The node's commit offset is another than after its last event. */
+  /** The node's commit offset has changed since its last event. */
   commitMoved?(replica: Replica, from: number): void;
-  /** The first to say that so much is committed; `log`: of a node that has it, as a quorum has. */
+  /** The node is the first with this commit offset. `log` is a shadow log that a quorum matches up to there, or null. */
   committing?(replica: Replica, log: ShadowLog | null): void;
-  /** One more entry of the one committed log. */
+  /** The group's committed log has grown by one entry. */
   committed?(record: GroupRecord, entry: ShadowEntry): void;
 }
 
@@ -127,10 +127,7 @@ type Having<K extends Hook> = Checker & { readonly [P in K]-?: NonNullable<Check
 const having = <K extends Hook>(checkers: readonly Checker[], hook: K): readonly Having<K>[] =>
   checkers.filter((checker): checker is Having<K> => checker[hook] !== undefined);
 
-/**
- * Looks at every replica after every event, notices what changed, keeps the one committed log of each group, and tells the checkers. What many of
- * them need to know is found out here, once.
- */
+/** Inspects the replicas after every event, keeps the committed log of each group, and notifies the checkers of changes. */
 export class Observer {
   private readonly on: { readonly [K in Hook]: readonly Having<K>[] };
 
@@ -196,7 +193,7 @@ export class Observer {
     for (const checker of this.on.commitMoved) checker.commitMoved(replica, from);
   }
 
-  /** The committed log grows by what this node says is committed, as a quorum has it. */
+  /** Extends the committed log to this node's commit offset, with the entries that a quorum has. */
   private extend(replica: Replica): void {
     const { group, record } = replica;
     const commit = group.commitOffset;
@@ -220,8 +217,8 @@ const isMajority = (voters: readonly NodeId[], holds: (id: NodeId) => boolean): 
 };
 
 /**
- * A log that is durable up to the node's commit offset on a quorum of the configuration in force, on both quorums of a joint one. A disk that was lost
- * counts with what it had: it was acknowledged, and a majority of the disks that are left meets the rest of that quorum.
+ * Returns a log that is durable up to the node's commit offset on a quorum, or on both quorums of a joint configuration.
+ * A lost disk counts with the entries it had: it acknowledged them, and any majority of the remaining disks overlaps that quorum.
  */
 const heldByQuorum = ({ group, record }: Replica): ShadowLog | null => {
   const commit = group.commitOffset;

@@ -1,6 +1,6 @@
 import { partitionOf, type GroupId } from '#kernel';
 
-/** The topic with views, of one to three partitions, and one that is a log and nothing else. */
+/** `things` has a view and one to three partitions. `events` is a plain log, except in runs with evictions. */
 export const THINGS = 'things';
 export const EVENTS = 'events';
 
@@ -11,7 +11,7 @@ export interface Place {
   readonly group: GroupId;
 }
 
-/** The first key in a partition that is this prefix and a number. */
+/** Returns the first key of the form prefix + number that lies in the partition. */
 export const keyIn = (prefix: string, partition: number, partitions: number): string => {
   let i = 0;
   while (partitionOf(Buffer.from(`${prefix}${i}`), partitions) !== partition) i++;

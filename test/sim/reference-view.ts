@@ -7,7 +7,7 @@ import type { ShadowEntry } from './shadow-log.js';
 
 const RESULTS_KEPT = 100_000;
 
-/** Entries that a view holds which may hold only so much, and the keys that are written to it. */
+/** The most entries of the view with evictions, and the number of keys that are written to it. */
 export const LIMITED_ENTRIES = 6;
 export const LIMITED_KEYS = 10;
 
@@ -33,7 +33,7 @@ export class ReferenceView {
   fold = ReferenceView.empty();
   readonly model = new ModelView();
   readonly types = new ModelOfTypes();
-  /** Its batches so far; of most there is one. */
+  /** The batches of the current transaction so far. */
   private readonly transaction: Uint8Array[] = [];
   /** Digests of the fold, by offset. */
   readonly digests = new Map<number, string>();
@@ -51,12 +51,12 @@ export class ReferenceView {
   }
 
   follow(entry: ShadowEntry): void {
-    // The next leader's no-op after a part of a transaction: the rest never comes.
+    // The next leader's no-op aborts an incomplete transaction.
     if (batchIsControl(entry.bytes!)) this.transaction.length = 0;
     this.transaction.push(entry.bytes!);
     if (batchIsContinued(entry.bytes!)) return;
     const bytes = Buffer.concat(this.transaction.splice(0));
-    // The hosts have them in blocks, and must come to the same.
+    // The reference keeps collections in one block. The hosts split them into several, and must reach the same digest.
     withBlocks(ONE_BLOCK, () => this.fold.applyBatches(bytes));
     this.model.applyBatches(bytes);
     this.types.applyBatches(bytes);

@@ -4,7 +4,7 @@ import type { Swarm } from './swarm.js';
 
 export const REGIONS_MAX = REGIONS.length;
 
-/** The last nodes of the first ones are far away, one in each region, and those that join later are here and there. */
+/** Of the first nodes, the last ones get one far region each. Nodes that join later go to the regions in turn. */
 const indexOf = (id: Owner, { nodes, regions }: Swarm): number => {
   if (id > nodes) return id % regions;
   return Math.max(0, id - (nodes - regions) - 1);

@@ -60,7 +60,7 @@ const bytesOf = (rng: Rng): Buffer => {
   }
 };
 
-/** Talks to the native service of a gateway and hangs up. The process must not mind: what escapes from here ends the run. */
+/** Sends malformed bytes to a gateway's native service and hangs up. Any exception that escapes ends the run. */
 export const talkRudely = (
   gateway: GatewayServices,
   time: { readonly clock: Clock; readonly scheduler: Scheduler },

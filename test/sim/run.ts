@@ -36,13 +36,13 @@ export interface Script {
   play(world: World): void;
 }
 
-/** How the region is lost where a defect is to be found. */
+/** The course of a lost-home run that reveals each mutant. */
 const COURSE_OF: Partial<Record<MutantName, Course>> = {
   'partitions-revived-before-nodes-are-gone': 'outage',
   'lost-regions-still-heard': 'alone',
 };
 
-/** One seed of so many loses its home region. */
+/** One seed in this many loses its home region. */
 const LOST_HOME_EVERY = 8;
 
 const losesHome = (seed: number, { mutant, script, nodes }: Parameters<typeof runSeed>[1] = {}): boolean => {
@@ -84,7 +84,7 @@ const failureOf = (error: unknown, trace: Trace | undefined): RunResult['failure
   last: trace?.last(NOTES_SHOWN) ?? [],
 });
 
-/** One seed, from the first start of the nodes to the last comparison. Synchronous; must not be called within a promise reaction. */
+/** Runs one seed, from the first start to the last check. It is synchronous, and must not be called within a promise reaction. */
 export const runSeed = (
   seed: number,
   options: { readonly mutant?: MutantName; readonly script?: Script; readonly nodes?: number } = {},

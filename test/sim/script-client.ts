@@ -39,7 +39,7 @@ export class ScriptClient {
       Buffer.from(keyIn(`${SCRIPTED_PREFIX}${key}.`, at, partitions));
     const keys = {
       shelf: keyOf(SHELVES[randomBelow(rng, SHELVES.length)]),
-      // Now and then it lies in another partition, and nothing may happen.
+      // Sometimes this key lies in another partition, and the script must then have no effect.
       count: keyOf('count', randomChance(rng, 0.1) ? randomBelow(rng, partitions) : partition),
       stream: keyOf('stream'),
     };
@@ -54,7 +54,10 @@ export class ScriptClient {
     );
   }
 
-  /** Returns the reply as the client gets it. `isSent`: to the leader of the partition; else the node that it came to runs it, as it does where that one is not known. */
+  /**
+   * Returns the reply as the client gets it. With `isSent` the script is forwarded to the partition's leader.
+   * Otherwise the receiving node runs it, as it does when it knows no leader.
+   */
   private async run(redis: RedisServer, name: string, keys: ScriptKeys, isSent: boolean): Promise<string> {
     const session = new RedisSession(0, redis, NOBODY);
     const words = [textOfScript, '1', keys.shelf, name, keys.count, keys.stream].map((word) => Buffer.from(word));

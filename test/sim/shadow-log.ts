@@ -1,7 +1,7 @@
 import { asOffset, readU32, type NodeId, type Offset, type Term } from '#kernel';
 import { batchFirstOffset, batchLastOffset, batchTerm } from '#wire';
 
-/** One batch of a log as the checkers see it. `chain` covers it and all before it: equal chains, equal logs. */
+/** One batch of a log as the checkers see it. `chain` hashes it and all earlier batches, so equal chains mean equal logs. */
 export interface ShadowEntry {
   readonly firstOffset: Offset;
   readonly lastOffset: Offset;
@@ -14,7 +14,7 @@ export interface ShadowEntry {
 const HEADER_CRC_AT = 8;
 const PAYLOAD_CRC_AT = 12;
 
-/** 52 bits: two batches that differ make two chains that do, for all that a test will ever see. */
+/** Extends a chain by one batch. Its 52 bits make a collision within a test negligible. */
 export const chainOf = (before: number, header: Uint8Array): number => {
   const high = Math.imul((before / 0x1_0000_0000) ^ readU32(header, HEADER_CRC_AT), 0x9e3779b1) & 0xfffff;
   const low = Math.imul(before ^ readU32(header, PAYLOAD_CRC_AT), 0x85ebca6b) ^ readU32(header, HEADER_CRC_AT);
@@ -30,7 +30,7 @@ export class ShadowLog {
   durable: Offset = asOffset(0);
   term = 0;
   vote = 0;
-  /** Highest offset acknowledged to a leader and not cut off since, with its chain. */
+  /** The highest offset acknowledged to a leader and not truncated since. */
   acked: Offset = asOffset(0);
   /** The highest commit offset that the node has shown. */
   highestCommit = 0;
@@ -90,7 +90,7 @@ export class ShadowLog {
     if (this.acked > offset) this.acked = offset;
   }
 
-  /** The log up to `offset` is represented by a snapshot. */
+  /** Replaces the log up to `offset` with a snapshot. */
   rebase(offset: Offset, chain: number, keepSuffix: boolean): void {
     if (keepSuffix && offset <= this.lastOffset) this.entries.splice(0, this.indexOf(offset + 1));
     else this.entries = [];

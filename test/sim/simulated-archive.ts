@@ -2,14 +2,14 @@ import type { Archive, ArchivedEntry, ArchiveEntry, ArchivePage, ArchiveQuery } 
 import { TidelineError, randomChance, type Rng, type Scheduler } from '#kernel';
 import { InMemoryArchive } from '../../libs/catalog/src/testing/index.js';
 
-/** Which archive the hosts of views have: none, one database together, or each its own. */
+/** The view hosts have no archive, one shared database, or one database each. */
 export const ARCHIVES = ['none', 'shared', 'own'] as const;
 
 const TRIP_MS_MAX = 20;
 /** Share of requests that take seconds. */
 const SLOW_RATE = 0.05;
 const SLOW_MS_MAX = 2000;
-/** Share of answers that are lost when the database has done what it was asked. */
+/** Share of requests whose answer is lost after the database has executed them. */
 const LOST_RATE = 0.05;
 
 /** A database that outlives the processes that write to it. */
@@ -22,7 +22,7 @@ export class ArchiveDatabase {
   }
 }
 
-/** How one process reaches it: that takes time, and may fail before and after the database has done something. */
+/** One process's connection to the database. A request takes time, and may fail before or after it is executed. */
 export class SimulatedArchive implements Archive {
   constructor(
     private readonly database: ArchiveDatabase,

@@ -6,7 +6,7 @@ import type { Reply } from '../../apps/gateway/src/redis/resp-writer.js';
 import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
 import { THINGS } from './place.js';
 
-/** The keys of a script: it declares the shelf and comes to the others by itself, as scripts of queues do. */
+/** The keys of a script. Only `shelf` is declared; the script gets the other keys as arguments, as the scripts of job queues do. */
 export interface ScriptKeys {
   readonly shelf: Buffer;
   readonly count: Buffer;
@@ -16,7 +16,7 @@ export interface ScriptKeys {
 export const textOfScript = 'count it, note it, and put it on the shelf';
 
 /**
- * Runs that one script. Lua looks at the real time, which a simulation must not know; all else is the production code.
+ * Stands in for Lua, which reads the real time, and runs the one script that the clients send. All else is production code.
  *
  *     KEYS[1] the shelf · ARGV its element, the keys of the count and of the stream → the element's number
  */
@@ -36,7 +36,7 @@ const interpreter: Interpreter = {
 
 const settings = { port: 0, advertised: { host: '', port: 0 }, connectionsMax: 0, databases: [THINGS] };
 
-/** Everybody may do everything. */
+/** There are no users, so all commands are allowed. */
 const access = new Access({ cluster: null, time: SYSTEM_TIME, usersRequired: false });
 
 export const simulatedRedis = (gateway: GatewayServices): RedisServer =>

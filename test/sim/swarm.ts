@@ -11,9 +11,9 @@ export interface Swarm {
   readonly voters: number;
   /** Copies of each partition; `all`: every node has one, so that any of them can be made a voter. */
   readonly copies: 3 | 5 | 'all';
-  /** 1: all nodes are in one. */
+  /** The number of regions. */
   readonly regions: number;
-  /** Copies on nodes that are away for so long are replaced, and no log is kept for them. */
+  /** Time after which the copies of a node that is away are replaced, and no log is kept for them. */
   readonly replaceAfterMs: number;
   /** Partitions of the topic `things`. */
   readonly partitions: number;
@@ -50,11 +50,11 @@ export interface Swarm {
   readonly electionTimeoutMs: number;
   /** Linearizable reads are answered by lease. */
   readonly readLease: boolean;
-  /** Hosts of views take snapshots so often, and compare digests with the others; 0: none do. */
+  /** The interval at which view hosts take snapshots and compare digests; 0: never. */
   readonly snapshotEveryMs: number;
   /** The archive of the topic `things`. */
   readonly archive: (typeof ARCHIVES)[number];
-  /** Where there is an archive, `events` has a view that may hold a few entries only. */
+  /** Whether `events` has a view of only a few entries. It takes effect in runs with an archive. */
   readonly evictions: boolean;
 }
 
@@ -97,7 +97,7 @@ export const oneOf = <T>(rng: Rng, values: readonly T[]): T => values[randomBelo
 
 export const NODES_MAX = 7;
 
-/** `size`: of the cluster; null: that is drawn, too. */
+/** `size` is the number of nodes; null draws it, too. */
 export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | null = null): Swarm => {
   const drawn = oneOf(rng, [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 6, NODES_MAX]);
   const nodes = size ?? drawn;
@@ -186,7 +186,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     : forMutant(swarm, mutant, rng);
 };
 
-/** An archive in two runs of three; its database goes away in most of them. */
+/** Two runs of three have an archive, and its database has outages in most of them. */
 const withArchive = (swarm: Swarm, rng: Rng): Swarm => ({
   ...swarm,
   archive: oneOf(rng, ARCHIVES),
@@ -214,14 +214,14 @@ const withOlderDisk = (swarm: Swarm, rng: Rng): Swarm => ({
 const withCopies = (swarm: Swarm, rng: Rng): Swarm => {
   if (swarm.everyMs.membership > 0 || swarm.voters < swarm.nodes) return swarm;
   const nodes = randomChance(rng, 0.7) ? between(rng, 1000, 6000) : 0;
-  // A log that is trimmed by hand takes what a view has not saved with it, and then no other host can build it.
+  // Trimming by hand drops records that no snapshot covers, so a new host could not rebuild the view.
   const evictions = swarm.evictions && swarm.everyMs.trim === 0;
   const copies = oneOf(rng, [3, 3, 3, 5] as const);
   const lostFolder = randomChance(rng, 0.4) ? between(rng, 2000, 10_000) : 0;
   return { ...swarm, copies, everyMs: { ...swarm.everyMs, nodes, lostFolder }, evictions };
 };
 
-/** In a third of the runs in which the cluster decides where copies are, nodes are far apart; in most of these home moves, or a region is cut off or lost. */
+/** A third of the runs with automatic placement have several regions. In most of them home moves, or a region is cut off or lost. */
 const withRegions = (swarm: Swarm, rng: Rng): Swarm => {
   const regions = randomChance(rng, 0.35) ? 2 + randomBelow(rng, REGIONS_MAX - 1) : 1;
   const region = randomChance(rng, 0.7) ? between(rng, 3000, 12_000) : 0;
@@ -240,7 +240,7 @@ const withScripts = (swarm: Swarm, rng: Rng): Swarm => ({
   scripters: randomChance(rng, 0.4) ? 2 + randomBelow(rng, 3) : 0,
 });
 
-/** A defect that only a certain fault brings to light gets that fault. */
+/** Adds the faults and settings that a mutant needs to show. */
 const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
   const nodes = swarm.nodes < 3 ? 3 : swarm.nodes;
   const base = { ...swarm, nodes, voters: nodes };
@@ -293,7 +293,7 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
     case 'expiry-on-local-clock':
       return more('clockJump');
     case 'log-time-waits-for-the-clocks':
-      // Clocks that all begin anew behind the log, and leaders that stay long enough to be seen waiting.
+      // All nodes restart with clocks behind the log, and leaders stay long enough for stalled log time to show.
       return { ...base, everyMs: { ...without(FAULT_KINDS), clockJump: 1000, crashAll: 9000 } };
     case 'looks-back-in-the-archive-alone':
       return { ...more('archiveAway'), archive: 'shared' };
@@ -338,7 +338,7 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
     case 'stale-reads-without-a-floor':
       return moving(more('pause', 'partition'), rng);
     case 'read-without-round':
-      // A leader that stood still answers before it hears of its successor.
+      // A leader that was paused answers before it learns of its successor.
       return { ...more('pause'), everyMs: { ...base.everyMs, membership: 0, pause: between(rng, 1500, 3000) } };
     case 'promises-broken':
     case 'lease-outlives-transfer':
@@ -352,7 +352,7 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
 const without = (kinds: readonly FaultKind[]): Swarm['everyMs'] =>
   Object.fromEntries(kinds.map((kind) => [kind, 0])) as Swarm['everyMs'];
 
-/** Copies come and go all the time. */
+/** Returns a swarm in which copies move all the time. */
 const moving = (swarm: Swarm, rng: Rng): Swarm => ({
   ...swarm,
   copies: 3,
@@ -360,7 +360,7 @@ const moving = (swarm: Swarm, rng: Rng): Swarm => ({
   everyMs: { ...swarm.everyMs, membership: 0, blankDisk: 0, corruption: 0, trim: 0, nodes: between(rng, 500, 2000) },
 });
 
-/** Leaders are cut off, the others know at once, and both are asked. */
+/** Returns a swarm in which leaders are cut off, their followers notice immediately, and clients read from both sides. */
 const forLeases = (base: Swarm, mutant: MutantName, rng: Rng): Swarm => ({
   ...base,
   readLease: true,
@@ -371,7 +371,7 @@ const forLeases = (base: Swarm, mutant: MutantName, rng: Rng): Swarm => ({
   everyMs: {
     ...without(FAULT_KINDS),
     disconnect: between(rng, 2000, 4000),
-    // Left to themselves the fastest clocks lead, whose leases are short.
+    // Without transfers the nodes with the fastest clocks lead, and their leases are short.
     transfer: mutant === 'promises-broken' ? 0 : 1500,
   },
   driftMax: mutant === 'clocks-beyond-the-bound' ? 0.6 : 0.05,

@@ -8,12 +8,12 @@ import type { Place } from './place.js';
 import type { World } from './world.js';
 import { ITSELF } from '../../apps/gateway/src/access/user.js';
 
-/** Small enough that credit matters. */
+/** The credit is small, so that flow control takes effect. */
 const CREDIT_BYTES = 8192;
 const RESUME_MS_MAX = 6000;
 const SLOW_MS_MAX = 500;
 
-/** A reader of a log that is slow at times, leaves, and comes back through another gateway where it was. */
+/** A reader of a log that is slow at times, disconnects, and resumes through another gateway. */
 export class Tailer {
   readonly checker: ExactTailChecker;
   private subscription: Subscription | null = null;
@@ -66,13 +66,13 @@ export class Tailer {
 
   private take(chunk: TailChunk, machine: Machine): void {
     const { life } = machine;
-    // In the event that commits: the others are looked at first.
+    // A chunk may arrive within the event that commits it, so the observer must see that commit first.
     this.world.lookAtAll();
     try {
       this.checker.chunk(chunk);
       this.world.durableReads.shown(this.checker.record, this.checker.offset, this.checker.name);
     } catch (error) {
-      // The run ends with it all the same, see rethrowViolation.
+      // The violation still ends the run: see rethrowViolation.
       if (!(error instanceof Violation)) throw error;
     }
     if (randomChance(this.rng, 0.7)) chunk.release();

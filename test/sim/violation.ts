@@ -9,7 +9,7 @@ export class Violation extends Error {
   }
 }
 
-/** The first one of the run: thrown within a promise it would end as an answer to somebody who asked something else. */
+/** The first violation of the run. It is kept because a promise might turn it into an ordinary error answer. */
 let found: Violation | null = null;
 
 export function must(condition: boolean, invariant: number, message: string | (() => string)): asserts condition {
@@ -19,7 +19,7 @@ export function must(condition: boolean, invariant: number, message: string | ((
   throw violation;
 }
 
-/** Throws what was found since the run began, whoever has swallowed it. */
+/** Throws the first violation of the run, even if it was caught. */
 export const rethrowViolation = (): void => {
   if (found !== null) throw found;
 };

@@ -1,6 +1,6 @@
 /**
- * Nothing in a simulation may know the real time or wait for it. While a run is under way, whoever asks fails; what sets a real timer is run at
- * the end of the event instead (rxjs throws a subscriber's exception that way: it ends the run).
+ * Makes the real clock and unseeded random numbers throw during a run. A task given to a real timer runs at the end of the
+ * current event instead, so that a subscriber's exception, which rxjs rethrows from a timer, ends the run.
  */
 export class WallTimeTrap {
   private readonly setTimeout = globalThis.setTimeout;

@@ -66,10 +66,10 @@ import { WriteLedger } from './write-ledger.js';
 const SAMPLE_MS = 500;
 /** How often leaders are asked for a barrier where they may answer by lease. */
 const BARRIER_MS = 20;
-/** A database that is there has answered after this time. */
+/** Time within which an available database answers. */
 const ARCHIVE_ANSWER_MS = 5000;
 
-/** Within a promise reaction: the run ends with a violation all the same, see rethrowViolation. */
+/** Runs a check within a promise reaction. A violation is caught here, and still ends the run: see rethrowViolation. */
 const noting = (check: () => void): void => {
   try {
     check();
@@ -78,7 +78,7 @@ const noting = (check: () => void): void => {
   }
 };
 
-/** Machines, the network between them, and those who watch. */
+/** The machines of a run, the network between them, and the checkers. */
 export class World {
   readonly queue = new EventQueue();
   readonly trace = new Trace(() => this.queue.now);
@@ -93,10 +93,10 @@ export class World {
   readonly events: Place;
   /** A key of each partition of `things`. */
   private readonly probes: readonly string[];
-  /** The metadata's first. */
+  /** The groups that exist from the start, the metadata's group first. */
   readonly groups: readonly GroupId[];
 
-  /** One that all share, one for each machine, or none. */
+  /** The archive databases: a shared one, one for each machine, or none. */
   readonly archives: ArchiveDatabase[] = [];
 
   /** Plain models of the committed logs of `things`, by group. */
@@ -211,7 +211,7 @@ export class World {
     });
   }
 
-  /** Clients of a leader that is cut off soon wait for a write: somebody goes on reading there for as long as its lease may last. */
+  /** Keeps asking a leader for barriers. Its clients soon block on a write when it is cut off, and would not test its lease. */
   private askBarriers(machine: Machine): void {
     this.queue.after(BARRIER_MS, machine.id, () => {
       const [{ group }] = this.things;
@@ -231,7 +231,7 @@ export class World {
     return machine;
   }
 
-  /** One more machine joins the cluster. The last one has its id first, since ids are given in the order in which nodes ask. */
+  /** Adds a machine, unless the previous one has no id yet: ids are given in the order in which nodes ask. */
   join(): void {
     if (!this.machines.at(-1)!.isMember) return;
     const machine = this.addMachine({ isFounder: false });
@@ -239,7 +239,7 @@ export class World {
     if (this.swarm.readLease) this.askBarriers(machine);
   }
 
-  /** An operator names every node in the places, so that any of them can be made a voter by hand. */
+  /** Places a copy of each partition on every node, so that any node can be made a voter by hand. */
   private spreadEverywhere(): void {
     const leader = this.leader(META_GROUP)?.group(META_GROUP);
     const missing = this.placesOfSome;
@@ -248,7 +248,7 @@ export class World {
     this.queue.after(SAMPLE_MS, 0, () => this.spreadEverywhere());
   }
 
-  /** Places of the lasting topics that do not name every node, as they are to be. */
+  /** The metadata records that add the missing nodes to the places of the permanent topics. */
   private get placesOfSome(): RecordInput[] {
     const voters = this.machines.map(({ id }) => id);
     return [...this.things, this.events].flatMap(({ group }) => {
@@ -264,17 +264,17 @@ export class World {
     return record;
   }
 
-  /** `events` has a view, and that has to make room. */
+  /** Whether `events` has a view that evicts entries. */
   get hasEvictions(): boolean {
     return this.swarm.evictions && this.swarm.archive !== 'none';
   }
 
-  /** A log that forgets a producer takes its repeated batches twice: here none is forgotten while a client still repeats one. */
+  /** Whether the log never forgets a producer that still retries. A forgotten producer's repeated batch would be appended twice. */
   get remembersProducers(): boolean {
     return this.swarm.sessionsMax >= 10_000;
   }
 
-  /** null: the metadata, or a topic that comes and goes. */
+  /** Returns null for the metadata and for short-lived topics. */
   topicOf(group: number): string | null {
     if (group === this.events.group) return EVENTS;
     return this.things.some((place) => place.group === group) ? THINGS : null;
@@ -304,14 +304,14 @@ export class World {
     return best;
   }
 
-  /** One event, and a look at what it did. False when nothing is due by `until`. */
+  /** Runs one event and the checks after it. Returns false if no event is due by `until`. */
   step(until: number): boolean {
     const { queue } = this;
     let owner: Owner;
     try {
       owner = queue.step(until);
     } catch (error) {
-      // A machine lost power in the middle of a synchronous step, or its process met a disk error that nobody expects: it ends.
+      // A machine lost power in the middle of a synchronous step, or its process ends on an uncaught disk error.
       if (isDiskError(error)) this.machine(queue.owner)?.die(error as Error);
       else if (!(error instanceof DiskDown)) throw error;
       this.followDisks();
@@ -326,7 +326,7 @@ export class World {
       if (machine.disk.isDown) machine.followDisk();
       for (const replica of machine.replicas) this.observer.touched(replica);
     } else if (owner === 0) {
-      // The hand of an operator, or of fate.
+      // A fault or an operator may have changed any machine.
       this.followDisks();
       this.lookAtAll();
     }
@@ -348,7 +348,7 @@ export class World {
     this.queue.now = end;
   }
 
-  /** Lets time pass until the condition holds, which is looked at after so many events; false when it does not within `ms`. */
+  /** Lets time pass until the condition holds, which is tested every `events` events. Returns false if `ms` pass first. */
   runUntil(condition: () => boolean, ms: number, events = 64): boolean {
     const end = this.queue.now + ms;
     for (let i = 0; ; i++) {
@@ -375,7 +375,7 @@ export class World {
     this.queue.after(SAMPLE_MS, 0, () => this.sample());
   }
 
-  /** One client reads through one gateway after the other, whatever each has. */
+  /** Makes one client's stale reads through a random gateway. */
   private readElsewhere(): void {
     const { up, travellers } = this;
     if (up.length === 0) return;
@@ -389,7 +389,7 @@ export class World {
     }
   }
 
-  /** Each gateway is asked for something of every partition, again and again. */
+  /** Reads a key of every partition through one machine's gateway. */
   private readAgain({ id, life, gateway }: Machine): void {
     const isBounded = this.rng.nextU32() % 2 === 0;
     for (const { group, partition } of this.things) {
@@ -406,7 +406,7 @@ export class World {
   }
 
   private look(machine: Machine, { topic, partitions }: ViewStats): void {
-    // What consumer groups have is judged by what their members are told.
+    // The topic of the consumer groups is checked through the answers to their members.
     if (topic !== EVENTS && topic !== THINGS) return;
     for (const stats of partitions) {
       const { group } = topic === EVENTS ? this.events : this.things[stats.partition];
@@ -418,7 +418,7 @@ export class World {
     }
   }
 
-  /** All is quiet and has converged: histories, fates of writes, and what views hold. */
+  /** Runs the final checks of histories, writes and views. The cluster must have converged. */
   end(): void {
     for (const machine of this.machines) {
       if (machine.isOutcast) for (const replica of machine.replicas) this.keptAcknowledgements.outcast(replica);
@@ -426,7 +426,7 @@ export class World {
       for (const reference of this.references.values()) this.compare(machine, reference);
       if (this.swarm.archive !== 'none') this.lookBack(machine);
     }
-    // Until the archive has answered, too.
+    // The reads above need time, more of it if they ask the archive.
     this.run(this.swarm.archive === 'none' ? 1 : ARCHIVE_ANSWER_MS);
     this.linearizability.end();
     this.viewIsFold.end();
@@ -434,7 +434,7 @@ export class World {
     this.trueOutcomes.end();
   }
 
-  /** A host that has applied everything has all that expired, or its archive does. */
+  /** Checks that a host that has applied the whole log finds every expired entry, in memory or in its archive. */
   private lookBack(machine: Machine): void {
     const { views } = machine;
     for (const text of views === null ? [] : this.removedEntries.keys()) {
@@ -475,7 +475,7 @@ export class World {
           const others = entries.filter((entry) => !isScripted(entry));
           this.viewIsFold.entries(machine.id, reference, others);
         },
-        // It does not know the topic: see docs/correctness.md, limits.
+        // The host does not know the topic: see docs/correctness.md, limits.
         () => undefined,
       );
     this.queue.settle();

@@ -10,9 +10,9 @@ export interface Write {
   /** Unique in the run. */
   readonly value: string;
   readonly fate: WriteFate;
-  /** Where it was said to stand. */
+  /** The offset in the acknowledgement. */
   readonly offset: number | null;
-  /** It was sent in a way that lets it take effect at most once. */
+  /** Whether the write was sent in a way that lets it take effect at most once. */
   readonly once: boolean;
 }
 

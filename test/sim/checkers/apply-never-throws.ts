@@ -3,7 +3,7 @@ import type { LimitedReference, ReferenceView } from '../reference-view.js';
 import type { ShadowEntry } from '../shadow-log.js';
 import { must } from '../violation.js';
 
-/** 25: applying an accepted record does not throw. It is this checker that lets the reference views follow the log. */
+/** 25: applying an accepted record does not throw. This checker also feeds the log to the reference views. */
 export class ApplyNeverThrowsChecker implements Checker {
   constructor(private readonly references: ReadonlyMap<number, ReferenceView | LimitedReference>) {}
 

@@ -1,12 +1,12 @@
 import type { GroupStatus } from '#replica';
 import { must } from '../violation.js';
 
-/** Far above what a healthy run needs, far below what a leak reaches. */
+/** These bounds are far above what a healthy run needs, and far below what a leak reaches. */
 const EVENTS_WAITING_MAX = 50_000;
 const UNCOMMITTED_BATCHES_MAX = 20_000;
 const OPEN_FILES_MAX = 300;
 
-/** 26: queues, sessions, open files and what is uncommitted stay bounded. */
+/** 26: queues, sessions, open files and uncommitted entries stay bounded. */
 export class BoundsChecker {
   constructor(private readonly limits: { readonly sessionsMax: number; readonly pendingAppendsMax: number }) {}
 

@@ -7,8 +7,8 @@ interface Commit {
 }
 
 /**
- * 41: in each generation of a consumer group a partition has one owner. Offsets that a member commits after the group was shared out anew are not taken, and
- * whoever gets a partition goes on with an offset of the last generation that has committed there, or of a later one.
+ * 41: in each generation of a consumer group a partition has one owner. Commits from before a rebalance are rejected after it.
+ * A partition's new owner starts at an offset from the last generation that has committed there, or from a later one.
  */
 export class ConsumerGroupChecker {
   commits = 0;
@@ -22,7 +22,7 @@ export class ConsumerGroupChecker {
   /** The generations of the offsets that were last read. */
   private readonly stored = new Map<number, number>();
 
-  /** A member asks to join. Returns what is to be told of the answer. */
+  /** Notes that a member asks to join. Returns the function that checks the answer. */
   joins(member: string): (answer: GroupAssignment) => void {
     const before = new Map(this.acknowledged);
     return ({ generation, partitions }) => {
@@ -43,7 +43,7 @@ export class ConsumerGroupChecker {
     };
   }
 
-  /** The committed offsets, as one linearizable read after the other finds them. */
+  /** Checks the committed offsets that consecutive linearizable reads return. */
   reads(offsets: readonly { readonly partition: number; readonly offset: number }[]): void {
     for (const { partition, offset } of offsets) {
       const generation = this.attempts.get(`${partition}:${offset}`) ?? 0;
@@ -53,7 +53,7 @@ export class ConsumerGroupChecker {
     }
   }
 
-  /** A member asks to commit. Returns what is to be told when that is acknowledged. */
+  /** Notes that a member asks to commit. Returns the function to call when the commit is acknowledged. */
   commitsOffset(member: string, partition: number, { generation, offset }: Commit): () => void {
     this.attempts.set(`${partition}:${offset}`, generation);
     const { generation: newest } = this;

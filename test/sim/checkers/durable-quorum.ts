@@ -3,8 +3,8 @@ import type { ShadowLog } from '../shadow-log.js';
 import { must } from '../violation.js';
 
 /**
- * 5: what is committed is durable on a quorum of the configuration in force. Durable is what the log reported; whether that was true is seen at the
- * next crash (10).
+ * 5: a committed entry is durable on a quorum of the configuration in force. This checker trusts the log's report of
+ * durability; invariant 10 verifies the report at the next crash.
  */
 export class DurableQuorumChecker implements Checker {
   committing({ node, group, record }: Replica, log: ShadowLog | null): void {

@@ -2,9 +2,9 @@ import type { ViewPartitionStats } from '#views';
 import type { GroupRecord } from '../observer.js';
 import { must } from '../violation.js';
 
-/** 20: no read and no tail shows what is not durable on a quorum, and a session read shows the session's own writes. */
+/** 20: reads and tails show only entries that are durable on a quorum, and a session read shows the session's own writes. */
 export class DurableReadsChecker {
-  /** `who`: for the message. */
+  /** `who` names the reader in the violation's message. */
   shown(record: GroupRecord, offset: number, who: string): void {
     must(
       offset <= record.commitMax,

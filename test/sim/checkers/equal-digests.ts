@@ -2,7 +2,7 @@ import type { ViewPartitionStats } from '#views';
 import type { LimitedReference, ReferenceView } from '../reference-view.js';
 import { must } from '../violation.js';
 
-/** 17: the digest of a view is equal at equal offsets on all hosts: it is the one that the log makes. */
+/** 17: at equal offsets a view has the same digest on all hosts, namely that of the reference view. */
 export class EqualDigestsChecker {
   compared = 0;
 

@@ -4,7 +4,7 @@ import { must } from '../violation.js';
 /** 14: the rolling hash over all batches is equal at equal offsets on all replicas. */
 export class EqualHashesChecker implements Checker {
   commitMoved({ node, group, record, shadow }: Replica): void {
-    // What is committed and written; a log that is about to be cut and written anew may know a later commit offset.
+    // Only entries that are committed and written count: a log that is about to be truncated may know a later commit offset.
     const at = Math.min(group.readableOffset, shadow.lastOffset);
     if (at <= shadow.baseOffset) return;
     const chain = shadow.chainAt(at);

@@ -5,10 +5,10 @@ import type { GroupRecord } from '../observer.js';
 import { chainOf } from '../shadow-log.js';
 import { must } from '../violation.js';
 
-/** 23: a tail loses, repeats and skips no record and keeps their order; resuming is exact. One per reader. */
+/** 23: a tail delivers every record once and in order, also when it resumes. Each reader has its own checker. */
 export class ExactTailChecker {
   batches = 0;
-  /** The end of what has been read. */
+  /** The last offset read. */
   offset = 0;
   private chain = 0;
 
@@ -17,12 +17,11 @@ export class ExactTailChecker {
     readonly name: string,
   ) {}
 
-  /** Where to go on. */
   get next(): Offset {
     return (this.offset + 1) as Offset;
   }
 
-  /** Begins behind what has been trimmed. */
+  /** Skips the trimmed part of the log. */
   skipTo(offset: number): void {
     const chain = this.record.committedChainAt(offset);
     must(chain !== null, 23, `${this.name} is sent to ${offset}, which is not a committed batch's end`);

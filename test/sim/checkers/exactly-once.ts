@@ -4,7 +4,7 @@ import type { ShadowEntry } from '../shadow-log.js';
 import { must } from '../violation.js';
 import type { WriteLedger } from '../write-ledger.js';
 
-/** 21: one effect per session and sequence, and per idempotency key, and the same answer on a retry; also across snapshots and failovers. */
+/** 21: a sequence number or idempotency key takes effect once and a retry gets the same answer, also across snapshots and failovers. */
 export class ExactlyOnceChecker implements Checker {
   private readonly sequences = new Set<string>();
 

@@ -5,37 +5,37 @@ import { must } from '../violation.js';
 /** The latest time that a leader gave out for a group. */
 interface GivenTime {
   readonly barrier: NodeBarrier;
-  /** When the answer came. */
+  /** The time at which the answer arrived. */
   readonly atMs: number;
 }
 
-/** A question for a barrier. */
+/** A request for a barrier. */
 interface Question {
   readonly askedAtMs: number;
   /** The latest time that had been given out by then. */
   readonly before: GivenTime | undefined;
 }
 
-/** The slowest that log time may go while one leader stays, and how far it may be behind that: a new leader's lead is made up for at half speed. */
+/** Log time may run this slowly under one leader, and lag this much more: a log that is ahead of the clock runs at half speed. */
 const SLOWEST_RATE = 0.4;
 const BEHIND_MS_MAX = 2000;
 
 /**
- * 24: expiry goes by log time alone. An entry that a linearizable read did not see because it had expired is not seen by any later one, whichever
- * gateway is asked; and the time of a barrier does not go back behind one given out before it was asked for, nor stand still while the clocks are behind the log.
+ * 24: expiry depends on log time alone. Once a linearizable read has found an entry expired, no later read through any gateway sees it.
+ * A barrier's time is not below any time given out before its request, and advances even while the clocks are behind the log.
  */
 export class ExpiryChecker {
   absences = 0;
-  /** When the first read that found the key gone after it had been there came back. */
+  /** The return time of the first read that found each written key gone. */
   private readonly goneSince = new Map<string, number>();
   /** The time since which each key is known to have been written. */
   private readonly seen = new Map<string, number>();
   private readonly times = new Map<GroupId, GivenTime>();
 
-  /** `mayStandStill`: disks become full, and then nothing is logged. */
+  /** `mayStandStill` is set for runs with full disks, where nothing can be logged. */
   constructor(private readonly mayStandStill: boolean) {}
 
-  /** The write was acknowledged: from now on the key is there or has expired. */
+  /** Notes an acknowledged write: from now on the key is present or has expired. */
   written(key: string, at: number): void {
     if (!this.seen.has(key)) this.seen.set(key, at);
   }

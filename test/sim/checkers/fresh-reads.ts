@@ -2,18 +2,18 @@ import type { GroupId } from '#kernel';
 import type { GroupRecord } from '../observer.js';
 import { must } from '../violation.js';
 
-/** The difference that drifting clocks make between the age that a bounded read asks for and the one that is seen. */
+/** The lag that bounded reads ask for. The check allows twice as much, since clocks drift. */
 export const LAG_MS_MAX = 500;
 const LOOKED_AT_MS = 2 * LAG_MS_MAX;
 
-/** 35: reads through one gateway never go back, whoever answers them, and bounded ones are as young as asked. */
+/** 35: reads through one gateway never go back, whichever host answers them, and bounded reads are as fresh as requested. */
 export class FreshReadsChecker {
   reads = 0;
   /** The newest position shown in each life of a gateway, by partition. */
   private readonly shown = new Map<string, number>();
   private readonly commits = new Map<GroupId, { readonly atMs: number; readonly offset: number }[]>();
 
-  /** Returns what looks at the answer. */
+  /** Notes the start of a read. Returns the function that checks its offset. */
   asked(gateway: string, { id, commitMax }: GroupRecord, nowMs: number, isBounded: boolean): (offset: number) => void {
     const name = `${gateway}/${id}`;
     const commits = this.commits.get(id) ?? [];

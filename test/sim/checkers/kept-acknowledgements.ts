@@ -2,8 +2,8 @@ import type { Checker, Replica } from '../observer.js';
 import { must } from '../violation.js';
 
 /**
- * 10: what was acknowledged is there after a crash, with the same content, unless a leader has had it cut off; and a node whose disk is gone with what it
- * acknowledged takes no part any more.
+ * 10: acknowledged entries survive a crash unchanged, unless a leader has had them truncated.
+ * A node that has lost its disk takes no further part under its old id.
  */
 export class KeptAcknowledgementsChecker implements Checker {
   recovered: Checker['recovered'] = (record, before, now) => {

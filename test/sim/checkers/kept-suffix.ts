@@ -1,7 +1,7 @@
 import type { Checker } from '../observer.js';
 import { must } from '../violation.js';
 
-/** 13: a snapshot that is a prefix of the log keeps what follows it. */
+/** 13: installing a snapshot of a prefix of the log keeps the rest of the log. */
 export class KeptSuffixChecker implements Checker {
   installs = 0;
 

@@ -2,7 +2,7 @@ import type { GroupId, NodeId } from '#kernel';
 import type { Checker, Replica } from '../observer.js';
 import { must } from '../violation.js';
 
-/** 2: the leader of a term has the highest offset of that term: nobody writes an entry of it that its leader does not have. */
+/** 2: no node writes an entry of a term that the leader of that term does not have. */
 export class LeaderAppendOnlyChecker implements Checker {
   constructor(private readonly replicaOf: (group: GroupId, node: NodeId) => Replica | null) {}
 

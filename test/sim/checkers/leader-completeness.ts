@@ -3,8 +3,8 @@ import type { ShadowLog } from '../shadow-log.js';
 import { must } from '../violation.js';
 
 /**
- * 6: a leader has all that was committed in earlier terms (later leaders may have committed more by the time that it hears of its election);
- * and what earlier terms left is committed only by an entry of the leader's own.
+ * 6: a new leader has all entries committed in earlier terms (later leaders may have committed more before it learns of its election).
+ * A leader commits entries of earlier terms only through an entry of its own term.
  */
 export class LeaderCompletenessChecker implements Checker {
   elected({ node, group, record, shadow }: Replica): void {

@@ -3,7 +3,7 @@ import { must } from '../violation.js';
 
 const STEPS_MAX = 2_000_000;
 
-/** 19: what the clients saw, through whatever gateway, is linearizable key by key. A search that is given up is not a pass. */
+/** 19: the clients' history, through any gateways, is linearizable key by key. A search that exceeds its steps is a failure. */
 export class LinearizabilityChecker {
   readonly operations: Operation[] = [];
 

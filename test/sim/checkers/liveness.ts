@@ -7,21 +7,21 @@ import type { World } from '../world.js';
 
 /** Once a majority can talk, clients are served again within this time, and everything has converged within twice that. */
 const LIVENESS_MS = 30_000;
-/** Twice an operation that is repeated as often as clients do, through nodes that are no members. */
+/** Time for two operations with all their retries, through nodes that are not members. */
 const PATIENT_MS = 60_000;
-/** Places that stay as they are for so long rest. */
+/** The placement of copies counts as stable when it has not changed for this long. */
 const REST_MS = 4000;
 const MOVES_MS = 60_000;
-/** Time for what is under way when the clients stop. */
+/** Time for requests in flight to finish when the clients stop. */
 const QUIET_MS = 6000;
 
 /**
- * 27: faults over and with a majority that can talk, every client is served, and all replicas and views come to the same end, in bounded time.
- * 36: every partition has its copies then, nodes that leave have none, and nothing moves any more.
- * 39: voters are at home then, and every other region of a topic has one copy.
+ * 27: once the faults are over and a majority can talk, every client is served and all replicas and views converge, in bounded time.
+ * 36: by then every partition has its copies, leaving nodes have none, and no copy moves any more.
+ * 39: by then the voters are in the home region, and every other region of a topic has one copy.
  */
 export class LivenessChecker {
-  /** A gateway on a node that is no member reads from members it has heard of once: see docs/correctness.md, limits. */
+  /** Whether all nodes stay members. A gateway on any other node reads from the members it once knew (docs/correctness.md, limits). */
   private readonly everybodyHosts: boolean;
 
   constructor(private readonly world: World) {
@@ -54,7 +54,7 @@ export class LivenessChecker {
       () => this.usable.every(({ directory }) => directory !== null && world.topicFolders.isRight(directory)),
       () => `not every node has the folders of the topics there are within ${LIVENESS_MS} ms`,
     );
-    // Where nobody is replaced a host may be away for good that had what the others lack.
+    // If every node has a copy, no host is replaced, so the only host with some archived entries may be gone for good.
     if (world.swarm.copies !== 'all')
       this.within(
         () => this.usable.every(({ views }) => views?.hosted.archiveCopies.length === 0),
@@ -99,14 +99,14 @@ export class LivenessChecker {
     const records = world.leader(META_GROUP)?.nodeRecords ?? [];
     return [...voters, ...learners].every((name) => {
       const machine = usable.find((each) => each.id === nodeOfCopy(name));
-      // Nobody can take its copies, and it is to get no other.
+      // A leaving node gets no new copy for one that it has lost, and no other node can take it.
       const isLeaving = records.some(({ id, leaving }) => id === machine?.id && leaving !== null);
       const isGivenUp = isLeaving && machine?.controller?.lostCopies.get(id) === name;
       return machine === undefined || isGivenUp || world.replica(id, name)?.group.readableOffset === end;
     });
   }
 
-  /** The leader of the metadata has recorded each node as it is; one with another disk than before is away. */
+  /** Whether the metadata's leader has recorded the true state of each node. A node with a replaced disk counts as away. */
   private nodesAreKnown(): boolean {
     const { world } = this;
     const records = world.leader(META_GROUP)?.nodeRecords ?? [];

@@ -2,7 +2,7 @@ import type { Checker, GroupRecord } from '../observer.js';
 import type { ShadowEntry, ShadowLog } from '../shadow-log.js';
 import { must } from '../violation.js';
 
-/** Terms of a run are fewer. */
+/** A bound on the terms of a run, which makes offset and term one key. */
 const TERMS_MAX = 1_000_000;
 
 /** 3: logs that have an entry of the same offset and term are the same up to there. */

@@ -3,36 +3,36 @@ import { THINGS, type Place } from '../place.js';
 import { must } from '../violation.js';
 import type { TopicFoldersChecker } from './topic-folders.js';
 
-/** Time from the decision to the trim. */
+/** The longest time from the decision to trim to the trim itself. */
 const DECIDED_MS_MAX = 3000;
 
 interface Disks {
   readonly queue: { readonly now: number };
   readonly machines: readonly {
     readonly id: NodeId;
-    /** Null: it is down. */
+    /** Null while the machine is down. */
     readonly controller: {
       readonly metadata: { readonly members: { readonly nodes: ReadonlyMap<NodeId, unknown> } };
     } | null;
     readonly disk: { files(suffix: string): string[] };
-    /** Its first disk was lost. */
+    /** Whether the machine has lost its first disk. */
     readonly isOutcast: boolean;
   }[];
   readonly things: readonly Place[];
   readonly topicFolders: Pick<TopicFoldersChecker, 'hosts' | 'hostsBefore'>;
 }
 
-/** 34: nothing that is needed is trimmed: snapshots of the view on a majority of its hosts' disks reach what is let go, or both of them where there is one host. */
+/** 34: a log is trimmed only as far as snapshots reach on a majority of its view's hosts. A single host needs two such snapshots. */
 export class NeededLogsChecker {
-  /** Segments let go of. */
+  /** The number of trims seen. */
   trims = 0;
 
-  /** When the metadata first knew all machines; a trim may have been decided a moment before. Null: they do not yet. */
+  /** The time at which the metadata first knew all machines; null until then. */
   private completeSinceMs: number | null = null;
 
   constructor(private readonly world: Disks) {}
 
-  /** A node that has never reported is no host: its disk does not count. */
+  /** Whether the metadata knew all machines when the trim was decided. A node that has never reported is no host. */
   private get isComplete(): boolean {
     const { machines, queue } = this.world;
     const knows = ({ controller }: Disks['machines'][number]): boolean =>
@@ -55,7 +55,7 @@ export class NeededLogsChecker {
     const keep = (hosts: readonly NodeId[]): boolean =>
       hosts.length === 1 ? reaching(hosts[0]) >= 2 : hosts.filter((id) => reaching(id) > 0).length > hosts.length / 2;
     const now = topicFolders.hosts(group);
-    // It may have been decided before copies moved.
+    // The trim may have been decided before copies moved.
     const before = topicFolders.hostsBefore(group, this.world.queue.now - DECIDED_MS_MAX);
     must(keep(now) || keep(before), 34, () => {
       const counts = now.map((id) => `${id}: ${reaching(id)}`).join(', ');

@@ -1,7 +1,7 @@
 import type { Checker } from '../observer.js';
 import { must } from '../violation.js';
 
-/** 11: nothing committed is cut off. */
+/** 11: no committed entry is truncated. */
 export class NoCommittedCutChecker implements Checker {
   persistBegins: Checker['persistBegins'] = ({ record, shadow }, { truncateAfter }) => {
     if (truncateAfter === undefined || truncateAfter >= shadow.lastOffset) return;

@@ -2,7 +2,10 @@ import type { Checker, GroupRecord } from '../observer.js';
 import type { ShadowEntry, ShadowLog } from '../shadow-log.js';
 import { must } from '../violation.js';
 
-/** 12: no gap between snapshot and log, nor between batches; a snapshot is of what is committed; and a leader installs none, but in place of what is damaged and trimmed elsewhere. */
+/**
+ * 12: a log has no gap after its snapshot or between batches, and a snapshot covers only committed entries.
+ * A leader installs a snapshot only in place of a damaged part that other nodes have trimmed.
+ */
 export class NoGapsChecker implements Checker {
   persistBegins: Checker['persistBegins'] = ({ record, shadow, group }, { install }) => {
     if (install === undefined) return;

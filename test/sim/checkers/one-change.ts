@@ -8,7 +8,7 @@ import { must } from '../violation.js';
 export class OneChangeChecker implements Checker {
   changes = 0;
   private readonly seen = new Set<number>();
-  /** The second half of a change begins in the event that commits the first: it is looked at when the commit is known. */
+  /** Deferred checks. The second half of a change begins in the event that commits the first, before the commit is observed. */
   private waiting: { readonly shadow: ShadowLog; readonly check: () => void }[] = [];
 
   appended: Checker['appended'] = (record, shadow, entry) => {

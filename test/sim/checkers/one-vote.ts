@@ -2,7 +2,7 @@ import type { NodeId } from '#kernel';
 import type { Checker, GroupRecord } from '../observer.js';
 import { must } from '../violation.js';
 
-/** 8: one vote in a term, and term and vote are durable, together, before anything that depends on them leaves. */
+/** 8: a node votes once in a term, and its term and vote are durable before it sends a message that depends on them. */
 export class OneVoteChecker implements Checker {
   private readonly votes = new Map<string, NodeId>();
 

@@ -2,11 +2,11 @@ import type { NodeBarrier } from '#command-log';
 import type { GroupId } from '#kernel';
 import { must } from '../violation.js';
 
-/** 16: a barrier covers all that was committed before it was asked for: only who has proved itself to lead since can say so. */
+/** 16: a barrier covers all entries committed before its request, so the leader must have confirmed its leadership since. */
 export class ReadIndexChecker {
   answered = 0;
 
-  /** `commitMax`: when it was asked for. */
+  /** `commitMax` is the highest committed offset at the time of the request. */
   check(group: GroupId, commitMax: number, barrier: NodeBarrier): void {
     this.answered++;
     must(

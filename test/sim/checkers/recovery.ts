@@ -12,7 +12,10 @@ interface Acknowledger {
   readonly region: string;
 }
 
-/** 43: after a region was given up, none of its nodes that has met the others acknowledges, and no offset is used twice. What the others acknowledge from then on stays. */
+/**
+ * 43: after a recovery from a lost region, no node of that region acknowledges a write once it has met the surviving nodes.
+ * No offset is used twice, and writes that the survivors acknowledge after the recovery are kept.
+ */
 export class RecoveryChecker {
   private readonly acknowledgements = new Map<GroupId, Map<number, Acknowledged>>();
   private readonly lastMs = new Map<GroupId, number>();
@@ -20,7 +23,7 @@ export class RecoveryChecker {
   private givenUp: ReadonlySet<NodeId> = new Set();
   isRecovered = false;
   private recoveredMs = 0;
-  /** Tells whether a node has met the others by now. */
+  /** Tells whether a node has had time to meet the surviving nodes. */
   haveMet: (node: NodeId) => boolean = () => false;
 
   begin(nodes: readonly Acknowledger[]): void {
@@ -64,7 +67,7 @@ export class RecoveryChecker {
     this.lastMs.set(group, atMs);
   }
 
-  /** `records`: the log of the group in the end, by offset. */
+  /** `records` is the group's final log, by offset. */
   ends(group: GroupId, records: ReadonlyMap<number, string>): void {
     for (const [offset, { value, by, atMs }] of this.acknowledgements.get(group) ?? []) {
       const found = records.get(offset);

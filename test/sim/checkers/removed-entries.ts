@@ -2,26 +2,26 @@ import type { EntryRead } from '../../../apps/gateway/src/service/read-path.js';
 import { must } from '../violation.js';
 
 /**
- * 29: an entry of a view with an archive that was acknowledged, and that nobody overwrites or deletes, is live or has departed: a read that looks back finds
- * it at any time, through any gateway, whatever becomes of the archive. And it finds what was written.
+ * 29: in a view with an archive, an acknowledged entry that is neither overwritten nor deleted is either live or a removed entry.
+ * A read that includes removed entries finds its value at any time, through any gateway, even while the archive fails.
  */
 export class RemovedEntriesChecker {
-  /** Looks that found what had gone: on its way to the archive, or in it. */
+  /** Reads that found a removed entry on its way to the archive, and in the archive. */
   waiting = 0;
   archived = 0;
   private readonly written = new Map<string, { readonly value: string; readonly at: number }>();
 
-  /** The write was acknowledged. */
+  /** Notes an acknowledged write. */
   wrote(key: string, value: string, at: number): void {
     this.written.set(key, { value, at });
   }
 
-  /** All that were, in the end. */
+  /** Returns all keys written. */
   keys(): Iterable<string> {
     return this.written.keys();
   }
 
-  /** `who`: for the message. */
+  /** Checks a read. `who` names the reader in the violation's message. */
   looked(
     key: string,
     { entry, removed = null }: Pick<EntryRead, 'entry' | 'removed'>,

@@ -1,6 +1,6 @@
 import type { RunResult } from '../run.js';
 
-/** 28: the same seed does the same. What is wrong with a second run of a seed; null when it is as the first. */
+/** 28: a seed always gives the same run. Describes how two runs of a seed differ; null if they do not. */
 export const differenceOfTraces = (first: RunResult, second: RunResult): string | null =>
   first.hash === second.hash && first.events === second.events
     ? null

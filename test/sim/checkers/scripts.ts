@@ -3,17 +3,17 @@ import type { Entry } from '#views';
 import { readElements, readStream } from '../../../libs/views/src/testing/index.js';
 import { must } from '../violation.js';
 
-/** Keys that scripts write, and nobody else. */
+/** The prefix of the keys that only scripts write. */
 export const SCRIPTED_PREFIX = 's.';
 export const SHELVES = ['shelf a', 'shelf b'] as const;
 
 /**
- * 42: what a script does is there once and whole, on every host alike. Each script counts, and notes its name and number in a stream and its name on a shelf: so
- * the stream has all numbers in turn, and the shelves have the same names in the same order.
+ * 42: a script takes effect once, atomically, and alike on every host. Each script increments a counter, adds its name and number
+ * to a stream, and adds its name to a list ("shelf"). So the stream has all numbers in order, and the shelves agree with it.
  */
 export class ScriptsChecker {
   taken = 0;
-  /** Replies by name. Scripts that got none may have had an effect, or not. */
+  /** Replies by script name. A script without a reply may or may not have taken effect. */
   private readonly replies = new Map<string, { readonly partition: number; readonly reply: string }>();
 
   constructor(private readonly partitions: number) {}
@@ -23,7 +23,7 @@ export class ScriptsChecker {
     this.replies.set(name, { partition, reply: reply.trim() });
   }
 
-  /** Looks at the scripted entries of a host that has applied the whole log. */
+  /** Checks the scripts' entries on a host that has applied the whole log. */
   entries(node: number, partition: number, entries: readonly Entry[]): void {
     const place = `partition ${partition} on node ${node}`;
     const found = new Map<string, Entry>();

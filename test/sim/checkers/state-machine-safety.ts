@@ -2,7 +2,7 @@ import type { Checker, GroupRecord, Replica } from '../observer.js';
 import type { ShadowEntry, ShadowLog } from '../shadow-log.js';
 import { must } from '../violation.js';
 
-/** 4: committed logs never conflict: what a node takes for committed is, entry by entry, what any other does. */
+/** 4: committed logs never conflict: all nodes commit the same entry at each offset. */
 export class StateMachineSafetyChecker implements Checker {
   private readonly ends = new WeakMap<GroupRecord, number>();
 

@@ -15,10 +15,10 @@ interface Folders {
 }
 
 /**
- * 30: the number of a group belongs to one topic, and a node that has deleted its copy of a partition has none again; so what was written to a deleted
- * topic is not in a later one of its name.
- * 31: what a copy has acknowledged stays in its folder while the committed configuration of the partition names it.
- * 32: a node deletes its copy only when the committed metadata no longer name the partition.
+ * 30: a group's number belongs to one topic, and a deleted copy of a partition never comes back. So the records of a deleted topic never
+ * appear in a later topic of the same name.
+ * 31: a copy's folder is kept while the committed configuration of the partition names the copy.
+ * 32: a node deletes its copy only when the committed metadata no longer name it.
  */
 export class TopicFoldersChecker implements Checker {
   private readonly metadata = new ClusterMetadata();
@@ -29,10 +29,10 @@ export class TopicFoldersChecker implements Checker {
   private readonly configurations = new Map<GroupId, Configuration>();
   /** Copies that were deleted, by directory, group and name. */
   private readonly deleted = new Set<string>();
-  /** Where each value stands that was written to a topic that comes and goes. */
+  /** The group of each value that was written to a short-lived topic. */
   private readonly groupOf = new Map<string, GroupId>();
 
-  /** `isLasting`: of a topic that no one deletes. */
+  /** `isLasting` tells whether a group belongs to a topic that is never deleted. */
   constructor(
     private readonly isLasting: (group: GroupId) => boolean,
     private readonly nowMs: () => number,
@@ -47,7 +47,7 @@ export class TopicFoldersChecker implements Checker {
     return this.metadata.places;
   }
 
-  /** Nodes that host the views of a partition, those aside that build them for a move. */
+  /** Returns the nodes that host a partition's views, without those that build them for a move. */
   hosts(group: GroupId): readonly NodeId[] {
     return this.hosting.get(group) ?? [];
   }
@@ -58,12 +58,12 @@ export class TopicFoldersChecker implements Checker {
     return untilMs >= sinceMs ? hosts : [];
   }
 
-  /** Without this node a partition would have no copy, or too few to tell which is right. */
+  /** Whether a partition would have no copy without this node, or too few to tell which is right. */
   isNeeded(node: NodeId): boolean {
     return [...this.metadata.places.keys()].some((group) => this.hasCopy(node, group) && !this.canLoseCopy(group));
   }
 
-  /** There are enough others, also when the move under way has ended. */
+  /** Whether the partition has at least three voters, also after the move under way. */
   canLoseCopy(group: GroupId): boolean {
     const { voters = [], move = null } = this.metadata.places.get(group) ?? {};
     return voters.filter((name) => move?.out.includes(name) !== true).length >= 3;
@@ -113,7 +113,7 @@ export class TopicFoldersChecker implements Checker {
     }
   }
 
-  /** The node is about to open its copy, or to create it. */
+  /** Checks a copy that the node is about to open or create. */
   opening({ membership, directoryId }: Folders, { group, name }: CopyFolder): void {
     must(
       !this.deleted.has(`${directoryId}/${group}/${name}`),
@@ -137,7 +137,7 @@ export class TopicFoldersChecker implements Checker {
     this.deleted.add(`${directoryId}/${group}/${name}`);
   }
 
-  /** The directory has the folders of all partitions whose places name the node, and no others. */
+  /** Whether the directory has the folders of exactly those partitions that are placed on the node. */
   isRight(directory: Folders): boolean {
     const named = [...this.metadata.places.keys()].filter((group) => this.hasCopy(directory.membership!.nodeId, group));
     const wanted = [META_GROUP, ...named].sort((a, b) => a - b);

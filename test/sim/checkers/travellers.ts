@@ -1,7 +1,7 @@
 import type { Position } from '#views';
 import { must } from '../violation.js';
 
-/** 38: the reads of one client never go back, through any gateways: each names what the client has seen. */
+/** 38: a client's reads never go back, through any gateways, when each read names the offset that the client has seen. */
 export class TravellersChecker {
   /** Highest offset that the client has seen, by partition. */
   private readonly seen = new Map<number, number>();
@@ -11,7 +11,7 @@ export class TravellersChecker {
     return this.seen.get(partition) ?? 0;
   }
 
-  /** `named`: the offset that the read named. */
+  /** `named` is the offset that the read asked for. */
   answered(partition: number, named: number, { offset }: Pick<Position, 'offset'>, gateway: number): void {
     this.reads++;
     must(

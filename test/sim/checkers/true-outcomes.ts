@@ -1,7 +1,7 @@
 import { must } from '../violation.js';
 import type { WriteLedger } from '../write-ledger.js';
 
-/** 22: a rejected write is nowhere, and an acknowledged one is there. */
+/** 22: a rejected write is not in the log, and an acknowledged write is. */
 export class TrueOutcomesChecker {
   constructor(private readonly ledger: WriteLedger) {}
 

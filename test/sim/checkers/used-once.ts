@@ -15,7 +15,7 @@ export class UsedOnceChecker {
     const members = new Members();
     for (const { key, value } of decodeRecords(bytes)) if (key !== null) members.applyRecord(String(key), value);
     for (const { id: node, directory } of members.nodes.values()) {
-      // It was never heard from.
+      // The node has never reported.
       if (directory === '') continue;
       const first = this.directories.get(node) ?? directory;
       this.directories.set(node, first);

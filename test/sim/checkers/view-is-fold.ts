@@ -6,9 +6,7 @@ import type { Checker, GroupRecord } from '../observer.js';
 import { ReferenceView } from '../reference-view.js';
 import { must } from '../violation.js';
 
-/**
- * 18: a view is what plain models make of the log. Now and then the reference is written to a snapshot and restored, which must change nothing.
- */
+/** 18: a view equals what simple models make of the log. Restoring the reference view from its snapshot changes nothing. */
 export class ViewIsFoldChecker implements Checker {
   restored = 0;
   private readonly answers: { readonly group: number; readonly offset: number; readonly result: string }[] = [];
@@ -39,7 +37,7 @@ export class ViewIsFoldChecker implements Checker {
     );
   }
 
-  /** Notes the answer of a command. It is compared in the end, since a client may hear of a commit before the models have applied it. */
+  /** Notes a command's answer. It is compared at the end, since a client may get it before the models have applied the command. */
   answered(group: number, offset: number, result: string): void {
     this.answers.push({ group, offset, result });
   }

@@ -27,7 +27,7 @@ export class DirectoryFaults extends Faults {
     );
   }
 
-  /** Somebody starts the same node twice. */
+  /** Starts a second process in the directory of a running node. */
   secondProcess(): void {
     const machine = this.machine();
     if (machine === null) return;
@@ -35,7 +35,7 @@ export class DirectoryFaults extends Faults {
     this.refuses(machine, 'directory-locked');
   }
 
-  /** A program is started that is older than the data: it leaves them alone. */
+  /** Starts a program that is older than its data. It must refuse to start, and leave the data unchanged. */
   newerVersion(): void {
     const machine = this.machine();
     const path = `${DATA}/${META_FILE}`;
@@ -62,7 +62,7 @@ export class DirectoryFaults extends Faults {
     this.restartLater(machine, this.between(50, 2000));
   }
 
-  /** Once, and only where the others can do without it. */
+  /** The victim loses its disk only once, and only if the cluster can do without it. */
   private mayLoseDisk(): boolean {
     const { world, victim } = this;
     const { swarm, machines } = world;
@@ -72,10 +72,10 @@ export class DirectoryFaults extends Faults {
     return !world.topicFolders.isNeeded(victim.id);
   }
 
-  /** The victim's disk as it was, and the count of its directory then. */
+  /** An earlier state of the victim's disk, and its directory's count at that time. */
   private snapshot: { readonly disk: DiskSnapshot; readonly count: number } | null = null;
 
-  /** A snapshot of the disk is taken, and put back when all other nodes have heard of a newer one: without them nobody could know. */
+  /** Takes a snapshot of the disk, and restores it once all other nodes have seen a higher count: only they can detect the rollback. */
   olderDisk(): void {
     const { world, victim, snapshot } = this;
     if (!this.mayLoseDisk()) return;
@@ -96,7 +96,7 @@ export class DirectoryFaults extends Faults {
     this.restartLater(victim, this.between(50, 1000));
   }
 
-  /** The disk is lost, and somebody starts the node under its old id with a new one. */
+  /** Starts the node under its old id with an empty disk. */
   blankDisk(): void {
     const { victim } = this;
     if (!this.mayLoseDisk()) return;

@@ -1,7 +1,7 @@
 import { randomBelow, randomChance } from '#kernel';
 import { Faults, SETTLED_MS } from './faults.js';
 
-/** Disks fail, fill up, and change what is on them. */
+/** Disks fail, fill up, and corrupt their contents. */
 export class DiskFaults extends Faults {
   diskError(): void {
     const machine = this.machine();
@@ -12,7 +12,7 @@ export class DiskFaults extends Faults {
     else machine.disk.failNextWrite('EIO');
     this.note(`the disk of node ${machine.id} fails its next ${['read', 'sync', 'write', 'write'][kind]}`);
     if (randomChance(this.rng, 0.3)) {
-      // And then the power goes, before anything else is written.
+      // The power fails shortly afterwards.
       this.later(this.between(1, 300), () => {
         if (machine.isUp) machine.crash();
       });
@@ -47,8 +47,8 @@ export class DiskFaults extends Faults {
   }
 
   /**
-   * Only what was written some seconds ago is damaged: what the disk loses of the very end of a log, before its watermark is written, cannot be told
-   * from a write that never was, and no protocol survives a disk that takes back the last thing it promised.
+   * Damages only bytes that were written some seconds ago. A loss at the very end of a log, before its watermark is written,
+   * looks like a write that never happened, and no protocol survives a disk that takes back its last sync.
    */
   corruption(): void {
     // With fewer than three voters, or voters that change, one bad disk may be one too many.
@@ -106,7 +106,7 @@ export class DiskFaults extends Faults {
     }
   }
 
-  /** The folder of one partition is gone, and the rest of the disk is as it was. */
+  /** Removes the folder of one partition, and leaves the rest of the disk as it is. */
   lostFolder(): void {
     const { world, victim } = this;
     const { directory, controller, disk } = victim;

@@ -6,16 +6,16 @@ import type { World } from '../world.js';
 /** The log's watermark covers writes that are older than this. */
 export const SETTLED_MS = 3000;
 
-/** The run that all faults are done to. */
+/** The state that all faults of a run share. */
 export interface Scene {
   readonly world: World;
   readonly rng: Rng;
-  /** The one machine whose disk may corrupt what is on it: there is always a good copy. */
+  /** The only machine whose disk may be corrupted, so that there is always a good copy. */
   readonly victim: Machine;
   isOver: boolean;
 }
 
-/** One kind of trouble: a class with a method for each fault, named as in `swarm.ts`. */
+/** The base of a family of faults. A subclass has one method for each fault, named as in `swarm.ts`. */
 export abstract class Faults {
   protected readonly world: World;
   protected readonly rng: Rng;
@@ -49,7 +49,7 @@ export abstract class Faults {
     });
   }
 
-  /** The leader half of the time: faults elsewhere are less of a test. */
+  /** Picks a running machine: a leader half of the time, since faults on leaders test more. */
   protected machine(): Machine | null {
     const { up } = this.world;
     if (up.length === 0) return null;

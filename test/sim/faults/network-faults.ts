@@ -3,12 +3,12 @@ import { FAULT_KINDS } from '../swarm.js';
 import { must } from '../violation.js';
 import { Faults } from './faults.js';
 
-/** All other regions are cut off for so long where nothing else goes wrong: nodes are missed, home waits for them, and then trims. */
+/** Time for which home is cut off in a run without other faults: enough to mark the other nodes away, and then to trim. */
 const ALONE_MS = 30_000;
 /** The copies and the votes on the metadata are in their places after this time. */
 const AT_HOME_MS = 12_000;
 
-/** Messages do not arrive, or are noise. */
+/** Messages are blocked, delayed or malformed. */
 export class NetworkFaults extends Faults {
   partition(): void {
     const { network, machines } = this.world;
@@ -95,13 +95,13 @@ export class NetworkFaults extends Faults {
     });
   }
 
-  /** Regions are all that goes wrong in this run. */
+  /** Whether region faults are the only faults of this run. */
   private get isCalm(): boolean {
     const { everyMs } = this.world.swarm;
     return FAULT_KINDS.every((kind) => kind === 'region' || everyMs[kind] === 0);
   }
 
-  /** 40: home commits and trims meanwhile. */
+  /** 40: the home region commits and trims while all other regions are cut off. */
   private cutOffAllButHome(home: string): void {
     const { world } = this;
     const { network, machines, neededLogs } = world;
@@ -115,7 +115,7 @@ export class NetworkFaults extends Faults {
       }
     const committed = (): number => world.record(world.things[0].group).committed.length;
     const before = { trims: 0, committed: 0 };
-    // Until the others are missed, home trims what they have.
+    // Only the second half counts: until the other nodes are marked away, home trims only what they already have.
     this.later(ALONE_MS / 2, () => Object.assign(before, { trims: neededLogs.trims, committed: committed() }));
     this.later(ALONE_MS, () => {
       const text = `home alone for ${ALONE_MS} ms`;
@@ -129,7 +129,7 @@ export class NetworkFaults extends Faults {
 
   private isHomeAlone = false;
 
-  /** A node's connections break and cannot be made again: all notice at once. */
+  /** Breaks a node's connections and blocks new ones for a while. Both ends notice immediately. */
   disconnect(): void {
     const { network, machines } = this.world;
     const machine = this.machine();

@@ -4,7 +4,7 @@ import type { Machine } from '../machine.js';
 import { EVENTS, THINGS } from '../place.js';
 import { Faults } from './faults.js';
 
-/** More nodes than a run began with. */
+/** The most nodes that join during a run. */
 const NEWCOMERS_MAX = 3;
 /** Topics that come and go. */
 const PASSING = ['guests', 'visits'];
@@ -23,7 +23,7 @@ export class OperatorFaults extends Faults {
     const voters = shuffled.slice(0, count).map(({ id }) => id);
     const learners = shuffled
       .slice(count)
-      // Everybody goes on following the metadata.
+      // Every node keeps following the metadata.
       .filter(() => randomChance(rng, 0.5) || group === META_GROUP)
       .map(({ id }) => id);
     this.note(`group ${group} is to have voters ${voters.join(' ')} and learners ${learners.join(' ')}`);
@@ -32,7 +32,7 @@ export class OperatorFaults extends Faults {
     });
   }
 
-  /** Nodes join, are to give their copies away or to leave, or may stay after all; one whose disk is lost is given up. */
+  /** Adds, drains, removes or undrains a node, or replaces a node whose disk is lost. */
   nodes(): void {
     const { world, rng, victim } = this;
     const controller = this.machine()?.commandLog?.controller;
@@ -68,7 +68,7 @@ export class OperatorFaults extends Faults {
     const to = this.any(world.machines).id;
     this.note(`group ${group} is to be led by node ${to}`);
     leader.group(group)!.transferLeadership(to, () => undefined);
-    // Who gives the order may hear nothing of what comes of it.
+    // The old leader may never learn the result of the transfer.
     if (randomChance(this.rng, 0.3)) this.later(this.between(0, 5), () => this.deafen(leader));
   }
 
@@ -82,11 +82,11 @@ export class OperatorFaults extends Faults {
     });
   }
 
-  /** Topics come, change and go, and a few records are written to them. */
+  /** Creates, alters and deletes topics, and writes a few records to them. */
   topics(): void {
     const machine = randomChance(this.rng, 0.8) ? this.world.leader(META_GROUP) : this.machine();
     const controller = machine?.controller;
-    // The numbers of the groups that are known from the start follow from their order: those topics come first.
+    // The initial topics must be created first, since the checkers derive their group numbers from their order.
     if (!controller?.metadata.knows(EVENTS)) return;
     const name = this.any(PASSING);
     const topic = controller.metadata.topics.get(name);
@@ -120,14 +120,14 @@ export class OperatorFaults extends Faults {
   private write(topic: string): void {
     const values = Array.from({ length: 3 }, () => ({ value: Buffer.from(`${topic}.${this.written++}`) }));
     const options = { acks: 'quorum', idempotencyKey: null } as const;
-    // The topic may be gone, or the node: what counts is where it stands.
+    // The write may fail: the checkers only verify which group its records end up in.
     void this.machine()
       ?.gateway?.writes.append(ITSELF, topic, values, options)
       .catch(() => undefined);
   }
 
   trim(): void {
-    // All of it on all that are there: who is not there, or behind, needs a snapshot.
+    // Trimming the whole log on all running nodes forces a snapshot on any node that is down or behind.
     const everywhere = randomChance(this.rng, 0.6);
     const machines = everywhere ? this.world.up : [this.any(this.world.machines)];
     for (const machine of machines) {
@@ -139,7 +139,7 @@ export class OperatorFaults extends Faults {
     }
   }
 
-  /** An operator has the views of a host built anew from snapshots, while others may be taken. */
+  /** Has a host rebuild a view from its snapshots, while new snapshots may be written. */
   viewRestore(): void {
     const views = this.machine()?.views;
     if (!views || this.world.swarm.snapshotEveryMs === 0) return;
@@ -152,7 +152,7 @@ export class OperatorFaults extends Faults {
     void views.upkeep.restoreSnapshots(request).catch(() => undefined);
   }
 
-  /** An operator has the cluster's home moved, or that of a topic, or has a topic leave a region. */
+  /** Moves the home of the cluster or of a topic, or takes a topic out of a region. */
   home(): void {
     const { world, rng } = this;
     const controller = this.machine()?.commandLog?.controller;

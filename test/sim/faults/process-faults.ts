@@ -24,7 +24,7 @@ export class ProcessFaults extends Faults {
     if (machine === null) return;
     machine.disk.crashAtOperation = machine.disk.operations + 1 + randomBelow(this.rng, 40);
     this.restartLater(machine, this.between(1000, 5000));
-    // Sometimes again while it recovers.
+    // Half of the time the node crashes again while it recovers.
     if (randomChance(this.rng, 0.5)) {
       this.later(900, () => {
         if (!machine.isUp && machine.unusable === null) {
@@ -45,7 +45,7 @@ export class ProcessFaults extends Faults {
     }
   }
 
-  /** One node, or all at once, are somewhere else when they start again. */
+  /** Restarts one node, or all at once, at new addresses. */
   addresses(): void {
     const one = this.machine();
     if (one === null) return;
@@ -70,7 +70,7 @@ export class ProcessFaults extends Faults {
     if (machine === null) return;
     const far = randomChance(this.rng, 0.2) ? 3_600_000 : 10_000;
     const ms = Math.floor(this.between(-far, far));
-    // All at once when the server that they ask for the time is wrong.
+    // All clocks jump together when their time server is wrong.
     const jumping = randomChance(this.rng, 0.3) ? this.world.machines : [machine];
     for (const each of jumping) {
       each.wallOffsetMs += ms;

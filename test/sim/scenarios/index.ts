@@ -18,11 +18,11 @@ import {
 } from './stage.js';
 
 /**
- * Runs whose faults are told, not drawn; which node plays which part, what clients do meanwhile and how long everything takes still come from
- * the seed. After the script all is put right, and all that holds for any run must hold.
+ * Runs with scripted faults. The roles of the nodes, the clients' operations and all timing still come from the seed.
+ * After the script all faults are healed, and all invariants must hold.
  */
 export const SCENARIOS = {
-  /** What C had not synced of B's writes must not be missed when A, who was not there, votes with C. */
+  /** B commits with C while A is cut off. C crashes, and A and C elect a leader, which must have all of B's commits. */
   'part-kill': {
     swarm: quiet,
     play(world) {
@@ -108,7 +108,7 @@ export const SCENARIOS = {
       const [behind] = others(world, leader);
       for (let round = 0; round < 2; round++) {
         hide(world, behind);
-        // Until what it has next is gone everywhere else.
+        // The other nodes trim until the follower's next entry is gone from all of their logs.
         const end = behind.group(world.events.group)!.status().lastOffset;
         const isGone = (): boolean =>
           others(world, behind).every((machine) => (machine.group(world.events.group)?.logStartOffset ?? 0) > end + 1);
@@ -117,7 +117,7 @@ export const SCENARIOS = {
           trimAll(world);
         }
         heal(world);
-        // The second one comes as soon as the first has been installed.
+        // The second round begins as soon as the first snapshot has been installed.
         world.runUntil(() => world.keptSuffix.installs > round, 5000);
       }
       must(world.keptSuffix.installs >= 2, 13, 'two snapshots were to be installed');
@@ -135,7 +135,7 @@ export const SCENARIOS = {
       trimAll(world);
       world.run(500);
       behind.start();
-      // The trim goes on while it catches up.
+      // Trimming continues while the follower catches up.
       for (let i = 0; i < 5; i++) {
         world.run(400);
         trimAll(world);
@@ -157,7 +157,7 @@ export const SCENARIOS = {
       world.trace.note(`the disk of node ${leader.id} is stuck`);
       leader.disk.faults.stallRate = 1;
       leader.disk.faults.stallMs = 20_000;
-      // The others' disks make the quorum; nothing that is acknowledged may depend on the stuck one.
+      // The followers' disks form the quorum, so no acknowledgement may depend on the stuck disk.
       serves(world, 10_000);
       leader.crash();
       leader.disk.faults.stallRate = 0;
@@ -198,7 +198,7 @@ export const SCENARIOS = {
         keepsTime(world);
         wrong.crash();
         keepsTime(world);
-        // Its clock is wrong from the start now, and it may be the first to campaign.
+        // The node's clock is now wrong from its start, and it may be the first to campaign.
         for (const machine of others(world, wrong)) machine.crash();
         for (const machine of world.machines) machine.start();
         keepsTime(world);
@@ -214,7 +214,7 @@ export const SCENARIOS = {
     },
   },
 
-  /** Nobody can tell by the others' clocks. Time to live is kept nevertheless, also by new leaders and by nodes that start again meanwhile. */
+  /** No node can detect the jump from its peers' clocks. Times to live must hold all the same, across elections and restarts. */
   'all clocks are set together': {
     swarm: withGoodClocks,
     play(world) {
@@ -230,7 +230,7 @@ export const SCENARIOS = {
         setClocks(world, 0);
         keepsTime(world);
       }
-      // Who starts with a wrong clock cannot know. From there on time passes as it should.
+      // Nodes that all start with a wrong clock cannot detect it. From then on log time must advance at the right speed.
       for (const off of [12 * 3_600_000, 0]) {
         for (const machine of world.machines) machine.crash();
         setClocks(world, off);
@@ -252,7 +252,7 @@ export const SCENARIOS = {
       world.run(2000);
       learner.crash();
       serves(world, 5000);
-      // Cut off or down, it is behind: as a voter it would be missed in the next majority.
+      // A learner that is down lags, and as a voter it would be missing from the next majority.
       for (const group of world.groups) {
         const rejection = change(world, group, { voters: [...voters, learner.id], learners: [] });
         world.runUntil(() => rejection.code !== null, 2000);
@@ -277,7 +277,7 @@ export const SCENARIOS = {
       elected(world, [first, second]);
       everyGroup(world, { voters: [first.id, second.id, spare.id], learners: [] });
       serves(world, 3000);
-      // The one that was replaced does not know it yet: it must not disturb.
+      // The replaced node does not know of the change yet, and must not disturb the new members.
       const terms = world.groups.map((group) => world.leader(group)?.group(group)?.term);
       heal(world);
       serves(world, 5000);
@@ -289,7 +289,7 @@ export const SCENARIOS = {
     },
   },
 
-  /** What it acknowledged is gone, and it does not know: its peers do. It is replaced by a node with an id of its own. */
+  /** A node loses entries that it has acknowledged, and only its peers can detect that. A node with a new id replaces it. */
   'lost disk under the old id': {
     swarm: (swarm) => ({ ...quiet(swarm), nodes: 4, voters: 3 }),
     play(world) {
@@ -299,14 +299,14 @@ export const SCENARIOS = {
       world.run(3000);
       const isKnown = (): boolean => others(world, lost).every((machine) => machine.knows(lost));
       must(world.runUntil(isKnown, 10_000), 27, 'a node is not heard by all');
-      // What is under way to the old disk, and what is said while the node is down, must not reach the new one.
+      // Messages that were sent to the node before or while it was down must not reach its new disk.
       for (const { id } of [first, second, spare]) world.network.clog(id, lost.id, 1500);
       world.run(300);
       lost.replaceDisk();
       world.run(300);
       lost.start();
       serves(world, 3000);
-      // With the only other voter down it would be asked for its vote, and must not give it.
+      // With another voter down the node is asked for its vote, and must not give it.
       const leader = elected(world);
       const other = leader === first ? second : first;
       other.crash();
@@ -384,12 +384,12 @@ export const SCENARIOS = {
     },
   },
 
-  /** Empty, and under the name that it had, it would be taken for the one that has acknowledged so much. */
+  /** An empty copy under its old name would be taken for the earlier copy, with all of that copy's acknowledgements. */
   'a copy that comes back': {
     swarm: looksAfterItself(4),
     play(world) {
       elected(world);
-      // All have reported.
+      // All nodes report during this time.
       world.run(3000);
       const { group } = world.things[0];
       const holders = (): readonly NodeId[] => world.topicFolders.hosts(group);
@@ -460,12 +460,12 @@ const setClocks = (world: World, offsetMs: number): void => {
   for (const machine of world.machines) machine.wallOffsetMs = offsetMs;
 };
 
-/** While 10 s pass log time does as much, give or take the 10 % by which it follows the clocks, and a second. */
+/** Checks that log time advances with real time for 10 s, within a second and the 10 % by which it follows the clocks. */
 const goesOn = (world: World): void => {
   const group = world.things[0].group;
   const logTime = (): number => elected(world).group(group)!.status().logTime;
   elected(world);
-  // The lead of a new leader.
+  // A new leader's log time is ahead at first.
   serves(world, 5000);
   const [before, startMs] = [logTime(), world.queue.now];
   serves(world, 10_000);
@@ -492,7 +492,7 @@ const keepsTime = (world: World): void => {
   }
 };
 
-/** Asks the leader for a change of members; the code of the error when it is refused. */
+/** Asks the leader for a change of members. The result is filled in when the leader answers. */
 const change = (
   world: World,
   group: GroupId,
@@ -509,7 +509,7 @@ const change = (
   return outcome;
 };
 
-/** An operator who does not give up. */
+/** Changes the members of every group, with retries. */
 const everyGroup = (
   world: World,
   target: { readonly voters: readonly NodeId[]; readonly learners: readonly NodeId[] },

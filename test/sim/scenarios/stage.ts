@@ -5,7 +5,7 @@ import { FAULT_KINDS, type Swarm } from '../swarm.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
 
-/** A run without faults of its own: three nodes that all vote, on a good network; the script does the rest. */
+/** Returns a swarm without random faults: three voters on a good network. */
 export const quiet = (swarm: Swarm): Swarm => ({
   ...swarm,
   nodes: 3,
@@ -23,7 +23,7 @@ export const quiet = (swarm: Swarm): Swarm => ({
   segmentBytes: 65_536,
 });
 
-/** All clocks go at the same rate. The log needs a record now and then to show its time, and no more. */
+/** Returns a quiet swarm without clock drift. Its few clients write just enough for the log to show its time. */
 export const withGoodClocks = (swarm: Swarm): Swarm => ({
   ...quiet(swarm),
   driftMax: 0,
@@ -33,12 +33,12 @@ export const withGoodClocks = (swarm: Swarm): Swarm => ({
   scripters: 0,
 });
 
-/** A calm run in which the cluster decides where copies are. */
+/** Returns a quiet swarm in which the cluster places the copies. */
 export const looksAfterItself =
   (nodes: number, partitions = 1) =>
   (swarm: Swarm): Swarm => ({ ...quiet(swarm), nodes, voters: nodes, partitions, copies: 3 });
 
-/** An operator who does not give up. */
+/** Requests a change of a node's state, and retries until it is granted. */
 export const wished = (world: World, { id: node }: Machine, wish: 'stay' | 'drain' | 'remove' | 'replace'): void => {
   let isGranted = false;
   let rejection = '';
@@ -68,7 +68,7 @@ export const settled = (world: World, ms = 60_000): void => {
   );
 };
 
-/** One more node, with an id. */
+/** Adds a node, and waits until it has its id. */
 export const joined = (world: World): Machine => {
   const before = world.machines.length;
   world.join();
@@ -113,7 +113,7 @@ export const elected = (world: World, among: readonly Machine[] = world.machines
 export const others = (world: World, ...not: readonly Machine[]): Machine[] =>
   world.machines.filter((machine) => !not.includes(machine));
 
-/** Lets time pass, in which the committed logs must grow. */
+/** Lets time pass, and checks that the committed logs grow meanwhile. */
 export const serves = (world: World, ms: number): void => {
   const sum = (): number => [...world.records.values()].reduce((total, { committed }) => total + committed.length, 0);
   const before = sum();
