@@ -1,6 +1,6 @@
-/** A benchmark: one measurement of ours and, with a peer, the same work done by the peer, in turn. */
+/** The systems that a benchmark can run in turn with Tideline, on the same work. */
 export const PEER_NAMES = ['etcd', 'nats', 'redis', 'kafka', 'bare', 'open'] as const;
-/** `open` is ours without users and TLS; `bare` is the least the runtime must do for the same work: the loop of peers/bare-node.ts, or what a benchmark says it is. */
+/** `open` is Tideline without users and TLS. `bare` is the least the runtime must do, by default the loop of peers/bare-node.ts. */
 export type PeerName = (typeof PEER_NAMES)[number];
 
 /** A peer's three processes, started for one run. */
@@ -9,7 +9,7 @@ export interface PeerCluster {
   /** A line for the result: the system and what it syncs. */
   readonly description: string;
   readonly httpPort: number;
-  /** The leader's first. */
+  /** Process ids, the leader's first. */
   readonly pids: readonly number[];
   stop(): Promise<void>;
 }
@@ -34,7 +34,7 @@ export interface BenchmarkSettings {
   readonly directory: string;
 }
 
-/** Something measured: ours or a peer's. Started once, run several times, stopped. */
+/** A system under measurement, Tideline or a peer. It is started once and run several times. */
 export interface Contender {
   readonly description: string;
   run(seconds: number): Promise<Sample>;
@@ -57,7 +57,7 @@ export interface Benchmark {
   peer?(settings: BenchmarkSettings, which: string, peer: PeerName): Promise<Contender | null>;
 }
 
-/** Below it a run is to see that a benchmark works, not what it gives. */
+/** A shorter run only shows that a benchmark works, and its figures mean nothing. */
 export const FULL_SIZE_SECONDS = 3;
 
 export const median = (values: readonly number[]): number => {

@@ -1,8 +1,8 @@
 import type { CaseResult, Side } from './result.js';
 
 /**
- * Results as one SVG: a row for each case, ours above the peer. On the left the figure, on the right the CPU time an operation takes, by process.
- * Bars of a row have a scale of their own, for rows have different units.
+ * The results as one SVG, with a row for each case: the figure on the left, the CPU time per operation on the right.
+ * Tideline is above the peer. Each row has its own scale, since the units differ.
  */
 const WIDTH = 1180;
 const LABEL_WIDTH = 330;

@@ -6,7 +6,7 @@ import { Observable, of } from 'rxjs';
 /** Topic of the log. */
 export const GENERATED = 'generated';
 
-/** A committed log that is made while it is read, so that it takes no memory beside the view that is built from it. Reads only. */
+/** A read-only log that is generated while it is read, so that it takes no memory beside the view that is built from it. */
 export class GeneratedLog implements CommandLog {
   private last = 0;
   private send: () => void = () => undefined;
@@ -35,7 +35,7 @@ export class GeneratedLog implements CommandLog {
         scheduled = true;
         setImmediate(send);
       };
-      // One a turn: making them is not what is measured.
+      // One batch is generated per turn, so that generating does not lengthen the measured turns.
       const send = (): void => {
         scheduled = false;
         if (credit <= 0 || subscriber.closed) return;
@@ -59,7 +59,7 @@ export class GeneratedLog implements CommandLog {
     });
   }
 
-  /** There are more batches, after there were none. */
+  /** Resumes the tail after more batches have become available. */
   wake(): void {
     this.send();
   }

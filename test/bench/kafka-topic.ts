@@ -13,7 +13,7 @@ export interface FilledTopic {
 
 export const PARTITIONS = 4;
 const VALUE = Buffer.alloc(100, 'v');
-/** The producers of Java send batches of 16 KiB unless told otherwise, which hold so many of these records. */
+/** Records in a batch of 16 KiB, the default of Java's producer. */
 const BATCH_RECORDS = 140;
 const REQUESTS_IN_FLIGHT = 8;
 const TIMEOUT_MS = 60_000;

@@ -1,11 +1,11 @@
-/** Which turn of the event loop took longest, and what it spent its time on: work of its own, the garbage collector, or waiting for the machine. */
+/** Finds the longest turn of the event loop, and its cause: the program's work, the garbage collector, or waiting for the machine. */
 import { openSync, closeSync, readSync } from 'node:fs';
 import { PerformanceObserver, constants } from 'node:perf_hooks';
 
-/** Figures by name, in ms unless the name says otherwise; those that the platform does not tell are missing. Turns are measured in wall time. */
+/** Figures by name, in ms of wall time unless the name says otherwise. Figures that the platform does not report are missing. */
 export type LongestTurn = Readonly<Record<string, number>>;
 
-/** The processor time taken from the machine is counted by the hundredth of a second, and costs more to ask for than all else. */
+/** The interval for reading steal time. It is counted in hundredths of a second, and is the most expensive counter to read. */
 const STOLEN_EVERY_MS = 20;
 const MS_PER_TICK = 10;
 /** The fields are user, nice, system, idle, iowait, irq, softirq and steal. */
@@ -23,7 +23,7 @@ const KINDS: Readonly<Record<number, string>> = {
   [constants.NODE_PERFORMANCE_GC_WEAKCB]: 'weak callbacks',
 };
 
-/** A file of the kernel's counters, kept open; null: there is no such file. */
+/** A file of the kernel's counters, which is kept open. `open` returns null if there is no such file. */
 class CounterFile {
   private readonly bytes = Buffer.alloc(256);
   private length = 0;
@@ -38,13 +38,13 @@ class CounterFile {
     }
   }
 
-  /** Reads it; `number` then says what it has. */
+  /** Reads the file's current contents, for `number`. */
   read(): this {
     this.length = readSync(this.file, this.bytes, 0, this.bytes.length, 0);
     return this;
   }
 
-  /** The number at this place of the first line. Nothing is made for it: it is asked for in every turn. */
+  /** Returns the number at this index of the first line. It allocates nothing, since it is called in every turn. */
   number(place: number): number {
     const { bytes, length } = this;
     let at = 0;
@@ -91,9 +91,7 @@ interface Collection {
   readonly ms: number;
 }
 
-/**
- * Watches the turns of the event loop from the start to `end`. What is asked for in each of them takes some 5 µs; the files are kept open for it.
- */
+/** Watches the turns of the event loop until `end`. Reading the counters takes about 5 µs a turn. */
 export class TurnWatch {
   // The main thread has the id of the process.
   private readonly schedule = CounterFile.open(`/proc/self/task/${process.pid}/schedstat`);
@@ -106,9 +104,9 @@ export class TurnWatch {
   });
   private over = false;
   private longest: Turn | null = null;
-  /** The longest turn among those in which, and shortly before which, the machine had its processors to itself. */
+  /** The longest turn without steal time in it or shortly before it. */
   private longestUndisturbedMs = 0;
-  /** The most that any turn took. */
+  /** The most processor time of any turn. */
   private mostCpuUs = 0;
   private mostRanNs = 0;
   private readonly watching: Promise<void>;
@@ -138,7 +136,7 @@ export class TurnWatch {
         if (stolenInIt === 0) this.longestUndisturbedMs = Math.max(this.longestUndisturbedMs, ms);
       }
       if (isLongest) this.longest = { began, ended, stolenMs: stolenInIt };
-      // What was just looked at is not of the next turn.
+      // The time for this bookkeeping does not count for the next turn.
       began = this.counters();
     }
   }
@@ -156,7 +154,7 @@ export class TurnWatch {
     };
   }
 
-  /** Counters of all processors since the machine started. */
+  /** Returns the steal time of all processors since the machine started. */
   private stolenMs(): number {
     return (this.machine?.read().number(STEAL_FIELD) ?? 0) * MS_PER_TICK;
   }
@@ -164,7 +162,7 @@ export class TurnWatch {
   async end(): Promise<LongestTurn> {
     this.over = true;
     await this.watching;
-    // Collections are told of in a turn after theirs.
+    // Node reports a garbage collection one turn later.
     await turn();
     this.observer.disconnect();
     this.schedule?.close();
@@ -186,7 +184,7 @@ export class TurnWatch {
       told['CPU of its thread'] = (ended.ranNs - began.ranNs) / NS_PER_MS;
       told['waited for a processor'] = (ended.waitedNs - began.waitedNs) / NS_PER_MS;
     }
-    // In it or up to STOLEN_EVERY_MS before it, of all processors together.
+    // This is the steal time of all processors, in the turn or up to STOLEN_EVERY_MS before it.
     if (machine) told['taken from the machine'] = stolenMs;
     told['times a thread was switched away from'] = ended.switchedAway - began.switchedAway;
     told['pages waited for from disk'] = ended.majorFaults - began.majorFaults;

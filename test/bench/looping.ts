@@ -1,13 +1,13 @@
 import type { Contender, Sample } from './bench.js';
 import { runInFlight } from './in-flight.js';
 
-/** Whatever is measured, contenders are warmed up with this many: a compiler that compiles what is hot needs something hot. */
+/** Operations in flight during every warm-up, whatever the case, so that the JIT compiler sees hot code. */
 export const WARM_UP_IN_FLIGHT = 64;
 
 /** `256 in flight, stale` → 256. */
 export const leadingNumber = (which: string): number => Number(which.split(' ')[0]);
 
-/** One client process that keeps as many operations under way as the case says: the same loop for everybody. */
+/** Returns a contender that keeps the case's number of operations in flight. All systems are measured with this loop. */
 export const looping = (parts: {
   readonly description: string;
   /** Begins with the number in flight. */

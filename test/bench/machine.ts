@@ -2,12 +2,12 @@ import { execFileSync } from 'node:child_process';
 import { availableParallelism, cpus, release, totalmem } from 'node:os';
 import { findOnPath } from './processes.js';
 
-/** First line of what a program says, or null. */
+/** Returns the first line that a program prints, or null. */
 const firstLine = (program: string, args: readonly string[]): string | null => {
   const binary = findOnPath(program);
   if (!binary) return null;
   try {
-    // wrk says its version with its usage, and exit status 1.
+    // wrk prints its version with its usage, and exits with status 1.
     return execFileSync('/bin/sh', ['-c', '"$0" "$@" 2>&1 || true', binary, ...args], {
       encoding: 'utf8',
       timeout: 5000,

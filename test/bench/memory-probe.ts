@@ -1,5 +1,5 @@
 /**
- * Fills one map view and says what memory that took; a process of its own, so that nothing else is in it.
+ * Fills one map view and reports its memory. It is a process of its own, so that no other memory is counted.
  *
  *   node --expose-gc memory-probe.js ENTRIES [TTL_MS]
  */
@@ -12,7 +12,7 @@ const collect = (): void => {
   for (let i = 0; i < 4; i++) (globalThis as { gc?: () => void }).gc?.();
 };
 
-/** The code and its garbage are there before it is measured. */
+/** A warm-up view, so that compiled code and its garbage exist before the measurement. */
 const warm = new MapView({ dataTypes: BUILT_IN_TYPES });
 for (const batch of setsOf(20_000)) warm.applyBatches(batch);
 collect();

@@ -39,7 +39,7 @@ export const stopAll = async (children: readonly ChildProcess[]): Promise<void> 
 
 const TICKS_PER_SECOND = 100;
 
-/** User and system CPU time a process has used so far, seconds, with that of its children that have ended; 0 where /proc is missing. */
+/** Returns the user and system CPU seconds of a process and of its ended children; 0 where /proc is missing. */
 export const cpuSeconds = (pid: number): number => {
   try {
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)!.split(' ');
@@ -66,7 +66,7 @@ export const profileProcesses = (pids: readonly number[]): void => {
   profiledPids = new Set(pids);
 };
 
-/** Begins or ends profiles of those of them that write some. */
+/** Begins or ends a profile in each of these processes that has the profiler. */
 export const toggleProfile = (pids: readonly number[]): void => {
   for (const pid of pids) if (profiledPids?.has(pid)) process.kill(pid, 'SIGUSR2');
 };
@@ -78,8 +78,8 @@ export const leaderFirst = (pids: readonly number[], leader: number): number[] =
 ];
 
 /**
- * Runs `work` and adds CPU µs per operation of each process, before and after it being read from /proc: of the servers one by one, the
- * leader first, of all of them, and of the process that makes the load: this one, unless another is named (wrk is a child of it and counts when it has ended).
+ * Runs `work`, and adds the CPU µs per operation from /proc: of each server (the leader first), of all servers, and of the load.
+ * The load is this process unless another is named. wrk is a child of this process, and counts once it has ended.
  */
 export const measuringCpu = async (
   servers: readonly number[],

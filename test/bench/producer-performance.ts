@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import { FULL_SIZE_SECONDS, type Sample } from './bench.js';
 import { measuringCpu, stopAll } from './processes.js';
 
-/** Load by the program that measures producers and comes with Kafka. */
+/** A load from Kafka's own ProducerPerformance tool. */
 export interface ProducerLoad {
   /** The libraries of Kafka's tools. */
   readonly classPath: string;
@@ -17,12 +17,12 @@ export interface ProducerLoad {
 }
 
 const RECORD_BYTES = 100;
-/** More than it sends before it is stopped. */
+/** More records than the tool can send before it is stopped. */
 const RECORDS = 2_000_000_000;
-/** Java compiles what is hot in its first seconds. Each run has a new process. */
+/** Time for Java's JIT compiler. Each run has a new process. */
 const JAVA_WARM_UP_SECONDS = 10;
 
-/** It prints a line a second: `54321 records sent, 54267.7 records/sec (5.18 MB/sec), 604.1 ms avg latency, …`. */
+/** The tool prints a line a second: `54321 records sent, 54267.7 records/sec (5.18 MB/sec), 604.1 ms avg latency, …`. */
 const COUNT = /^(\d+) records sent/;
 
 export const runProducerPerformance = async (load: ProducerLoad, seconds: number): Promise<Sample> => {
@@ -33,7 +33,7 @@ export const runProducerPerformance = async (load: ProducerLoad, seconds: number
   ];
   const java = spawn('java', args.flat().map(String), { stdio: ['ignore', 'pipe', 'ignore'] });
   const lines = createInterface(java.stdout)[Symbol.asyncIterator]();
-  /** Records acknowledged until a line that comes after this time. */
+  /** Counts the acknowledged records up to the first line after `ms`. */
   const countFor = async (ms: number): Promise<{ readonly records: number; readonly seconds: number }> => {
     const beganMs = performance.now();
     let records = 0;

@@ -14,7 +14,7 @@ interface Cost {
 }
 
 const NOT_WORK = new Set(['(idle)', '(program)', '(root)']);
-/** The profiler's own work, which is not looked into. */
+/** The file of the profiler, whose own work is left out. */
 const PROFILER = 'test/bench/profiler.js';
 
 const placeOf = ({ functionName, url, lineNumber }: Profiler.ProfileNode['callFrame']): string => {

@@ -1,6 +1,6 @@
 /**
- * Loaded with `--import` into the servers of `npm run bench -- NAME --profile DIR`. Each SIGUSR2 begins a profile, or ends it and writes it to
- * BENCH_PROFILE_DIR: so that only what is measured is in it.
+ * This file is loaded with `--import` into the servers of `npm run bench -- NAME --profile DIR`. Each SIGUSR2 begins a profile,
+ * or ends it and writes it to BENCH_PROFILE_DIR, so that a profile covers only the measurement.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { Session } from 'node:inspector';

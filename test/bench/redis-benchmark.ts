@@ -12,15 +12,15 @@ export interface RedisLoad {
   /** The number of keys that are drawn from; 0: one key. */
   readonly keys: number;
   readonly valueBytes: number;
-  /** The arguments that say who connects, and by TLS. */
+  /** The arguments for authentication and TLS. */
   readonly login?: readonly string[];
-  /** The collection is deleted before each run, and filled by `fill`. It takes `commandsMax` commands. */
+  /** A collection that is deleted before each run and filled by `fill`. A run sends it at most `commandsMax` commands. */
   readonly collection?: { readonly key: string; readonly fill?: readonly string[]; readonly commandsMax: number };
 }
 
 const CONNECTIONS = 50;
 const REQUESTS_MIN = 5_000;
-/** The program repeats its command, which may fill a collection. */
+/** The program's output repeats its command, which is long if it fills a collection. */
 const PRINTED_BYTES_MAX = 16 * 1024 * 1024;
 
 /** @throws (rejects) when the program is missing or a command is answered with an error */

@@ -14,7 +14,7 @@ export interface Side {
   readonly also: Readonly<Record<string, number>>;
 }
 
-/** One case of one benchmark, as it stands in the JSON. */
+/** One case of one benchmark, in the form of the JSON output. */
 export interface CaseResult {
   readonly name: string;
   readonly case: string;
@@ -24,7 +24,7 @@ export interface CaseResult {
   readonly ours: number;
   readonly peer: number | null;
   readonly peerName: PeerName | null;
-  /** ours / peer, pair by pair, the median; for latencies below 1 is better. */
+  /** The median of ours / peer over the pairs of runs. For latencies a ratio below 1 is better. */
   readonly ratio: number | null;
   readonly runs: readonly { readonly ours: Sample; readonly peer: Sample | null }[];
   readonly details: { readonly ours: Side; readonly peer: Side | null };
@@ -103,7 +103,7 @@ const lineOf = (side: Side, unit: string): string => {
   return parts.join('  ');
 };
 
-/** A case as lines for people. */
+/** Formats a case as lines of text. */
 export const tableOf = (result: CaseResult): string => {
   const { ours, peer } = result.details;
   const lines = [`${result.name}${result.case ? ` ${result.case}` : ''}`, lineOf(ours, result.unit)];

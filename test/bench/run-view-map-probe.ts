@@ -12,7 +12,7 @@ export const viewMapProbe = (
   directory?: string,
 ): Promise<Record<string, number>> =>
   new Promise((resolve, reject) => {
-    // A host has the flags of a server: how much room V8 gives itself says how often it collects garbage.
+    // A host gets a server's flags, since V8's heap sizes decide how often it collects garbage.
     const flags = part === 'alone' ? [] : SERVER_NODE_FLAGS;
     const args = [part, String(entries), ...(directory === undefined ? [] : [directory])];
     const child = fork(program, args, { execArgv: ['--expose-gc', ...flags], stdio: 'inherit' });

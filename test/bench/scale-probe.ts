@@ -1,5 +1,5 @@
 /**
- * Runs a simulated fleet and says what it sent and what it holds; a process of its own, so that the memory is the fleet's.
+ * Runs a simulated fleet and reports its traffic and memory. It is a process of its own, so that the memory is the fleet's.
  *
  *   node --expose-gc scale-probe.js NODES PARTITIONS SECONDS BATCHES_PER_SECOND
  */

@@ -22,8 +22,8 @@ export interface Traffic {
 }
 
 /**
- * More nodes than a machine can run as processes: the production code of log nodes (groups, Raft, logs) over simulated disks, a network in memory
- * and virtual time. Each partition is on three nodes drawn at random.
+ * More log nodes than a machine can run as processes: production code over simulated disks, a network in memory and virtual time.
+ * Each partition is on three nodes drawn at random.
  */
 export class SimulatedFleet {
   private readonly cluster: ReplicaCluster;
@@ -38,7 +38,7 @@ export class SimulatedFleet {
     this.cluster = new ReplicaCluster({
       nodes,
       groups: [],
-      // So that the disk, which is in memory here, holds little more than what is written.
+      // Little is preallocated, since the disks are in memory.
       log: { preallocateFirstBytes: 4096, preallocateBytes: 4096 },
     });
     const { cluster } = this;
@@ -68,7 +68,7 @@ export class SimulatedFleet {
       .find((machine) => machine.group(partition + 1).isEstablishedLeader);
   }
 
-  /** Peers a node has groups in common with, on the average: so many connections it keeps. */
+  /** The average number of peers with which a node shares a group, and so keeps a connection. */
   get peersPerNode(): number {
     const peers = this.cluster.ids.map(() => new Set<NodeId>());
     for (const voters of this.placement)
@@ -123,7 +123,7 @@ export class SimulatedFleet {
       bytes: after.bytes - before.bytes,
       byType: this.byType,
     };
-    // The last ones are still on their way when the time is over.
+    // The last batches are still in flight when the time is over.
     cluster.time.pass(1000);
     assert(acknowledged === batches, 'every batch is acknowledged');
     return traffic;

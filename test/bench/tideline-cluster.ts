@@ -5,7 +5,7 @@ import { leaderFirst, measuringCpu, profileProcesses } from './processes.js';
 import { untilTrue } from '../support/until-true.js';
 import type { Sample } from './bench.js';
 
-/** Standalone nodes, three unless said otherwise, with their defaults (synced), as every benchmark of ours uses them. */
+/** A cluster of standalone nodes for benchmarks: three by default, with the default options, so writes are synced. */
 export interface TidelineCluster {
   readonly launcher: ClusterLauncher;
   /** Native addresses, all nodes. */

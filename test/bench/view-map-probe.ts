@@ -1,5 +1,5 @@
 /**
- * A map view at size, in a process of its own; what it takes and how long it holds up everything else, on the path a host goes.
+ * Measures the memory and speed of a large map view, and how long it blocks its host's event loop, in a process of its own.
  *
  *   node --expose-gc view-map-probe.js alone ENTRIES
  *   node --expose-gc view-map-probe.js hosted ENTRIES DIRECTORY
@@ -39,7 +39,7 @@ const collect = (): void => {
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const keyOf = (n: number): Buffer => Buffer.from(`bench-key-${String(n).padStart(10, '0')}`);
 
-/** One view alone: memory, sets, gets. */
+/** Measures the memory, sets and gets of a view without a host. */
 const alone = async (): Promise<Record<string, number>> => {
   const warm = new MapView({ dataTypes: BUILT_IN_TYPES });
   for (const batch of setsOf(WARM_ENTRIES)) warm.applyBatches(batch);
@@ -180,7 +180,7 @@ class HostProbe {
     }
   }
 
-  /** Lets pass what the entries had to live, and waits until so many are left. */
+  /** Advances log time beyond the entries' time to live, and waits until at most `left` entries remain. */
   async expire(left: number): Promise<void> {
     this.source.logTime += 2 * TTL_MS;
     this.parts.add([this.source.beacon()].values());
@@ -193,7 +193,7 @@ class HostProbe {
   }
 }
 
-/** A host: what each of these does to its event loop. */
+/** Measures the longest turns of a host's event loop in each kind of work. */
 const hosted = async (): Promise<Record<string, number>> => {
   const store = new SnapshotStore({
     fileSystem: nodeFileSystem,
@@ -208,7 +208,7 @@ const hosted = async (): Promise<Record<string, number>> => {
   const probe = new HostProbe({ snapshots: store });
   const { host } = probe;
   const view = { view: GENERATED, partition: 0, at: { offset: asOffset(0), time: null }, timeoutMs: 60_000 };
-  // What a turn takes on this machine when there is nothing to do in it.
+  // The baseline is the longest turn of an idle host on this machine.
   await probe.note('doing nothing', () => pause(IDLE_MS));
   await probe.note('replay', () => probe.feed(entries));
   await probe.note('first scan', () =>

@@ -1,8 +1,8 @@
 import { KEYS, VALUE, keyOf } from './workload.js';
 
 /**
- * Lua for wrk: requests over DISTINCT keys of the workload, made before the load begins and then sent in turn, so that what the load costs is the
- * same for everybody.
+ * Lua scripts for wrk. Their requests over DISTINCT keys are built before the load begins and sent in turn,
+ * so that the load costs the same for every system.
  */
 export const DISTINCT = 1000;
 
@@ -47,6 +47,6 @@ const etcdCall = (path: string, body: object): string =>
 export const etcdPuts = (): string =>
   all((key) => etcdCall('/v3/kv/put', { key: base64(key), value: VALUE.toString('base64') }));
 
-/** `serializable`: from the member asked, without asking the others. */
+/** A `serializable` read is answered by the asked member alone. */
 export const etcdGets = (serializable: boolean): string =>
   all((key) => etcdCall('/v3/kv/range', { key: base64(key), ...(serializable && { serializable }) }));

@@ -1,9 +1,9 @@
-/** Longest time between two looks that counts, ms. */
+/** The most time that counts between two readings of the clock. */
 const STEP_MS_MAX = 2000;
 
 /**
- * Time in which this process was awake. Somebody looks at it often; what lies between two looks and is longer than a step — the process, and most
- * likely its nodes with it, stood still — counts as one step.
+ * A clock of the time in which this process was running. It must be read often: a gap longer than one step counts as one step,
+ * since the process, and most likely its nodes, were stalled.
  */
 export class AwakeClock {
   private passedMs = 0;

@@ -1,9 +1,9 @@
-/** What became of one call, however it was made. */
+/** The outcome of one call, over any protocol. */
 export type CallResult<T> =
   | { readonly kind: 'ok'; readonly value: T }
-  /** It has not and will not take effect. */
+  /** The call has had no effect, and will have none. */
   | { readonly kind: 'rejected'; readonly code: string }
-  /** It may have taken effect, or may still. */
+  /** The call may have taken effect, or still may. */
   | { readonly kind: 'unknown'; readonly code: string };
 
 export interface Appended {
@@ -32,7 +32,7 @@ export interface ChaosClient {
   /** `condition-failed` is a rejection. */
   putIfAbsent(key: string, value: string): Promise<CallResult<void>>;
   append(topic: string, record: { readonly key: string; readonly value: string }): Promise<CallResult<Appended>>;
-  /** A put with a time to live, to another view; its offset. */
+  /** Puts an entry with a time to live, and resolves with its offset. */
   putLease(
     view: string,
     lease: { readonly key: string; readonly value: string; readonly ttlMs: number },

@@ -6,14 +6,14 @@ import { RestChaosClient } from './rest-client.js';
 import type { Statistics } from './statistics.js';
 
 const COUNTERS = 3;
-/** A list is encoded anew by every push: a full one is left and another begun. */
+/** Every push encodes the whole list, so a new list is begun after this many pushes. */
 const PUSHES_PER_LIST = 200;
 /** The share of commands by REST that are sent once more, under the same key, after their answers. */
 const AGAIN_SHARE = 0.1;
 
 type Fate = CallResult<CommandResult>;
 
-/** One command, when it was under way and what became of it. */
+/** One command with its times and its outcome. */
 interface Done {
   readonly key: string;
   readonly value: string;
@@ -23,13 +23,13 @@ interface Done {
 }
 
 /**
- * Commands of data types, which show by their own results whether they took effect once: `incr` gives every caller another number, and `rpush` says
- * in which place of the list the value, pushed once, must be found at the end.
+ * Sends commands of data types whose results show that they took effect once. `incr` gives every caller a different number.
+ * `rpush` returns the position at which its unique value must be found in the end.
  */
 export class CommandLoad {
   readonly counted: Done[] = [];
   readonly pushed: Done[] = [];
-  /** Answers to commands sent again that were others than the first. */
+  /** Descriptions of repeated commands whose second answer differed from the first. */
   readonly changed: string[] = [];
   repeated = 0;
   private pushes = 0;
@@ -103,7 +103,7 @@ export class CommandLoad {
   }
 }
 
-/** Compares what callers were told with what is there now. */
+/** Compares the answers to the commands with the final values. */
 export const checkCommands = async (load: CommandLoad, client: ChaosClient): Promise<Findings> => {
   const findings = [...load.changed];
   for (const [key, commands] of byKey(load.counted)) {
@@ -129,7 +129,7 @@ const byKey = (commands: readonly Done[]): Map<string, Done[]> => {
   return map;
 };
 
-/** Every acknowledged `incr` has a number of its own, a later one a larger one, and the counter stands where they lead. */
+/** Checks that acknowledged increments returned distinct numbers in real-time order, and that the final value fits their count. */
 export const checkCounter = (key: string, commands: readonly Done[], end: number): Findings => {
   const findings: string[] = [];
   const acknowledged = commands.flatMap(({ fate, invokedAt, returnedAt }) =>
@@ -146,7 +146,7 @@ export const checkCounter = (key: string, commands: readonly Done[], end: number
     if (!(number >= 1 && number <= end)) findings.push(`${key}: an increment was answered with ${number} of ${end}`);
     seen.add(number);
   }
-  // By number; whoever has a larger one must not have been answered before one with a smaller one began.
+  // An increment with a larger number must not have been answered before one with a smaller number began.
   acknowledged.sort((a, b) => a.number - b.number);
   let begun = Number.NEGATIVE_INFINITY;
   let latest = 0;
@@ -158,7 +158,7 @@ export const checkCounter = (key: string, commands: readonly Done[], end: number
   return findings;
 };
 
-/** Every acknowledged push is where its answer said, refused ones are nowhere, and nothing is there twice. */
+/** Checks that every acknowledged push is at the position that it returned, that no rejected one is there, and none twice. */
 export const checkList = (key: string, commands: readonly Done[], end: readonly string[] | null): Findings => {
   const findings: string[] = [];
   const list = end ?? [];

@@ -1,6 +1,6 @@
 import { AwakeClock } from './awake-clock.js';
 
-/** A limit on waiting that is looked at again and again. Time in which nobody could have done anything does not count. */
+/** A time limit for polling. Time in which this process was stalled does not count. */
 export class Countdown {
   private readonly clock = new AwakeClock();
 

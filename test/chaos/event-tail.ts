@@ -9,18 +9,18 @@ import {
   type TopicReader,
 } from './record-load.js';
 
-/** A stream is left so often, however well it goes. */
+/** A stream is closed after a random time within these bounds, even if it works. */
 const STAY_MS_MIN = 500;
 const STAY_MS_MAX = 8_000;
-/** Nothing came for so long: another gateway may know more. */
+/** A stream that is silent for this long is closed, since another gateway may have more records. */
 const SILENCE_MS_MAX = 3_000;
 const PAUSE_MS = 100;
 
-/** The tail by REST: server-sent events, left again and again, and resumed at the next gateway with Last-Event-ID. */
+/** A tail by server-sent events that disconnects often, and resumes at the next gateway with Last-Event-ID. */
 export class EventTail implements TopicReader {
   readonly seen: SeenRecord[][] = Array.from({ length: RECORD_PARTITIONS }, () => []);
   readonly problems: string[] = [];
-  /** Streams that were opened and gave something. */
+  /** The number of streams that delivered data. */
   private streams = 0;
   private lastEventId: string | null = null;
   private running = true;
@@ -45,7 +45,7 @@ export class EventTail implements TopicReader {
     }
   }
 
-  /** Resolves when it has ended, however. */
+  /** Reads one stream, and resolves when it has ended for any reason. */
   private stream(address: string): Promise<void> {
     return new Promise((resolve) => {
       let response: IncomingMessage | null = null;
@@ -65,7 +65,7 @@ export class EventTail implements TopicReader {
           answer.setEncoding('utf8');
           answer.on('data', (chunk: string) => {
             silence.refresh();
-            // What comes after the reader has gone is not read: it will come again.
+            // Data that arrive after the disconnect are ignored: the next stream delivers them again.
             if (left) return;
             text += chunk;
             let end: number;

@@ -2,29 +2,28 @@ import type { Rng } from '#kernel';
 import type { ChaosCluster, ChaosNode } from './chaos-cluster.js';
 import type { Statistics } from './statistics.js';
 
-/** What a fault works with. */
 export interface FaultContext {
   readonly cluster: ChaosCluster;
   readonly rng: Rng;
   readonly statistics: Statistics;
-  /** Shorter faults. */
+  /** Whether faults are to be shorter. */
   readonly quick: boolean;
   /** Resolves after the time, or at once when the run is being stopped. */
   readonly sleep: (ms: number) => Promise<void>;
-  /** One line about what is being done, for the log of the run. */
+  /** Writes one line to the log of the run. */
   readonly say: (text: string) => void;
   readonly problem: (text: string) => void;
 }
 
-/** Does something bad, waits, and makes it good again. Heals also when it throws. */
+/** A fault injects a failure, waits, and heals it, also when it throws. */
 export interface Fault {
   readonly kind: string;
-  /** No other fault runs beside it: its own expectations, or the last good copy, would be at risk. */
+  /** Whether no other fault may run beside this one, which would endanger its expectations or the last good copy. */
   readonly alone: boolean;
   readonly needsSmallDisk: boolean;
-  /** Copies have to move: a quick run has no time for it. */
+  /** Whether copies have to move, for which a quick run has no time. */
   readonly moves: boolean;
-  /** false: it cannot be done now; another one is dealt. */
+  /** Resolves with false if the fault is not possible now. Another fault is dealt then. */
   readonly run: (context: FaultContext) => Promise<boolean>;
 }
 

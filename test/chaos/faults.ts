@@ -6,10 +6,10 @@ import { withVictim, type Fault, type FaultContext } from './fault.js';
 import { flipBytes } from './flipped-bytes.js';
 import { RECORD_PARTITIONS, RECORD_TOPIC } from './record-load.js';
 
-/** A node that was stopped in the middle of everything may have a lot to do before it is ready, on a machine that has other things to do. */
+/** Time for a node to become ready. A killed node may have much to recover, on a busy machine. */
 export const READY_MS_MAX = 90_000;
 
-/** Between, in ms; a third of it in a quick run. */
+/** Draws a duration in ms between `min` and `max`; a third of that in a quick run. */
 const span = ({ rng, quick }: FaultContext, min: number, max: number): number =>
   Math.round((min + randomBelow(rng, max - min)) / (quick ? 3 : 1));
 
@@ -56,8 +56,8 @@ const pause = async (context: FaultContext, node: ChaosNode): Promise<void> => {
 };
 
 /**
- * A leader sleeps until there is another one, and wakes up where nothing of that reaches it: it leads, as far as it knows, and its clients
- * ask it. Not shorter in a quick run: an election takes its time.
+ * Pauses a leader until there is a new one, and resumes it cut off, so that it still takes itself for the leader when clients ask.
+ * The times are the same in a quick run, since an election needs them.
  */
 const wakeCutOff = async (context: FaultContext, node: ChaosNode): Promise<void> => {
   const { cluster, rng, say, sleep } = context;
@@ -79,7 +79,7 @@ const wakeCutOff = async (context: FaultContext, node: ChaosNode): Promise<void>
 
 type Way = readonly [from: number, to: number];
 
-/** Blocks the ways; when they open again what they held is delivered, or the connections of `resets` are reset. */
+/** Blocks the links for a while. Afterwards their held bytes are delivered, or the connections of the nodes in `resets` are reset. */
 const cut = async (context: FaultContext, ways: readonly Way[], resets: readonly number[]): Promise<void> => {
   const { cluster, rng, say, sleep } = context;
   const cutMs = span(context, 1000, 9000);
@@ -114,7 +114,7 @@ const cutPair =
       await cut(context, bothWays ? [there, back] : [one], [node.id]);
     });
 
-/** Besides the reserve: a disk is full when less than 32 MiB are free. */
+/** Free bytes, apart from the reserve, of a nearly full disk. A node takes its disk for full below 32 MiB. */
 const NEARLY_FULL_FREE_BYTES = 16 * 1024 * 1024;
 
 const transferLeadership = async (node: ChaosNode, from: ChaosNode): Promise<void> => {
@@ -131,7 +131,7 @@ const storageFull = ({ statistics }: FaultContext): number => statistics.codes.g
 const LEADS_MS_MAX = 15_000;
 const FULL_NOTICED_MS_MAX = 20_000;
 
-/** A write has been refused for want of room, or the node leads no more. */
+/** Waits until a write is rejected with `storage-full`, or the node no longer leads. Resolves with false on timeout. */
 const refuses = async (context: FaultContext, before: number, leads: () => Promise<boolean>): Promise<boolean> => {
   for (const countdown = new Countdown(FULL_NOTICED_MS_MAX); !countdown.isOver;) {
     if (storageFull(context) > before || !(await leads())) return true;
@@ -162,7 +162,7 @@ const fillNearly = async (context: FaultContext, node: ChaosNode): Promise<void>
   }
 };
 
-/** To the last byte: the process may end, because what it cannot write it cannot promise; never may it answer wrongly. */
+/** Fills the disk to the last byte. The process may exit, but must never answer wrongly. */
 const fillUp = async (context: FaultContext, node: ChaosNode): Promise<void> => {
   const { say, sleep } = context;
   say(`${node.name} has a full disk`);
@@ -178,7 +178,7 @@ const fillUp = async (context: FaultContext, node: ChaosNode): Promise<void> => 
   }
   if (!node.process.running) say(`${node.name} ended, as it should when it cannot write`);
   await startAgain(context, [node]).catch((error: unknown) => {
-    // The write that ended it failed just before there was room again.
+    // The node may exit late, on a write that failed just before the disk was emptied.
     if (node.process.running) throw error;
     return startAgain(context, [node]);
   });
@@ -216,7 +216,7 @@ const flip = async (context: FaultContext): Promise<boolean> => {
   return done;
 };
 
-/** Ready, and the offline check, which may look at a directory in use, finds no damage. */
+/** Waits until the node is ready and the offline check, which can read a directory in use, finds no damage. */
 const untilRepaired = async ({ cluster, sleep, problem, say }: FaultContext, node: ChaosNode): Promise<void> => {
   let isRepairing = true;
   const untilDamageIsTold = async (): Promise<void> => {
@@ -259,7 +259,7 @@ interface ClusterStatus {
   readonly moves: readonly object[];
 }
 
-/** Asks again until it is so. */
+/** Polls the cluster's status until the condition holds. */
 const untilSo = async (
   { cluster, sleep }: FaultContext,
   what: string,
@@ -272,13 +272,13 @@ const untilSo = async (
       if (isSo(status)) return;
       last = JSON.stringify(status);
     } catch {
-      // Later.
+      // The next poll tries again.
     }
     if (countdown.isOver) throw new Error(`${what} takes more than ${MOVED_MS_MAX} ms: ${last}`);
   }
 };
 
-/** These nodes are all there are, and each has everything. */
+/** Returns the condition that the cluster consists of exactly these nodes, and that each has every partition and view. */
 const isWhole =
   (nodes: readonly ChaosNode[]) =>
   ({ nodes: members, topics, moves }: ClusterStatus): boolean => {
@@ -293,7 +293,7 @@ const isWhole =
     );
   };
 
-/** An operator who does not give up. */
+/** Requests a change of a member, and retries until it is accepted. */
 const change = async (
   { cluster, sleep }: FaultContext,
   method: 'PUT' | 'DELETE' | 'POST',
@@ -318,7 +318,7 @@ const change = async (
   }
 };
 
-/** Starts the node by the same command on an empty disk: it is a new one, and gets copies of everything when the old one is given up. */
+/** Restarts a node on an empty disk. It joins as a new node, and gets all copies when its old id is replaced. */
 const loseDisk = async (context: FaultContext, node: ChaosNode): Promise<void> => {
   const { cluster, say } = context;
   const lost = node.memberId;
@@ -331,7 +331,7 @@ const loseDisk = async (context: FaultContext, node: ChaosNode): Promise<void> =
   say(`${node.name} has a copy of everything`);
 };
 
-/** One more node joins, another gives it its copies, gets them back, and the first one is removed. */
+/** Adds a spare node, drains a node onto it, moves the copies back, and removes the spare node. */
 const drain = async (context: FaultContext, node: ChaosNode): Promise<void> => {
   const { cluster, say } = context;
   const { spare } = cluster;

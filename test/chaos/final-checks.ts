@@ -23,7 +23,7 @@ const CONVERGED_MS_MAX = 90_000;
 const POLL_MS = 100;
 const PAGE_RECORDS = 2000;
 
-/** What is wrong; empty for nothing. */
+/** Descriptions of violations; empty if there are none. */
 export type Findings = readonly string[];
 
 /* ---- views ---- */
@@ -130,7 +130,7 @@ const recordsOf = async (node: ChaosNode, partition: number, end: number): Promi
   return records.map((record) => ({ offset: record.offset, value: textOf(record) }));
 };
 
-/** The log of what expires. */
+/** Reads the whole log of the lease topic. */
 export const leasesOf = (cluster: ChaosCluster, converged: readonly ConvergedPartition[]): Promise<LoggedLease[]> =>
   pagesOf(
     cluster.nodes[0],
@@ -144,7 +144,7 @@ const digestOf = (records: readonly SeenRecord[]): string => {
   return hash.digest('hex');
 };
 
-/** Reads the topic through every node and compares it with what producers were told and with what the tails have seen. */
+/** Reads the topic through every node, and compares it with the producers' answers and the tails' records. */
 export const checkRecords = async (
   cluster: ChaosCluster,
   converged: readonly ConvergedPartition[],
@@ -195,7 +195,7 @@ const checkTail = async (reader: TopicReader, partition: number, records: readon
   ];
 };
 
-/** Acknowledged records are there once, where it was said, in the order of the calls; refused ones are not there; the others at most once. */
+/** Checks that acknowledged records are at their offsets in the order of the calls, that rejected ones are absent, and none is doubled. */
 const checkProducer = (producer: Producer, partitions: readonly (readonly SeenRecord[])[]): Findings => {
   const findings: string[] = [];
   const found = new Map<number, { readonly partition: number; readonly offset: number }>();
@@ -233,7 +233,7 @@ const checkProducer = (producer: Producer, partitions: readonly (readonly SeenRe
 
 const READERS = 8;
 
-/** Reads every key that was ever used once more: what was acknowledged must have survived everything that came after. */
+/** Reads every key once more at the end, so that the history shows whether acknowledged writes survived all later faults. */
 export const readAllKeys = async (history: History, clients: readonly ChaosClient[]): Promise<Findings> => {
   const findings: string[] = [];
   const keys = history.keys;
@@ -291,7 +291,7 @@ export const checkHistory = (history: History): Findings => {
 /** The copies that a partition has where there are enough nodes. */
 const COPIES = 3;
 
-/** After all nodes have stopped: what the offline check says, and whether the logs are the same, byte by byte, up to the offsets of `converged`. */
+/** Runs the offline check on the stopped nodes, and compares their logs byte by byte up to the offsets of `converged`. */
 export const checkDisks = async (
   cluster: ChaosCluster,
   converged: readonly { readonly group: number; readonly offset: number }[],

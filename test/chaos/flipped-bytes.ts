@@ -4,13 +4,13 @@ import { randomBelow, type Rng } from '#kernel';
 import { PADDING } from './record-load.js';
 
 const SEGMENT_NAME = /^\d{20}\.log$/;
-/** Shorter logs are left alone: the damage shall be in the middle of what has been committed. */
+/** Shorter segments are skipped, so that the damage lies in the middle of committed data. */
 const DATA_BYTES_MIN = 16 * 1024;
 const FLIPS_MAX = 16;
 /** The flips lie within one stretch, as of a bad sector. */
 const STRETCH_BYTES = 512;
 
-/** Found in the middle of values of appended records. */
+/** Bytes that occur in the values of appended records. */
 const VALUE_SAMPLE = Buffer.from(PADDING.slice(0, 64));
 
 interface Flipped {
@@ -19,7 +19,7 @@ interface Flipped {
   readonly bytes: number;
 }
 
-/** Length without the zeros that are laid out ahead. */
+/** Returns the length without the preallocated zeros. */
 const dataBytes = (bytes: Buffer): number => {
   let end = bytes.length;
   while (end > 0 && bytes[end - 1] === 0) end--;
@@ -27,8 +27,8 @@ const dataBytes = (bytes: Buffer): number => {
 };
 
 /**
- * Flips bits of a stopped node: several near each other, whatever they belong to, and one inside of a value, where no length and no type gives it
- * away but only a checksum. Empty when there is no segment yet that is long enough.
+ * Flips bits in the log of a stopped node: several close together, and one inside a value, which only a checksum can detect.
+ * Returns no flips if no segment is long enough yet.
  */
 export const flipBytes = (dataDir: string, rng: Rng): Flipped[] => {
   const segments = readdirSync(dataDir, { recursive: true, encoding: 'utf8' })
@@ -47,7 +47,7 @@ export const flipBytes = (dataDir: string, rng: Rng): Flipped[] => {
   const stretch = bytes.subarray(position, position + STRETCH_BYTES);
   const flips = 1 + randomBelow(rng, FLIPS_MAX);
   for (let i = 0; i < flips; i++) stretch[randomBelow(rng, stretch.length)] ^= 1 << randomBelow(rng, 8);
-  // An even number of flips of one bit would be none.
+  // Two flips of the same bit would cancel out.
   stretch[0] ^= 0xff;
   write(file, stretch, position);
   const flipped = [{ file, position, bytes: flips + 1 }];

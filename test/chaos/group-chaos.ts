@@ -11,8 +11,8 @@ import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { GroupLedger, type GroupJson } from './group-ledger.js';
 
 /**
- * Two groups read a topic of three nodes, while the node that coordinates them or one that leads a partition is killed or frozen. In one are our client, kcat
- * and Java; in the other are members of Java that keep what they read while the group is shared out anew, one of them static.
+ * Two consumer groups read a topic of three nodes, while their coordinator or a partition's leader is killed or frozen.
+ * One group mixes our client, kcat and Java. The other has Java members that rebalance cooperatively, one of them static.
  */
 const TOPIC = 'orders';
 const PARTITIONS = 6;
@@ -24,7 +24,7 @@ const RECORDS = 5;
 const LOOK_EVERY_MS = 100;
 const CALM_MS = 4_000;
 const FROZEN_MS_MAX = 12_000;
-/** Time in which the members must have read all there is. */
+/** Time in which the members must have read all records. */
 const CATCH_UP_MS = 90_000;
 const SHOWN = 10;
 
@@ -46,7 +46,7 @@ class GroupRun {
     this.rng = new SeededRng(options.seed);
   }
 
-  /** Resolves with the number of things wrong. */
+  /** Resolves with the number of failed checks. */
   async run(): Promise<number> {
     const { appended, ledgers, options, stopped } = this;
     const consumers = ['client-1', 'client-2'].map((name) => this.consume(name, stopped.signal));
@@ -135,7 +135,7 @@ class GroupRun {
     }
   }
 
-  /** What any node says of the group; null: nobody does at the moment. */
+  /** Returns the group as the first node that answers describes it; null if none answers. */
   private async group(name: string): Promise<GroupJson | null> {
     for (const { url } of this.cluster.launcher.gateways) {
       const answer = await fetch(`${url}/v1/groups/${name}`, { signal: AbortSignal.timeout(2_000) }).catch(() => null);
@@ -199,7 +199,7 @@ class GroupRun {
   }
 }
 
-/** Resolves with the number of things wrong. */
+/** Resolves with the number of failed checks. */
 export const runGroups = async (options: GroupRun['options']): Promise<number> => {
   const cluster = await startRealCluster({ topics: `default,${TOPIC}:${PARTITIONS}` });
   const client = await TidelineClient.connect({ addresses: cluster.addresses, timeoutMs: 20_000 });

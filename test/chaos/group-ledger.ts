@@ -8,7 +8,7 @@ export interface GroupJson {
   readonly partitions: readonly { readonly partition: number; readonly committedOffset: number | null }[];
 }
 
-/** What the members of a group were given, by `partition:offset`. */
+/** The records that the members of a group have received, by `partition:offset`. */
 export class GroupLedger {
   /** How often each record was read. */
   readonly read = new Map<string, number>();

@@ -1,9 +1,9 @@
 import type { Operation, OperationInput, OperationOutput } from '../support/linearizability.js';
 
-/** What clients did to the keys and what they were told, in the order in which they came back. */
+/** The clients' operations on keys with their results, in the order in which they returned. */
 export class History {
   private readonly byKey = new Map<string, Operation[]>();
-  /** Values of writes that were refused: nobody may ever see one. */
+  /** The keys of rejected writes, by value. No read may return such a value. */
   readonly refused = new Map<string, string>();
   operations = 0;
 
@@ -22,7 +22,7 @@ export class History {
     return this.byKey.get(key) ?? [];
   }
 
-  /** The operations as the checker wants them; see `sharpened`. */
+  /** Returns all operations, prepared for the checker by `sharpened`. */
   sharpened(): Operation[] {
     return [...this.byKey.values()].flatMap(sharpened);
   }
@@ -32,12 +32,11 @@ const valueWritten = (input: OperationInput): string | null =>
   input.kind === 'put' || input.kind === 'put-if-absent' ? input.value : null;
 
 /**
- * The same history with less left open, so that the search stays short; one is linearizable exactly if the other is. Rests on every value
- * being written by one operation only.
- *
+ * Returns a history with fewer unknown outcomes, which keeps the search short. It is linearizable exactly if the original is, provided that
+ * every written value is unique.
  * - A write of unknown outcome whose value was read took effect before that read returned.
- * - A put of unknown outcome whose value nobody read may be left out, unless a failed put-if-absent could have met it: where it took effect
- *   nothing was read until the next write, so without it all the same is seen.
+ * - A put of unknown outcome whose value was never read is left out, unless a failed put-if-absent could have seen it:
+ *   no read came between it and the next write, so no result depends on it.
  */
 export const sharpened = (operations: readonly Operation[]): Operation[] => {
   const readBy = new Map<string, number>();

@@ -6,9 +6,9 @@ import type { Pace } from './pace.js';
 import type { Statistics } from './statistics.js';
 
 const KEYS = 24;
-/** Half of the operations go to the first few keys, so that clients meet. */
+/** Half of the operations go to the first few keys, so that clients contend. */
 const HOT_KEYS = 6;
-/** A key is given up after so many operations, or outcomes nobody knows, and another takes its place: the search in its history stays short. */
+/** A key is replaced by a new one after this many operations or unknown outcomes, which keeps the search in its history short. */
 const OPERATIONS_PER_KEY_MAX = 200;
 const UNKNOWN_PER_KEY_MAX = 5;
 
@@ -18,7 +18,7 @@ interface LiveKey {
   unknown: number;
 }
 
-/** put, delete, put-if-absent and linearizable get on a few dozen keys by several clients at once; every value is written once. */
+/** Runs puts, deletes, puts-if-absent and linearizable gets on a few dozen keys from several clients. Every value is unique. */
 export class KeyLoad {
   private readonly keys: LiveKey[];
   private generation = 0;
@@ -29,7 +29,7 @@ export class KeyLoad {
   constructor(
     private readonly parts: {
       readonly clients: readonly ChaosClient[];
-      /** These only read. */
+      /** Clients that only read. */
       readonly readers: readonly ChaosClient[];
       readonly history: History;
       readonly statistics: Statistics;
@@ -124,7 +124,7 @@ const call = (client: ChaosClient, key: string, input: OperationInput): Promise<
   }
 };
 
-/** null: it had no effect and saw nothing, so it is no part of the history. */
+/** Returns null for a rejected write, which is no part of the history. */
 const outputOf = (input: OperationInput, result: CallResult<string | null | void>): OperationOutput | null => {
   if (result.kind === 'ok')
     return input.kind === 'get' ? { kind: 'value', value: result.value as string | null } : { kind: 'done' };

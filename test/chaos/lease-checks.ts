@@ -4,8 +4,8 @@ import type { Findings } from './final-checks.js';
 import { LEASE_TOPIC, type LeaseLook, type LeaseWrite } from './lease-load.js';
 
 /**
- * What must hold for entries that expire, told from the log alone: a record expires at its log time and its time to live, whatever clocks say. A
- * leader hands out a time of at most LEAD_MS beyond the last committed log time.
+ * The checks of expiry use the log alone: a record expires at its log time plus its time to live, whatever the clocks say.
+ * A leader hands out a time of at most LEAD_MS beyond the last committed log time.
  */
 const LEAD_MS = 1000;
 
@@ -19,7 +19,7 @@ export interface LoggedLease {
 
 const expiresAt = ({ logTime, ttlMs }: LoggedLease): number => logTime + ttlMs;
 
-/** What was read, by the record it must rest on: the newest of its key at or before the offset that the answer says it reflects. */
+/** Checks each read against the newest record of its key at or before the offset in its answer. */
 export const checkLooks = (
   log: readonly LoggedLease[],
   writes: readonly LeaseWrite[],
@@ -37,11 +37,11 @@ export const checkLooks = (
     .filter(({ offset }) => timeOf.has(offset))
     .toSorted((a, b) => a.returnedAt - b.returnedAt)
     .map(({ offset, returnedAt }) => ({ returnedAt, offset, logTime: timeOf.get(offset)! }));
-  // Log time and offset that every read begun later has behind it.
+  // The highest log time and offset acknowledged before the current read began.
   let known = 0;
   let behindTime = 0;
   let behindOffset = 0;
-  /** The time at which a look was over that found the record gone, by its offset. */
+  /** The earliest return time of a read that found each record expired, by the record's offset. */
   const goneSince = new Map<number, number>();
   for (const look of looks.toSorted((a, b) => a.invokedAt - b.invokedAt)) {
     for (; known < acknowledged.length && acknowledged[known].returnedAt < look.invokedAt; known++) {
@@ -73,7 +73,7 @@ export const checkLooks = (
   return findings;
 };
 
-/** The first record at or behind an offset. */
+/** Returns the first record at or after an offset. */
 const firstFrom = (log: readonly LoggedLease[], offset: number): LoggedLease | undefined => {
   let low = 0;
   let high = log.length;
@@ -101,7 +101,7 @@ export const checkLeaseWrites = (log: readonly LoggedLease[], writes: readonly L
   return findings;
 };
 
-/** Records whose entry expired, rather than being overwritten before. By key and offset. */
+/** Returns the records whose entries expired before they were overwritten, and the last record of each key. */
 export const expiredOf = (log: readonly LoggedLease[]): LoggedLease[] => {
   const latest = new Map<string, LoggedLease>();
   const expired: LoggedLease[] = [];
@@ -137,7 +137,7 @@ const archiveOf = async (node: ChaosNode): Promise<Archived[]> => {
   return all;
 };
 
-/** Every node has its own archive here; each must come to hold exactly what expired, once, as it was. */
+/** Checks that each node's own archive comes to hold exactly the expired entries, once and unchanged. */
 export const checkArchives = async (cluster: ChaosCluster, log: readonly LoggedLease[]): Promise<Findings> => {
   const expected = new Map(expiredOf(log).map((lease) => [lease.offset, lease]));
   const findings: string[] = [];

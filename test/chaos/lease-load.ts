@@ -8,11 +8,11 @@ import type { Statistics } from './statistics.js';
 export const LEASE_TOPIC = 'leases';
 export const LEASE_TTL_MS_MIN = 300;
 export const LEASE_TTL_MS_MAX = 3_000;
-/** The share of leases that are renewed once: before they expire or after, as it comes. */
+/** The share of leases that are renewed once, at a random time before or after their expiry. */
 const RENEWED_SHARE = 0.3;
 const READS_MAX = 30;
 const PAUSE_MS_MAX = 400;
-/** An expired lease is asked for so often again, at one gateway after the other. */
+/** The number of further reads of an expired lease, at random gateways. */
 const READS_AFTER_MAX = 3;
 
 export interface LeaseWrite {
@@ -27,13 +27,13 @@ export interface LeaseWrite {
 export interface LeaseLook {
   readonly key: string;
   readonly value: string | null;
-  /** What the answer said it reflects. */
+  /** The offset that the answer reflects. */
   readonly offset: number;
   readonly invokedAt: number;
   readonly returnedAt: number;
 }
 
-/** Keys with a short time to live, written through one gateway and looked at through others until they have gone, and then again. */
+/** Writes keys with a short time to live, and reads them through random gateways until after they have expired. */
 export class LeaseLoad {
   readonly writes: LeaseWrite[] = [];
   readonly looks: LeaseLook[] = [];
@@ -90,7 +90,7 @@ export class LeaseLoad {
     this.writes.push({ key, value, outcome: result.kind, offset: ok ? result.value : 0, returnedAt });
   }
 
-  /** Whether it was not there. */
+  /** Reads a lease, and resolves with true if it was absent. */
   private async look(key: string): Promise<boolean> {
     const { readers, rng, statistics } = this.parts;
     const invokedAt = performance.now();

@@ -60,18 +60,18 @@ const RATE_MAX = 2000;
 const NODES_MAX = 7;
 /** The share of appended records among all operations. */
 const APPENDS_SHARE = 0.3;
-/** The share of reads by those who do nothing else. */
+/** The share of reads by clients that only read. */
 const READERS_SHARE = 0.2;
 /** The share of commands of data types. */
 const COMMANDS_SHARE = 0.1;
-/** The share of leases written; each is looked at several times besides. */
+/** The share of lease writes. Each lease is also read several times. */
 const LEASES_SHARE = 0.03;
 const CLIENTS_PER_GATEWAY = 2;
 const READERS_PER_GATEWAY = 3;
-/** With all faults gone the load goes on for a while: it must get through. */
+/** Time for which the load continues after the last fault. */
 const CALM_MS = 3000;
 const MIB = 1024 * 1024;
-/** Log reserve, room for data, and more for longer runs. */
+/** Returns the size of the small disk: the log's reserve and room for data, which grows with the length of the run. */
 const smallDiskBytes = (minutes: number): number => (352 + Math.min(700, Math.ceil(minutes * 15))) * MIB;
 const FINDINGS_SHOWN = 40;
 
@@ -144,7 +144,7 @@ const altered = async (node: ChaosNode, topic: string, changes: object): Promise
   if (!response.ok) throw new Error(`topic ${topic} is not altered: ${await response.text()}`);
 };
 
-/** What was found wrong. */
+/** Prints the result of each check, and counts the failed checks. */
 class Verdicts {
   problems = 0;
 
@@ -215,12 +215,12 @@ class ChaosRun {
     this.during.push(text);
   };
 
-  /** Number of things wrong. */
+  /** Resolves with the number of failed checks. */
   async run(): Promise<number> {
     const { cluster, options, sleeper } = this;
     for (const { process } of cluster.nodes) process.start();
     await cluster.ready(READY_MS_MAX);
-    // Only what its view needs is kept.
+    // The log keeps only the records that its view needs.
     await altered(cluster.nodes[0], 'default', { retention: 'state' });
     if (options.regions > 1) await this.spreadTopics();
     say(`ready: ${cluster.nodes.map(({ name, process }) => `${name} pid ${process.pid}`).join(', ')}`);
@@ -277,7 +277,7 @@ class ChaosRun {
     return this.verdicts.problems;
   }
 
-  /** The cluster has a home when it has heard of a second region. */
+  /** Spreads all topics over the regions, once the cluster has seen a second region and so has a home. */
   private async spreadTopics(): Promise<void> {
     const [node] = this.cluster.nodes;
     const countdown = new Countdown(READY_MS_MAX);
@@ -287,7 +287,7 @@ class ChaosRun {
     for (const { name } of topics) await altered(node, name, { spread: true });
   }
 
-  /** Clients of each gateway by each protocol; each knows all gateways and asks another one first. */
+  /** Connects clients of every protocol for each gateway. A client knows all gateways, and asks its own first. */
   private async connect(): Promise<{
     readonly native: readonly NativeChaosClient[];
     readonly rest: readonly RestChaosClient[];
@@ -335,7 +335,7 @@ class ChaosRun {
     await this.schedule.run(() => !sleeper.stopped && performance.now() < until);
   }
 
-  /** One node after the other, at even intervals. */
+  /** Upgrades one node after the other, at even intervals. */
   private async upgrade(): Promise<void> {
     const { cluster, options, sleeper } = this;
     const pauseMs = (options.minutes * 60_000) / (cluster.nodes.length + 1);
@@ -351,7 +351,7 @@ class ChaosRun {
     await sleeper.sleep(pauseMs);
   }
 
-  /** Whatever the faults left behind. */
+  /** Heals all faults that are left. */
   private async makeGood(): Promise<void> {
     const { cluster } = this;
     cluster.network.heal();
@@ -418,7 +418,7 @@ by faults   ${durations(statistics.pauses)}
     verdicts.report('the offline check finds no damage on any disk', disks.verify);
   }
 
-  /** The Raft groups of what has converged, for reading their logs on disk. */
+  /** Returns the Raft groups of the converged partitions, for reading their logs on disk. */
   private async groups(
     converged: readonly { readonly view: string; readonly partition: number; readonly offset: number }[],
   ): Promise<{ group: number; offset: number }[]> {
@@ -500,5 +500,5 @@ const main = async (): Promise<number> => {
   return problems > 0 ? 1 : interrupted ? 130 : 0;
 };
 
-// After an error the clients would go on.
+// After an error the clients would keep the process alive.
 process.exit(await main());

@@ -10,7 +10,7 @@ import {
 } from './chaos-client.js';
 import { CALL_MS_MAX } from './persistence.js';
 
-/** The TypeScript SDK: sessions, retries of its own, its own choice of gateway once it knows the cluster. */
+/** A client that uses the TypeScript SDK, with the SDK's sessions, retries and choice of gateway. */
 export class NativeChaosClient implements ChaosClient {
   private constructor(
     readonly name: string,

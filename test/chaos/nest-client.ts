@@ -5,10 +5,10 @@ import { firstValueFrom, timeout } from 'rxjs';
 import type { Appended, CallResult, ChaosClient, Command, CommandResult } from './chaos-client.js';
 import { PATIENT, Persistence, type Patience, type Rejection } from './persistence.js';
 
-/** Lost connections are what this is about: Nest's own lines about them say nothing new. */
+/** Lost connections are expected here, so Nest need not log them. */
 Logger.overrideLogger(false);
 
-/** Nest's own client over its own TCP transport, as it comes; every write with an idempotency key. */
+/** A client that uses Nest's stock TCP client. Every write has an idempotency key. */
 export class NestChaosClient implements ChaosClient {
   private sequence = 0;
   private readonly proxies: readonly ClientProxy[];
@@ -84,7 +84,7 @@ export class NestChaosClient implements ChaosClient {
   }
 }
 
-/** An answer of ours has a code and an outcome; the rest is what the client makes of its connection. */
+/** Tideline's errors have a code and an outcome. Any other error comes from the client's connection. */
 const rejectionOf = (thrown: unknown): Rejection => {
   const { code, outcome, name } = thrown as { code?: unknown; outcome?: unknown; name?: unknown };
   if (isErrorCode(code)) return { code, certain: outcome === 'rejected' };

@@ -1,4 +1,4 @@
-/** Lets at most `perSecond` operations begin in a second, whoever asks. */
+/** Lets at most `perSecond` operations begin in a second, over all callers. */
 export class Pace {
   private next = performance.now();
 

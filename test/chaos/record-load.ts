@@ -6,7 +6,7 @@ import type { Statistics } from './statistics.js';
 
 export const RECORD_TOPIC = 'events';
 export const RECORD_PARTITIONS = 3;
-/** Makes segments fill. */
+/** Padding that makes segments fill. */
 export const PADDING = 'x'.repeat(400);
 const INFLIGHT_PER_PRODUCER = 6;
 const KEYS_PER_PRODUCER = 5;
@@ -23,7 +23,7 @@ export class Producer {
   constructor(
     readonly id: number,
     readonly client: ChaosClient,
-    /** Calls are made before the ones before them have been answered; the order must hold all the same. */
+    /** Whether calls are made before earlier calls are answered. Their order must hold all the same. */
     readonly pipelined: boolean,
   ) {}
 
@@ -95,7 +95,7 @@ export interface SeenRecord {
   readonly value: string;
 }
 
-/** A record as REST gives it, as far as it is looked at. */
+/** The fields of a REST record that the checks use. */
 export interface RecordJson {
   readonly partition: number;
   readonly offset: number;
@@ -107,16 +107,16 @@ export interface RecordJson {
 export const textOf = ({ value, valueBase64 }: RecordJson): string =>
   typeof value === 'string' ? value : (valueBase64 ?? JSON.stringify(value ?? null));
 
-/** Follows the topic through everything that happens. */
+/** A reader that follows the topic through all faults. */
 export interface TopicReader {
   readonly name: string;
-  /** What the reader was given, by partition, in the order in which it came. */
+  /** The records received, by partition, in their order of arrival. */
   readonly seen: readonly (readonly SeenRecord[])[];
   readonly problems: readonly string[];
   close(): Promise<void>;
 }
 
-/** The SDK's tail: one call, however often it has to begin anew below. */
+/** A single tail of the SDK, which reconnects by itself. */
 export class NativeTail implements TopicReader {
   readonly name = 'a tail by the SDK';
   readonly seen: SeenRecord[][] = Array.from({ length: RECORD_PARTITIONS }, () => []);

@@ -7,9 +7,9 @@ import type { ChaosCluster, ChaosNode } from './chaos-cluster.js';
 import { Countdown } from './countdown.js';
 import type { Findings } from './final-checks.js';
 
-/** What the pauses of an exchange are counted under. */
+/** The name under which the statistics count the pauses of an upgrade. */
 export const UPGRADE = 'a node is exchanged for the next version';
-/** Time in which the level rises after the last node was exchanged. */
+/** Time in which the level must rise after the last node was upgraded. */
 const LEVEL_MS_MAX = 20_000;
 
 const run = (program: string, args: readonly string[], directory: string, input?: Buffer): Buffer => {
@@ -44,7 +44,7 @@ interface Described {
   readonly nodes: readonly { readonly id: number; readonly version: string }[];
 }
 
-/** Whether every node says that all run this version, and that the cluster has its level. */
+/** Checks that every node reports this version for all nodes, and this version's level for the cluster. */
 export const checkPrograms = async (cluster: ChaosCluster): Promise<Findings> => {
   const countdown = new Countdown(LEVEL_MS_MAX);
   for (;;) {

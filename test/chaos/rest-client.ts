@@ -9,13 +9,13 @@ import {
 } from './chaos-client.js';
 import { PATIENT, Persistence, type Patience, type Rejection } from './persistence.js';
 
-/** What a read said, and the offset that it says it reflects. */
+/** The value that a read returned, and the offset that it reflects. */
 export interface LeaseRead {
   readonly value: string | null;
   readonly offset: number;
 }
 
-/** REST: every write with an Idempotency-Key. */
+/** A REST client. Every write has an Idempotency-Key. */
 export class RestChaosClient implements ChaosClient {
   private sequence = 0;
   private readonly persistence: Persistence<string>;
@@ -34,7 +34,7 @@ export class RestChaosClient implements ChaosClient {
     return this.call(`/v1/views/${VIEW}/entries/${key}`, { method: 'GET' }, ({ text }) => text, null);
   }
 
-  /** An entry of any view, with the offset the answer reflects. */
+  /** Reads an entry of any view, with the offset that the answer reflects. */
   read(view: string, key: string): Promise<CallResult<LeaseRead>> {
     return this.persistence.call(async (address) => {
       const answer = await this.request(address, `/v1/views/${view}/entries/${key}`, { method: 'GET' });
@@ -87,7 +87,7 @@ export class RestChaosClient implements ChaosClient {
     return this.commandUnder(this.nextIdempotencyKey(), { key, op, args });
   }
 
-  /** Sent again under the same key it takes effect once and has the same result. */
+  /** Sends a command under a given key. A repetition takes no further effect, and has the same result. */
   commandUnder(idempotencyKey: string, { key, op, args }: Command): Promise<CallResult<CommandResult>> {
     return this.call(
       `/v1/views/${VIEW}/entries/${key}/commands`,
@@ -113,7 +113,7 @@ export class RestChaosClient implements ChaosClient {
     return { ...init, headers };
   }
 
-  /** `missing`: what to say when there is no such entry. */
+  /** `missing` is the result if there is no such entry. */
   private call<T>(path: string, init: RequestInit, read: (answer: Answer) => T, missing?: T): Promise<CallResult<T>> {
     return this.persistence.call(async (address) => {
       const answer = await this.request(address, path, init);
@@ -146,7 +146,7 @@ const JSON_BODY = { 'content-type': 'application/json' };
 interface Answer {
   readonly status: number;
   readonly text: string;
-  /** What the answer reflects. */
+  /** The offset that the answer reflects. */
   readonly offset: number;
 }
 
@@ -172,6 +172,6 @@ const rejectionOf = (answer: Answer): Rejection => {
 
 const isAborted = (thrown: unknown): boolean => (thrown as Error).name === 'TimeoutError';
 
-/** Whether nothing was sent, since nobody listened. */
+/** Whether the connection was refused, so that nothing was sent. */
 const isRefusedConnection = (thrown: unknown): boolean =>
   ((thrown as Error).cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED';

@@ -4,14 +4,14 @@ import { add } from './statistics.js';
 
 const PUT_BACK_BEHIND = 2;
 
-/** Every kind once, in a random order, then again: no run goes without one for long. */
+/** Deals every kind of fault once per round, in a random order, so that no kind is left out for long. */
 class Deck {
   private left: Fault[] = [];
 
   constructor(
     private readonly faults: readonly Fault[],
     private readonly rng: Rng,
-    /** The first round goes in the order given. */
+    /** Whether the first round keeps the given order. */
     inOrder: boolean,
   ) {
     if (inOrder) this.left = [...faults].reverse();
@@ -22,12 +22,12 @@ class Deck {
     return this.left.pop()!;
   }
 
-  /** It could not be done now: it has its turn again after some others. */
+  /** Puts back a fault that was not possible, to be dealt again after some other faults. */
   later(fault: Fault): void {
     this.left.splice(Math.max(0, this.left.length - PUT_BACK_BEHIND), 0, fault);
   }
 
-  /** One that may run beside another. */
+  /** Deals a fault that may run beside another. */
   dealSecond(): Fault | null {
     const candidates = this.faults.filter(({ alone }) => !alone);
     return candidates.length > 0 ? candidates[randomBelow(this.rng, candidates.length)] : null;
@@ -44,7 +44,7 @@ class Deck {
 }
 
 const SECOND_CHANCE = 0.25;
-/** Longest time between faults in ms: enough to recover, or not. */
+/** The longest time between faults. The cluster may or may not recover within it. */
 const QUIET_MS_MAX = 3000;
 
 /** Deals faults, one or two at a time, until time is over. */
@@ -77,7 +77,7 @@ export class Schedule {
     }
   }
 
-  /** false: it cannot be done now. */
+  /** Runs one fault. Resolves with false if it is not possible now. */
   private async one(fault: Fault): Promise<boolean> {
     const { statistics } = this.context;
     statistics.faultBegins(fault.kind);

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 
 const CHUNK = Buffer.alloc(1024 * 1024, 0x6a);
 
-/** A tmpfs of its own for one node, so that a disk can be filled without hurting anybody else. */
+/** A tmpfs for one node, so that its disk can be filled without affecting other processes. */
 export class SmallDisk {
   private constructor(readonly path: string) {}
 
-  /** null, and why, where this process may not mount. */
+  /** Mounts the disk, or returns the reason why this process cannot. */
   static mount(path: string, bytes: number): SmallDisk | string {
     if (process.platform !== 'linux') return `no tmpfs on ${process.platform}`;
     if (process.getuid?.() !== 0) return 'mounting a tmpfs takes root';
@@ -39,7 +39,7 @@ export class SmallDisk {
       for (let left = this.freeBytes - free; left > 0; left -= CHUNK.length)
         writeSync(file, CHUNK, 0, Math.min(CHUNK.length, left));
     } catch (error) {
-      // Others write here, too: full sooner than counted is full.
+      // The node writes here, too, so the disk may be full sooner than counted.
       if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
     } finally {
       closeSync(file);
@@ -50,7 +50,7 @@ export class SmallDisk {
     rmSync(this.junk, { force: true });
   }
 
-  /** Also while processes that are just ending use it: it goes with them. */
+  /** Unmounts lazily, since processes that are exiting may still use the disk. */
   unmount(): void {
     execFileSync('umount', ['-l', this.path], { stdio: 'pipe' });
   }

@@ -3,7 +3,7 @@ import type { AwakeClock } from './awake-clock.js';
 const LOOK_EVERY_MS = 100;
 const STALL_MS_MIN = 2000;
 
-/** Tells when this process itself stood still: what looks like a long pause of the cluster then is none, or not all of it. */
+/** Reports stalls of this process, which would otherwise look like long pauses of the cluster. */
 export class StallWatch {
   private last = performance.now();
   private cpu = process.cpuUsage();
@@ -14,7 +14,7 @@ export class StallWatch {
       const now = performance.now();
       const stalledMs = now - this.last;
       const { user, system } = process.cpuUsage(this.cpu);
-      // Somebody has to look.
+      // The clock must be read regularly.
       void clock.ms;
       if (stalledMs >= STALL_MS_MIN)
         say(

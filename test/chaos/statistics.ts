@@ -1,17 +1,17 @@
 import type { AwakeClock } from './awake-clock.js';
 
-/** Longer ones get a line in the log of the run. */
+/** Longer pauses get a line in the log of the run. */
 const LONG_PAUSE_MS = 3000;
 
 /** Counts of outcomes, and the pauses in which no write was acknowledged. */
 export class Statistics {
   readonly outcomes = new Map<string, number>();
-  /** Codes of what was not ok. */
+  /** Counts of errors, by code. */
   readonly codes = new Map<string, number>();
-  /** Longest pause, ms, by the kinds of faults that were there at some time during it. */
+  /** The longest pause in ms, by the kinds of faults that were active during it. */
   readonly pauses = new Map<string, number>();
   longestPauseMs = 0;
-  /** NaN before the first: the start is no pause. */
+  /** The time of the last acknowledgement; NaN before the first, so that the start counts as no pause. */
   private lastAck = Number.NaN;
   private readonly active = new Set<string>();
   private readonly sinceLastAck = new Set<string>();
@@ -35,7 +35,7 @@ export class Statistics {
     this.active.delete(kind);
   }
 
-  /** A write was acknowledged. */
+  /** Notes an acknowledged write. */
   acknowledged(): void {
     const now = this.clock.ms;
     const pauseMs = Number.isNaN(this.lastAck) ? 0 : now - this.lastAck;

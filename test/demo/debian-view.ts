@@ -7,7 +7,7 @@ export const VIEW = 'debian';
 /** The name of a maintainer without the address. */
 export const maintainerName = ({ maintainer }: Package): string => maintainer.replace(/\s*<.*$/, '');
 
-/** The packages there are, by section and by maintainer. One that is announced for a time only goes to the archive after it. */
+/** The available packages, indexed by section and maintainer. A package with a time to live moves to the archive when it expires. */
 @View<Package>({
   topic: TOPIC,
   name: VIEW,

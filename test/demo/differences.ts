@@ -2,7 +2,7 @@ export const say = (text: string): void => console.log(text);
 
 const SHOWN = 5;
 
-/** What a demo compares, line by line, and how much of it was not as it should be. */
+/** Prints the result of each comparison of a demo, and counts the differences. */
 export class Differences {
   count = 0;
 

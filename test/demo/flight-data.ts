@@ -13,7 +13,7 @@ export interface Flight {
 
 export const FLIGHTS = 'flights';
 
-/** Flights of the same distance in the same hour share a key, so that the view is a real fold of the file and not the file again. */
+/** Flights of the same distance in the same hour share a key, so that the view is a real fold of the file, not a copy. */
 export const keyOf = (flight: Flight): string => `${flight.distance}/${Math.floor(flight.time)}`;
 
 export const valueOf = (flight: Flight, n: number): string => JSON.stringify({ n, ...flight });

@@ -12,9 +12,9 @@ import { FLIGHTS, keyOf, readFlights, valueOf, type Flight } from './flight-data
 import { IN_THE_AIR, flyUntil } from './live-traffic.js';
 
 /**
- * `npm run demo [-- --quick | --limit N] [--keep] [--base-port P]`: three nodes, a real data set of 231,083 flights, the leader killed half way,
- * and the proof that nothing is missing, doubled, out of order or different on any node. Exits 1 if anything differs. Then the cluster goes on
- * until Ctrl-C, unless the number of flights is limited.
+ * `npm run demo [-- --quick | --limit N] [--keep] [--base-port P]` imports 231,083 flights into three nodes and kills the leader half way.
+ * It exits 1 if a record is missing, doubled, out of order or different on any node.
+ * Then the cluster keeps running until Ctrl-C, unless the number of flights is limited.
  */
 const PARTITIONS = 4;
 const BATCH_RECORDS = 200;
@@ -22,7 +22,7 @@ const BATCHES_IN_FLIGHT = 32;
 const PAGE_RECORDS = 10_000;
 const NODES = 3;
 const QUICK_FLIGHTS = 20_000;
-/** Exit code after Ctrl-C, as shells have it. */
+/** The exit code of shells after Ctrl-C. */
 const INTERRUPTED = 130;
 
 const seconds = (sinceMs: number): string => `${((performance.now() - sinceMs) / 1000).toFixed(1)} s`;
@@ -45,7 +45,7 @@ const partitionsOf = async (process: LaunchedProcess): Promise<readonly Partitio
   return cluster.topics.find((topic) => topic.name === FLIGHTS)?.partitions ?? [];
 };
 
-/** Imports everything in file order; kills the leader of partition 0 when half is acknowledged. Returns who was killed and the longest pause. */
+/** Imports the flights in order, and kills the leader of partition 0 half way. Returns that node and the longest pause. */
 const importFlights = async (
   launcher: ClusterLauncher,
   flights: readonly Flight[],
@@ -100,7 +100,7 @@ interface RecordsAnswer {
   readonly nextOffset: number;
 }
 
-/** Reads a node's log from start to end; returns what is wrong with it. */
+/** Reads a node's log from start to end, and compares it with the flights. */
 const checkLog = async (
   node: LaunchedProcess,
   flights: readonly Flight[],
@@ -278,7 +278,7 @@ export const runFlights = async (args: readonly string[]): Promise<number> => {
 
 const CATCH_UP_MS = 30_000;
 
-/** The killed node reads from its own log: wait until that has everything. */
+/** Waits until the node has committed up to `ends`, since reads use its own log. */
 const caughtUp = async (node: LaunchedProcess, ends: readonly number[]): Promise<void> => {
   const hasAll = async (): Promise<boolean> => {
     const have = await partitionsOf(node);

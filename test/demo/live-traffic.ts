@@ -3,7 +3,7 @@ import { TidelineClient } from '#client';
 import type { LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
 import { FLIGHTS, keyOf, valueOf, type Flight } from './flight-data.js';
 
-/** Each flight is an entry here until it has landed, and then in the archive. */
+/** The topic in which each flight is an entry until it lands and moves to the archive. */
 export const IN_THE_AIR = 'in-the-air';
 
 const TICK_MS = 100;
@@ -15,8 +15,8 @@ const LOG_BYTES = 256 * 1024 ** 2;
 const RETRY_MS = 1000;
 
 /**
- * Lets the flights depart again and again until `signal` aborts, so that the console shows a cluster at work: records, entries that expire into
- * the archive, and a consumer group that counts late flights. Goes on when nodes are lost.
+ * Lets the flights depart again and again until `signal` aborts, even when nodes are lost. The console then shows
+ * records, entries that expire into the archive, and a consumer group that counts late flights.
  */
 export const flyUntil = async (
   signal: AbortSignal,
@@ -67,7 +67,7 @@ const limitLog = async ({ url }: LaunchedProcess, topic: string): Promise<void> 
   if (!response.ok) throw new Error(`PATCH of ${topic}: ${response.status} ${await response.text()}`);
 };
 
-/** Repeats work that fails while most of the nodes are stopped. */
+/** Repeats the work until `signal` aborts. The work may fail while a majority of the nodes is stopped. */
 const repeat = async (work: () => Promise<void>, signal: AbortSignal): Promise<void> => {
   while (!signal.aborted) await work().catch(() => pause(RETRY_MS, signal));
 };

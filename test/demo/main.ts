@@ -1,5 +1,5 @@
 /**
- * `npm run demo [-- flights|packages] [options]`: real data through real processes, and the proof that what comes out is what went in.
+ * `npm run demo [-- flights|packages] [options]` sends real data through real processes, and checks the result against the input.
  *
  *     flights    three nodes, 231,083 flights, the leader killed half way (the default)
  *     packages   a projection of this machine's Debian package index: queried, partly archived, snapshotted, killed, restored
@@ -10,7 +10,7 @@ const [name = 'flights', ...rest] = process.argv[2]?.startsWith('-')
 
 if (name === 'flights') {
   const { runFlights } = await import('./flights.js');
-  // What Ctrl-C has interrupted would still wait for its answers.
+  // Requests that Ctrl-C has interrupted would keep the process alive.
   process.exit(await runFlights(rest));
 } else if (name === 'packages') {
   const { runPackages } = await import('./packages.js');

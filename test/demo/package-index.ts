@@ -5,7 +5,7 @@ import type { Readable } from 'node:stream';
 import { createInterface } from 'node:readline';
 import { createGunzip } from 'node:zlib';
 
-/** A package as the index has it: its fields by name, those of lists taken apart. */
+/** A package of the index, with its list fields split. */
 export interface Package {
   readonly name: string;
   readonly version: string;
@@ -19,7 +19,7 @@ export interface Package {
 }
 
 const LISTS = '/var/lib/apt/lists';
-/** Reads what apt keeps packed (lz4, zstd, xz …) as text. */
+/** The program that unpacks apt's compressed lists (lz4, zstd, xz …). */
 const APT_HELPER = '/usr/lib/apt/apt-helper';
 
 /** Key of a package: an index may have a name in several versions. */
@@ -31,7 +31,7 @@ const listOf = (text: string | undefined): string[] =>
     .map((part) => part.trim())
     .filter((part) => part !== '');
 
-/** One stanza of a Packages file (deb822): `Field: text`, lines that go on begin with a space. Null: it is no package. */
+/** Parses one stanza of a Packages file (deb822): `Field: text`, and indented continuation lines. Returns null if it is no package. */
 export const packageOf = (lines: readonly string[]): Package | null => {
   const fields = new Map<string, string>();
   let last = '';
@@ -61,7 +61,7 @@ export const packageOf = (lines: readonly string[]): Package | null => {
   };
 };
 
-/** The packages of a Packages file. */
+/** Parses a Packages file. */
 export const packagesOf = async (text: Readable, limit = Number.POSITIVE_INFINITY): Promise<Package[]> => {
   const packages: Package[] = [];
   let stanza: string[] = [];
@@ -79,7 +79,7 @@ export const packagesOf = async (text: Readable, limit = Number.POSITIVE_INFINIT
   return packages;
 };
 
-/** Text of a command; null when it cannot be run. */
+/** Parses the packages that a command prints; null if it cannot be run. */
 const outputOf = async (command: string, args: readonly string[], limit: number): Promise<Package[] | null> => {
   const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'ignore'] });
   const failed = new Promise<null>((resolve) => {
@@ -101,7 +101,7 @@ export interface PackageIndex {
   readonly packages: readonly Package[];
 }
 
-/** The package index of this machine: as apt-cache tells it, else from apt's files. Null: there is none. */
+/** Reads this machine's package index from apt-cache, or else from apt's files; null if there is none. */
 export const readPackageIndex = async (limit: number): Promise<PackageIndex | null> => {
   const told = await outputOf('apt-cache', ['dumpavail'], limit);
   if (told !== null && told.length > 0) return { from: 'apt-cache dumpavail', packages: told };
@@ -113,7 +113,7 @@ export const readPackageIndex = async (limit: number): Promise<PackageIndex | nu
   return packages.length === 0 ? null : { from: `${LISTS}/*_Packages`, packages };
 };
 
-/** The packages of one file, plain or packed. */
+/** Reads the packages of one file, plain or compressed. */
 export const readPackageFile = async (path: string, limit: number): Promise<PackageIndex | null> => {
   if (!existsSync(path)) return null;
   const packages = await fileOf(path, limit);

@@ -1,5 +1,5 @@
 import { startStandalone } from '#apps/standalone';
 import { DebianPackages } from './debian-view.js';
 
-// What a user's own main file looks like: a node with a projection in it.
+// A user's own main file looks like this: it starts a node with a projection.
 await startStandalone(process.argv.slice(2), { views: [DebianPackages] });

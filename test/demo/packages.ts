@@ -13,16 +13,16 @@ import { untilTrue } from '../support/until-true.js';
 import { Differences, say } from './differences.js';
 
 /**
- * `npm run demo -- packages [--file FILE] [--limit N] [--keep]`: this machine's Debian package index as a projection in a node of its own:
- * loaded, looked up by section and by maintainer, partly expired into the archive, snapshotted, killed with SIGKILL, restored, and compared with
- * the index at each step. Exits 1 if anything differs.
+ * `npm run demo -- packages [--file FILE] [--limit N] [--keep]` makes a projection of this machine's Debian package index.
+ * It is loaded, queried by section and maintainer, partly expired into the archive, snapshotted, killed with SIGKILL and restored. Each
+ * step is compared with the index; any difference exits 1.
  */
 const PARTITIONS = 2;
 const RECORDS_PER_APPEND = 250;
 const APPENDS_IN_FLIGHT = 8;
 const PAGE = 1000;
 const SNAPSHOT_INTERVAL_MS = 1000;
-/** The games are announced for a moment only. */
+/** The packages of this section get a short time to live. */
 const EXPIRING_SECTION = 'games';
 const EXPIRING_MS = 1000;
 const MAINTAINERS_ASKED = 50;
@@ -100,7 +100,7 @@ class PackagesNode {
     return (await response.json()) as T;
   }
 
-  /** Everything that was loaded is in the view. */
+  /** Whether the view has applied all loaded records. */
   async hasApplied(): Promise<boolean> {
     const { state, lag, partitions } = await this.view();
     return state === 'live' && lag === 0 && partitions.length === PARTITIONS;
@@ -110,7 +110,7 @@ class PackagesNode {
     return this.get(`/v1/views/${VIEW}`);
   }
 
-  /** All pages of a list. */
+  /** Visits the entries of all pages of a list, and returns their number. */
   async all(path: string, visit: (entry: EntryAnswer) => void): Promise<number> {
     let entries = 0;
     for (let cursor: string | null = ''; cursor !== null;) {
@@ -125,7 +125,7 @@ class PackagesNode {
   }
 }
 
-/** A node that is starting, or has been killed, answers nothing yet. */
+/** Polls a condition and ignores its errors, since a node that is starting does not answer yet. */
 const waitFor = (what: string, condition: () => Promise<boolean>): Promise<void> =>
   untilTrue(what, () => condition().catch(() => false), WAIT_MS);
 
@@ -159,7 +159,7 @@ const load = async (node: PackagesNode, packages: readonly Package[]): Promise<v
   progress.finish();
 };
 
-/** What differs from the packages that are to be there. */
+/** Compares the view's entries with the expected packages. */
 const compareEntries = async (node: PackagesNode, expected: ReadonlyMap<string, Package>): Promise<string[]> => {
   const problems: string[] = [];
   const entries = await node.all(`/v1/views/${VIEW}/entries?values=true`, ({ key, value }) => {
@@ -171,7 +171,7 @@ const compareEntries = async (node: PackagesNode, expected: ReadonlyMap<string, 
   return problems;
 };
 
-/** Compares what an index answers with a count of the packages that are to be there. */
+/** Compares an index's answers with the expected numbers of packages. */
 const compareIndex = async (
   node: PackagesNode,
   index: string,
@@ -202,7 +202,7 @@ const snapshotted = (directory: string): boolean => {
   return new Set(folders.map(({ parentPath }) => parentPath)).size === PARTITIONS;
 };
 
-/** Takes an index through all of it. Returns the number of differences. */
+/** Runs all steps of the demo on an index. Returns the number of differences. */
 export const tryPackages = async (
   { packages }: PackageIndex,
   options: { readonly directory: string; readonly basePort: number },

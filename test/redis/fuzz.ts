@@ -1,7 +1,7 @@
 /**
- * Random and damaged bytes against the Redis port of a node, half of them behind a login: npm run build && node dist/test/redis/fuzz.js [MINUTES]
- *
- * Fails when the node ends or stops answering, or when its memory goes on growing.
+ * Sends random and damaged bytes to the Redis port of a node, half of them after a login. Fails when the node exits or stops answering, or
+ * when its memory keeps growing.
+ * Usage: npm run build && node dist/test/redis/fuzz.js [MINUTES]
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { connect } from 'node:net';
@@ -12,7 +12,7 @@ import { startRealCluster } from '../support/real-cluster.js';
 
 const CONNECTIONS_TOGETHER = 4;
 const CONNECTION_MS = 40;
-/** What the process may take more at the end than after a third of the time. */
+/** The most that memory may grow after the first third of the time. */
 const GROWTH_BYTES_MAX = 96 * 1024 * 1024;
 const LOGIN = encodeCommand(['AUTH', 'root', 'secret']);
 
@@ -29,7 +29,7 @@ const commands = (): Buffer =>
     ),
   );
 
-/** Bytes that are changed, cut out, repeated or exchanged for a large number. */
+/** Changes or cuts out some bytes, or replaces them with a large number or invalid lengths. */
 const damaged = (bytes: Buffer): Buffer => {
   const at = randomInt(bytes.length);
   const end = Math.min(bytes.length, at + randomInt(20));
@@ -49,7 +49,7 @@ const input = (): Buffer => {
   return kind < 4 ? commands() : damaged(commands());
 };
 
-/** Sends and reads for a moment, then goes without a word. */
+/** Sends and reads for a moment, and then destroys the socket. */
 const attack = (port: number): Promise<void> =>
   new Promise((resolve) => {
     const socket = connect({ port, host: '127.0.0.1' });

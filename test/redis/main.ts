@@ -1,8 +1,7 @@
 /**
- * Redis's own tests against a node of ours: npm run build && node dist/test/redis/main.js [UNIT…]
- *
- * Wants tclsh, and the source of Redis 7: a folder by REDIS_SOURCE, or else `apt-get source` fetches it, which needs a deb-src line. `known.txt` names the tests that are
- * skipped, each with its reason; any other that fails makes this program fail.
+ * Runs Redis's own tests against a Tideline node: npm run build && node dist/test/redis/main.js [UNIT…]
+ * It needs tclsh and the source of Redis 7: the folder REDIS_SOURCE, or else `apt-get source`, which needs a deb-src line.
+ * `known.txt` names the skipped tests with their reasons. Any other failure makes this program fail.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -30,7 +29,7 @@ const TAGS =
 const KNOWN = 'test/redis/known.txt';
 const RESP_PORT_DISTANCE = 3;
 
-/** The tests have the colours of a terminal in what they print. */
+/** The terminal colour codes in the tests' output. */
 const COLOURS = new RegExp(String.raw`\u001B\[[\d;]*m`, 'g');
 
 /** Lines of `known.txt` are a test's name, or `/` and an expression, then ` # ` and the reason. */

@@ -3,7 +3,7 @@ import type { Configuration, Entry, Message, Ready } from '#raft';
 import { RaftCluster, type ClusterNode } from '../../libs/raft/src/testing/index.js';
 
 /**
- * A scenario: what is done to a few Raft cores, and everything they do about it. Text, one file a scenario:
+ * A scenario is a text file of commands to a few Raft cores, each followed by everything that the cores do in response:
  *
  *     # a comment, kept
  *     > command argument name=value      what is done
@@ -34,7 +34,7 @@ export class Scenario {
   private readonly losses: ((message: Message) => boolean)[] = [];
   private readonly held = new Set<number>();
 
-  /** Carries out one command line; what came of it. */
+  /** Runs one command line, and returns its output lines. */
   run(line: string): string[] {
     this.lines = [];
     this.isQuiet = false;
@@ -189,7 +189,7 @@ export class Scenario {
   }
 }
 
-/** `FROM>TO` and a message type, both optional. */
+/** Parses `FROM>TO` and a message type, both optional, into a filter of messages. */
 const filterOf = (words: string[]): ((message: Message) => boolean) => {
   const route = words.find((word) => word.includes('>'))?.split('>') ?? ['*', '*'];
   const type = words.find((word) => !word.includes('>'));
@@ -284,7 +284,7 @@ const describeContent = (message: Message): string => {
   }
 };
 
-/** Runs a whole file: its text, with what really came of each command. */
+/** Runs a scenario file, and returns its text with the actual output of each command. */
 export const play = (text: string): string => {
   const scenario = new Scenario();
   const lines: string[] = [];

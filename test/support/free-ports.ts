@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:net';
 
-/** Ports nobody listens on at the moment, for processes that must be told theirs. */
+/** Returns ports that are free at the moment, for processes that must be given their ports. */
 export const freePorts = async (count: number): Promise<number[]> => {
   const servers = await Promise.all(
     Array.from(
@@ -18,24 +18,24 @@ export const freePorts = async (count: number): Promise<number[]> => {
   return ports;
 };
 
-/** Ports of `nodes` nodes, each 100 further on, that no other run of tests takes before they are released. */
+/** A block of 100 ports for each node. No other test run takes the blocks until they are released. */
 export interface ReservedPorts {
   readonly basePort: number;
   release(): void;
 }
 
-/** A node leaves it alone; whoever listens on it has the hundred it belongs to. */
+/** A port of each block that nodes do not use. The process that listens on it owns the block. */
 const RESERVATION = 99;
 const NODE_PORTS = [0, 1, 2, 3, 4, 10, 11, 20];
-/** Below the range the kernel hands out to outgoing connections. */
+/** The range lies below the kernel's ephemeral ports. */
 const RANGE_START = 12_000;
 const RANGE_END = 31_000;
-/** Has no divisor in common with any number of tries, so that neighbouring processes begin in different places. */
+/** A prime, so that processes with neighbouring ids begin at different blocks. */
 const STRIDE = 37;
 
 /**
- * A port that was free is not free any more when the node, seconds later, comes to listen on it, if another process has looked at the same time: so
- * each hundred is held by a listener of this process.
+ * Reserves a block of ports for each node. A port that was merely free could be taken by another process in the seconds until
+ * the node listens, so this process holds each block with a listener.
  */
 export const reservePorts = async (nodes: number): Promise<ReservedPorts> => {
   const span = nodes * 100;
@@ -63,7 +63,7 @@ const hold = (port: number): Promise<Server | null> =>
   new Promise((resolve) => {
     const server = createServer((socket) => socket.destroy());
     server.once('error', () => resolve(null));
-    // Keeps no process alive.
+    // The listener does not keep the process alive.
     server.listen(port, '127.0.0.1', () => resolve(server.unref()));
   });
 

@@ -8,7 +8,7 @@
  *     node dist/test/support/kafka-brokers.js revive  BASE_PORT            starts those that do not run
  *     node dist/test/support/kafka-brokers.js remove  BASE_PORT            ends them and deletes their data
  *
- * Node n, from 1, listens at BASE_PORT + n − 1; with SASL (PLAIN and SCRAM; user `tide`, password `line`) 20 ports above, for the quorum 40 above.
+ * Node n, from 1, listens at BASE_PORT + n − 1, for SASL (PLAIN, SCRAM; user `tide`, password `line`) at + 20, for the quorum at + 40.
  */
 import { spawn, spawnSync, type ChildProcess, type SpawnOptions } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -209,7 +209,7 @@ export const runKafkaTool = (classPath: string, args: readonly string[], input =
   return outputOf(child);
 };
 
-/** Whether the process is the Java that was started for this node: its id may have been given to another one since. */
+/** Whether the node's Java process still runs. Its pid may have been reused since. */
 const runs = ({ pid, config }: BrokerNode): boolean => {
   if (pid === null) return false;
   const line = spawnSync('ps', ['-o', 'stat=,args=', '-ww', '-p', String(pid)], { encoding: 'utf8' }).stdout;

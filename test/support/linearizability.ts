@@ -1,7 +1,6 @@
 /**
- * A linearizability checker: Wing and Gong's search (1993) with Lowe's memory of configurations seen (2017), on one key at a time —
- * linearizability is local, so a history is linearizable if and only if each key's part of it is.
- *
+ * A linearizability checker: Wing and Gong's search (1993) with Lowe's cache of visited configurations (2017).
+ * It checks one key at a time, since a history is linearizable if and only if each key's part of it is.
  * An operation whose outcome the client never learned may take effect at any time after it was invoked, or never.
  */
 export type OperationInput =
@@ -22,7 +21,7 @@ export interface Operation {
   readonly client: number;
   readonly input: OperationInput;
   readonly output: OperationOutput;
-  /** Any clock that all clients share; an operation precedes another if it returned before the other was invoked. */
+  /** A time on any clock that all clients share. An operation precedes another if it returned before the other was invoked. */
   readonly invokedAt: number;
   /** Infinity for an unknown outcome. */
   readonly returnedAt: number;
@@ -31,7 +30,7 @@ export interface Operation {
 export type Verdict =
   | { readonly verdict: 'linearizable'; readonly operations: number }
   | { readonly verdict: 'illegal'; readonly key: string; readonly operations: readonly Operation[] }
-  /** The search was given up: not a pass. */
+  /** The search reached its limit of steps, which is not a pass. */
   | { readonly verdict: 'undecided'; readonly key: string; readonly operations: number };
 
 type State = string | null;
@@ -110,7 +109,7 @@ export const checkKey = (
   operations: readonly Operation[],
   stepsMax: number,
 ): 'linearizable' | 'illegal' | 'undecided' => {
-  // A read whose outcome nobody saw says nothing.
+  // A read with an unknown outcome constrains nothing.
   const relevant = operations.filter(({ input, output }) => !(input.kind === 'get' && output.kind === 'unknown'));
   const head = buildList(relevant);
   const done = new Uint8Array(relevant.length);
@@ -154,7 +153,7 @@ export const checkKey = (
 
 const STEPS_MAX = 5_000_000;
 
-/** Smallest keys first: the cheapest proof of a violation is found soonest. */
+/** Checks the keys with the shortest histories first, so that the cheapest proof of a violation is found. */
 export const checkLinearizability = (history: readonly Operation[], stepsMax = STEPS_MAX): Verdict => {
   const byKey = new Map<string, Operation[]>();
   for (const operation of history) {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { ClusterLauncher, type LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
 import { reservePorts } from './free-ports.js';
 
-/** Real processes with a data directory of their own that goes when they are stopped. */
+/** A cluster of real processes. Its data directory is removed when it is stopped. */
 export interface RealCluster {
   readonly launcher: ClusterLauncher;
   readonly directory: string;

@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net';
 
 export type Reply = string | number | null | Error | readonly Reply[];
 
-/** Asks a Redis server in RESP2, one command at a time: for comparisons. */
+/** A minimal RESP2 client, for comparing the replies of servers. */
 export class RespClient {
   private bytes = Buffer.alloc(0);
   private waiting: ((reply: Reply) => void)[] = [];
@@ -47,7 +47,7 @@ export class RespClient {
     }
   }
 
-  /** Undefined: it has not all come. */
+  /** Reads one reply; undefined if it is incomplete. */
   private read(): Reply | undefined {
     const end = this.bytes.indexOf('\r\n', this.at);
     if (end < 0) return undefined;

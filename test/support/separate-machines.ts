@@ -5,7 +5,7 @@ import { LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
 import { reservePorts } from './free-ports.js';
 import { untilTrue } from './until-true.js';
 
-/** `3 up 127.0.0.1:7400` for each node, as one of them tells it. */
+/** Returns `3 up 127.0.0.1:7400` for each node, according to the given node. */
 const nodesAt = async ({ httpAddress }: LaunchedProcess): Promise<string> => {
   try {
     const response = await fetch(`http://${httpAddress}/v1/cluster`);
@@ -21,13 +21,13 @@ const nodesAt = async ({ httpAddress }: LaunchedProcess): Promise<string> => {
 };
 
 export interface Machines {
-  /** Starts a node with a data directory of this name, at the ports that are so many hundreds from the first ones. */
+  /** Starts a node with a data directory of this name. Its ports begin at the base port + 100 × `hundred`. */
   start(name: string, hundred: number, ...more: string[]): LaunchedProcess;
-  /** Waits until the node knows exactly those at these ports. */
+  /** Waits until the node knows exactly the nodes at these ports. */
   agree(node: LaunchedProcess, ...hundreds: number[]): Promise<void>;
-  /** The log services at these ports. */
+  /** Returns the addresses of the log services at these ports, separated by commas. */
   list(...hundreds: number[]): string;
-  /** Stops the nodes and removes what they have stored. */
+  /** Stops the nodes and removes their data. */
   close(): Promise<void>;
 }
 

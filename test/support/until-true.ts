@@ -1,6 +1,6 @@
 const POLL_MS = 100;
 
-/** Asks again and again. @throws (rejects) when it is not so in time, and what `condition` rejects with */
+/** Polls until the condition holds. @throws (rejects) on timeout, and when `condition` rejects */
 export const untilTrue = async (what: string, condition: () => Promise<boolean>, timeoutMs = 30_000): Promise<void> => {
   const deadline = performance.now() + timeoutMs;
   while (!(await condition())) {

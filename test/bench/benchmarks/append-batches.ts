@@ -4,7 +4,7 @@ import { runInFlight } from '../in-flight.js';
 import { leadingNumber } from '../looping.js';
 import { startTideline, TIDELINE_DESCRIPTION } from '../tideline-cluster.js';
 
-/** A batch's, of 100 bytes each. */
+/** Records in a batch, of 100 bytes each. */
 const RECORDS = 1000;
 
 export const appendBatches: Benchmark = {

@@ -14,16 +14,16 @@ const EXPIRIES: Readonly<Record<string, number>> = { '100,000 expiries': 100_000
 const EXPIRIES_OF_A_SHORT_RUN = 10_000;
 const EXPIRIES_OF_A_WARM_UP = 100_000;
 const TTL_MS = 1000;
-/** Hosts work for so long in a turn. */
+/** The work time of a view host in one turn of the event loop. */
 const TURN_SHARE_MS = 4;
 
-/** Each pass: entries that have expired leave a view by way of the archive, each transaction synced. */
+/** Measures passes in which all entries of a view expire into the archive, with each transaction synced. */
 const throughSqlite = async ({ directory, seconds }: BenchmarkSettings, which: string): Promise<Contender> => {
   const size = seconds >= FULL_SIZE_SECONDS ? EXPIRIES[which] : EXPIRIES_OF_A_SHORT_RUN;
   const catalog = await openCatalog(`sqlite:${join(directory, 'catalog.sqlite')}`);
   const batches = new BatchSource();
   const share = new TurnBudget({ clock: systemClock, scheduler: systemScheduler }, TURN_SHARE_MS);
-  /** Seconds it took, and of the processor. */
+  /** Returns the wall time and the processor time of one pass, in seconds. */
   const pass = async (entries: number): Promise<{ wall: number; cpu: number }> => {
     const view = new MapView({ dataTypes: BUILT_IN_TYPES, archive: true });
     for (const batch of setsOf(entries, { source: batches, ttlMs: TTL_MS })) view.applyBatches(batch);

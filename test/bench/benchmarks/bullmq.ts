@@ -8,11 +8,11 @@ import { startSyncedRedis } from './redis.js';
 
 const RESP_PORT = 3;
 const WORKERS = 8;
-/** Added together. */
+/** Jobs added in one call. */
 const JOBS_ADDED = 50;
 const KEPT = { removeOnComplete: { count: 1000 } };
 
-/** A new cluster takes scripts when all nodes have said that they know them. */
+/** Waits until the cluster accepts scripts, which it does once all nodes have reported that they support them. */
 const untilScriptsRun = async (port: number): Promise<void> => {
   const client = await RespClient.connect(port);
   await untilTrue('scripts', async () => (await client.ask(['EVAL', 'return 1', '0'])) === 1);
@@ -21,7 +21,7 @@ const untilScriptsRun = async (port: number): Promise<void> => {
 
 let queues = 0;
 
-/** Jobs that do nothing, done by some workers on one queue; they are there when the workers begin. */
+/** Fills a queue with empty jobs, and measures how fast the workers complete them. */
 const runJobs = async (port: number, jobs: number): Promise<Sample> => {
   const connection = { host: '127.0.0.1', port, maxRetriesPerRequest: null };
   const name = `bench-${queues++}`;

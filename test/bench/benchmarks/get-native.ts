@@ -9,7 +9,7 @@ import { measuringCpu } from '../processes.js';
 import { startTideline } from '../tideline-cluster.js';
 import { VALUE, fillEntries, fillOneByOne, keyOf } from '../workload.js';
 
-/** So few that etcd and NATS, which take them one by one, are filled within a second or two. */
+/** The entries are few, so that etcd and NATS, which take them one by one, are filled within a second or two. */
 const ENTRIES = 5000;
 
 const isStale = (which: string): boolean => which.endsWith('stale');

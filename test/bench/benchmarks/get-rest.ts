@@ -13,15 +13,15 @@ const LEVELS = ['linearizable', 'session', 'stale'] as const;
 
 const levelOf = (which: string): (typeof LEVELS)[number] => LEVELS.find((level) => which.includes(level))!;
 
-/** The connections shared out evenly; otherwise all of them are the leader's. */
+/** Whether the connections are spread evenly over the nodes. Otherwise they all go to the leader. */
 const isOverAllNodes = (which: string): boolean => which.includes('over all nodes');
 
 const isByLease = (which: string): boolean => which.endsWith('by lease');
 
-/** etcd has two levels: who wants to read his own writes there reads linearizably. */
+/** etcd has no session level, so its linearizable reads are compared with session reads. */
 const etcdIsSerializable = (which: string): boolean => levelOf(which) === 'stale';
 
-/** Loads that ran at the same time, as one; latencies are those of the slowest. */
+/** Combines the samples of loads that ran at the same time. The latencies are those of the slowest. */
 const together = (samples: readonly Sample[]): Sample => ({
   value: samples.reduce((sum, { value }) => sum + value, 0),
   operations: samples.reduce((sum, { operations }) => sum + (operations ?? 0), 0),

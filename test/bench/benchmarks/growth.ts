@@ -52,7 +52,7 @@ export const growth: Benchmark = {
       await untilTrue(`the view at ${httpAddress} to apply ${entries} entries`, applied, APPLIED_WITHIN_MS);
     }
     const resident = (residentBytes(first.pid) - before) / entries;
-    // The step has no factor in common with any count, so each entry is written, and entries that follow one another are far apart in the index.
+    // The step is coprime to every count, so all entries are written, and consecutive writes lie far apart in the index.
     const spread = (n: number): string => keyAmong((n * 7_368_787) % entries);
     return looping({
       description: describeTideline(nodes),

@@ -3,7 +3,7 @@ import { leadingNumber } from '../looping.js';
 import { cpuSeconds, residentBytes, toggleProfile } from '../processes.js';
 import { describeTideline, startTideline } from '../tideline-cluster.js';
 
-/** Measures partitions that nobody uses: each is a Raft group with heartbeats, a log and a view. */
+/** Time for the cluster to become idle. Each idle partition is still a Raft group with heartbeats, a log and a view. */
 const SETTLE_MS = 5000;
 const LOOK_AGAIN_MS = 10;
 
@@ -30,7 +30,7 @@ export const idle: Benchmark = {
         const used = (): number => pids.reduce((total, pid, i) => total + cpuSeconds(pid) - before[i], 0);
         const began = performance.now();
         await pause(seconds * 1000);
-        // The kernel counts in hundredths of a second: less than one has not been measured yet.
+        // The kernel counts processor time in hundredths of a second, so the measurement lasts until it has counted one.
         while (used() === 0 && before.some((counted) => counted > 0)) await pause(LOOK_AGAIN_MS);
         const elapsed = (performance.now() - began) / 1000;
         const usedSeconds = used();

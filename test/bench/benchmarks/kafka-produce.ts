@@ -8,7 +8,7 @@ import { startTideline, TIDELINE_DESCRIPTION } from '../tideline-cluster.js';
 const KAFKA_PORT = 5;
 const TOPIC = 'bench';
 const NODES = 3;
-/** Kafka's brokers need longer than others until they are warm. */
+/** The factor by which the warm-up is longer, since Kafka's brokers warm up slowly. */
 const BROKER_WARM_UP = 2;
 
 /** Settings of the producer. */
@@ -23,7 +23,7 @@ interface Servers extends Pick<Contender, 'description' | 'stop'> {
   readonly pids: readonly number[];
 }
 
-/** Creates the topic as users of Kafka do, and measures its leader first. */
+/** Creates the topic with Kafka's own tool, and lists its leader first among the measured processes. */
 const contender = async ({ classPath, brokers, pids, ...parts }: Servers, which: string): Promise<Contender> => {
   const topic = (...args: readonly string[]): Promise<string> => {
     const command = ['org.apache.kafka.tools.TopicCommand', '--bootstrap-server', brokers, '--topic', TOPIC];

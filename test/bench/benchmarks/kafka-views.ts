@@ -21,8 +21,8 @@ interface Source {
 }
 
 /**
- * A broker with a filled topic. BENCH_KAFKA_PORT names the port of one that runs already, on this machine: it keeps the topic for the next run. Without it
- * a broker is started for this run alone.
+ * Provides a broker with a filled topic. BENCH_KAFKA_PORT names the port of a local broker that already runs, and that keeps
+ * the topic for the next run. Without it a broker is started for this run alone.
  */
 const startSource = async (records: number): Promise<Source> => {
   if (!hasKafkaBroker) throw new Error('a real Kafka needs Java, and its libraries in the local Maven repository');
@@ -81,7 +81,7 @@ export const kafkaLoad: Benchmark = {
   },
 };
 
-/** Gets and the broker's own answers in turn, so that both have the same machine. */
+/** Gets alternate with direct requests to the broker, so that both see the same load on the machine. */
 export const kafkaGet: Benchmark = {
   name: 'kafka-get',
   unit: 'ms',

@@ -3,8 +3,8 @@ import { FULL_SIZE_SECONDS, median, type Benchmark, type BenchmarkSettings, type
 import { startTideline, TIDELINE_DESCRIPTION, type TidelineCluster } from '../tideline-cluster.js';
 
 /**
- * The leader is killed with SIGKILL under acknowledged writes, several times a run; what counts is the time in which none was acknowledged. The
- * killed node is started again and caught up before the next.
+ * The leader is killed with SIGKILL under writes, several times a run. The figure is the time without an acknowledged write.
+ * The killed node is restarted and ready before the next kill.
  */
 const KILLS = 7;
 const IN_FLIGHT = 16;
@@ -12,7 +12,7 @@ const VALUE = 'v'.repeat(100);
 const KEYS = 10_000;
 /** The default of the option election-timeout-ms. */
 const ELECTION_TIMEOUT_MS = 1000;
-/** Writes that are acknowledged before each kill, and after the gap. */
+/** Time of undisturbed writing before each kill, and the least time measured after it. */
 const CALM_MS = 1000;
 const GAP_MS_MAX = 30_000;
 const POLL_MS = 5;
@@ -22,12 +22,12 @@ const REST_PAUSE_MS = 10;
 const SDK = 'SDK';
 const REST = 'REST with retries';
 
-/** A write that goes on until it is acknowledged. */
+/** A write that is retried until it is acknowledged. */
 type Put = (n: number, worker: number) => Promise<unknown>;
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Writes without end, and when they were acknowledged. */
+/** Writes continuously, and tracks the gaps between acknowledgements. */
 class Writers {
   lastAck = performance.now();
   /** Longest time between two acknowledgements since it was set to 0. */
@@ -71,7 +71,7 @@ const killLeader = async (cluster: TidelineCluster, writers: Writers): Promise<n
   writers.lastAck = performance.now();
   await leader.stop('SIGKILL');
   const killed = performance.now();
-  // Answers that were on their way when it was killed are not the end of the gap: writes go on when many have been acknowledged.
+  // Answers that were in flight at the kill do not end the gap, so many more writes must be acknowledged.
   while (writers.acknowledged - before < 10 * IN_FLIGHT || performance.now() - killed < CALM_MS) {
     if (performance.now() - killed > GAP_MS_MAX) throw new Error(`no writes for ${GAP_MS_MAX} ms after a kill`);
     await pause(POLL_MS);
@@ -98,7 +98,7 @@ const restPut =
         await response.arrayBuffer();
         if (response.ok) return;
       } catch {
-        // Refused, reset or too slow: the next one.
+        // A request that was refused, reset or timed out goes to the next gateway.
       }
       await pause(REST_PAUSE_MS);
     }

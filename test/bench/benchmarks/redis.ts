@@ -42,7 +42,7 @@ const CASES: Readonly<Record<string, Omit<RedisLoad, 'port'>>> = {
   'ZADD on a key of 10,000 members': onCollection(['ZADD', 'sorted'], (number) => [number, `m${number}`]),
 };
 
-/** The program counts commands, not seconds: how many it takes is known from the run before. */
+/** redis-benchmark takes a number of commands, not a time, so the number is estimated from the previous run. */
 const contender = (
   load: RedisLoad,
   parts: Pick<Contender, 'description' | 'stop'> & {
@@ -61,7 +61,7 @@ const contender = (
   };
 };
 
-/** One Redis that syncs every write. Null: it is not installed. */
+/** Starts one Redis that syncs every write; null if Redis is not installed. */
 export const startSyncedRedis = async (
   directory: string,
 ): Promise<{ readonly port: number; readonly pid: number; readonly stop: () => Promise<void> } | null> => {
@@ -72,7 +72,7 @@ export const startSyncedRedis = async (
   mkdirSync(dir, { recursive: true });
   const options = ['--port', port, '--dir', dir, '--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
   const child = spawn(binary, options.map(String), { stdio: 'ignore' });
-  // Their program would try for ever where nobody listens yet.
+  // redis-benchmark would retry for ever while the server does not listen yet.
   const isThere = (): Promise<boolean> =>
     RespClient.connect(port).then(
       (client) => {

@@ -7,7 +7,7 @@ import { BATCH_RECORDS, setsOf } from '../stamped-batches.js';
 import { startTideline } from '../tideline-cluster.js';
 import { fillEntries } from '../workload.js';
 
-/** A view that is built again from the log. */
+/** The case in which a view is rebuilt from the log within this process. */
 const VIEW = 'one view, one core';
 const ENTRIES_OF_A_VIEW = 500_000;
 const ENTRIES_OF_A_NODE: Readonly<Record<string, number>> = {
@@ -15,10 +15,10 @@ const ENTRIES_OF_A_NODE: Readonly<Record<string, number>> = {
   'a killed node, 500 k records': 5e5,
 };
 const SHORT_RUN = 50_000;
-/** Batches as the feed of a view gives them. */
+/** Batches applied in one call, as a view host does. */
 const SLICE_BATCHES = 2;
 
-/** Each pass a new view over the same committed batches. */
+/** Builds a new view from the same committed batches in each pass. */
 const viewReplay = (seconds: number): Contender => {
   const entries = seconds >= FULL_SIZE_SECONDS ? ENTRIES_OF_A_VIEW : SHORT_RUN;
   const batches = [...setsOf(entries)];
@@ -73,7 +73,7 @@ const nodeReplay = async ({ directory, seconds }: BenchmarkSettings, which: stri
   const emptyStartSeconds = await restart();
   const client = await TidelineClient.connect({ addresses: [...addresses] });
   await fillEntries(client, entries);
-  // Keys come round, so the number of entries does not tell; the end of the log does.
+  // Keys repeat, so the end of the log shows the progress, not the number of entries.
   known = (await client.endOffset('default')) - 1;
   await client.close();
   return {

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { FULL_SIZE_SECONDS, type Benchmark, type Sample } from '../bench.js';
 import { HEARTBEATS_PER_SECOND, REPLICATION } from '../simulated-fleet.js';
 
-/** docs/performance.md assumes message and memory counts; the simulator says whether they are so. */
+/** The simulation that checks the message counts and the memory that docs/performance.md assumes. */
 const program = join(dirname(fileURLToPath(import.meta.url)), '..', 'scale-probe.js');
 
 interface Traffic {
@@ -29,7 +29,7 @@ const FLEETS: Readonly<Record<string, { readonly nodes: number; readonly partiti
 };
 const OF_A_SHORT_RUN = { nodes: 10, partitions: 30 };
 const VIRTUAL_SECONDS = 5;
-/** Appended by all clients together, per partition. */
+/** Batches appended per partition and second. */
 const BATCHES_PER_PARTITION = 10;
 
 const probe = (args: readonly number[]): Promise<Probe> =>
@@ -40,7 +40,7 @@ const probe = (args: readonly number[]): Promise<Probe> =>
     child.once('exit', (code) => reject(new Error(`the simulation ended with ${code}`)));
   });
 
-/** A heartbeat to each follower of each partition led here, and its answer: as many are led as the average. */
+/** Counts a heartbeat and its answer for each follower of each partition that an average node leads. */
 const assumedIdleMessages = ({ nodes, partitions }: { nodes: number; partitions: number }): number =>
   (partitions / nodes) * (REPLICATION - 1) * HEARTBEATS_PER_SECOND * 2;
 

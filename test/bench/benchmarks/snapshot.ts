@@ -14,11 +14,11 @@ import { untilTrue } from '../../support/until-true.js';
 import { BATCH_RECORDS, setsOf } from '../stamped-batches.js';
 import { startTideline } from '../tideline-cluster.js';
 
-/** A host of one view, with its store of snapshots and SQLite catalog on disk, over a log in memory. */
+/** These cases use a host of one view, with its snapshots and SQLite catalog on disk, over a log in memory. */
 const WRITE = 'write, while it is served';
 const FROM_SNAPSHOT = 'host starts from its snapshot';
 const FROM_LOG = 'host starts from the log';
-/** A process that is started again; its log is on disk. */
+/** These cases restart a process whose log is on disk. */
 const NODE_FROM_SNAPSHOT = 'node starts from its snapshot';
 const NODE_FROM_LOG = 'node starts from its log';
 
@@ -29,7 +29,7 @@ const HOUR_MS = 3_600_000;
 
 const entriesOf = (seconds: number): number => (seconds >= FULL_SIZE_SECONDS ? ENTRIES : SHORT_RUN);
 
-/** Seconds and CPU of the work, and the longest time in which nothing else was done. */
+/** Measures the work's wall time, its processor time, and the longest delay of the event loop. */
 const timed = async (work: () => Promise<unknown>): Promise<{ seconds: number; cpu: number; pauseMs: number }> => {
   const delay = monitorEventLoopDelay({ resolution: 1 });
   delay.enable();
@@ -84,7 +84,7 @@ const inProcess = async ({ directory, seconds }: BenchmarkSettings, which: strin
       let took: Awaited<ReturnType<typeof timed>>;
       let also: Record<string, number> = {};
       if (which === WRITE) {
-        // Something new, so that there is something to write.
+        // New records give the snapshot something to write.
         const [batch] = [...setsOf(BATCH_RECORDS)];
         await log.append({ topic: VIEW, partition: 0 }, batch);
         extra += BATCH_RECORDS;

@@ -15,19 +15,19 @@ import { startTideline, TIDELINE_DESCRIPTION } from '../tideline-cluster.js';
 import { VALUE, fillOneByOne } from '../workload.js';
 
 /**
- * Subscribers that read a topic of 100-byte records from the beginning to the end, and again; each has a connection of its own, all are in the
- * process that measures. `raw`: whole batches as they come; `decoded`: records, as the SDK gives them to users. `live`: they follow a writer.
+ * Subscribers read a topic of 100-byte records from start to end, repeatedly, each on its own connection from this process.
+ * `raw` delivers whole batches, `decoded` delivers records, and `live` follows a writer.
  */
 const RECORDS = 500_000;
 const RECORDS_OF_A_SHORT_RUN = 20_000;
-/** NATS takes them one by one. */
+/** NATS gets fewer records, since it takes them one by one. */
 const RECORDS_OF_NATS = 100_000;
 const BATCH = 1000;
-/** `live`: batches of so many records, so many of them under way. */
+/** Records in a batch, and batches in flight, in the `live` case. */
 const LIVE_BATCH = 100;
 const LIVE_IN_FLIGHT = 4;
 
-/** One subscriber: reads until `stopped`, says how many records came. */
+/** One subscriber, which reads until `stopped` and reports the numbers of records received. */
 type Reader = (received: (records: number) => void, stopped: Promise<void>) => Promise<void>;
 
 const counting = async (readers: readonly Reader[], seconds: number): Promise<Sample> => {
@@ -77,7 +77,7 @@ const readOnce = (
     void stopped.then(over);
   });
 
-/** Counts records by the headers alone, which is what a user of raw batches looks at. */
+/** Counts records from the batch headers alone, as a user of raw batches would. */
 const recordsIn = (batches: Buffer): number => {
   let records = 0;
   for (let at = 0; at < batches.length; at += batches.readUInt32LE(at)) records += batches.readUInt32LE(at + 24);
@@ -122,7 +122,7 @@ const oursLive = async ({ directory }: BenchmarkSettings, which: string): Promis
     const subscriptions = subscribers.map((client) =>
       client.tail('default', { from: 'latest', partition: 0 }).subscribe(({ value }) => {
         records++;
-        // One in a batch is enough.
+        // Only the first record of each batch carries a timestamp.
         if (value!.length > VALUE.length) delays.push(performance.now() - value!.readDoubleLE(0));
       }),
     );
@@ -156,7 +156,7 @@ const oursLive = async ({ directory }: BenchmarkSettings, which: string): Promis
   };
 };
 
-/** From the first message of the stream to the last, once, by an ordered consumer. */
+/** Reads the stream once from its first message to its last, with an ordered consumer. */
 const readStreamOnce = async (
   stream: JetStreamClient,
   end: number,

@@ -1,6 +1,6 @@
 /**
- * The bare loop: what this runtime allows before Raft, views and interfaces are added. A leader and followers in plain Node: framed TCP
- * (u32 length, u32 id, payload), group commit, one O_DSYNC write in flight, an answer when one follower and the leader itself have the bytes on disk.
+ * The bare loop shows what this runtime allows without Raft, views and interfaces. It is a leader and followers in plain Node:
+ * framed TCP (u32 length, u32 id, payload), group commit, one O_DSYNC write in flight, an answer when two nodes have the bytes on disk.
  *
  *   node bare-node.js follower PORT FILE
  *   node bare-node.js leader PORT FILE FOLLOWER_PORT FOLLOWER_PORT

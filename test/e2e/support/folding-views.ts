@@ -139,11 +139,11 @@ class FoldedPartition {
   }
 }
 
-/** Views for tests of the edge: every topic's map, each partition a Map. */
+/** A test double of the views for tests of the gateway: each partition of each topic is a Map. */
 export class FoldingViews implements ViewQuery {
   private readonly partitions = new Map<string, FoldedPartition>();
 
-  /** What the archive is to have; tests put it there. In the order in which it expired. */
+  /** The archive's entries in the order of their expiry. Tests fill it. */
   readonly archived: (ArchivedEntry & { readonly view: string })[] = [];
 
   constructor(private readonly log: CommandLog) {}

@@ -5,8 +5,8 @@ import { VirtualTime } from '../../../libs/kernel/src/testing/index.js';
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /**
- * A gateway's time that passes when a test says so, however slow the machine is: what has a limit in time meets it when it should and not before. What
- * is only deferred runs as ever.
+ * A gateway's clock and timers that advance only when a test says so, so that timeouts do not depend on the machine's speed.
+ * Deferred tasks run as usual.
  */
 export class SteppedTime implements GatewayTime {
   private readonly time = new VirtualTime();
@@ -16,7 +16,7 @@ export class SteppedTime implements GatewayTime {
     after: (delayMs, task) => this.time.after(delayMs, task),
   };
 
-  /** Lets time pass, step by step, until it is so. */
+  /** Lets time pass, step by step, until the condition holds. */
   async passUntil(condition: () => Promise<boolean>, stepMs: number): Promise<void> {
     while (!(await condition())) {
       this.time.pass(stepMs);

@@ -21,7 +21,7 @@ export interface TestGateway {
   readonly kafkaPort: number;
   readonly log: MemoryCommandLog;
   readonly views: FoldingViews;
-  /** What supertest wants. */
+  /** The server to pass to supertest. */
   readonly server: ReturnType<NestFastifyApplication['getHttpServer']>;
   stop(): Promise<void>;
 }

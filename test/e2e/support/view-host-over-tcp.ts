@@ -10,7 +10,7 @@ export interface ViewHostOverTcp {
   close(): Promise<void>;
 }
 
-/** A host of all views of a log, as a process of its own would serve it, and who asks it. */
+/** Serves a view host over TCP, as a separate process would, and returns a client of it. */
 export const serveOverTcp = async (host: ViewHost, log: MemoryCommandLog): Promise<ViewHostOverTcp> => {
   const hello = { nodeId: 0, clusterId: '', service: 'view', software: 'test', addresses: {} };
   const listener = await tcpTransport.listen({ host: '127.0.0.1', port: 0 }, hello, serveViewQuery(host));
