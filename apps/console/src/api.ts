@@ -20,8 +20,8 @@ export interface Answer<T> {
 }
 
 /** The time of the server's last answer while it is unreachable; null while it answers. */
-export const silentSince = signal<number | null>(null);
-let heardAt = Date.now();
+export const unreachableSince = signal<number | null>(null);
+let lastAnswerAt = Date.now();
 /** Whether a request was rejected with status 401. */
 export const loginNeeded = signal(false);
 /** The name of the user who is logged in; empty while there are no users. */
@@ -42,7 +42,7 @@ const problemOf = async (response: Response): Promise<Problem> => {
 };
 
 /** Sends a request. The path is relative to the page, which a proxy may serve below a prefix. @throws (rejects) Problem */
-export const ask = async (path: string, init: RequestInit = {}): Promise<Response> => {
+export const request = async (path: string, init: RequestInit = {}): Promise<Response> => {
   const isWrite = init.method !== undefined && init.method !== 'GET';
   let response: Response;
   try {
@@ -50,12 +50,12 @@ export const ask = async (path: string, init: RequestInit = {}): Promise<Respons
     response = await fetch(`.${path}`, { cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS), ...init });
   } catch (error) {
     if (init.signal?.aborted) throw error;
-    silentSince.value ??= heardAt;
+    unreachableSince.value ??= lastAnswerAt;
     const detail = isWrite ? 'The connection was lost before the answer came' : 'The server does not answer';
     throw new Problem(detail, 'connection-lost', 0, isWrite ? 'unknown' : null);
   }
-  heardAt = Date.now();
-  silentSince.value = null;
+  lastAnswerAt = Date.now();
+  unreachableSince.value = null;
   const logTime = response.headers.get('tideline-log-time');
   if (logTime !== null && !path.includes('at=')) clockSkewMs.value = Date.parse(logTime) - Date.now();
   if (response.ok) return response;
@@ -65,7 +65,7 @@ export const ask = async (path: string, init: RequestInit = {}): Promise<Respons
 };
 
 export const getJson = async <T>(path: string, signal?: AbortSignal): Promise<Answer<T>> => {
-  const response = await ask(path, signal && { signal });
+  const response = await request(path, signal && { signal });
   return { data: parseExact(await response.text()) as T, headers: response.headers };
 };
 
@@ -76,7 +76,7 @@ export const send = async <T>(
   headers: Readonly<Record<string, string>> = {},
 ): Promise<T> => {
   const isJson = body !== undefined && typeof body !== 'string' && !(body instanceof Uint8Array);
-  const response = await ask(path, {
+  const response = await request(path, {
     method,
     headers: { ...(isJson && { 'content-type': 'application/json' }), ...headers },
     ...(body !== undefined && { body: (isJson ? JSON.stringify(body) : body) as BodyInit }),

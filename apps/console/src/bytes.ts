@@ -21,7 +21,7 @@ export const keyOf = (item: { readonly key?: string | null; readonly keyBase64?:
 export const keyOfText = (text: string): string => toUrl(toBase64(new TextEncoder().encode(text)));
 
 /** Returns, in Base64, a key that sorts after all keys in the folder: UTF-8 never contains the byte 0xff. */
-export const behindFolder = (folder: string): string =>
+export const keyAfterFolder = (folder: string): string =>
   toBase64(new Uint8Array([...new TextEncoder().encode(folder), 0xff]));
 
 /** Formats a key for display: text with its invisible characters escaped, other bytes as hex. */

@@ -113,24 +113,24 @@ export const rates = signal<ReadonlyMap<string, readonly number[]>>(new Map());
 /** Records not yet applied in the last minutes, by view, newest last. */
 export const lags = signal<ReadonlyMap<string, readonly number[]>>(new Map());
 
-const EVERY_MS = 2000;
+const POLL_MS = 2000;
 /** The pause between two polls is at least this multiple of the time that a poll took. */
-const ASKING_SHARE = 5;
+const POLL_PAUSE_FACTOR = 5;
 const RATES_KEPT = 60;
 
 /** Returns the sum of the topic's commit offsets, or the previous sum while one of them is unknown. */
-const written = ({ name, partitions }: Topic): number =>
+const sumOfCommitOffsets = ({ name, partitions }: Topic): number =>
   partitions.some(({ commitOffset }) => commitOffset === null)
-    ? (before?.offsets.get(name) ?? 0)
+    ? (lastSample?.offsets.get(name) ?? 0)
     : partitions.reduce((sum, { commitOffset }) => sum + commitOffset!, 0);
-let before: { readonly at: number; readonly offsets: ReadonlyMap<string, number> } | null = null;
+let lastSample: { readonly at: number; readonly offsets: ReadonlyMap<string, number> } | null = null;
 
 const measure = (list: readonly Topic[]): void => {
   const at = performance.now();
-  const offsets = new Map(list.map((topic) => [topic.name, written(topic)]));
-  if (before !== null) {
-    const seconds = Math.max(0.5, (at - before.at) / 1000);
-    const last = before.offsets;
+  const offsets = new Map(list.map((topic) => [topic.name, sumOfCommitOffsets(topic)]));
+  if (lastSample !== null) {
+    const seconds = Math.max(0.5, (at - lastSample.at) / 1000);
+    const last = lastSample.offsets;
     rates.value = new Map(
       list.map(({ name }) => {
         const rate = Math.max(0, (offsets.get(name)! - (last.get(name) ?? offsets.get(name)!)) / seconds);
@@ -138,7 +138,7 @@ const measure = (list: readonly Topic[]): void => {
       }),
     );
   }
-  before = { at, offsets };
+  lastSample = { at, offsets };
 };
 
 /** Polls the cluster once. A resource that fails, or that the user may not read, does not affect the other resources. */
@@ -172,17 +172,17 @@ export const refresh = async (): Promise<void> => {
 };
 
 /** Polls while the tab is visible, and immediately when it becomes visible again. */
-export const keepFresh = (): void => {
+export const startPolling = (): void => {
   const run = async (): Promise<void> => {
     const began = performance.now();
     if (!document.hidden) await refresh();
     // A large or busy cluster is polled less often.
-    setTimeout(() => void run(), Math.max(EVERY_MS, ASKING_SHARE * (performance.now() - began)));
+    setTimeout(() => void run(), Math.max(POLL_MS, POLL_PAUSE_FACTOR * (performance.now() - began)));
   };
   void run();
   document.addEventListener('visibilitychange', () => {
     if (document.hidden) return;
-    before = null;
+    lastSample = null;
     void refresh();
   });
 };

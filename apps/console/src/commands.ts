@@ -2,7 +2,8 @@ import { user } from './api';
 import type { RecordFilter } from './filter';
 
 /** Quotes a text as one shell word. */
-const word = (text: string): string => (/^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+const shellWord = (text: string): string =>
+  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
 /** Commands that repeat what a page shows; null where a tool has no such command. */
 export interface Commands {
@@ -13,13 +14,13 @@ export interface Commands {
 
 const curl = (path: string): string => {
   const login = user.value === '' ? '' : `-u ${user.value} `;
-  return `curl ${login}${word(new URL(`.${path}`, location.href).href)}`;
+  return `curl ${login}${shellWord(new URL(`.${path}`, location.href).href)}`;
 };
 
 /** `key` is the key as text, or null if it is binary. */
 export const entryCommands = (path: string, view: string, key: string | null): Commands => ({
   curl: curl(path),
-  tideline: key === null ? null : `npx tideline get ${word(key)} --view ${view}`,
+  tideline: key === null ? null : `npx tideline get ${shellWord(key)} --view ${view}`,
   typescript: key === null ? null : `await client.get(${JSON.stringify(view)}, ${JSON.stringify(key)});`,
 });
 
@@ -33,9 +34,9 @@ export const recordCommands = (topic: string, partition: number, offset: number)
 export const logCommands = (path: string, topic: string, filter: RecordFilter): Commands => {
   const { contains, key, keyPrefix, type, where } = filter;
   const options = Object.entries({ key, prefix: keyPrefix, type, where }).flatMap(([name, given]) =>
-    given === null ? [] : [`--${name} ${word(given)}`],
+    given === null ? [] : [`--${name} ${shellWord(given)}`],
   );
-  const words = ['npx tideline search', topic, ...(contains === null ? [] : [word(contains)]), ...options];
+  const words = ['npx tideline search', topic, ...(contains === null ? [] : [shellWord(contains)]), ...options];
   return {
     curl: curl(path),
     tideline: words.join(' '),

@@ -6,7 +6,7 @@ import { timeOf } from './time-field';
 /** Whether times are shown in UTC rather than in the browser's time zone. */
 export const inUtc = signal(localStorage.getItem('time') !== 'local');
 
-const two = (n: number): string => String(n).padStart(2, '0');
+const twoDigits = (n: number): string => String(n).padStart(2, '0');
 
 const parts = (ms: number): { day: string; time: string } => {
   const date = new Date(ms);
@@ -44,7 +44,7 @@ export const sizeText = (bytes: number): string => {
 /** Formats a duration: `0:27`, `3 h 20 min`, `12 days`. */
 export const spanText = (ms: number): string => {
   const seconds = Math.max(0, Math.ceil(ms / 1000));
-  if (seconds < 3600) return `${Math.floor(seconds / 60)}:${two(seconds % 60)}`;
+  if (seconds < 3600) return `${Math.floor(seconds / 60)}:${twoDigits(seconds % 60)}`;
   if (seconds < 86_400) return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} min`;
   return `${Math.floor(seconds / 86_400)} days`;
 };

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { Problem, getJson } from './api';
-import { behindFolder, keyOf } from './bytes';
+import { keyAfterFolder, keyOf } from './bytes';
 import { ROW_HEIGHT } from './parts/rows';
 import { path } from './record-log';
 
@@ -56,7 +56,7 @@ const readTree = async (read: Read, prefix: string, after: string | null, limit:
       const last = rows.at(-1);
       if (folder === null) rows.push(entry);
       else if (last?.folder === folder) last.keys!++;
-      else rows.push({ folder, keyBase64: behindFolder(folder), keys: 1 });
+      else rows.push({ folder, keyBase64: keyAfterFolder(folder), keys: 1 });
     }
     ({ cursor } = page);
     const last = rows.at(-1);
@@ -77,8 +77,8 @@ const readByExpiry = async (read: Read): Promise<Page> => {
   const expiry = ({ expiresAt }: Entry): number => (expiresAt === undefined ? Infinity : Date.parse(expiresAt));
   return { entries: all.sort((a, b) => (expiry(a) === expiry(b) ? 0 : expiry(a) - expiry(b))), cursor: null };
 };
-const NOT_BEGUN = new AbortController();
-NOT_BEGUN.abort();
+const ABORTED = new AbortController();
+ABORTED.abort();
 
 /** Loads the entries of a view page by page, and refreshes the visible rows every two seconds. */
 export const useEntries = (view: string, prefix: string, order: ListOrder) => {
@@ -90,7 +90,7 @@ export const useEntries = (view: string, prefix: string, order: ListOrder) => {
   const top = useRef(0);
   const shown = useRef(entries);
   shown.current = entries;
-  const ended = useRef(NOT_BEGUN);
+  const ended = useRef(ABORTED);
   const readPage: Read = async (after, limit) => {
     const query = { prefix, values: 'true', limit: String(limit), cursor: after };
     return (await getJson<Page>(path(`/v1/views/${encodeURIComponent(view)}/entries`, query), ended.current.signal))

@@ -1,7 +1,7 @@
 import { effect, signal } from '@preact/signals';
 import { render, type JSX } from 'preact';
-import { getJson, loginNeeded, silentSince, user } from './api';
-import { cluster, keepFresh, topics } from './cluster-state';
+import { getJson, loginNeeded, unreachableSince, user } from './api';
+import { cluster, startPolling, topics } from './cluster-state';
 import { inUtc, timeText } from './display';
 import { KEYS, listenForKeys } from './keyboard';
 import { Archive } from './pages/archive';
@@ -58,8 +58,8 @@ const Page = (): JSX.Element => {
 };
 
 const Health = (): JSX.Element => {
-  if (silentSince.value !== null)
-    return <State is="bad">No answer, data is of {timeText(silentSince.value).slice(0, 8)}</State>;
+  if (unreachableSince.value !== null)
+    return <State is="bad">No answer, data is of {timeText(unreachableSince.value).slice(0, 8)}</State>;
   const { nodes = [], problems = [] } = cluster.value ?? {};
   const up = nodes.filter(({ state }) => state !== 'away').length;
   // A user without the right to see the cluster still learns whether it answers.
@@ -134,7 +134,7 @@ const App = (): JSX.Element => (
         </a>
       ))}
     </nav>
-    <main id="main" tabIndex={-1} class={silentSince.value === null ? '' : 'stale'}>
+    <main id="main" tabIndex={-1} class={unreachableSince.value === null ? '' : 'stale'}>
       <Page />
     </main>
     {shown.value === 'palette' && <Palette onClose={() => (shown.value = null)} />}
@@ -167,7 +167,7 @@ effect(() => {
   });
 });
 
-keepFresh();
+startPolling();
 getJson<{ user: string }>('/v1/login').then(
   ({ data }) => (user.value = data.user),
   () => undefined, // The page itself says that a login is needed, or that no node answers.

@@ -28,9 +28,9 @@ const PAGE = 100;
 const RETRY_MS_MAX = 10_000;
 /** The shortest time between two updates of the rows. It grows when the browser is slow to draw them. */
 const SHOW_EVERY_MS = 100;
-const DRAWING_SHARE = 3;
+const DRAW_PAUSE_FACTOR = 3;
 /** New rows are highlighted only if no more than this many arrive at once. */
-const STANDING_OUT_MAX = 10;
+const HIGHLIGHTED_MAX = 10;
 
 type State = 'live' | 'paused' | 'connecting' | 'closed';
 
@@ -41,7 +41,7 @@ type State = 'live' | 'paused' | 'connecting' | 'closed';
 export class RecordLog {
   readonly rows = signal<readonly LogRow[]>([]);
   /** The number of rows at the top that are highlighted as new. */
-  readonly arrived = signal(0);
+  readonly highlighted = signal(0);
   /** The number of rows buffered during a pause. */
   readonly waiting = signal(0);
   readonly state = signal<State>('connecting');
@@ -56,26 +56,26 @@ export class RecordLog {
   private position = '';
   /** The cursor of the search; empty until its start is known, null at its end. */
   private cursor: string | null = '';
-  private readonly whole = new AbortController();
+  private readonly lifetime = new AbortController();
   private stream: AbortController | null = null;
-  private showing: ReturnType<typeof setTimeout> | null = null;
+  private showTimer: ReturnType<typeof setTimeout> | null = null;
   private retryMs = 1000;
   private showEveryMs = SHOW_EVERY_MS;
 
   constructor(private readonly query: LogQuery) {
-    document.addEventListener('visibilitychange', this.visibilityChanged, { signal: this.whole.signal });
+    document.addEventListener('visibilitychange', this.visibilityChanged, { signal: this.lifetime.signal });
     void this.start();
   }
 
   close(): void {
-    this.whole.abort();
+    this.lifetime.abort();
     this.stream?.abort();
-    if (this.showing !== null) clearTimeout(this.showing);
+    if (this.showTimer !== null) clearTimeout(this.showTimer);
   }
 
   pause(): void {
     if (this.state.value !== 'closed') this.state.value = 'paused';
-    this.arrived.value = 0;
+    this.highlighted.value = 0;
   }
 
   resume(): void {
@@ -113,7 +113,7 @@ export class RecordLog {
   async older(): Promise<void> {
     if (this.cursor === '' || this.searching.value || this.complete.value || this.rows.value.length >= ROWS_MAX) return;
     this.searching.value = true;
-    const { signal: ended } = this.whole;
+    const { signal: ended } = this.lifetime;
     try {
       for (const wanted = this.rows.value.length + PAGE; this.cursor !== null && this.rows.value.length < wanted;) {
         const { data } = await getJson<SearchPage>(this.searchPath(this.cursor), ended);
@@ -135,7 +135,7 @@ export class RecordLog {
   private async start(): Promise<void> {
     const { topic, partition, to } = this.query;
     try {
-      const { data } = await getJson<TopicEnds>(`/v1/topics/${encodeURIComponent(topic)}`, this.whole.signal);
+      const { data } = await getJson<TopicEnds>(`/v1/topics/${encodeURIComponent(topic)}`, this.lifetime.signal);
       const asked = data.partitions.filter((each) => partition === null || String(each.partition) === partition);
       // A partition without a leader cannot be read; its tail is tried again until it has one.
       const ends = asked.flatMap(({ partition, commitOffset }) =>
@@ -145,7 +145,7 @@ export class RecordLog {
       // The search begins where the tail does: a cursor names the first offset that is left out.
       this.cursor = ends.map(({ partition, commitOffset }) => `${partition}:${commitOffset + 1}`).join(',');
     } catch (error) {
-      if (this.whole.signal.aborted) return;
+      if (this.lifetime.signal.aborted) return;
       this.state.value = 'closed';
       if (error instanceof Problem) this.problem.value = error;
       return;
@@ -172,11 +172,11 @@ export class RecordLog {
         if (this.state.value === 'connecting') this.state.value = 'live';
         this.problem.value = null;
         this.retryMs = 1000;
-        this.take(events);
+        this.bufferEvents(events);
       });
       if (!stream.signal.aborted) throw new Problem('The server closed the stream', 'connection-lost', 0);
     } catch (error) {
-      if (stream.signal.aborted || this.whole.signal.aborted) return;
+      if (stream.signal.aborted || this.lifetime.signal.aborted) return;
       this.stream = null;
       const problem = error instanceof Problem ? error : new Problem('The connection was lost', 'connection-lost', 0);
       this.problem.value = problem;
@@ -186,13 +186,13 @@ export class RecordLog {
       }
       if (this.state.value === 'live') this.state.value = 'connecting';
       setTimeout(() => {
-        if (!this.whole.signal.aborted && this.stream === null && !document.hidden) void this.follow();
+        if (!this.lifetime.signal.aborted && this.stream === null && !document.hidden) void this.follow();
       }, this.retryMs);
       this.retryMs = Math.min(RETRY_MS_MAX, this.retryMs * 2);
     }
   }
 
-  private take(events: readonly StreamEvent[]): void {
+  private bufferEvents(events: readonly StreamEvent[]): void {
     for (const { id, data } of events) {
       if (id !== null) this.position = id;
       if (data !== '') this.pending.push(new LogRow(positionOf(data), data));
@@ -204,12 +204,12 @@ export class RecordLog {
     }
     // At a high rate only the newest rows are ever shown.
     if (this.pending.length > 2 * ROWS_MAX) this.pending = this.pending.slice(-ROWS_MAX);
-    this.showing ??= setTimeout(() => this.show(), this.showEveryMs);
+    this.showTimer ??= setTimeout(() => this.show(), this.showEveryMs);
   }
 
   private show(): void {
-    if (this.showing !== null) clearTimeout(this.showing);
-    this.showing = null;
+    if (this.showTimer !== null) clearTimeout(this.showTimer);
+    this.showTimer = null;
     if (this.state.value === 'paused') {
       this.waiting.value = this.pending.length;
       return;
@@ -218,12 +218,12 @@ export class RecordLog {
     this.pending = [];
     this.waiting.value = 0;
     if (added.length === 0) return;
-    this.arrived.value = added.length > STANDING_OUT_MAX ? 0 : added.length;
+    this.highlighted.value = added.length > HIGHLIGHTED_MAX ? 0 : added.length;
     this.rows.value = [...added, ...this.rows.value].slice(0, ROWS_MAX);
     const began = performance.now();
     requestAnimationFrame(() =>
       setTimeout(() => {
-        this.showEveryMs = Math.max(SHOW_EVERY_MS, DRAWING_SHARE * (performance.now() - began));
+        this.showEveryMs = Math.max(SHOW_EVERY_MS, DRAW_PAUSE_FACTOR * (performance.now() - began));
       }),
     );
   }

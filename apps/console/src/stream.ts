@@ -1,4 +1,4 @@
-import { Problem, ask } from './api';
+import { Problem, request } from './api';
 
 export interface StreamEvent {
   readonly id: string | null;
@@ -27,7 +27,7 @@ export const readEvents = async (
   signal: AbortSignal,
   take: (events: readonly StreamEvent[]) => void,
 ): Promise<void> => {
-  const response = await ask(path, { signal, headers: { accept: 'text/event-stream' } });
+  const response = await request(path, { signal, headers: { accept: 'text/event-stream' } });
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (;;) {

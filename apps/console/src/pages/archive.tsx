@@ -5,7 +5,7 @@ import { keyOf, keyOfText, keyText } from '../bytes';
 import { views } from '../cluster-state';
 import { dateText, typedTime, valueLine } from '../display';
 import { useLoaded } from '../loaded';
-import { Command, Trouble } from '../parts/basics';
+import { Command, ErrorNotice } from '../parts/basics';
 import { path } from '../record-log';
 import { go, link, linkWith, route } from '../route';
 
@@ -108,7 +108,7 @@ export const Archive = (): JSX.Element => {
           to <input type="text" size={16} placeholder="now" defaultValue={to ?? ''} onChange={set('to', typedTime)} />
         </label>
       </div>
-      <Trouble problem={problem} />
+      <ErrorNotice problem={problem} />
       {waiting > 0 && (
         <p>
           <button

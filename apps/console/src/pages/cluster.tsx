@@ -4,7 +4,7 @@ import { send } from '../api';
 import { cluster, problems, refresh, topics, type Cluster, type ClusterNode } from '../cluster-state';
 import { NODE_CHARTS } from '../charts-of-pages';
 import { countText, dateText, sizeText } from '../display';
-import { Command, Confirm, Problems, State, Trouble } from '../parts/basics';
+import { Command, Confirm, Problems, State, ErrorNotice } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite, type Write } from '../parts/write';
 import { go, linkWith, route } from '../route';
@@ -139,7 +139,7 @@ const Copies = ({
   nodes: readonly ClusterNode[];
   write: Write;
 }): JSX.Element => {
-  const [whole, setWhole] = useState(false);
+  const [isExpanded, setExpanded] = useState(false);
   const ends = topics.value?.find(({ name }) => name === topic.name)?.partitions;
   const lead = (partition: number, node: number) => async (): Promise<void> => {
     const path = `/v1/cluster/partitions/${encodeURIComponent(topic.name)}/${partition}/leader`;
@@ -148,7 +148,7 @@ const Copies = ({
     );
     await refresh();
   };
-  const shown = whole ? topic.partitions : topic.partitions.slice(0, PARTITIONS_SHOWN);
+  const shown = isExpanded ? topic.partitions : topic.partitions.slice(0, PARTITIONS_SHOWN);
   return (
     <>
       {shown.map(({ partition, leader, replicas, learners, hosts, ends: copies }) => (
@@ -188,7 +188,7 @@ const Copies = ({
       {shown.length < topic.partitions.length && (
         <tr>
           <td colSpan={nodes.length + 2}>
-            <button type="button" class="quiet" onClick={() => setWhole(true)}>
+            <button type="button" class="quiet" onClick={() => setExpanded(true)}>
               {topic.partitions.length - shown.length} more of {topic.name}
             </button>
           </td>
@@ -242,7 +242,7 @@ export const ClusterPage = (): JSX.Element => {
   const title = (
     <>
       <h1>Cluster</h1>
-      <Trouble problem={problems.value.cluster ?? null} />
+      <ErrorNotice problem={problems.value.cluster ?? null} />
     </>
   );
   if (status === null) return title;

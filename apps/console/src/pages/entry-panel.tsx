@@ -1,13 +1,13 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { Problem, ask, clockSkewMs, keyPath, send } from '../api';
+import { Problem, request, clockSkewMs, keyPath, send } from '../api';
 import { keyText, plainKey } from '../bytes';
 import { entryCommands } from '../commands';
+import { difference } from '../difference';
 import { dateText, spanText, timeText } from '../display';
 import { parseExact } from '../exact-json';
 import { useLoaded } from '../loaded';
-import { CopyAs, Facts, State, Trouble } from '../parts/basics';
-import { Difference } from '../parts/difference';
+import { CopyAs, Facts, State, ErrorNotice } from '../parts/basics';
 import { Value, prettyText } from '../parts/value';
 import { useWrite } from '../parts/write';
 import { go, link, linkWith, route } from '../route';
@@ -67,6 +67,17 @@ const Expiry = ({ at, onOver }: { at: number; onOver: () => void }): JSX.Element
   return leftMs > 0 ? <>expires in {spanText(leftMs)}</> : <>is expiring</>;
 };
 
+const MARKS = { same: ' ', added: '+', removed: '−' };
+
+/** Shows two texts in one, with the changed lines marked. */
+const Difference = ({ before, after }: { before: string; after: string }): JSX.Element => (
+  <pre class="diff" tabIndex={0} aria-label="Changes">
+    {difference(before, after).map(({ kind, text }, i) => (
+      <span key={i} class={kind}>{`${MARKS[kind]} ${text}\n`}</span>
+    ))}
+  </pre>
+);
+
 const Editor = ({
   view,
   entryKey,
@@ -83,15 +94,15 @@ const Editor = ({
   const [reviewed, setReviewed] = useState(false);
   const write = useWrite();
   const isJson = typeof entry.value !== 'string';
-  const [wrong, setWrong] = useState<string | null>(null);
+  const [jsonError, setJsonError] = useState<string | null>(null);
   const save = async (): Promise<void> => {
     if (!reviewed) {
       try {
         if (isJson) JSON.parse(text);
-        setWrong(null);
+        setJsonError(null);
         setReviewed(true);
       } catch (error) {
-        setWrong(String((error as Error).message));
+        setJsonError(String((error as Error).message));
       }
       return;
     }
@@ -125,7 +136,7 @@ const Editor = ({
           />
         </label>
       )}
-      {wrong && <p class="notice bad">{`This is no JSON: ${wrong}`}</p>}
+      {jsonError && <p class="notice bad">{`This is no JSON: ${jsonError}`}</p>}
       <p class="actions">
         <button disabled={write.busy || text === before}>{reviewed ? 'Save' : 'See changes'}</button>
         {reviewed && (
@@ -168,7 +179,7 @@ export const EntryPanel = ({
     async (signal) => {
       try {
         const asked = at === null ? 'archived=true' : `at=${encodeURIComponent(at)}`;
-        return await readEntry(await ask(`${path}&${asked}`, { signal }));
+        return await readEntry(await request(`${path}&${asked}`, { signal }));
       } catch (error) {
         if (error instanceof Problem && error.code === 'unknown-entry') return 'none';
         throw error;
@@ -209,11 +220,11 @@ export const EntryPanel = ({
           <a href={linkWith({ at: null, version: null })}>Back to now</a>
         </p>
       )}
-      <Trouble problem={problem}>
+      <ErrorNotice problem={problem}>
         {problem?.code === 'offset-out-of-range' && (
           <p>The record that wrote it was removed from the log by its retention.</p>
         )}
-      </Trouble>
+      </ErrorNotice>
       {data === 'none' && (
         <p class="notice">
           <b>Not there</b>{' '}

@@ -4,7 +4,7 @@ import { getJson, send } from '../api';
 import { groupCharts } from '../charts-of-pages';
 import { countText } from '../display';
 import { useLoaded } from '../loaded';
-import { Confirm, State, Trouble } from '../parts/basics';
+import { Confirm, State, ErrorNotice } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
@@ -42,7 +42,7 @@ export const Groups = (): JSX.Element => {
     <>
       <h1>Groups</h1>
       <p class="lead">Consumers of a group share the partitions of a topic, and go on where the group left off.</p>
-      <Trouble problem={problem} />
+      <ErrorNotice problem={problem} />
       {data?.length === 0 && <p class="empty">There is none yet.</p>}
       {data && data.length > 0 && (
         <div class="scroll" tabIndex={0} role="region" aria-label="Groups">
@@ -128,7 +128,7 @@ export const GroupPage = ({ name }: { name: string }): JSX.Element => {
           <a href={link(['groups'])}>Groups</a> / {name}
         </h1>
       </header>
-      <Trouble problem={problem} />
+      <ErrorNotice problem={problem} />
       {data && (
         <>
           <p>

@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Problem, clockSkewMs, getJson, keyPath } from '../api';
 import { countText, dateText, timeText, valueLine } from '../display';
-import { Trouble } from '../parts/basics';
+import { ErrorNotice } from '../parts/basics';
 import { link, linkWith } from '../route';
 
 interface Version {
@@ -82,13 +82,13 @@ export const HistoryList = ({
   return (
     <section>
       <h3>History</h3>
-      <Trouble problem={problem}>
+      <ErrorNotice problem={problem}>
         <p>
           <button type="button" disabled={busy} onClick={() => void load(pages)}>
             Try again
           </button>
         </p>
-      </Trouble>
+      </ErrorNotice>
       <ol class="history">
         {versions.map((version, i) => (
           <li key={version.offset}>

@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Problem, loginNeeded, logins, send, user } from '../api';
 import { refresh } from '../cluster-state';
-import { Dialog, Trouble } from '../parts/basics';
+import { Dialog, ErrorNotice } from '../parts/basics';
 
 /** Logs in. A cookie authenticates all later requests. @throws (rejects) Problem */
 export const logIn = async (name: string, password: string): Promise<void> => {
@@ -44,7 +44,7 @@ export const Login = (): JSX.Element => {
         <p class="actions">
           <button>Log in</button>
         </p>
-        <Trouble problem={problem} />
+        <ErrorNotice problem={problem} />
       </form>
     </Dialog>
   );

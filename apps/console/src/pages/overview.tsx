@@ -1,16 +1,45 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { getJson, keyPath, send } from '../api';
 import { keyOfText } from '../bytes';
 import { OVERVIEW_CHARTS } from '../charts-of-pages';
-import { checks, cluster, problems, rates, refresh, topics, views } from '../cluster-state';
+import { checks, cluster, problems, rates, refresh, topics, views, type Topic } from '../cluster-state';
 import { countText } from '../display';
-import { BRIEF, writeBriefEntry, writeSampleOrders } from '../first-steps';
-import { Command, Dialog, Problems, Sparkline, State, Trouble } from '../parts/basics';
+import { Command, Dialog, Problems, Sparkline, State, ErrorNotice } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { go, link } from '../route';
 
 const { origin, hostname, port } = location;
+
+const SAMPLE_ORDERS = 300;
+const ITEMS = ['tea', 'rice', 'salt', 'ginger', 'paper', 'ink'];
+
+const ensureTopic = async (name: string, settings: object): Promise<void> => {
+  const { data } = await getJson<{ topics: Topic[] }>('/v1/topics');
+  if (!data.topics.some((topic) => topic.name === name)) await send('POST', '/v1/topics', { name, ...settings });
+};
+
+const EXPIRING_SAMPLE = { view: 'sessions', key: 'ada' };
+
+/** Writes an entry that expires in 30 s to a view with an archive. */
+const writeExpiringEntry = async (idempotencyKey: string): Promise<{ partition: number; offset: number }> => {
+  await ensureTopic(EXPIRING_SAMPLE.view, { view: { archive: true } });
+  const body = JSON.stringify({ user: 'Ada', cart: ['tea', 'rice'] });
+  const path = `${keyPath(EXPIRING_SAMPLE.view, keyOfText(EXPIRING_SAMPLE.key))}&ttl=30s&acks=applied`;
+  return send('PUT', path, body, { 'content-type': 'application/json', 'idempotency-key': idempotencyKey });
+};
+
+/** Writes the events of sample orders: all are placed, some are also paid and sent. */
+const writeSampleOrders = async (idempotencyKey: string): Promise<{ partition: number; lastOffset: number }> => {
+  await ensureTopic('orders', { partitions: 8 });
+  const records = Array.from({ length: SAMPLE_ORDERS }, (_, i) => {
+    const order = { item: ITEMS[i % ITEMS.length], qty: 1 + (i % 5), price: 3.5 + (i % 7) };
+    const steps = ['placed', 'paid', 'sent'].slice(0, 1 + (i % 3));
+    return steps.map((type) => ({ key: `order-${i + 1}`, type, value: { ...order, state: type } }));
+  }).flat();
+  return send('POST', '/v1/topics/orders/records', { records }, { 'idempotency-key': idempotencyKey });
+};
 
 const Connect = ({ onClose }: { onClose: () => void }): JSX.Element => {
   const native = cluster.value?.nodes.find(({ id }) => id === cluster.value?.node)?.addresses['native'];
@@ -38,13 +67,14 @@ export const Overview = (): JSX.Element => {
   const [connecting, setConnecting] = useState(false);
   const write = useWrite();
   /** Returns the click handler of a first step. It refreshes the topics before it navigates, since the target page needs the new topic. */
-  const first = (what: string, work: typeof writeBriefEntry | typeof writeSampleOrders, to: string) => async () => {
-    if (!(await write.run(what, work))) return;
-    await refresh();
-    go(to);
-  };
+  const firstStep =
+    (what: string, work: typeof writeExpiringEntry | typeof writeSampleOrders, to: string) => async () => {
+      if (!(await write.run(what, work))) return;
+      await refresh();
+      go(to);
+    };
   const list = topics.value ?? [];
-  const wrong = (checks.value ?? []).filter(({ ok }) => !ok);
+  const failedChecks = (checks.value ?? []).filter(({ ok }) => !ok);
   const perSecond = list.reduce((sum, { name }) => sum + (rates.value.get(name)?.at(-1) ?? 0), 0);
   const lists = [...rates.value.values()];
   const length = Math.max(0, ...lists.map((values) => values.length));
@@ -56,22 +86,24 @@ export const Overview = (): JSX.Element => {
   return (
     <>
       <h1>Overview</h1>
-      <Trouble problem={problems.value.topics ?? problems.value.views ?? null} />
+      <ErrorNotice problem={problems.value.topics ?? problems.value.views ?? null} />
       <section class="facts" aria-label="Now">
         {checks.value && (
           <div>
-            {wrong.length === 0 ? (
+            {failedChecks.length === 0 ? (
               <b>
                 <State is="good">Ready</State>
               </b>
             ) : (
               <b>
-                <State is="bad">{wrong.length === 1 ? 'One check fails' : `${wrong.length} checks fail`}</State>
+                <State is="bad">
+                  {failedChecks.length === 1 ? 'One check fails' : `${failedChecks.length} checks fail`}
+                </State>
               </b>
             )}
-            {wrong.length === 0
+            {failedChecks.length === 0
               ? `all ${checks.value.length} checks pass`
-              : wrong.map(({ name, detail }) => <span key={name}>{`${name}: ${detail ?? 'fails'}`}</span>)}
+              : failedChecks.map(({ name, detail }) => <span key={name}>{`${name}: ${detail ?? 'fails'}`}</span>)}
           </div>
         )}
         <div>
@@ -95,10 +127,10 @@ export const Overview = (): JSX.Element => {
         <button
           type="button"
           disabled={write.busy}
-          onClick={first(
+          onClick={firstStep(
             'an entry that expires in 30 s',
-            writeBriefEntry,
-            link(['views', BRIEF.view], { key: keyOfText(BRIEF.key) }),
+            writeExpiringEntry,
+            link(['views', EXPIRING_SAMPLE.view], { key: keyOfText(EXPIRING_SAMPLE.key) }),
           )}
         >
           Write an entry that expires in 30 s
@@ -106,7 +138,7 @@ export const Overview = (): JSX.Element => {
         <button
           type="button"
           disabled={write.busy}
-          onClick={first('300 sample orders', writeSampleOrders, link(['topics', 'orders']))}
+          onClick={firstStep('300 sample orders', writeSampleOrders, link(['topics', 'orders']))}
         >
           Load sample orders
         </button>

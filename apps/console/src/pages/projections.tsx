@@ -5,7 +5,7 @@ import { keyOf, keyText } from '../bytes';
 import { problems, refresh, views, type View } from '../cluster-state';
 import { countText, valueLine } from '../display';
 import { useLoaded } from '../loaded';
-import { Command, State, Trouble } from '../parts/basics';
+import { Command, State, ErrorNotice } from '../parts/basics';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
 
@@ -58,7 +58,7 @@ const DeadLetters = ({ view }: { view: View }): JSX.Element => {
       <h2>
         <a href={link(['views', view.view])}>{view.view}</a>: events it could not apply
       </h2>
-      <Trouble problem={problem} />
+      <ErrorNotice problem={problem} />
       {data?.length === 0 && <p class="muted">None.</p>}
       {data && data.length > 0 && (
         <>
@@ -121,7 +121,7 @@ export const Projections = (): JSX.Element => {
     <>
       <h1>Projections</h1>
       <p class="lead">Views that a class of your own makes of a topic’s events.</p>
-      <Trouble problem={problems.value.views ?? null} />
+      <ErrorNotice problem={problems.value.views ?? null} />
       {views.value !== null && list.length === 0 && (
         <div class="empty">
           <p>

@@ -3,7 +3,7 @@ import { getJson, send } from '../api';
 import { views } from '../cluster-state';
 import { countText, dateText, sizeText } from '../display';
 import { useLoaded } from '../loaded';
-import { State, Trouble } from '../parts/basics';
+import { State, ErrorNotice } from '../parts/basics';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
 
@@ -66,7 +66,7 @@ export const Snapshots = ({ name }: { name: string }): JSX.Element => {
         </a>
       </p>
       {write.outcome}
-      <Trouble problem={problem} />
+      <ErrorNotice problem={problem} />
       {data?.length === 0 && <p class="empty">There is none yet.</p>}
       {data && data.length > 0 && (
         <div class="scroll" tabIndex={0} role="region" aria-label="Snapshots">

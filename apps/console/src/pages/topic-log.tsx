@@ -7,7 +7,7 @@ import { logCommands } from '../commands';
 import { countText, dateText, timeText, typedTime, valueLine } from '../display';
 import { textOf } from '../exact-json';
 import { memberAt, parseFilter } from '../filter';
-import { Command, CopyAs, State, Trouble } from '../parts/basics';
+import { Command, CopyAs, State, ErrorNotice } from '../parts/basics';
 import { Rows, tabIndexOf } from '../parts/rows';
 import { useWrite } from '../parts/write';
 import { ROWS_MAX, RecordLog } from '../record-log';
@@ -251,7 +251,7 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
         <CopyAs of={logCommands(log.searchPath(), topic.name, parseFilter(line))} />
       </div>
       {appending && <AppendForm topic={topic.name} onDone={() => setAppending(false)} />}
-      <Trouble problem={log.problem.value}>
+      <ErrorNotice problem={log.problem.value}>
         {log.problem.value?.code === 'offset-out-of-range' ? (
           <p>
             Records you had not seen yet were removed from the log by its retention. “Follow again” goes on with what is
@@ -260,7 +260,7 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
         ) : (
           log.state.value !== 'closed' && <p>What is shown stays, and the log goes on where it was.</p>
         )}
-      </Trouble>
+      </ErrorNotice>
       {missing !== null && opened === null && (
         <p class="notice bad" role="status">
           <b>Record {open}</b> {missing}
@@ -288,7 +288,7 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
               <div
                 role="row"
                 key={row.position}
-                class={`${row.position === open ? 'open' : ''} ${index < log.arrived.value ? 'new' : ''}`}
+                class={`${row.position === open ? 'open' : ''} ${index < log.highlighted.value ? 'new' : ''}`}
               >
                 <span role="cell" class="position">
                   <a

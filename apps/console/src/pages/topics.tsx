@@ -4,7 +4,7 @@ import { send } from '../api';
 import { topicCharts } from '../charts-of-pages';
 import { problems, rates, refresh, topics, type Topic } from '../cluster-state';
 import { countText, sizeText, spanText } from '../display';
-import { Command, Dialog, Facts, Sparkline, Trouble } from '../parts/basics';
+import { Command, Dialog, Facts, Sparkline, ErrorNotice } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { go, link, linkWith, route } from '../route';
@@ -103,7 +103,7 @@ export const Topics = (): JSX.Element => {
           New topic
         </a>
       </p>
-      <Trouble problem={problems.value.topics ?? null} />
+      <ErrorNotice problem={problems.value.topics ?? null} />
       <div class="scroll" tabIndex={0} role="region" aria-label="Topics">
         <table>
           <thead>

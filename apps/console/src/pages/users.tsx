@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { getJson, send, user as loggedIn } from '../api';
 import { dateText } from '../display';
 import { useLoaded } from '../loaded';
-import { Command, Confirm, Copy, Dialog, Trouble } from '../parts/basics';
+import { Command, Confirm, Copy, Dialog, ErrorNotice } from '../parts/basics';
 import { useWrite } from '../parts/write';
 import { logIn } from './login';
 
@@ -14,7 +14,7 @@ interface User {
 }
 
 const RULES = 'read,write orders*\nread *';
-const EXPLAINED =
+const RULES_HELP =
   'One rule a line: read, write, monitor or admin (which includes the others), then topics; without one it is for all of them';
 
 const pathOf = (name: string): string => `/v1/users/${encodeURIComponent(name)}`;
@@ -83,7 +83,7 @@ const UserForm = ({
             spellcheck={false}
             defaultValue={user ? user.allow.join('\n') : isFirst ? 'admin' : RULES}
           />
-          <small>{EXPLAINED}</small>
+          <small>{RULES_HELP}</small>
         </label>
         <p class="actions">
           <button disabled={write.busy}>{user ? 'Save' : 'Add'}</button>
@@ -101,7 +101,7 @@ const logOut = async (): Promise<void> => {
 };
 
 /** An action that the user must confirm. */
-interface Asked {
+interface Confirmation {
   readonly title: string;
   readonly yes: string;
   readonly what: string;
@@ -109,7 +109,7 @@ interface Asked {
   send(): Promise<unknown>;
 }
 
-const endToken = (user: string, id: string): Asked => ({
+const endToken = (user: string, id: string): Confirmation => ({
   title: `End a token of ${user}?`,
   yes: 'End the token',
   what: `Programs that use token ${id} are refused from now on, on open connections, too.`,
@@ -117,7 +117,7 @@ const endToken = (user: string, id: string): Asked => ({
   send: () => send('DELETE', `${pathOf(user)}/tokens/${id}`),
 });
 
-const removeUser = (user: string, isLast: boolean): Asked => ({
+const removeUser = (user: string, isLast: boolean): Confirmation => ({
   title: `Remove ${user}?`,
   yes: `Remove ${user}`,
   what: isLast
@@ -135,7 +135,7 @@ export const Users = (): JSX.Element => {
   const [editing, setEditing] = useState<User | 'new' | null>(null);
   const [token, setToken] = useState<string | null>(null);
   const write = useWrite();
-  const [asked, setAsked] = useState<Asked | null>(null);
+  const [asked, setAsked] = useState<Confirmation | null>(null);
   const act = async (what: string, work: () => Promise<unknown>): Promise<void> => {
     await write.run(what, () => work().then(() => null));
     reload();
@@ -151,9 +151,9 @@ export const Users = (): JSX.Element => {
           </button>
         </p>
       )}
-      <Trouble problem={problem}>
+      <ErrorNotice problem={problem}>
         {problem?.code === 'forbidden' && <p>Only administrators see who else there is.</p>}
-      </Trouble>
+      </ErrorNotice>
       {data && (
         <p class="actions">
           <button type="button" onClick={() => setEditing('new')}>

@@ -1,11 +1,11 @@
 import type { JSX } from 'preact';
-import { Problem, ask, clockSkewMs, getJson, keyPath } from '../api';
+import { Problem, request, clockSkewMs, getJson, keyPath } from '../api';
 import { keyOf, keyOfText, keyText } from '../bytes';
 import { ENTRIES_MAX, SORTED_MAX, useEntries, type ListOrder } from '../entry-list';
 import { lags, problems, views, type View } from '../cluster-state';
 import { countText, dateText, sizeText, spanText, valueLine } from '../display';
 import { useLoaded } from '../loaded';
-import { Command, Sparkline, State, Trouble } from '../parts/basics';
+import { Command, Sparkline, State, ErrorNotice } from '../parts/basics';
 import { Rows, tabIndexOf } from '../parts/rows';
 import type { LogRecord } from '../records';
 import { go, link, linkWith, route } from '../route';
@@ -18,7 +18,7 @@ export const Views = (): JSX.Element => (
     <p class="lead">
       The current value of every key, made from a topic’s log. Reads see every write that was acknowledged before them.
     </p>
-    <Trouble problem={problems.value.views ?? null} />
+    <ErrorNotice problem={problems.value.views ?? null} />
     <div class="scroll" tabIndex={0} role="region" aria-label="Views">
       <table>
         <thead>
@@ -65,10 +65,10 @@ export const Views = (): JSX.Element => (
 );
 
 /** Shows the value that an entry had at a past time, in a row of the list. */
-const Then = ({ view, entryKey, at }: { view: string; entryKey: string; at: string }): JSX.Element => {
+const PastValue = ({ view, entryKey, at }: { view: string; entryKey: string; at: string }): JSX.Element => {
   const { data, problem } = useLoaded(`${view} ${entryKey} ${at}`, async (signal) => {
     try {
-      const response = await ask(`${keyPath(view, entryKey)}&at=${encodeURIComponent(at)}`, { signal });
+      const response = await request(`${keyPath(view, entryKey)}&at=${encodeURIComponent(at)}`, { signal });
       return valueLine({ value: (await response.text()).slice(0, 1000) });
     } catch (error) {
       if (error instanceof Problem && error.code === 'unknown-entry') return 'not there';
@@ -172,7 +172,7 @@ export const ViewPage = ({ name }: { name: string }): JSX.Element => {
       {order === 'expiry' && entries.length >= SORTED_MAX && (
         <p class="muted">Of the first {countText(SORTED_MAX)} keys. The beginning of a key shows others.</p>
       )}
-      <Trouble problem={problem} />
+      <ErrorNotice problem={problem} />
       <div class="split">
         <Rows
           name="Entries"
@@ -216,7 +216,7 @@ export const ViewPage = ({ name }: { name: string }): JSX.Element => {
                   </a>
                 </span>
                 <span role="cell" class="rest">
-                  {at === null ? valueLine(entry) : <Then view={name} entryKey={key} at={at} />}
+                  {at === null ? valueLine(entry) : <PastValue view={name} entryKey={key} at={at} />}
                 </span>
                 <span role="cell" class="time">
                   {entry.expiresAt && at === null ? <Expires at={entry.expiresAt} /> : '–'}

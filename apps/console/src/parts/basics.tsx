@@ -57,13 +57,13 @@ export const Command = ({ text, name = 'Command' }: { text: string; name?: strin
   </div>
 );
 
-const troubleName = ({ outcome, code }: Problem): string => {
+const errorTitle = ({ outcome, code }: Problem): string => {
   if (outcome === 'unknown') return 'Unknown outcome';
   return code === 'forbidden' ? 'Not allowed' : 'Problem';
 };
 
 /** Shows an error, with its children as advice. */
-export const Trouble = ({
+export const ErrorNotice = ({
   problem,
   children,
 }: {
@@ -72,7 +72,7 @@ export const Trouble = ({
 }): JSX.Element | null =>
   problem && (
     <div class="notice bad" role="alert">
-      <b>{troubleName(problem)}</b> {problem.message} <code>{problem.code}</code>
+      <b>{errorTitle(problem)}</b> {problem.message} <code>{problem.code}</code>
       {children}
     </div>
   );

@@ -1,14 +1,14 @@
 import { useSignal, type Signal } from '@preact/signals';
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { Problem, ask } from '../api';
+import { Problem, request } from '../api';
 import { cluster, problems, type Cluster } from '../cluster-state';
 import { figureText, inUtc, sizeText, timeText } from '../display';
 import { mergeHistories, worstOf, type Line, type NodeHistory } from '../history';
 import { useLoaded } from '../loaded';
 import { isDark } from '../theme';
 import type { Plot } from './plot';
-import { Trouble } from './basics';
+import { ErrorNotice } from './basics';
 
 export interface Chart {
   readonly title: string;
@@ -36,7 +36,7 @@ interface Histories {
 /** Loads the last hour of a topic, view or group from all nodes. An empty name stands for the whole cluster. */
 const load = async (of: string, signal: AbortSignal): Promise<Histories> => {
   const askNode = async (node: string): Promise<NodeHistory> =>
-    (await (await ask(`/v1/history?of=${encodeURIComponent(of)}${node}`, { signal })).json()) as NodeHistory;
+    (await (await request(`/v1/history?of=${encodeURIComponent(of)}${node}`, { signal })).json()) as NodeHistory;
   // The process that answers may be a separate gateway, which is none of the nodes.
   const own = await askNode('');
   const others = (cluster.value?.nodes ?? []).filter(({ id }) => id !== own.node);
@@ -231,7 +231,7 @@ const Panel = ({ of: charts, node = null, pick, children }: ChartsProps): JSX.El
           As a table
         </button>
       </header>
-      <Trouble problem={problem ?? drawing.problem} />
+      <ErrorNotice problem={problem ?? drawing.problem} />
       {missing.length > 0 && (
         <p class="notice busy" role="status">
           <b>Incomplete</b> {missing.length === 1 ? 'Node' : 'Nodes'} {missing.join(', ')}{' '}

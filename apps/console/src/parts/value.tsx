@@ -28,12 +28,12 @@ export const prettyText = (item: ShownValue): string => {
 
 /** Shows a value as text, as JSON with every digit, or as hex. A long value is cut; a text can then be expanded. */
 export const Value = ({ of: item }: { of: ShownValue }): JSX.Element => {
-  const [whole, setWhole] = useState(false);
+  const [isExpanded, setExpanded] = useState(false);
   if (item.value === null) return <p class="muted">No value: this record deletes its key.</p>;
   const text = prettyText(item);
   const bytes = bytesOnly(item);
   const size = bytes === undefined ? text.length : sizeOfBase64(bytes);
-  const isCut = !whole && size > SHOWN;
+  const isCut = !isExpanded && size > SHOWN;
   return (
     <>
       <pre class="value" tabIndex={0} aria-label="Value">
@@ -43,7 +43,7 @@ export const Value = ({ of: item }: { of: ShownValue }): JSX.Element => {
         <p>
           {sizeText(size)}, the beginning is shown.{' '}
           {bytes === undefined && (
-            <button type="button" onClick={() => setWhole(true)}>
+            <button type="button" onClick={() => setExpanded(true)}>
               Show all of it
             </button>
           )}

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { Problem } from '../api';
-import { Trouble } from './basics';
+import { ErrorNotice } from './basics';
 
 interface Written {
   readonly partition?: number;
@@ -51,7 +51,7 @@ export const useWrite = (): Write => {
     } catch (error) {
       const problem = error instanceof Problem ? error : new Problem(String(error), 'internal', 0, 'unknown');
       setOutcome(
-        <Trouble problem={problem}>
+        <ErrorNotice problem={problem}>
           {problem.outcome === 'unknown' ? (
             <p>
               It may have taken effect. Trying again is safe: it counts once.{' '}
@@ -62,7 +62,7 @@ export const useWrite = (): Write => {
           ) : (
             <p>Rejected: nothing was changed.</p>
           )}
-        </Trouble>,
+        </ErrorNotice>,
       );
       return false;
     } finally {
