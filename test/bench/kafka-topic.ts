@@ -25,7 +25,7 @@ export const fillKafkaTopic = async (topic: FilledTopic): Promise<void> => {
   await createAnew(seed, name, PARTITIONS, { 'retention.ms': '-1' });
   const brokers = new Brokers({ seeds: [seed], tls: null, sasl: null }, systemScheduler);
   const waiting: KafkaRecord[][] = Array.from({ length: PARTITIONS }, () => []);
-  const under = new Set<Promise<void>>();
+  const inFlight = new Set<Promise<void>>();
   const send = async (partition: number): Promise<void> => {
     const batch = writeBatch({ records: waiting[partition] });
     waiting[partition] = [];
@@ -48,11 +48,11 @@ export const fillKafkaTopic = async (topic: FilledTopic): Promise<void> => {
       const ofPartition = waiting[partition];
       ofPartition.push({ offset: ofPartition.length, timestamp, key, value: VALUE, headers: [] });
       if (ofPartition.length < BATCH_RECORDS) continue;
-      const sending = send(partition).finally(() => under.delete(sending));
-      under.add(sending);
-      if (under.size >= REQUESTS_IN_FLIGHT) await Promise.race(under);
+      const sending = send(partition).finally(() => inFlight.delete(sending));
+      inFlight.add(sending);
+      if (inFlight.size >= REQUESTS_IN_FLIGHT) await Promise.race(inFlight);
     }
-    await Promise.all(under);
+    await Promise.all(inFlight);
     for (const [partition, rest] of waiting.entries()) if (rest.length > 0) await send(partition);
   } finally {
     brokers.close();

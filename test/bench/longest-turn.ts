@@ -179,19 +179,19 @@ export class TurnWatch {
 
   private spentOn({ began, ended, stolenMs }: Turn): LongestTurn {
     const { schedule, machine } = this;
-    const told: Record<string, number> = { 'CPU of all threads': (ended.cpuUs - began.cpuUs) / 1000 };
+    const figures: Record<string, number> = { 'CPU of all threads': (ended.cpuUs - began.cpuUs) / 1000 };
     if (schedule) {
-      told['CPU of its thread'] = (ended.ranNs - began.ranNs) / NS_PER_MS;
-      told['waited for a processor'] = (ended.waitedNs - began.waitedNs) / NS_PER_MS;
+      figures['CPU of its thread'] = (ended.ranNs - began.ranNs) / NS_PER_MS;
+      figures['waited for a processor'] = (ended.waitedNs - began.waitedNs) / NS_PER_MS;
     }
     // This is the steal time of all processors, in the turn or up to STOLEN_EVERY_MS before it.
-    if (machine) told['taken from the machine'] = stolenMs;
-    told['times a thread was switched away from'] = ended.switchedAway - began.switchedAway;
-    told['pages waited for from disk'] = ended.majorFaults - began.majorFaults;
+    if (machine) figures['taken from the machine'] = stolenMs;
+    figures['times a thread was switched away from'] = ended.switchedAway - began.switchedAway;
+    figures['pages waited for from disk'] = ended.majorFaults - began.majorFaults;
     for (const { kind, startMs, ms } of this.collections) {
-      if (startMs >= began.atMs && startMs < ended.atMs) told[kind] = (told[kind] ?? 0) + ms;
+      if (startMs >= began.atMs && startMs < ended.atMs) figures[kind] = (figures[kind] ?? 0) + ms;
     }
-    return Object.fromEntries(Object.entries(told).map(([name, value]) => [`longest turn, ${name}`, value]));
+    return Object.fromEntries(Object.entries(figures).map(([name, value]) => [`longest turn, ${name}`, value]));
   }
 }
 

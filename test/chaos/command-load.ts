@@ -14,7 +14,7 @@ const AGAIN_SHARE = 0.1;
 type Fate = CallResult<CommandResult>;
 
 /** One command with its times and its outcome. */
-interface Done {
+interface CommandRecord {
   readonly key: string;
   readonly value: string;
   readonly invokedAt: number;
@@ -27,8 +27,8 @@ interface Done {
  * `rpush` returns the position at which its unique value must be found in the end.
  */
 export class CommandLoad {
-  readonly counted: Done[] = [];
-  readonly pushed: Done[] = [];
+  readonly counted: CommandRecord[] = [];
+  readonly pushed: CommandRecord[] = [];
   /** Descriptions of repeated commands whose second answer differed from the first. */
   readonly changed: string[] = [];
   repeated = 0;
@@ -71,7 +71,7 @@ export class CommandLoad {
 
   private async operate(
     client: ChaosClient,
-    into: Done[],
+    into: CommandRecord[],
     command: { readonly key: string; readonly op: string; readonly args: readonly string[] },
     value: string,
   ): Promise<void> {
@@ -119,8 +119,8 @@ export const checkCommands = async (load: CommandLoad, client: ChaosClient): Pro
   return findings;
 };
 
-const byKey = (commands: readonly Done[]): Map<string, Done[]> => {
-  const map = new Map<string, Done[]>();
+const byKey = (commands: readonly CommandRecord[]): Map<string, CommandRecord[]> => {
+  const map = new Map<string, CommandRecord[]>();
   for (const command of commands) {
     const list = map.get(command.key);
     if (list) list.push(command);
@@ -130,7 +130,7 @@ const byKey = (commands: readonly Done[]): Map<string, Done[]> => {
 };
 
 /** Checks that acknowledged increments returned distinct numbers in real-time order, and that the final value fits their count. */
-export const checkCounter = (key: string, commands: readonly Done[], end: number): Findings => {
+export const checkCounter = (key: string, commands: readonly CommandRecord[], end: number): Findings => {
   const findings: string[] = [];
   const acknowledged = commands.flatMap(({ fate, invokedAt, returnedAt }) =>
     fate.kind === 'ok' ? [{ number: fate.value.result as number, invokedAt, returnedAt }] : [],
@@ -159,7 +159,7 @@ export const checkCounter = (key: string, commands: readonly Done[], end: number
 };
 
 /** Checks that every acknowledged push is at the position that it returned, that no rejected one is there, and none twice. */
-export const checkList = (key: string, commands: readonly Done[], end: readonly string[] | null): Findings => {
+export const checkList = (key: string, commands: readonly CommandRecord[], end: readonly string[] | null): Findings => {
   const findings: string[] = [];
   const list = end ?? [];
   const places = new Map<string, number>();

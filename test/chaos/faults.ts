@@ -10,7 +10,7 @@ import { RECORD_PARTITIONS, RECORD_TOPIC } from './record-load.js';
 export const READY_MS_MAX = 90_000;
 
 /** Draws a duration in ms between `min` and `max`; a third of that in a quick run. */
-const span = ({ rng, quick }: FaultContext, min: number, max: number): number =>
+const randomMs = ({ rng, quick }: FaultContext, min: number, max: number): number =>
   Math.round((min + randomBelow(rng, max - min)) / (quick ? 3 : 1));
 
 const free = (cluster: ChaosCluster): ChaosNode[] =>
@@ -26,7 +26,7 @@ const leader = async (context: FaultContext): Promise<ChaosNode | null> =>
     ? context.cluster.leader('default', 0)
     : context.cluster.leader(RECORD_TOPIC, randomBelow(context.rng, RECORD_PARTITIONS)))) ?? anyNode(context);
 
-const oftenLeader = async (context: FaultContext): Promise<ChaosNode | null> =>
+const leaderOrAnyNode = async (context: FaultContext): Promise<ChaosNode | null> =>
   randomChance(context.rng, 0.6) ? leader(context) : anyNode(context);
 
 const startAgain = async ({ cluster }: FaultContext, nodes: readonly ChaosNode[]): Promise<void> => {
@@ -36,7 +36,7 @@ const startAgain = async ({ cluster }: FaultContext, nodes: readonly ChaosNode[]
 
 const kill = async (context: FaultContext, node: ChaosNode): Promise<void> => {
   const { say, sleep } = context;
-  const downMs = span(context, 300, 5000);
+  const downMs = randomMs(context, 300, 5000);
   say(`${node.name} (pid ${node.process.pid}) is killed, for ${downMs} ms`);
   await node.process.stop('SIGKILL');
   await sleep(downMs);
@@ -45,7 +45,7 @@ const kill = async (context: FaultContext, node: ChaosNode): Promise<void> => {
 
 const pause = async (context: FaultContext, node: ChaosNode): Promise<void> => {
   const { say, sleep } = context;
-  const pausedMs = span(context, 500, 8000);
+  const pausedMs = randomMs(context, 500, 8000);
   say(`${node.name} (pid ${node.process.pid}) stands still for ${pausedMs} ms`);
   node.process.kill('SIGSTOP');
   try {
@@ -64,8 +64,8 @@ const wakeCutOff = async (context: FaultContext, node: ChaosNode): Promise<void>
   const asleepMs = 3000 + randomBelow(rng, 3000);
   const awakeMs = 1000 + randomBelow(rng, 2000);
   say(`${node.name} (pid ${node.process.pid}) stands still for ${asleepMs} ms and is cut off for ${awakeMs} ms more`);
-  const ways = [...cutOut(context, node), ...cutIn(context, node)];
-  for (const [from, to] of ways) cluster.network.link(from, to).blocked = true;
+  const links = [...cutOut(context, node), ...cutIn(context, node)];
+  for (const [from, to] of links) cluster.network.link(from, to).blocked = true;
   node.process.kill('SIGSTOP');
   try {
     await sleep(asleepMs);
@@ -73,43 +73,43 @@ const wakeCutOff = async (context: FaultContext, node: ChaosNode): Promise<void>
     await sleep(awakeMs);
   } finally {
     node.process.kill('SIGCONT');
-    for (const [from, to] of ways) cluster.network.link(from, to).blocked = false;
+    for (const [from, to] of links) cluster.network.link(from, to).blocked = false;
   }
 };
 
-type Way = readonly [from: number, to: number];
+type Link = readonly [from: number, to: number];
 
 /** Blocks the links for a while. Afterwards their held bytes are delivered, or the connections of the nodes in `resets` are reset. */
-const cut = async (context: FaultContext, ways: readonly Way[], resets: readonly number[]): Promise<void> => {
+const cut = async (context: FaultContext, links: readonly Link[], resets: readonly number[]): Promise<void> => {
   const { cluster, rng, say, sleep } = context;
-  const cutMs = span(context, 1000, 9000);
+  const cutMs = randomMs(context, 1000, 9000);
   const late = randomChance(rng, 0.5);
   say(
-    `cut for ${cutMs} ms: ${ways.map(([from, to]) => `${from}→${to}`).join(' ')}; then what is held ${late ? 'comes late' : 'is lost'}`,
+    `cut for ${cutMs} ms: ${links.map(([from, to]) => `${from}→${to}`).join(' ')}; then what is held ${late ? 'comes late' : 'is lost'}`,
   );
-  for (const [from, to] of ways) cluster.network.link(from, to).blocked = true;
+  for (const [from, to] of links) cluster.network.link(from, to).blocked = true;
   try {
     await sleep(cutMs);
   } finally {
     if (!late) for (const node of resets) cluster.network.reset(node);
-    for (const [from, to] of ways) cluster.network.link(from, to).blocked = false;
+    for (const [from, to] of links) cluster.network.link(from, to).blocked = false;
   }
 };
 
 const others = ({ cluster }: FaultContext, node: ChaosNode): number[] =>
   cluster.nodes.filter((other) => other !== node).map(({ id }) => id);
 
-const cutOut = (context: FaultContext, node: ChaosNode): Way[] => others(context, node).map((id) => [node.id, id]);
-const cutIn = (context: FaultContext, node: ChaosNode): Way[] => others(context, node).map((id) => [id, node.id]);
+const cutOut = (context: FaultContext, node: ChaosNode): Link[] => others(context, node).map((id) => [node.id, id]);
+const cutIn = (context: FaultContext, node: ChaosNode): Link[] => others(context, node).map((id) => [id, node.id]);
 
 const cutPair =
   (bothWays: boolean) =>
   async (context: FaultContext): Promise<boolean> =>
-    withVictim(await oftenLeader(context), async (node) => {
+    withVictim(await leaderOrAnyNode(context), async (node) => {
       const rest = others(context, node);
       const other = rest[randomBelow(context.rng, rest.length)];
-      const there: Way = [node.id, other];
-      const back: Way = [other, node.id];
+      const there: Link = [node.id, other];
+      const back: Link = [other, node.id];
       const one = randomChance(context.rng, 0.5) ? there : back;
       await cut(context, bothWays ? [there, back] : [one], [node.id]);
     });
@@ -156,7 +156,7 @@ const fillNearly = async (context: FaultContext, node: ChaosNode): Promise<void>
   try {
     if (led && !(await refuses(context, before, leads)))
       problem(`${node.name} leads with a nearly full disk and refused no write for ${FULL_NOTICED_MS_MAX} ms`);
-    await sleep(span(context, 1000, 5000));
+    await sleep(randomMs(context, 1000, 5000));
   } finally {
     node.disk!.empty();
   }
@@ -168,7 +168,7 @@ const fillUp = async (context: FaultContext, node: ChaosNode): Promise<void> => 
   say(`${node.name} has a full disk`);
   node.mayEnd = true;
   try {
-    const end = performance.now() + span(context, 2000, 8000);
+    const end = performance.now() + randomMs(context, 2000, 8000);
     while (performance.now() < end) {
       node.disk!.fill(0);
       await sleep(200);
@@ -219,19 +219,19 @@ const flip = async (context: FaultContext): Promise<boolean> => {
 /** Waits until the node is ready and the offline check, which can read a directory in use, finds no damage. */
 const untilRepaired = async ({ cluster, sleep, problem, say }: FaultContext, node: ChaosNode): Promise<void> => {
   let isRepairing = true;
-  const untilDamageIsTold = async (): Promise<void> => {
+  const untilDamageIsReported = async (): Promise<void> => {
     while (isRepairing) {
       const failed = await node.failedChecks();
       if (failed.includes('damaged')) return say(`${node.name} says: ${failed}`);
       await sleep(25);
     }
   };
-  const telling = untilDamageIsTold();
+  const reported = untilDamageIsReported();
   try {
     await cluster.ready(READY_MS_MAX, [node]);
   } finally {
     isRepairing = false;
-    await telling;
+    await reported;
   }
   const countdown = new Countdown(READY_MS_MAX);
   for (;;) {
@@ -260,16 +260,16 @@ interface ClusterStatus {
 }
 
 /** Polls the cluster's status until the condition holds. */
-const untilSo = async (
+const untilStatus = async (
   { cluster, sleep }: FaultContext,
   what: string,
-  isSo: (status: ClusterStatus) => boolean,
+  condition: (status: ClusterStatus) => boolean,
 ): Promise<void> => {
   const countdown = new Countdown(MOVED_MS_MAX);
   for (let last = 'nobody answers'; ; await sleep(200)) {
     try {
       const status = await cluster.nodes[0].getJson<ClusterStatus>('/v1/cluster');
-      if (isSo(status)) return;
+      if (condition(status)) return;
       last = JSON.stringify(status);
     } catch {
       // The next poll tries again.
@@ -294,7 +294,7 @@ const isWhole =
   };
 
 /** Requests a change of a member, and retries until it is accepted. */
-const change = async (
+const changeMember = async (
   { cluster, sleep }: FaultContext,
   method: 'PUT' | 'DELETE' | 'POST',
   path: string,
@@ -326,8 +326,8 @@ const loseDisk = async (context: FaultContext, node: ChaosNode): Promise<void> =
   await node.process.stop('SIGKILL');
   await cluster.joins(node, READY_MS_MAX);
   say(`${node.name} is node ${node.memberId} now; node ${lost} is replaced`);
-  await change(context, 'POST', `${lost}/replace`);
-  await untilSo(context, `replacing node ${lost}`, isWhole(cluster.nodes));
+  await changeMember(context, 'POST', `${lost}/replace`);
+  await untilStatus(context, `replacing node ${lost}`, isWhole(cluster.nodes));
   say(`${node.name} has a copy of everything`);
 };
 
@@ -338,14 +338,14 @@ const drain = async (context: FaultContext, node: ChaosNode): Promise<void> => {
   spare.mayEnd = true;
   await cluster.joins(spare, READY_MS_MAX);
   say(`${spare.name} has joined; ${node.name} is drained`);
-  await change(context, 'PUT', String(node.memberId), { state: 'draining' });
-  await untilSo(context, `draining ${node.name}`, ({ nodes, moves }) => {
+  await changeMember(context, 'PUT', String(node.memberId), { state: 'draining' });
+  await untilStatus(context, `draining ${node.name}`, ({ nodes, moves }) => {
     return moves.length === 0 && nodes.find(({ id }) => id === node.memberId)?.copies === 0;
   });
   say(`${node.name} is empty; ${spare.name} is removed`);
-  await change(context, 'PUT', String(node.memberId), { state: 'up' });
-  await change(context, 'DELETE', String(spare.memberId));
-  await untilSo(context, `removing ${spare.name}`, isWhole(cluster.nodes));
+  await changeMember(context, 'PUT', String(node.memberId), { state: 'up' });
+  await changeMember(context, 'DELETE', String(spare.memberId));
+  await untilStatus(context, `removing ${spare.name}`, isWhole(cluster.nodes));
   await spare.process.stop();
   say(`${node.name} has a copy of everything again`);
 };
@@ -366,18 +366,20 @@ const fault = (
 export const FAULTS: readonly Fault[] = [
   fault('kill -9 of a leader', async (context) => withVictim(await leader(context), (node) => kill(context, node))),
   fault('partition', async (context) =>
-    withVictim(await oftenLeader(context), (node) =>
+    withVictim(await leaderOrAnyNode(context), (node) =>
       cut(context, [...cutOut(context, node), ...cutIn(context, node)], [node.id]),
     ),
   ),
   fault('flipped bytes', flip, { alone: true }),
-  fault('stopped process', async (context) => withVictim(await oftenLeader(context), (node) => pause(context, node))),
+  fault('stopped process', async (context) =>
+    withVictim(await leaderOrAnyNode(context), (node) => pause(context, node)),
+  ),
   fault('leader that wakes up cut off', async (context) =>
     withVictim(await leader(context), (node) => wakeCutOff(context, node)),
   ),
   fault('nearly full disk', onSmallDisk(fillNearly), { alone: true, needsSmallDisk: true }),
   fault('one-way partition, outgoing', async (context) =>
-    withVictim(await oftenLeader(context), (node) => cut(context, cutOut(context, node), [node.id])),
+    withVictim(await leaderOrAnyNode(context), (node) => cut(context, cutOut(context, node), [node.id])),
   ),
   fault(
     'kill -9 of all',
@@ -385,21 +387,21 @@ export const FAULTS: readonly Fault[] = [
       const { cluster, say, sleep } = context;
       say('all nodes are killed at once');
       await Promise.all(cluster.nodes.map(({ process }) => process.stop('SIGKILL')));
-      await sleep(span(context, 300, 2000));
+      await sleep(randomMs(context, 300, 2000));
       await startAgain(context, cluster.nodes);
       return true;
     },
     { alone: true },
   ),
   fault('one-way partition, incoming', async (context) =>
-    withVictim(await oftenLeader(context), (node) => cut(context, cutIn(context, node), [node.id])),
+    withVictim(await leaderOrAnyNode(context), (node) => cut(context, cutIn(context, node), [node.id])),
   ),
   fault('full disk', onSmallDisk(fillUp), { alone: true, needsSmallDisk: true }),
   fault('slow network', async (context) =>
     withVictim(anyNode(context), async (node) => {
       const { cluster, rng, say, sleep } = context;
       const delayMs = 20 + randomBelow(rng, 400);
-      const slowMs = span(context, 2000, 8000);
+      const slowMs = randomMs(context, 2000, 8000);
       say(`everything from and to ${node.name} takes ${delayMs} ms longer, for ${slowMs} ms`);
       const links = others(context, node).flatMap((id) => [
         cluster.network.link(node.id, id),
@@ -421,7 +423,7 @@ export const FAULTS: readonly Fault[] = [
       say(`connections of ${node.name} are reset ${resets} times`);
       for (let i = 0; i < resets; i++) {
         cluster.network.reset(node.id);
-        await sleep(span(context, 200, 1500));
+        await sleep(randomMs(context, 200, 1500));
       }
     }),
   ),
@@ -431,10 +433,10 @@ export const FAULTS: readonly Fault[] = [
     'everybody alone',
     async (context) => {
       const { nodes } = context.cluster;
-      const ways = nodes.flatMap((a) => nodes.filter((b) => a !== b).map((b): Way => [a.id, b.id]));
+      const links = nodes.flatMap((a) => nodes.filter((b) => a !== b).map((b): Link => [a.id, b.id]));
       await cut(
         context,
-        ways,
+        links,
         nodes.map(({ id }) => id),
       );
       return true;

@@ -21,14 +21,15 @@ const COOPERATIVE = 'cooperative';
 const KAFKA_PORT = 5;
 const APPEND_EVERY_MS = 20;
 const RECORDS = 5;
-const LOOK_EVERY_MS = 100;
+const POLL_MS = 100;
 const CALM_MS = 4_000;
 const FROZEN_MS_MAX = 12_000;
 /** Time in which the members must have read all records. */
 const CATCH_UP_MS = 90_000;
 const SHOWN = 10;
 
-const isThere = (program: string, ...args: readonly string[]): boolean => spawnSync(program, args).error === undefined;
+const isInstalled = (program: string, ...args: readonly string[]): boolean =>
+  spawnSync(program, args).error === undefined;
 
 class GroupRun {
   private readonly appended = new Set<string>();
@@ -54,7 +55,7 @@ class GroupRun {
     this.startJava();
     const untilMs = performance.now() + options.minutes * 60_000;
     const appending = this.append(() => performance.now() < untilMs);
-    const looking = this.watch();
+    const watching = this.watch();
     while (performance.now() < untilMs) {
       await this.fault();
       await pause(CALM_MS);
@@ -62,7 +63,7 @@ class GroupRun {
     await appending;
     const lags = await Promise.all(ledgers.map((ledger) => this.catchUp(ledger)));
     stopped.abort();
-    await Promise.all([looking, ...consumers]);
+    await Promise.all([watching, ...consumers]);
     for (const child of this.children) child.kill();
     let problems = 0;
     const verdict = (what: string, found: readonly string[]): void => {
@@ -94,7 +95,7 @@ class GroupRun {
   }
 
   private startKcat(): void {
-    if (!isThere('kcat', '-V')) {
+    if (!isInstalled('kcat', '-V')) {
       this.options.say('kcat is not there: its consumers are left out');
       return;
     }
@@ -124,8 +125,8 @@ class GroupRun {
     child.stderr!.resume();
   }
 
-  private async append(goesOn: () => boolean): Promise<void> {
-    for (let n = 0; goesOn(); n += RECORDS) {
+  private async append(shouldContinue: () => boolean): Promise<void> {
+    for (let n = 0; shouldContinue(); n += RECORDS) {
       const records = Array.from({ length: RECORDS }, (_, i) => ({ key: `k${n + i}`, value: `${n + i}` }));
       const ranges = await this.client.append(TOPIC, records).catch(() => []);
       for (const { partition, firstOffset, lastOffset } of ranges) {
@@ -150,7 +151,7 @@ class GroupRun {
         const group = await this.group(ledger.group).catch(() => null);
         if (group) ledger.look(group);
       }
-      await pause(LOOK_EVERY_MS);
+      await pause(POLL_MS);
     }
   }
 

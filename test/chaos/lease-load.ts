@@ -61,14 +61,14 @@ export class LeaseLoad {
       const key = `lease-${this.next++}`;
       await this.write(client, key, 1);
       if (randomChance(rng, RENEWED_SHARE)) {
-        await this.look(key);
+        await this.readLease(key);
         await this.pause(LEASE_TTL_MS_MAX);
         await this.write(client, key, 2);
       }
       let missing = 0;
       for (let reads = 0; reads < READS_MAX && missing <= READS_AFTER_MAX && this.running; reads++) {
         await this.pause(PAUSE_MS_MAX);
-        if (await this.look(key)) missing++;
+        if (await this.readLease(key)) missing++;
       }
     }
   }
@@ -91,7 +91,7 @@ export class LeaseLoad {
   }
 
   /** Reads a lease, and resolves with true if it was absent. */
-  private async look(key: string): Promise<boolean> {
+  private async readLease(key: string): Promise<boolean> {
     const { readers, rng, statistics } = this.parts;
     const invokedAt = performance.now();
     const result = await readers[randomBelow(rng, readers.length)].read(LEASE_TOPIC, key);

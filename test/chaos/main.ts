@@ -135,7 +135,7 @@ const readOptions = (): ChaosOptions | string => {
   return { minutes, seed, nodes, rate, only, quick, keep, regions, groups, upgradeFrom: values['upgrade-from'] };
 };
 
-const altered = async (node: ChaosNode, topic: string, changes: object): Promise<void> => {
+const alterTopic = async (node: ChaosNode, topic: string, changes: object): Promise<void> => {
   const response = await fetch(node.url(`/v1/topics/${topic}`), {
     method: 'PATCH',
     headers: { 'content-type': 'application/json' },
@@ -195,7 +195,7 @@ class Sleeper {
 }
 
 class ChaosRun {
-  private readonly during: string[] = [];
+  private readonly problemsDuringRun: string[] = [];
   private readonly verdicts = new Verdicts();
   private readonly history = new History();
   private readonly rng: SeededRng;
@@ -212,7 +212,7 @@ class ChaosRun {
 
   readonly problem = (text: string): void => {
     say(`PROBLEM ${text}`);
-    this.during.push(text);
+    this.problemsDuringRun.push(text);
   };
 
   /** Resolves with the number of failed checks. */
@@ -221,7 +221,7 @@ class ChaosRun {
     for (const { process } of cluster.nodes) process.start();
     await cluster.ready(READY_MS_MAX);
     // The log keeps only the records that its view needs.
-    await altered(cluster.nodes[0], 'default', { retention: 'state' });
+    await alterTopic(cluster.nodes[0], 'default', { retention: 'state' });
     if (options.regions > 1) await this.spreadTopics();
     say(`ready: ${cluster.nodes.map(({ name, process }) => `${name} pid ${process.pid}`).join(', ')}`);
     const { native, rest, nest } = await this.connect();
@@ -264,7 +264,7 @@ class ChaosRun {
     });
     if (options.upgradeFrom === '') await this.faults();
     else await this.upgrade();
-    await this.makeGood();
+    await this.healAll();
     say('all faults are over');
     await sleeper.sleep(CALM_MS);
     await Promise.all([keyLoad.stop(), recordLoad.stop(), commandLoad.stop(), leaseLoad.stop()]);
@@ -284,7 +284,7 @@ class ChaosRun {
     while ((await node.getJson<{ readonly home: string | null }>('/v1/cluster')).home === null && !countdown.isOver)
       await this.sleeper.sleep(200);
     const { topics } = await node.getJson<{ readonly topics: readonly { readonly name: string }[] }>('/v1/topics');
-    for (const { name } of topics) await altered(node, name, { spread: true });
+    for (const { name } of topics) await alterTopic(node, name, { spread: true });
   }
 
   /** Connects clients of every protocol for each gateway. A client knows all gateways, and asks its own first. */
@@ -352,7 +352,7 @@ class ChaosRun {
   }
 
   /** Heals all faults that are left. */
-  private async makeGood(): Promise<void> {
+  private async healAll(): Promise<void> {
     const { cluster } = this;
     cluster.network.heal();
     for (const { process, disk } of cluster.nodes) {
@@ -389,7 +389,7 @@ faults      ${counts(this.schedule?.done ?? new Map())}
 longest time without an acknowledged write: ${seconds(statistics.longestPauseMs)}
 by faults   ${durations(statistics.pauses)}
 `);
-    verdicts.report('nothing unexpected while it ran', this.during);
+    verdicts.report('nothing unexpected while it ran', this.problemsDuringRun);
     verdicts.report(`${history.operations} operations on ${history.keys.length} keys are linearizable`, [
       ...unread,
       ...checkHistory(history),
@@ -433,7 +433,7 @@ by faults   ${durations(statistics.pauses)}
   }
 }
 
-const againWith = ({ regions, minutes, seed, nodes, rate, only, quick, upgradeFrom }: ChaosOptions): string =>
+const replayCommand = ({ regions, minutes, seed, nodes, rate, only, quick, upgradeFrom }: ChaosOptions): string =>
   `npm run chaos -- --minutes ${minutes} --seed ${seed} --nodes ${nodes} --rate ${rate}` +
   `${only === '' ? '' : ` --only '${only}'`}${quick ? ' --quick' : ''}${regions === 1 ? '' : ` --regions ${regions}`}${upgradeFrom === '' ? '' : ` --upgrade-from ${upgradeFrom}`}`;
 
@@ -450,7 +450,7 @@ const main = async (): Promise<number> => {
     if (problems > 0) console.log(`\nagain: npm run chaos -- --groups --minutes ${minutes} --seed ${seed}`);
     return problems > 0 ? 1 : 0;
   }
-  const again = againWith(options);
+  const again = replayCommand(options);
   const directory = mkdtempSync(join(tmpdir(), 'tideline-chaos-'));
   say(`seed ${seed}, ${nodes} nodes, ${minutes} minutes, data in ${directory}`);
   const sleeper = new Sleeper();

@@ -57,28 +57,28 @@ export class Schedule {
     private readonly context: FaultContext,
   ) {}
 
-  async run(goOn: () => boolean): Promise<void> {
+  async run(shouldContinue: () => boolean): Promise<void> {
     const { rng, quick, sleep } = this.context;
     const deck = new Deck(this.faults, rng, quick);
-    while (goOn()) {
+    while (shouldContinue()) {
       const first = deck.deal();
       const second = !first.alone && randomChance(rng, SECOND_CHANCE) ? deck.dealSecond() : null;
       const running = [
-        this.one(first).then((done) => {
+        this.runFault(first).then((done) => {
           if (!done) deck.later(first);
         }),
       ];
       if (second) {
         await sleep(randomBelow(rng, quick ? 500 : 2000));
-        running.push(this.one(second).then(() => undefined));
+        running.push(this.runFault(second).then(() => undefined));
       }
       await Promise.all(running);
-      if (goOn()) await sleep(randomBelow(rng, QUIET_MS_MAX) / (quick ? 6 : 1));
+      if (shouldContinue()) await sleep(randomBelow(rng, QUIET_MS_MAX) / (quick ? 6 : 1));
     }
   }
 
   /** Runs one fault. Resolves with false if it is not possible now. */
-  private async one(fault: Fault): Promise<boolean> {
+  private async runFault(fault: Fault): Promise<boolean> {
     const { statistics } = this.context;
     statistics.faultBegins(fault.kind);
     try {

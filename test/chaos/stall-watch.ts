@@ -1,6 +1,6 @@
 import type { AwakeClock } from './awake-clock.js';
 
-const LOOK_EVERY_MS = 100;
+const POLL_MS = 100;
 const STALL_MS_MIN = 2000;
 
 /** Reports stalls of this process, which would otherwise look like long pauses of the cluster. */
@@ -22,7 +22,7 @@ export class StallWatch {
         );
       this.last = now;
       this.cpu = process.cpuUsage();
-    }, LOOK_EVERY_MS);
+    }, POLL_MS);
   }
 
   close(): void {

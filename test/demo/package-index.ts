@@ -103,8 +103,8 @@ export interface PackageIndex {
 
 /** Reads this machine's package index from apt-cache, or else from apt's files; null if there is none. */
 export const readPackageIndex = async (limit: number): Promise<PackageIndex | null> => {
-  const told = await outputOf('apt-cache', ['dumpavail'], limit);
-  if (told !== null && told.length > 0) return { from: 'apt-cache dumpavail', packages: told };
+  const dumped = await outputOf('apt-cache', ['dumpavail'], limit);
+  if (dumped !== null && dumped.length > 0) return { from: 'apt-cache dumpavail', packages: dumped };
   if (!existsSync(LISTS)) return null;
   const packages: Package[] = [];
   for (const name of readdirSync(LISTS).filter((one) => /_Packages(\.\w+)?$/.test(one))) {

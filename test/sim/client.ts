@@ -11,7 +11,7 @@ import type { WriteFate } from './write-ledger.js';
 import { ITSELF } from '../../apps/gateway/src/access/user.js';
 
 /** Time after which a client without an answer tries another gateway, or stops trying. */
-const PATIENCE_MS = 5000;
+const TIMEOUT_MS = 5000;
 const ATTEMPTS_MAX = 4;
 /** Registers get new keys this often, which keeps the search for a linearization small. */
 const KEY_EPOCH_MS = 8000;
@@ -48,7 +48,7 @@ export class Client {
   evicted = 0;
   private written = 0;
   private gets = 0;
-  private looks = 0;
+  private expiringReads = 0;
   private stopped = false;
   private session: SessionState | null = null;
   private producer: { readonly producerId: number; readonly epoch: number; firstNumber: number } | null = null;
@@ -127,9 +127,7 @@ export class Client {
       if ('value' in answer) this.served++;
       done(answer);
     };
-    const cancel = queue.after(PATIENCE_MS, this.owner, () =>
-      end({ error: new TidelineError('timeout', 'no answer') }),
-    );
+    const cancel = queue.after(TIMEOUT_MS, this.owner, () => end({ error: new TidelineError('timeout', 'no answer') }));
     const lost = (): void => end({ error: new TidelineError('connection-lost', 'the connection ended') });
     const answer = (value: Answer<T>): void => network.message(machine.id, this.owner, () => end(value), lost);
     network.message(
@@ -150,28 +148,28 @@ export class Client {
     );
   }
 
-  /** Retries retriable errors through random gateways. `doubt` says that an earlier attempt may have taken effect. */
-  private insist<T>(
+  /** Retries retriable errors through random gateways. `mayHaveApplied` says that an earlier attempt may have taken effect. */
+  private askWithRetries<T>(
     attempts: number,
     run: (gateway: GatewayServices) => Promise<T>,
-    done: (answer: Answer<T>, doubt: boolean) => void,
-    doubt = false,
+    done: (answer: Answer<T>, mayHaveApplied: boolean) => void,
+    mayHaveApplied = false,
   ): void {
     this.ask(run, (answer) => {
       if ('value' in answer || attempts <= 1 || !answer.error.retriable) {
-        done(answer, doubt);
+        done(answer, mayHaveApplied);
         return;
       }
-      const inDoubt = doubt || answer.error.outcome === 'unknown';
+      const isInDoubt = mayHaveApplied || answer.error.outcome === 'unknown';
       this.world.queue.after(randomBelow(this.rng, 200), this.owner, () =>
-        this.insist(attempts - 1, run, done, inDoubt),
+        this.askWithRetries(attempts - 1, run, done, isInDoubt),
       );
     });
   }
 
-  private fateOf(answer: Answer<unknown>, doubt: boolean): WriteFate {
+  private fateOf(answer: Answer<unknown>, mayHaveApplied: boolean): WriteFate {
     if ('value' in answer) return 'acknowledged';
-    return answer.error.outcome === 'rejected' && !doubt ? 'rejected' : 'unknown';
+    return answer.error.outcome === 'rejected' && !mayHaveApplied ? 'rejected' : 'unknown';
   }
 
   /* ---- registers: a key, values that are never repeated, linearizable reads ---- */
@@ -213,11 +211,11 @@ export class Client {
     if (dice < 55) {
       this.written++;
       this.abandon = () => record({ kind: 'delete' }, { kind: 'unknown' });
-      this.insist(
+      this.askWithRetries(
         attempts,
         (gateway) => gateway.writes.delete(ITSELF, THINGS, bytes, null, options),
-        (answer, doubt) => {
-          const fate = this.fateOf(answer, doubt);
+        (answer, mayHaveApplied) => {
+          const fate = this.fateOf(answer, mayHaveApplied);
           if (fate === 'rejected') rejected();
           else record({ kind: 'delete' }, { kind: fate === 'acknowledged' ? 'done' : 'unknown' });
         },
@@ -228,7 +226,7 @@ export class Client {
     const ifAbsent = dice < 70;
     const input: OperationInput = { kind: ifAbsent ? 'put-if-absent' : 'put', value };
     this.abandon = () => record(input, { kind: 'unknown' });
-    this.insist(
+    this.askWithRetries(
       attempts,
       (gateway) =>
         gateway.writes.put(
@@ -243,12 +241,12 @@ export class Client {
           },
           options,
         ),
-      (answer, doubt) => {
+      (answer, mayHaveApplied) => {
         if ('error' in answer && answer.error.code === 'condition-failed') {
           record(input, { kind: 'condition-failed' });
           return;
         }
-        const fate = this.fateOf(answer, doubt);
+        const fate = this.fateOf(answer, mayHaveApplied);
         const offset = 'value' in answer ? answer.value.offset : null;
         ledger.wrote({ topic: THINGS, value, fate, offset, once: true });
         if (fate === 'rejected') rejected();
@@ -294,7 +292,7 @@ export class Client {
     const value = this.value();
     const ttlMs = 200 + randomBelow(this.rng, 4000);
     this.expiring.add(key);
-    this.insist(
+    this.askWithRetries(
       ATTEMPTS_MAX,
       (gateway) =>
         gateway.writes.put(
@@ -304,13 +302,13 @@ export class Client {
           { value: Buffer.from(value, 'latin1'), contentType: null, ttlMs, condition: null },
           { acks: 'quorum', idempotencyKey: key },
         ),
-      (answer, doubt) => {
+      (answer, mayHaveApplied) => {
         if ('value' in answer) {
           expiry.written(key, queue.now);
           removedEntries.wrote(key, value, queue.now);
         }
         const offset = 'value' in answer ? answer.value.offset : null;
-        ledger.wrote({ topic: THINGS, value, fate: this.fateOf(answer, doubt), offset, once: true });
+        ledger.wrote({ topic: THINGS, value, fate: this.fateOf(answer, mayHaveApplied), offset, once: true });
         this.done();
       },
     );
@@ -328,8 +326,8 @@ export class Client {
       return;
     }
     const invokedAt = this.world.queue.now;
-    if (this.world.swarm.archive !== 'none' && this.looks++ % 2 === 0) {
-      this.lookBack(key, invokedAt);
+    if (this.world.swarm.archive !== 'none' && this.expiringReads++ % 2 === 0) {
+      this.readWithRemoved(key, invokedAt);
       return;
     }
     this.ask(
@@ -344,7 +342,7 @@ export class Client {
   }
 
   /** Reads an entry that may have expired. */
-  private lookBack(key: string, invokedAt: number): void {
+  private readWithRemoved(key: string, invokedAt: number): void {
     const { expiry, removedEntries, queue } = this.world;
     this.ask(
       (gateway) => gateway.reads.getOrRemoved(ITSELF, THINGS, Buffer.from(key), { kind: 'linearizable' }),
@@ -368,7 +366,7 @@ export class Client {
       args.map((arg) => Buffer.from(arg)),
     );
     const idempotencyKey = `l${this.number}/${this.written++}`;
-    this.insist(
+    this.askWithRetries(
       ATTEMPTS_MAX,
       (gateway) => gateway.writes.command(ITSELF, THINGS, Buffer.from(key), op, idempotencyKey),
       () => this.done(),
@@ -381,7 +379,7 @@ export class Client {
     const { world } = this;
     const { key, op } = this.typedCommand();
     const idempotencyKey = `o${this.number}/${this.written++}`;
-    this.insist(
+    this.askWithRetries(
       ATTEMPTS_MAX,
       (gateway) => gateway.writes.command(ITSELF, THINGS, key, op, idempotencyKey),
       (answer) => {
@@ -427,7 +425,7 @@ export class Client {
     const { key } = commands.pop()!;
     const conditions = [{ key, condition: { kind: randomBelow(rng, 2) === 0 ? 'absent' : 'present' } as const }];
     const idempotencyKey = `t${this.number}/${this.written++}`;
-    this.insist(
+    this.askWithRetries(
       ATTEMPTS_MAX,
       (gateway) => gateway.writes.transaction(ITSELF, THINGS, { conditions, commands }, idempotencyKey),
       (answer) => {
@@ -461,11 +459,11 @@ export class Client {
     const values = Array.from({ length: 1 + randomBelow(this.rng, 3) }, () => this.value());
     const records = values.map((value) => this.event(value));
     const idempotencyKey = randomChance(this.rng, 0.4) ? `a${this.number}/${this.written}` : null;
-    this.insist(
+    this.askWithRetries(
       idempotencyKey === null ? 1 : ATTEMPTS_MAX,
       (gateway) => gateway.writes.append(ITSELF, EVENTS, records, { acks: 'quorum', idempotencyKey }),
-      (answer, doubt) => {
-        const fate = this.fateOf(answer, doubt);
+      (answer, mayHaveApplied) => {
+        const fate = this.fateOf(answer, mayHaveApplied);
         for (const [i, value] of values.entries()) {
           const offset =
             'value' in answer && fate === 'acknowledged' ? answer.value.partitions[0].firstOffset + i : null;
@@ -497,11 +495,11 @@ export class Client {
       const records = values.map((value) => this.event(value));
       const numbered = { ...producer, createTime: 1_700_000_000_000 };
       producer.firstNumber += records.length;
-      this.insist(
+      this.askWithRetries(
         ATTEMPTS_MAX,
         (gateway) => gateway.producers.append(ITSELF, this.world.events, records, numbered),
-        (answer, doubt) => {
-          const fate = this.fateOf(answer, doubt);
+        (answer, mayHaveApplied) => {
+          const fate = this.fateOf(answer, mayHaveApplied);
           for (const [i, value] of values.entries()) {
             const offset = 'value' in answer ? answer.value.firstOffset + i : null;
             this.world.ledger.wrote({ topic: EVENTS, value, fate, offset, once: true });
@@ -543,9 +541,9 @@ export class Client {
     const offsets: Offset[] = [];
     let doubted = twice;
     let last: Answer<{ firstOffset: Offset }> | null = null;
-    const ended = (answer: Answer<{ firstOffset: Offset }>, doubt: boolean): void => {
+    const ended = (answer: Answer<{ firstOffset: Offset }>, mayHaveApplied: boolean): void => {
       if ('value' in answer) offsets.push(answer.value.firstOffset);
-      doubted ||= doubt;
+      doubted ||= mayHaveApplied;
       last = answer;
       if (--open > 0) return;
       this.world.exactlyOnce.answeredTwice(`session ${session.id} sequence ${sequence}`, offsets);
@@ -556,8 +554,8 @@ export class Client {
       if (fate !== 'acknowledged') this.session = null;
       this.done();
     };
-    this.insist(ATTEMPTS_MAX, run, ended);
-    if (twice) this.insist(ATTEMPTS_MAX, run, ended);
+    this.askWithRetries(ATTEMPTS_MAX, run, ended);
+    if (twice) this.askWithRetries(ATTEMPTS_MAX, run, ended);
   }
 }
 

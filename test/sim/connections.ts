@@ -29,7 +29,7 @@ const lost = (address: string, why: string, outcome: 'unknown' | 'rejected' = 'u
   new TidelineError('connection-lost', `${address}: ${why}`, { outcome });
 
 /** A socket that listens. */
-interface Door {
+interface ListeningSocket {
   readonly process: ProcessTransport;
   readonly hello: Hello;
   readonly handler: ConnectionHandler;
@@ -40,7 +40,7 @@ interface Door {
  * breaks. One-way messages may be lost, duplicated and reordered, except that a connection's first arrives first.
  */
 export class Connections {
-  readonly doors = new Map<string, Door>();
+  readonly doors = new Map<string, ListeningSocket>();
   readonly open = new Set<ConnectionEnd>();
 
   constructor(
@@ -86,7 +86,7 @@ export class ProcessTransport implements Transport {
   ): Promise<Listener> {
     const { doors, open } = this.connections;
     const address = `${host}:${port}`;
-    const door: Door = { process: this, hello, handler };
+    const door: ListeningSocket = { process: this, hello, handler };
     doors.set(address, door);
     const close = (): Promise<void> => {
       if (doors.get(address) === door) doors.delete(address);
@@ -126,14 +126,14 @@ export class ProcessTransport implements Transport {
     };
     const fail = (why: string): void => finish(lost(address, why, 'rejected'), null);
     const cancelTimeout = queue.after(timeoutMs, this.owner, () => fail('no hello in time'));
-    const giveUp = (): void => {
+    const cancelDial = (): void => {
       isOver = true;
       cancelTimeout();
     };
     const door = doors.get(address);
     if (door === undefined) {
       queue.after(REFUSED_MS, this.owner, () => fail('nobody listens there'));
-      return giveUp;
+      return cancelDial;
     }
     const there = door.process;
     const broken = (): void => fail('the connection broke');
@@ -161,7 +161,7 @@ export class ProcessTransport implements Transport {
       },
       broken,
     );
-    return giveUp;
+    return cancelDial;
   }
 }
 
@@ -178,7 +178,7 @@ class ConnectionEnd implements Connection {
   reason: TidelineError | null = null;
   other!: ConnectionEnd;
   private hasPosted = false;
-  private hasHeard = false;
+  private hasReceivedPost = false;
   /** The close listeners, including those of calls and streams in flight. */
   private readonly listeners = new Set<(error: TidelineError | null) => void>();
 
@@ -279,12 +279,12 @@ class ConnectionEnd implements Connection {
     const arrive = (): void => other.handler?.post(method, Buffer.from(bytes), other);
     if (this.hasPosted) {
       network.frame(process.owner, other.process.owner, () => {
-        if (other.isOpen && other.hasHeard) arrive();
+        if (other.isOpen && other.hasReceivedPost) arrive();
       });
     } else {
       this.hasPosted = true;
       this.send(() => {
-        other.hasHeard = true;
+        other.hasReceivedPost = true;
         arrive();
       });
     }
@@ -307,8 +307,8 @@ class ConnectionEnd implements Connection {
     if (!this.isOpen) return;
     const { other, process } = this;
     const { network } = process.connections;
-    const tell = (): void => other.end(error);
-    network.message(process.owner, other.process.owner, tell, () => other.endSoon(error));
+    const notifyPeer = (): void => other.end(error);
+    network.message(process.owner, other.process.owner, notifyPeer, () => other.endSoon(error));
     // A peer that is still dialling fails with this reason, even before the close reaches it.
     if (error !== null) other.reason = error;
     this.isOpen = false;

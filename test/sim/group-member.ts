@@ -8,7 +8,7 @@ import { THINGS } from './place.js';
 import type { World } from './world.js';
 
 const GROUP = 'workers';
-const PATIENCE_MS = 1500;
+const TIMEOUT_MS = 1500;
 const THINK_MS = 120;
 const TIMES = { sessionTimeoutMs: 2000, rebalanceTimeoutMs: 2000 };
 
@@ -31,16 +31,16 @@ export class GroupMember {
 
   start(): void {
     this.later(THINK_MS, () => this.join());
-    if (this.number === 1) this.look();
+    if (this.number === 1) this.pollOffsets();
   }
 
   /** Polls the committed offsets. Only the first member does so. */
-  private look(): void {
+  private pollOffsets(): void {
     this.ask(
       (gateway) => gateway.groups.store.offsets(GROUP),
       (answer) => {
         if (!(answer instanceof TidelineError)) this.checker.reads(answer);
-        this.later(THINK_MS, () => this.look());
+        this.later(THINK_MS, () => this.pollOffsets());
       },
     );
   }
@@ -51,7 +51,7 @@ export class GroupMember {
 
   private ask<T>(run: (gateway: GatewayServices) => Promise<T>, done: (answer: T | TidelineError) => void): void {
     const { world, owner, rng } = this;
-    ask({ world, owner, rng, patienceMs: PATIENCE_MS }, ({ gateway }) => gateway && run(gateway), done);
+    ask({ world, owner, rng, patienceMs: TIMEOUT_MS }, ({ gateway }) => gateway && run(gateway), done);
   }
 
   private join(): void {
@@ -87,7 +87,7 @@ export class GroupMember {
     // A silent member's session expires without its knowledge.
     const pauseMs = randomBelow(this.rng, 100) === 0 ? 3 * TIMES.sessionTimeoutMs : THINK_MS;
     this.later(pauseMs, () => {
-      const speaker = { group: GROUP, member: this.name, generation: this.generation };
+      const identity = { group: GROUP, member: this.name, generation: this.generation };
       const mayCommit = this.partitions.length > 0 && randomBelow(this.rng, 3) > 0;
       const { partition } = this.partitions[randomBelow(this.rng, Math.max(1, this.partitions.length))] ?? {};
       const offset = this.world.queue.events * 100 + this.number;
@@ -97,8 +97,8 @@ export class GroupMember {
       this.ask(
         async (gateway) => {
           const members = await gateway.groups.membersOf(ITSELF, GROUP);
-          if (!mayCommit) return members.heartbeat(speaker);
-          return members.commit({ ...speaker, offsets: [{ topic: THINGS, partition: partition!, offset }] });
+          if (!mayCommit) return members.heartbeat(identity);
+          return members.commit({ ...identity, offsets: [{ topic: THINGS, partition: partition!, offset }] });
         },
         (answer) => {
           if (!(answer instanceof TidelineError)) committed();

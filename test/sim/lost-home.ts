@@ -182,7 +182,7 @@ export class LostHome {
   readonly checker = new RecoveryChecker();
   private written = 0;
   /** The time at which the network was finally healed; 0 until then. */
-  private wholeSinceMs = 0;
+  private healedAtMs = 0;
   private isRecovering = false;
   /** Whether the clients have stopped writing. */
   private hasEnded = false;
@@ -211,7 +211,7 @@ export class LostHome {
     return this.nodes.filter(({ region }) => region === HOME);
   }
 
-  private get left(): HomeNode[] {
+  private get survivors(): HomeNode[] {
     return this.nodes.filter(({ region }) => region !== HOME);
   }
 
@@ -263,7 +263,7 @@ export class LostHome {
     for (const node of this.home) this.after(backMs + this.between(0, 1000), () => node.start());
     this.runUntil(() => false, backMs + 10_000);
     this.network.heal();
-    this.wholeSinceMs = queue.now;
+    this.healedAtMs = queue.now;
     for (const node of this.nodes) node.start();
     this.runUntil(() => !this.isRecovering, ATTEMPT_TIMEOUT_MS);
     must(!this.isRecovering, 43, 'the others do not go on without the lost region');
@@ -338,7 +338,7 @@ export class LostHome {
   private recover(): void {
     const { trace, checker, queue } = this;
     this.isRecovering = true;
-    const up = this.left.filter(({ log }) => log !== null);
+    const up = this.survivors.filter(({ log }) => log !== null);
     const asked = up[randomBelow(this.rng, Math.max(1, up.length))];
     let isOver = false;
     const end = (then: () => void): void => {
@@ -374,7 +374,7 @@ export class LostHome {
 
   /** Crashes a surviving node during the recovery. */
   private interrupt(): void {
-    const node = this.left[randomBelow(this.rng, this.left.length)];
+    const node = this.survivors[randomBelow(this.rng, this.survivors.length)];
     this.trace.note(`node ${node.id} loses power`);
     node.crash();
     this.after(this.between(100, 2500), () => node.start());
@@ -395,7 +395,7 @@ export class LostHome {
 
   /** Cuts the old home off from some of the surviving nodes. */
   private cutOff(): void {
-    const hidden = this.left.filter(() => randomChance(this.rng, 0.7));
+    const hidden = this.survivors.filter(() => randomChance(this.rng, 0.7));
     this.trace.note(`region ${HOME} does not hear nodes ${hidden.map(({ id }) => id).join(' ')}`);
     for (const { id } of this.home)
       for (const other of hidden) {
@@ -407,7 +407,7 @@ export class LostHome {
   /** Whether the node has been running on a healed network for long enough to have met its peers. */
   haveMet(node: HomeNode): boolean {
     const { now } = this.queue;
-    return this.wholeSinceMs > 0 && now - Math.max(this.wholeSinceMs, node.upSinceMs) > MEETING_MS;
+    return this.healedAtMs > 0 && now - Math.max(this.healedAtMs, node.upSinceMs) > MEETING_MS;
   }
 
   /** Compares the leaders' final logs with all acknowledged writes. */

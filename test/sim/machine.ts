@@ -375,8 +375,8 @@ export class Machine {
       holds: ['log', 'views'],
       say: (message) => this.note(message),
       onFatal: (error) => this.endFatally(error),
-      onRefused: (error) => this.endRefused(error),
-      onDamage: (group, state, error) => this.hearDamage(group, state, error),
+      onRefused: (error) => this.handleRejection(error),
+      onDamage: (group, state, error) => this.handleDamage(group, state, error),
       openLog: (place) => this.logs.open(place),
       scale: {
         log: { preallocateFirstBytes: 4096, preallocateBytes: 8192, indexIntervalBytes: 2048 },
@@ -427,7 +427,7 @@ export class Machine {
   }
 
   /** Ends the process of a rejected node that was removed or rolled back. A node with a new disk keeps running, and must be ignored. */
-  private endRefused({ code, details, message }: TidelineError): void {
+  private handleRejection({ code, details, message }: TidelineError): void {
     must(
       code === 'directory-foreign' && details['level'] === undefined,
       33,
@@ -437,7 +437,7 @@ export class Machine {
     else if (details['outdated'] === this.id) this.endOutdated();
   }
 
-  private hearDamage(group: GroupId, state: string, error?: TidelineError): void {
+  private handleDamage(group: GroupId, state: string, error?: TidelineError): void {
     const { world } = this;
     this.damaged(error?.message ?? `damage ${state}`);
     // A log under repair does not count for a quorum.

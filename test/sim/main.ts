@@ -40,7 +40,7 @@ const reject = (message: string): never => {
   process.exit(2);
 };
 
-const whole = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): number | null => {
+const integerOption = (name: 'seed' | 'seeds' | 'from' | 'minutes' | 'nodes'): number | null => {
   const text = options[name];
   if (text === undefined) return null;
   return /^\d{1,10}$/.test(text) ? Number(text) : reject(`--${name} is a whole number`);
@@ -56,7 +56,7 @@ const { SCENARIOS, isScenarioName } = (await import(
   join(program, 'scenarios', 'index.js')
 )) as typeof import('./scenarios/index.js');
 if (copy !== null) rmSync(copy, { recursive: true });
-const nodes = whole('nodes');
+const nodes = integerOption('nodes');
 if (nodes !== null && (nodes < 1 || nodes > NODES_MAX)) reject(`--nodes is 1 to ${NODES_MAX}`);
 if (scenario !== undefined && scenario !== 'all' && !isScenarioName(scenario))
   reject(`scenarios: all, ${Object.keys(SCENARIOS).join(', ')}`);
@@ -78,16 +78,16 @@ const commit = (): string => {
 };
 
 /** Scenarios that are played in turn with each seed; undefined stands for a run with random faults. */
-const stories = scenario === 'all' ? Object.keys(SCENARIOS) : [scenario];
+const scenarioNames = scenario === 'all' ? Object.keys(SCENARIOS) : [scenario];
 
-const replay = (seed: number, story: string | undefined): string =>
-  `npm run sim -- --seed ${seed}${nodes === null ? '' : ` --nodes ${nodes}`}${mutant === undefined ? '' : ` --mutant ${mutant}`}${story === undefined ? '' : ` --scenario ${/^[\w-]+$/.test(story) ? story : JSON.stringify(story)}`}`;
+const replay = (seed: number, scenarioName: string | undefined): string =>
+  `npm run sim -- --seed ${seed}${nodes === null ? '' : ` --nodes ${nodes}`}${mutant === undefined ? '' : ` --mutant ${mutant}`}${scenarioName === undefined ? '' : ` --scenario ${/^[\w-]+$/.test(scenarioName) ? scenarioName : JSON.stringify(scenarioName)}`}`;
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
 };
 
-const report = (result: RunResult, story: string | undefined): void => {
+const report = (result: RunResult, scenarioName: string | undefined): void => {
   const { failure, seed } = result;
   if (failure === null) return;
   print('');
@@ -95,7 +95,7 @@ const report = (result: RunResult, story: string | undefined): void => {
   print('');
   print(`seed ${seed}, commit ${commit()}${mutant === undefined ? '' : `, mutant ${mutant}`}`);
   print(failure.invariant === 0 ? `failed: ${failure.message}` : `invariant ${failure.invariant}: ${failure.message}`);
-  print(`again: ${replay(seed, story)}`);
+  print(`again: ${replay(seed, scenarioName)}`);
 };
 
 const main = (): void => {
@@ -103,12 +103,12 @@ const main = (): void => {
   process.on('unhandledRejection', (error) => {
     if (!(error instanceof Violation)) throw error;
   });
-  const only = whole('seed');
+  const only = integerOption('seed');
   // Thousands of errors are ordinary answers here, and their stacks matter only in a replay.
   if (only === null) Error.stackTraceLimit = 0;
-  const from = only ?? whole('from') ?? 1;
-  const minutes = whole('minutes');
-  const count = only === null ? (whole('seeds') ?? (minutes === null ? 1 : Number.MAX_SAFE_INTEGER)) : 1;
+  const from = only ?? integerOption('from') ?? 1;
+  const minutes = integerOption('minutes');
+  const count = only === null ? (integerOption('seeds') ?? (minutes === null ? 1 : Number.MAX_SAFE_INTEGER)) : 1;
   const startedMs = performance.now();
   let runs = 0;
   let twice = 0;
@@ -122,9 +122,12 @@ const main = (): void => {
   const hashes: string[] = [];
   let last: RunResult | null = null;
   const next = (turn: number): void => {
-    const seed = from + Math.floor(turn / stories.length);
-    const story = stories[turn % stories.length];
-    if (turn === count * stories.length || (minutes !== null && performance.now() - startedMs > minutes * 60_000)) {
+    const seed = from + Math.floor(turn / scenarioNames.length);
+    const scenarioName = scenarioNames[turn % scenarioNames.length];
+    if (
+      turn === count * scenarioNames.length ||
+      (minutes !== null && performance.now() - startedMs > minutes * 60_000)
+    ) {
       summarize();
       return;
     }
@@ -132,7 +135,7 @@ const main = (): void => {
       runSeed(seed, {
         ...(nodes === null ? {} : { nodes }),
         ...(mutant === undefined ? {} : { mutant: mutant as keyof typeof MUTANTS }),
-        ...(story === undefined ? {} : { script: SCENARIOS[story as keyof typeof SCENARIOS] }),
+        ...(scenarioName === undefined ? {} : { script: SCENARIOS[scenarioName as keyof typeof SCENARIOS] }),
       });
     let result = run();
     if (result.failure === null && seed % TWICE_EVERY === 0) {
@@ -151,7 +154,7 @@ const main = (): void => {
     for (const [what, times] of Object.entries(result.coverage)) coverage[what] = (coverage[what] ?? 0) + times;
     if (result.failure !== null) {
       failures++;
-      report(result, story);
+      report(result, scenarioName);
       if (!options['keep-going']) {
         summarize();
         return;

@@ -10,7 +10,7 @@ import { SCRIPTED_PREFIX, SHELVES } from './checkers/scripts.js';
 import { textOfScript, type ScriptKeys } from './simulated-redis.js';
 import type { World } from './world.js';
 
-const PATIENCE_MS = 5000;
+const TIMEOUT_MS = 5000;
 
 /** A Redis client that sends scripts to one node after the other. */
 export class ScriptClient {
@@ -43,10 +43,10 @@ export class ScriptClient {
       count: keyOf('count', randomChance(rng, 0.1) ? randomBelow(rng, partitions) : partition),
       stream: keyOf('stream'),
     };
-    const isSent = randomChance(rng, 0.5);
+    const isForwarded = randomChance(rng, 0.5);
     ask(
-      { world, owner: this.owner, rng, patienceMs: PATIENCE_MS },
-      ({ redis }) => redis && this.run(redis, name, keys, isSent),
+      { world, owner: this.owner, rng, patienceMs: TIMEOUT_MS },
+      ({ redis }) => redis && this.run(redis, name, keys, isForwarded),
       (answer) => {
         if (!(answer instanceof TidelineError)) world.scripts.answered(partition, name, answer);
         this.start();
@@ -55,14 +55,16 @@ export class ScriptClient {
   }
 
   /**
-   * Returns the reply as the client gets it. With `isSent` the script is forwarded to the partition's leader.
+   * Returns the reply as the client gets it. With `isForwarded` the script is forwarded to the partition's leader.
    * Otherwise the receiving node runs it, as it does when it knows no leader.
    */
-  private async run(redis: RedisServer, name: string, keys: ScriptKeys, isSent: boolean): Promise<string> {
+  private async run(redis: RedisServer, name: string, keys: ScriptKeys, isForwarded: boolean): Promise<string> {
     const session = new RedisSession(0, redis, NOBODY);
     const words = [textOfScript, '1', keys.shelf, name, keys.count, keys.stream].map((word) => Buffer.from(word));
     const plan = redis.commands.get('eval')!.plan(words, session) as ScriptPlan;
-    const reply = await (isSent ? redis.execute(plan, session) : redis.scripts.run(plan.job, plan.keys, null, session));
+    const reply = await (isForwarded
+      ? redis.execute(plan, session)
+      : redis.scripts.run(plan.job, plan.keys, null, session));
     session.end();
     const writer = new ByteWriter(64);
     writeReply(writer, reply, 2);

@@ -70,7 +70,7 @@ const BARRIER_MS = 20;
 const ARCHIVE_ANSWER_MS = 5000;
 
 /** Runs a check within a promise reaction. A violation is caught here, and still ends the run: see rethrowViolation. */
-const noting = (check: () => void): void => {
+const checkInPromise = (check: () => void): void => {
   try {
     check();
   } catch (error) {
@@ -134,7 +134,7 @@ export class World {
   ) {
     this.network = new Network(this.queue, rng.fork(), swarm);
     this.expiry = new ExpiryChecker(swarm.everyMs.diskFull > 0);
-    this.connections = new Connections(this.queue, this.network, (...posted) => this.lookAtPosted(...posted));
+    this.connections = new Connections(this.queue, this.network, (...posted) => this.observePeerFrame(...posted));
     this.firstVoters = Array.from({ length: swarm.voters }, (_, i) => asNodeId(i + 1));
     const copies = swarm.copies === 'all' ? (swarm.voters >= 5 ? 5 : 3) : swarm.copies;
     this.topics = [
@@ -202,7 +202,7 @@ export class World {
     if (swarm.copies === 'all') this.spreadEverywhere();
   }
 
-  private lookAtPosted(from: NodeId, to: NodeId, method: number, payload: Buffer): void {
+  private observePeerFrame(from: NodeId, to: NodeId, method: number, payload: Buffer): void {
     if (method !== peerServiceV1.raftMessages.method) return;
     this.trace.mix(payload.length ^ (from << 24) ^ (to << 28));
     decodePeerFrame(payload, { from, to }, (group, message) => {
@@ -242,14 +242,14 @@ export class World {
   /** Places a copy of each partition on every node, so that any node can be made a voter by hand. */
   private spreadEverywhere(): void {
     const leader = this.leader(META_GROUP)?.group(META_GROUP);
-    const missing = this.placesOfSome;
+    const missing = this.missingPlacements;
     if (missing.length > 0) leader?.append(encodeBatch(missing, { createTime: 0 }), {}, () => undefined);
     if (missing.length === 0 && this.topicFolders.places.has(this.events.group)) return;
     this.queue.after(SAMPLE_MS, 0, () => this.spreadEverywhere());
   }
 
   /** The metadata records that add the missing nodes to the places of the permanent topics. */
-  private get placesOfSome(): RecordInput[] {
+  private get missingPlacements(): RecordInput[] {
     const voters = this.machines.map(({ id }) => id);
     return [...this.things, this.events].flatMap(({ group }) => {
       const place = this.topicFolders.places.get(group);
@@ -367,30 +367,30 @@ export class World {
       this.bounds.files(machine.id, machine.disk.openFiles);
       for (const { group, node } of machine.replicas) this.bounds.group(node, group.status());
       void views.stats().then((all) => {
-        for (const view of all) this.look(machine, view);
+        for (const view of all) this.checkView(machine, view);
       });
-      this.readAgain(machine);
+      this.checkFreshReads(machine);
     }
-    this.readElsewhere();
+    this.checkMonotonicReads();
     this.queue.after(SAMPLE_MS, 0, () => this.sample());
   }
 
   /** Makes one client's stale reads through a random gateway. */
-  private readElsewhere(): void {
+  private checkMonotonicReads(): void {
     const { up, travellers } = this;
     if (up.length === 0) return;
     const { id, gateway } = up[this.rng.nextU32() % up.length];
     for (const { partition } of this.things) {
       const after = asOffset(travellers.offsetOf(partition));
       void gateway?.reads.get(ITSELF, THINGS, Buffer.from(this.probes[partition]), { kind: 'stale', after }).then(
-        ({ position }) => noting(() => travellers.answered(partition, after, position, id)),
+        ({ position }) => checkInPromise(() => travellers.answered(partition, after, position, id)),
         () => undefined,
       );
     }
   }
 
   /** Reads a key of every partition through one machine's gateway. */
-  private readAgain({ id, life, gateway }: Machine): void {
+  private checkFreshReads({ id, life, gateway }: Machine): void {
     const isBounded = this.rng.nextU32() % 2 === 0;
     for (const { group, partition } of this.things) {
       const key = Buffer.from(this.probes[partition]);
@@ -399,19 +399,19 @@ export class World {
         ? ({ kind: 'bounded', maxLagMs: LAG_MS_MAX } as const)
         : ({ kind: 'stale' } as const);
       void gateway?.reads.get(ITSELF, THINGS, key, consistency).then(
-        ({ position }) => noting(() => check(position.offset)),
+        ({ position }) => checkInPromise(() => check(position.offset)),
         () => undefined,
       );
     }
   }
 
-  private look(machine: Machine, { topic, partitions }: ViewStats): void {
+  private checkView(machine: Machine, { topic, partitions }: ViewStats): void {
     // The topic of the consumer groups is checked through the answers to their members.
     if (topic !== EVENTS && topic !== THINGS) return;
     for (const stats of partitions) {
       const { group } = topic === EVENTS ? this.events : this.things[stats.partition];
       const reference = topic === EVENTS ? this.limited! : this.references.get(group)!;
-      noting(() => {
+      checkInPromise(() => {
         this.durableReads.host(machine.id, this.record(group), stats);
         this.equalDigests.host(machine.id, reference, stats);
       });
@@ -424,7 +424,7 @@ export class World {
       if (machine.isOutcast) for (const replica of machine.replicas) this.keptAcknowledgements.outcast(replica);
       if (machine.unusable !== null) continue;
       for (const reference of this.references.values()) this.compare(machine, reference);
-      if (this.swarm.archive !== 'none') this.lookBack(machine);
+      if (this.swarm.archive !== 'none') this.checkRemovedEntries(machine);
     }
     // The reads above need time, more of it if they ask the archive.
     this.run(this.swarm.archive === 'none' ? 1 : ARCHIVE_ANSWER_MS);
@@ -435,7 +435,7 @@ export class World {
   }
 
   /** Checks that a host that has applied the whole log finds every expired entry, in memory or in its archive. */
-  private lookBack(machine: Machine): void {
+  private checkRemovedEntries(machine: Machine): void {
     const { views } = machine;
     for (const text of views === null ? [] : this.removedEntries.keys()) {
       const key = Buffer.from(text);

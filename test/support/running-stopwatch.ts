@@ -1,6 +1,6 @@
 import { AwakeClock } from '../chaos/awake-clock.js';
 
-const LOOK_EVERY_MS = 50;
+const POLL_MS = 50;
 /** The most time that counts between two readings of the clock. A busy machine is late by less, a stalled one by more. */
 const STEP_MS_MAX = 250;
 
@@ -9,7 +9,7 @@ export class RunningStopwatch {
   private readonly clock = new AwakeClock({ stepMsMax: STEP_MS_MAX });
   private startMs = 0;
   // The timer does not keep the process alive.
-  private readonly timer = setInterval(() => void this.clock.ms, LOOK_EVERY_MS).unref();
+  private readonly timer = setInterval(() => void this.clock.ms, POLL_MS).unref();
 
   /** The time since `restart`, or since the stopwatch was made. */
   get ms(): number {

@@ -5,7 +5,7 @@ import { describeTideline, startTideline } from '../tideline-cluster.js';
 
 /** Time for the cluster to become idle. Each idle partition is still a Raft group with heartbeats, a log and a view. */
 const SETTLE_MS = 5000;
-const LOOK_AGAIN_MS = 10;
+const POLL_MS = 10;
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -31,7 +31,7 @@ export const idle: Benchmark = {
         const began = performance.now();
         await pause(seconds * 1000);
         // The kernel counts processor time in hundredths of a second, so the measurement lasts until it has counted one.
-        while (used() === 0 && before.some((counted) => counted > 0)) await pause(LOOK_AGAIN_MS);
+        while (used() === 0 && before.some((counted) => counted > 0)) await pause(POLL_MS);
         const elapsed = (performance.now() - began) / 1000;
         const usedSeconds = used();
         toggleProfile(pids);

@@ -145,12 +145,12 @@ const aNode = async ({ directory, seconds }: BenchmarkSettings, which: string): 
     await client.append(VIEW, records);
   }
   await client.close();
-  const empty = which === NODE_FROM_SNAPSHOT ? 'SIGTERM' : 'SIGKILL';
+  const stopSignal = which === NODE_FROM_SNAPSHOT ? 'SIGTERM' : 'SIGKILL';
   known = entries;
   return {
     description: `${entries.toLocaleString('en-US')} entries, from the start of the process to the last record`,
     warmUp: () => Promise.resolve(),
-    run: async (): Promise<Sample> => ({ value: await restart(empty), operations: entries }),
+    run: async (): Promise<Sample> => ({ value: await restart(stopSignal), operations: entries }),
     stop: () => cluster.stop(),
   };
 };

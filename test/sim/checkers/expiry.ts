@@ -10,7 +10,7 @@ interface GivenTime {
 }
 
 /** A request for a barrier. */
-interface Question {
+interface BarrierRequest {
   readonly askedAtMs: number;
   /** The latest time that had been given out by then. */
   readonly before: GivenTime | undefined;
@@ -56,11 +56,11 @@ export class ExpiryChecker {
     }
   }
 
-  asked(group: GroupId, askedAtMs: number): Question {
+  asked(group: GroupId, askedAtMs: number): BarrierRequest {
     return { askedAtMs, before: this.times.get(group) };
   }
 
-  barrier(group: GroupId, { askedAtMs, before }: Question, { barrier, atMs }: GivenTime): void {
+  barrier(group: GroupId, { askedAtMs, before }: BarrierRequest, { barrier, atMs }: GivenTime): void {
     if (before !== undefined) {
       const passedMs = askedAtMs - before.atMs;
       const gain = barrier.time - before.barrier.time;

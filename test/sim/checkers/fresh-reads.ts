@@ -4,7 +4,7 @@ import { must } from '../violation.js';
 
 /** The lag that bounded reads ask for. The check allows twice as much, since clocks drift. */
 export const LAG_MS_MAX = 500;
-const LOOKED_AT_MS = 2 * LAG_MS_MAX;
+const LAG_ALLOWED_MS = 2 * LAG_MS_MAX;
 
 /** 35: reads through one gateway never go back, whichever host answers them, and bounded reads are as fresh as requested. */
 export class FreshReadsChecker {
@@ -19,8 +19,8 @@ export class FreshReadsChecker {
     const commits = this.commits.get(id) ?? [];
     this.commits.set(id, commits);
     commits.push({ atMs: nowMs, offset: commitMax });
-    while (commits.length > 1 && commits[1].atMs <= nowMs - LOOKED_AT_MS) commits.shift();
-    const committed = commits[0].atMs <= nowMs - LOOKED_AT_MS ? commits[0].offset : 0;
+    while (commits.length > 1 && commits[1].atMs <= nowMs - LAG_ALLOWED_MS) commits.shift();
+    const committed = commits[0].atMs <= nowMs - LAG_ALLOWED_MS ? commits[0].offset : 0;
     const floor = Math.max(this.shown.get(name) ?? 0, isBounded ? committed : 0);
     return (offset) => {
       this.reads++;

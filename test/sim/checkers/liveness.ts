@@ -8,9 +8,9 @@ import type { World } from '../world.js';
 /** Once a majority can talk, clients are served again within this time, and everything has converged within twice that. */
 const LIVENESS_MS = 30_000;
 /** Time for two operations with all their retries, through nodes that are not members. */
-const PATIENT_MS = 60_000;
+const RETRIED_MS = 60_000;
 /** The placement of copies counts as stable when it has not changed for this long. */
-const REST_MS = 4000;
+const STABLE_MS = 4000;
 const MOVES_MS = 60_000;
 /** Time for requests in flight to finish when the clients stop. */
 const QUIET_MS = 6000;
@@ -22,11 +22,11 @@ const QUIET_MS = 6000;
  */
 export class LivenessChecker {
   /** Whether all nodes stay members. A gateway on any other node reads from the members it once knew (docs/correctness.md, limits). */
-  private readonly everybodyHosts: boolean;
+  private readonly allAreMembers: boolean;
 
   constructor(private readonly world: World) {
     const { swarm } = world;
-    this.everybodyHosts = swarm.voters === swarm.nodes && swarm.everyMs.membership === 0;
+    this.allAreMembers = swarm.voters === swarm.nodes && swarm.everyMs.membership === 0;
   }
 
   private get usable(): readonly Machine[] {
@@ -35,9 +35,9 @@ export class LivenessChecker {
 
   check(clients: readonly Client[]): void {
     const { world } = this;
-    const count = (client: Client): number => (this.everybodyHosts ? client.served : client.completed);
+    const count = (client: Client): number => (this.allAreMembers ? client.served : client.completed);
     const before = clients.map(count);
-    const servedMs = this.everybodyHosts ? LIVENESS_MS : PATIENT_MS;
+    const servedMs = this.allAreMembers ? LIVENESS_MS : RETRIED_MS;
     must(
       world.runUntil(() => clients.every((client, i) => count(client) > before[i] + 1), servedMs),
       27,
@@ -47,7 +47,7 @@ export class LivenessChecker {
     world.run(QUIET_MS);
     if (world.swarm.copies !== 'all') this.checkPlaces();
     this.within(
-      () => world.groups.every((id) => this.hasConverged(id)) && (!this.everybodyHosts || this.viewsHaveConverged()),
+      () => world.groups.every((id) => this.hasConverged(id)) && (!this.allAreMembers || this.viewsHaveConverged()),
       () => `no convergence within ${LIVENESS_MS} ms`,
     );
     this.within(
@@ -79,7 +79,7 @@ export class LivenessChecker {
     const rest = (): boolean => {
       const now = places();
       if (now !== resting) [resting, sinceMs] = [now, world.queue.now];
-      return world.queue.now - sinceMs >= REST_MS && misplaced(world) === null && strayed(world) === null;
+      return world.queue.now - sinceMs >= STABLE_MS && misplaced(world) === null && strayed(world) === null;
     };
     const isAtRest = world.runUntil(rest, MOVES_MS);
     const reason = isAtRest ? null : (misplaced(world) ?? `${resting} moves on`);

@@ -7,7 +7,7 @@ import { Faults } from './faults.js';
 /** The most nodes that join during a run. */
 const NEWCOMERS_MAX = 3;
 /** Topics that come and go. */
-const PASSING = ['guests', 'visits'];
+const SHORT_LIVED_TOPICS = ['guests', 'visits'];
 
 /** Operators change members, leaders, nodes, topics and views while the cluster works. */
 export class OperatorFaults extends Faults {
@@ -69,10 +69,10 @@ export class OperatorFaults extends Faults {
     this.note(`group ${group} is to be led by node ${to}`);
     leader.group(group)!.transferLeadership(to, () => undefined);
     // The old leader may never learn the result of the transfer.
-    if (randomChance(this.rng, 0.3)) this.later(this.between(0, 5), () => this.deafen(leader));
+    if (randomChance(this.rng, 0.3)) this.later(this.between(0, 5), () => this.blockIncoming(leader));
   }
 
-  private deafen(machine: Machine): void {
+  private blockIncoming(machine: Machine): void {
     const { network, machines } = this.world;
     this.note(`nothing gets into node ${machine.id}`);
     for (const { id } of machines) if (id !== machine.id) network.block(id, machine.id);
@@ -88,7 +88,7 @@ export class OperatorFaults extends Faults {
     const controller = machine?.controller;
     // The initial topics must be created first, since the checkers derive their group numbers from their order.
     if (!controller?.metadata.knows(EVENTS)) return;
-    const name = this.any(PASSING);
+    const name = this.any(SHORT_LIVED_TOPICS);
     const topic = controller.metadata.topics.get(name);
     const leader = machine!.leader!;
     const noted = (what: string, change: Promise<void>): Promise<void> =>

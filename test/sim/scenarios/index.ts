@@ -235,10 +235,10 @@ export const SCENARIOS = {
         for (const machine of world.machines) machine.crash();
         setClocks(world, off);
         for (const machine of world.machines) machine.start();
-        goesOn(world);
+        logTimeAdvances(world);
       }
       elected(world).crash();
-      goesOn(world);
+      logTimeAdvances(world);
     },
   },
 
@@ -248,7 +248,7 @@ export const SCENARIOS = {
       elected(world);
       const [first, second, third, learner] = world.machines;
       const voters = [first, second, third].map(({ id }) => id);
-      everyGroup(world, { voters, learners: [learner.id] });
+      changeAllGroups(world, { voters, learners: [learner.id] });
       world.run(2000);
       learner.crash();
       serves(world, 5000);
@@ -260,7 +260,7 @@ export const SCENARIOS = {
       }
       learner.start();
       world.run(3000);
-      everyGroup(world, { voters: [...voters, learner.id], learners: [] });
+      changeAllGroups(world, { voters: [...voters, learner.id], learners: [] });
       serves(world, 3000);
     },
   },
@@ -271,11 +271,11 @@ export const SCENARIOS = {
       elected(world);
       const [first, second, gone, spare] = world.machines;
       const old = [first, second, gone].map(({ id }) => id);
-      everyGroup(world, { voters: old, learners: [spare.id] });
+      changeAllGroups(world, { voters: old, learners: [spare.id] });
       world.run(2000);
       hide(world, gone);
       elected(world, [first, second]);
-      everyGroup(world, { voters: [first.id, second.id, spare.id], learners: [] });
+      changeAllGroups(world, { voters: [first.id, second.id, spare.id], learners: [] });
       serves(world, 3000);
       // The replaced node does not know of the change yet, and must not disturb the new members.
       const terms = world.groups.map((group) => world.leader(group)?.group(group)?.term);
@@ -295,7 +295,7 @@ export const SCENARIOS = {
     play(world) {
       elected(world);
       const [first, second, lost, spare] = world.machines;
-      everyGroup(world, { voters: [first, second, lost].map(({ id }) => id), learners: [spare.id] });
+      changeAllGroups(world, { voters: [first, second, lost].map(({ id }) => id), learners: [spare.id] });
       world.run(3000);
       const isKnown = (): boolean => others(world, lost).every((machine) => machine.knows(lost));
       must(world.runUntil(isKnown, 10_000), 27, 'a node is not heard by all');
@@ -318,7 +318,7 @@ export const SCENARIOS = {
       );
       other.start();
       elected(world);
-      everyGroup(world, { voters: [first.id, second.id, spare.id], learners: [] });
+      changeAllGroups(world, { voters: [first.id, second.id, spare.id], learners: [] });
       other.crash();
       serves(world, 5000);
       other.start();
@@ -461,7 +461,7 @@ const setClocks = (world: World, offsetMs: number): void => {
 };
 
 /** Checks that log time advances with real time for 10 s, within a second and the 10 % by which it follows the clocks. */
-const goesOn = (world: World): void => {
+const logTimeAdvances = (world: World): void => {
   const group = world.things[0].group;
   const logTime = (): number => elected(world).group(group)!.status().logTime;
   elected(world);
@@ -510,7 +510,7 @@ const change = (
 };
 
 /** Changes the members of every group, with retries. */
-const everyGroup = (
+const changeAllGroups = (
   world: World,
   target: { readonly voters: readonly NodeId[]; readonly learners: readonly NodeId[] },
 ): void => {
