@@ -87,8 +87,7 @@ export class RecordLog {
 
   /** Starts again at the end of the log, and drops the buffered rows. */
   async jumpToNow(): Promise<void> {
-    this.stream?.abort();
-    this.stream = null;
+    this.stopStream();
     this.state.value = 'connecting';
     this.pending = [];
     this.waiting.value = 0;

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Problem, request, clockSkewMs, keyPath, send } from '../api';
-import { keyText, plainKey } from '../bytes';
+import { keyText, plainKey, toBase64 } from '../bytes';
 import { entryCommands } from '../commands';
 import { difference } from '../difference';
 import { dateText, spanText, timeText } from '../display';
@@ -46,9 +46,7 @@ const readEntry = async (response: Response): Promise<Entry> => {
     }
     return { ...facts, value: text, text };
   } catch {
-    let binary = '';
-    for (const byte of bytes) binary += String.fromCharCode(byte);
-    return { ...facts, valueBase64: btoa(binary), text: null };
+    return { ...facts, valueBase64: toBase64(bytes), text: null };
   }
 };
 
