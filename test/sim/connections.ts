@@ -165,7 +165,6 @@ export class ProcessTransport implements Transport {
   }
 }
 
-/** One end of a connection. */
 class ConnectionEnd implements Connection {
   private static lastId = 0;
   readonly id = ++ConnectionEnd.lastId;

@@ -16,7 +16,6 @@ export class RemovedEntriesChecker {
     this.written.set(key, { value, at });
   }
 
-  /** Returns all keys written. */
   keys(): Iterable<string> {
     return this.written.keys();
   }

@@ -38,7 +38,6 @@ export class TopicFoldersChecker implements Checker {
     private readonly nowMs: () => number,
   ) {}
 
-  /** Folders deleted. */
   get deletions(): number {
     return this.deleted.size;
   }
