@@ -55,7 +55,7 @@ describe('over three nodes', () => {
 
 describe('when the node is killed that it speaks to', () => {
   beforeAll(async () => {
-    for (const library of inUse.values()) library.beforeLoss?.();
+    for (const library of inUse.values()) await library.beforeLoss?.();
     await cluster.launcher.gateways[0].kill('SIGKILL');
   });
 

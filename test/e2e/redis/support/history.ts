@@ -1,23 +1,34 @@
 import { expect } from '@jest/globals';
+import { History } from '../../../chaos/history.js';
 import { untilTrue } from '../../../support/until-true.js';
-import { checkLinearizability, type Operation, type OperationInput } from '../../../support/linearizability.js';
+import { checkLinearizability, type OperationInput } from '../../../support/linearizability.js';
 import type { Library } from './library.js';
 import { RawRedis, encodeCommand } from './raw-redis.js';
 
 const CLIENTS = 4;
 const KEYS = 9;
 const PIPELINE_MAX = 3;
-const OPERATIONS_MIN = 400;
+const READS_MIN = 200;
 
-/** Clients that read and write a few keys, one to four commands at a time, and remember what they were told. */
+/** Clients that read and write a few keys, one to three commands at a time, and record the answers. */
 class Load {
-  readonly history: Operation[] = [];
-  private running = true;
+  readonly history = new History();
+  private running = false;
   private values = 0;
-  private readonly workers: Promise<void>[];
+  private answeredReads = 0;
+  private workers: Promise<void>[] = [];
 
-  constructor(private readonly port: number) {
+  constructor(private readonly port: number) {}
+
+  start(): void {
+    this.running = true;
     this.workers = Array.from({ length: CLIENTS }, (_, client) => this.work(client));
+  }
+
+  /** Counts reads, since a write that fails is in the history, too. */
+  untilMoreOperations(): Promise<void> {
+    const wanted = this.answeredReads + READS_MIN;
+    return untilTrue(`${READS_MIN} more reads`, async () => this.answeredReads >= wanted);
   }
 
   private async work(client: number): Promise<void> {
@@ -39,11 +50,12 @@ class Load {
         const answer = answers[i];
         const common = { key, client, input, invokedAt };
         if (input.kind === 'put' && answer === 'OK')
-          this.history.push({ ...common, output: { kind: 'done' }, returnedAt });
+          this.history.add({ ...common, output: { kind: 'done' }, returnedAt });
         else if (input.kind === 'put')
-          this.history.push({ ...common, output: { kind: 'unknown' }, returnedAt: Infinity });
+          this.history.add({ ...common, output: { kind: 'unknown' }, returnedAt: Infinity });
         else if (answer === null || answer?.startsWith('v')) {
-          this.history.push({ ...common, output: { kind: 'value', value: answer }, returnedAt });
+          this.answeredReads++;
+          this.history.add({ ...common, output: { kind: 'value', value: answer }, returnedAt });
         }
       }
     }
@@ -62,17 +74,23 @@ const answersOf = (text: string): (string | null)[] =>
     ([, word, value, error]) => word ?? value ?? error ?? null,
   );
 
+/** The clients run only around the loss of the node: the time that the checker takes grows with the square of a key's history. */
 export const history: Library = {
   name: 'a history of reads and writes, pipelines among them',
   begin: async ({ first }) => {
     const load = new Load(first);
-    await untilTrue('some operations', async () => load.history.length >= OPERATIONS_MIN);
+    load.start();
+    await load.untilMoreOperations();
+    await load.stop();
     return {
+      beforeLoss: () => {
+        load.start();
+        return load.untilMoreOperations();
+      },
       goOn: async () => {
-        const before = load.history.length;
-        await untilTrue('more operations', async () => load.history.length >= before + OPERATIONS_MIN);
+        await load.untilMoreOperations();
         await load.stop();
-        expect(checkLinearizability(load.history)).toMatchObject({ verdict: 'linearizable' });
+        expect(checkLinearizability(load.history.sharpened())).toMatchObject({ verdict: 'linearizable' });
       },
       close: () => load.stop(),
     };

@@ -13,8 +13,8 @@ export interface RedisPorts {
 }
 
 export interface LibraryInUse {
-  /** Told just before the node is killed. */
-  beforeLoss?(): void;
+  /** Called just before the node is killed, which waits for it. */
+  beforeLoss?(): unknown;
   /** Finds everything that was acknowledged, and goes on. */
   goOn(): Promise<void>;
   close(): Promise<unknown>;
