@@ -1,5 +1,5 @@
 import { Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
-import type { ClusterDescription, LogPorts } from '#command-log';
+import type { LogPorts } from '#command-log';
 import { systemClock } from '#kernel';
 import {
   HealthRegistry,
@@ -21,6 +21,7 @@ import { MeasuredLog } from './service/measured-log.js';
 import { UserAdministration } from './access/user-administration.js';
 import { Doors } from './doors.js';
 import { HttpEndpoint } from './rest/http-endpoint.js';
+import { RoutingCheck } from './routing-check.js';
 
 /** Injection tokens of what a gateway stands on: LogPorts and a ViewQuery. */
 export const COMMAND_LOG = Symbol('CommandLog');
@@ -75,7 +76,8 @@ export class GatewayModule {
             metrics: Metrics,
             history: MetricsHistory,
           ) => {
-            health.register('routing', () => leadersKnown(ports));
+            const routing = new RoutingCheck(ports, systemClock);
+            health.register('routing', () => routing.check());
             const limits = { ...limitsOf(parts.options), ...parts.limits };
             const joinSecret = (): string | null => joinSecretOf(parts.options);
             return new GatewayServices({
@@ -133,28 +135,4 @@ const issuerOf = async (
   return new TokenIssuer({ jwtIssuer, jwtAudience, jwtClaim, jwtUser }, time, (rejection) =>
     rejections.report(rejection),
   );
-};
-
-/** All nodes of other regions are away, and this one goes on answering what it can. */
-const isCutOff = ({ node: own, nodes }: ClusterDescription): boolean => {
-  const region = nodes.find(({ id }) => id === own)?.region;
-  const others = nodes.filter((node) => node.region !== region);
-  return others.length > 0 && others.every(({ alive }) => !alive);
-};
-
-/** Requests can be sent on when the topics are known and, in our own cluster, no partition has lost its leader. */
-const leadersKnown = ({ log, cluster }: LogPorts): { ok: boolean; detail: string } => {
-  const { topics } = log;
-  if (topics.length === 0) return { ok: false, detail: 'the log has not named its topics yet' };
-  const described = cluster?.describe().topics ?? [];
-  const missing = described.flatMap((topic) =>
-    // With its next beat a node hears of a new partition that is on other nodes.
-    topic.partitions
-      .filter(({ leader, term }) => leader === 0 && term > 0)
-      .map(({ partition }) => `${topic.name}/${partition}`),
-  );
-  const detail = `no leader of ${missing.slice(0, 5).join(', ')}`;
-  if (missing.length > 0 && !isCutOff(cluster!.describe())) return { ok: false, detail };
-  if (missing.length > 0) return { ok: true, detail: `${detail}: writes and linearizable reads are refused` };
-  return { ok: true, detail: `${topics.length} topics` };
 };

@@ -1,0 +1,56 @@
+import type { ClusterDescription, LogPorts } from '#command-log';
+import type { Clock } from '#kernel';
+import type { CheckResult } from '#platform';
+
+/** The level rises within two beats of the last node's start. A node waits no longer than this for it, whatever holds it back. */
+export const LEVEL_WAIT_MS_MAX = 10_000;
+const PARTITIONS_NAMED_MAX = 5;
+
+/**
+ * The readiness check `routing`: the topics are known and, in our own cluster, no partition has lost its leader.
+ *
+ * A node that starts also waits for a level that is about to rise, since it would reject scripts and consumer groups until then. A node that has been
+ * ready does not: the last step of an upgrade would else take all nodes out of their load balancer at once.
+ */
+export class RoutingCheck {
+  private waitsForLevelUntilMs: number | null = null;
+
+  constructor(
+    private readonly ports: Pick<LogPorts, 'log' | 'cluster'>,
+    private readonly clock: Clock,
+  ) {}
+
+  check(): CheckResult {
+    const { topics } = this.ports.log;
+    if (topics.length === 0) return { ok: false, detail: 'the log has not named its topics yet' };
+    const cluster = this.ports.cluster?.describe();
+    const leaderless = cluster ? partitionsWithoutLeader(cluster) : [];
+    if (cluster && leaderless.length > 0) {
+      const detail = `no leader of ${leaderless.slice(0, PARTITIONS_NAMED_MAX).join(', ')}`;
+      if (!isCutOff(cluster)) return { ok: false, detail };
+      return { ok: true, detail: `${detail}: writes and linearizable reads are refused` };
+    }
+    const nowMs = this.clock.monotonicMs();
+    this.waitsForLevelUntilMs ??= nowMs + LEVEL_WAIT_MS_MAX;
+    if (cluster && nowMs < this.waitsForLevelUntilMs && isLevelAboutToRise(cluster))
+      return { ok: false, detail: 'the nodes have not agreed on the level of the cluster yet' };
+    this.waitsForLevelUntilMs = nowMs;
+    return { ok: true, detail: `${topics.length} topics` };
+  }
+}
+
+/** A partition in term 0 is new and on other nodes: its leader comes with the answer to the next beat. */
+const partitionsWithoutLeader = ({ topics }: ClusterDescription): string[] =>
+  topics.flatMap(({ name, partitions }) =>
+    partitions.filter(({ leader, term }) => leader === 0 && term > 0).map(({ partition }) => `${name}/${partition}`),
+  );
+
+/** All nodes of other regions are unreachable. This node then stays ready for the reads that it can answer. */
+const isCutOff = ({ node: own, nodes }: ClusterDescription): boolean => {
+  const region = nodes.find(({ id }) => id === own)?.region;
+  const others = nodes.filter((node) => node.region !== region);
+  return others.length > 0 && others.every(({ alive }) => !alive);
+};
+
+const isLevelAboutToRise = ({ level, nodes }: ClusterDescription): boolean =>
+  nodes.length > 0 && nodes.every(({ alive, program }) => alive && program.level > level);
