@@ -19,7 +19,9 @@ export interface ChaosClusterOptions {
   readonly smallDiskBytes: number | null;
   /** Region of each node, by its place in REGIONS; all nodes are in one region without it. */
   readonly regions?: readonly number[];
-  /** A node ended that nobody ended. */
+  /** Options of every node, which replace those chosen here. */
+  readonly nodeOptions?: Readonly<Record<string, string>>;
+  /** Called when a node ends although no fault ended it. */
   readonly onUnexpectedExit: (node: ChaosNode, why: string) => void;
 }
 
@@ -164,6 +166,7 @@ export class ChaosCluster {
         'log-format': 'json',
         topics,
         ...(this.options.regions && { region: REGIONS[this.regionOf(id)] }),
+        ...this.options.nodeOptions,
       }).flatMap(([option, value]) => [`--${option}`, value]);
       const process = new LaunchedProcess(name, 'standalone', portOf(id, HTTP), args, {
         nodes,

@@ -46,6 +46,10 @@ export const METRICS = {
     'last round trip of a heartbeat to another log node, while this node leads a partition',
     ['peer'],
   ),
+  tideline_raft_frames_dropped_total: counter(
+    'frames for other log nodes that did not fit into the send buffer; Raft sends their entries again',
+    [],
+  ),
   tideline_cluster_problems: gauge(
     'what `tideline cluster status` finds wrong, by its code, on the node that leads the metadata',
     ['code'],

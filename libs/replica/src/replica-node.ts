@@ -82,6 +82,7 @@ export interface OpenGroup {
 export interface NodeCounters {
   framesSent: number;
   framesReceived: number;
+  /** Frames that did not fit into the send buffer of an open connection. */
   framesDropped: number;
   bytesSent: number;
   bytesReceived: number;
@@ -514,7 +515,7 @@ export class ReplicaNode {
       if (this.options.network.post(peer.id, frame.length === 1 ? frame[0] : frame)) {
         counters.framesSent++;
         counters.bytesSent += bytes;
-      } else counters.framesDropped++;
+      } else if (this.options.network.isConnected(peer.id)) counters.framesDropped++;
     }
   }
 }

@@ -3,6 +3,7 @@ import { appendBatches } from './append-batches.js';
 import { archiveTurn } from './archive-turn.js';
 import { archive } from './archive.js';
 import { bullMq } from './bullmq.js';
+import { farCopy } from './far-copy.js';
 import { getNative } from './get-native.js';
 import { getRest } from './get-rest.js';
 import { growth } from './growth.js';
@@ -45,6 +46,7 @@ export const benchmarks: readonly Benchmark[] = [
   kafkaGet,
   leaderKill,
   regions,
+  farCopy,
   growth,
   idle,
   scale,
