@@ -17,7 +17,7 @@ export interface Gateway {
 }
 
 export interface OpenDoor {
-  /** The port that was bound, also where 0 was asked for. */
+  /** The bound port, which the system chose if port 0 was requested. */
   readonly port: number;
   close(): Promise<void>;
 }
@@ -29,13 +29,13 @@ type PortOption = {
 /** A protocol that listens on a port of its own. Its folder exports one, and doors.ts lists them. */
 export interface Door {
   readonly portOption: PortOption;
-  /** Only whole nodes have it, gateways by themselves have not. */
+  /** The protocol is served by standalone nodes only, not by separate gateway processes. */
   readonly needsWholeNode?: true;
   /** @throws (rejects) TidelineError `address-in-use` · `bad-option` */
   listen(gateway: Gateway, port: number): Promise<OpenDoor>;
 }
 
-/** Listens for plain sockets, over TLS where the node has a certificate. `close` resolves when they are closed. */
+/** Opens a TCP listener, with TLS if the node has a certificate. Its `close` resolves when all its sockets are closed. */
 export const listenForSockets = async (
   options: TidelineOptions,
   port: number,

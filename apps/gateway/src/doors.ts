@@ -35,7 +35,7 @@ export class Doors implements OnApplicationBootstrap, BeforeApplicationShutdown 
     this.gateway = { options, services, access, users, health, metrics };
   }
 
-  /** The port that was bound, also where 0 was asked for. */
+  /** Returns the bound port, which the system chose if port 0 was requested. */
   portOf(name: keyof typeof DOORS): number {
     return this.open.get(name)!.port;
   }

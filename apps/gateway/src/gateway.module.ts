@@ -23,11 +23,11 @@ import { Doors } from './doors.js';
 import { HttpEndpoint } from './rest/http-endpoint.js';
 import { RoutingCheck } from './routing-check.js';
 
-/** Injection tokens of what a gateway stands on: LogPorts and a ViewQuery. */
+/** Injection tokens of the gateway's two dependencies: LogPorts and a ViewQuery. */
 export const COMMAND_LOG = Symbol('CommandLog');
 export const VIEW_QUERY = Symbol('ViewQuery');
 
-/** Where an implementation of a port comes from: given, made, or another module's (which is then among the imports). */
+/** The Nest provider of a port: a value, a factory, or a token that one of the imported modules exports. */
 export type PortSource<Port> =
   | { readonly useValue: Port }
   | { readonly useExisting: InjectionToken }
@@ -39,7 +39,7 @@ export interface GatewayModuleOptions {
   readonly viewQuery: PortSource<ViewQuery>;
   /** Modules that export what the sources inject. */
   readonly imports?: ModuleMetadata['imports'];
-  /** Beyond what the options say; for tests. */
+  /** Overrides of the limits in the options, for tests. */
   readonly limits?: Partial<GatewayLimits>;
   readonly time?: GatewayTime;
 }
@@ -56,7 +56,7 @@ export const limitsOf = (options: TidelineOptions): Partial<GatewayLimits> => ({
   readTimeoutMs: options.requestTimeoutMs,
 });
 
-/** The edge of the cluster: REST, streams, Nest TCP and the native protocol over a command log and views, wherever those are. */
+/** The gateway serves all client protocols over a command log and views, which may be in this process or in others. */
 @Module({})
 export class GatewayModule {
   static forRoot(parts: GatewayModuleOptions): DynamicModule {
@@ -120,7 +120,7 @@ export class GatewayModule {
   }
 }
 
-/** Whoever can reach the node needs credentials, also before there are users. */
+/** Whether clients need credentials even before the first user exists. */
 const usersRequired = ({ bind, insecure, adminPasswordFile, jwtIssuer }: TidelineOptions): boolean =>
   adminPasswordFile !== null || jwtIssuer !== null || (!isLoopback(bind) && !insecure);
 
@@ -130,7 +130,7 @@ const issuerOf = async (
 ): Promise<TokenIssuer | null> => {
   const { jwtIssuer, jwtAudience, jwtClaim, jwtUser } = options;
   if (jwtIssuer === null) return null;
-  // Most nodes start without it, and sooner.
+  // The import is lazy because most nodes have no issuer and start faster without it.
   const { TokenIssuer } = await import('./access/token-issuer.js');
   return new TokenIssuer({ jwtIssuer, jwtAudience, jwtClaim, jwtUser }, time, (rejection) =>
     rejections.report(rejection),

@@ -9,7 +9,7 @@ import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
 
 const REMOTE_LOG = Symbol('ports of log nodes elsewhere');
 
-/** Log nodes and materializers in other processes. */
+/** Provides the ports of log nodes and materializers that run in other processes. */
 @Module({})
 class RemotePortsModule implements OnApplicationShutdown {
   constructor(
@@ -49,7 +49,7 @@ const remoteLog = (options: TidelineOptions): LogPorts => {
   return new RoutingCommandLog({ directory, rng: systemRng, region, timeoutMs }).ports;
 };
 
-/** The cluster tells where they are. */
+/** Routes queries to the hosts of views, which the cluster's metadata names. */
 const remoteViews = (options: TidelineOptions, health: HealthRegistry, { cluster }: LogPorts): RoutingViewQuery => {
   const views = new RoutingViewQuery({
     transport: tcpTransportWith(peerTlsOf(options)),

@@ -19,17 +19,17 @@ export interface Credentials {
 
 export interface Visitor {
   readonly door: Door;
-  /** The address without a port: wrong passwords are counted by it. */
+  /** The client's address without its port. Wrong passwords are counted per address. */
   readonly address: string;
 }
 
 export interface AccessOptions {
-  /** Where the users are; null: the log is no cluster of ours, and there are none. */
+  /** The cluster that stores the users. Null if the log is not a Tideline cluster, which means that there are no users. */
   readonly cluster: ClusterAdmin | null;
   readonly time: GatewayTime;
   /** Credentials are needed also while there are no users. */
   readonly usersRequired: boolean;
-  /** Knows further users; null: nobody does. */
+  /** The OpenID Connect issuer of further users, if one is configured. */
   readonly issuer?: TokenIssuer | null;
   readonly refused?: (rejection: RejectionReport) => void;
 }
@@ -41,11 +41,11 @@ interface Cookie {
 
 export const TOKEN_PREFIX = 'tideline-';
 const DEFAULT_USER = 'default';
-/** Credentials that were found right, and need no password derived again. */
+/** The size of the cache of verified credentials, which need no key derivation. */
 const VERIFIED_MAX = 10_000;
-/** Passwords that are derived at the same time. Each takes a thread of the pool that writes the log, too. */
+/** The most concurrent key derivations. Each takes a thread of the pool that also writes the log. */
 const DERIVATIONS_MAX = 1;
-/** The salt for a name that no user has is as long as that of a real verifier. */
+/** The fake salt for an unknown name is as long as a real one. */
 const SALT_BYTES = 16;
 const UNTIL_TIMEOUT_MS = 5_000;
 
@@ -56,14 +56,14 @@ const CREDENTIALS_NEEDED: ClosedReason = {
 const STARTING: ClosedReason = { code: 'not-ready', message: 'this node does not know yet which users there are' };
 
 /**
- * Who is who, for every protocol: each identifies whoever comes at its own door, and hands the user on to reads, writes and administration, which ask
- * what the user may do. Users are records of group 0; this follows its log, so a change counts within moments, on open connections, too.
+ * Authenticates clients for every protocol. A protocol passes the resulting User to reads, writes and administration, which check its
+ * rights. Users are records of group 0. This class tails that log, so a change applies within moments, even to open connections.
  */
 export class Access {
   private readonly metadata = new ClusterMetadata();
-  /** Accounts by what the cluster keeps of the password or token that opens them. */
+  /** Accounts by the stored hash of their password or token. */
   private readonly accounts = new Map<string, Account>();
-  /** Accounts by the digest of the credentials that were shown. */
+  /** Accounts by the digest of the credentials that a client presented. */
   private readonly verified = new Map<string, Account>();
   /** Accounts of users that other nodes have identified, by name. */
   private readonly ofNodes = new Map<string, Account>();
@@ -74,12 +74,12 @@ export class Access {
   private readonly anybody: Account;
   private readonly following: Subscription | null;
   private readonly waiting = new Set<() => void>();
-  /** All that was committed when this began is known. */
+  /** Whether all metadata that was committed at startup has been applied. */
   private caughtUp = false;
   private closed = false;
-  /** Told when a token lets somebody in. */
+  /** Called whenever a token authenticates a client. */
   tokenUsed: (name: string, hash: string) => void = () => undefined;
-  /** Found for no user, so that a name that is not there takes as long as one that is. */
+  /** A dummy verifier, so that an unknown name takes as long to reject as a known one. */
   private readonly nobodys = verifierOf(randomBytes(16).toString('hex'));
 
   constructor(private readonly options: AccessOptions) {
@@ -106,22 +106,22 @@ export class Access {
     return this.metadata.users.all;
   }
 
-  /** Whether it is known which users there are. */
+  /** Whether the list of users has been loaded. */
   get isKnown(): boolean {
     return this.caughtUp;
   }
 
-  /** Until there is a user everybody may do everything, unless the node can be reached from other machines. */
+  /** Whether clients have all rights without credentials. That holds until the first user exists, unless `usersRequired` is set. */
   get isOpen(): boolean {
     return this.caughtUp && this.users.size === 0 && !this.options.usersRequired;
   }
 
-  /** Somebody who has shown nothing: may do everything or nothing. */
+  /** Returns the anonymous user, who has all rights or none. */
   guest(door: Door): User {
     return this.anybody.by(door);
   }
 
-  /** Whom another node has identified. @throws TidelineError `unauthorized` for a user that is not one of the cluster's own */
+  /** Returns a user whom another node has authenticated. @throws TidelineError `unauthorized` if the cluster has no such user */
   userOfNode(name: string, door: Door): User {
     if (name === '') return this.guest(door);
     const rules = this.users.get(name)?.rules;
@@ -131,7 +131,7 @@ export class Access {
     return account.by(door);
   }
 
-  /** The cookie that a browser shows from now on instead of the credentials, for `lifeMs` at most; null: there are no users. */
+  /** Returns the cookie that replaces a browser's credentials for at most `lifeMs`, or null if there are no users. */
   cookieFor(user: User, { secret }: Credentials, lifeMs: number): Cookie | null {
     const nowMs = this.options.time.clock.wallMs();
     const tokenEndsMs = this.options.issuer?.endOf(secret);
@@ -140,19 +140,19 @@ export class Access {
     return credential === undefined ? null : { value: loginCookie(user.name, credential, nowMs + lifeMs), lifeMs };
   }
 
-  /** The cookie of a user whom the issuer knows is the token itself; null: this cookie is no such token. */
+  /** The cookie of an issuer's user is the token itself. Returns null for any other cookie. */
   credentialsIn(cookie: string): Credentials | null {
     return this.options.issuer?.endOf(cookie) === undefined ? null : { name: null, secret: cookie };
   }
 
-  /** Null: it is none, or none any more. */
+  /** Returns null if the cookie is invalid or has expired. */
   withCookie(cookie: string, door: Door): User | null {
     const nowMs = this.options.time.clock.wallMs();
     const found = credentialOfCookie(cookie, (name) => credentialsOf(this.users.get(name)), nowMs);
     return found && (this.account(found.name, found.credential)?.by(door) ?? null);
   }
 
-  /** Identifies tokens, and passwords that were found right before, at once; null: `identify` has to look at them. */
+  /** Authenticates tokens and cached passwords synchronously. Returns null if `identify` must check the credentials. */
   identifyNow(credentials: Credentials | null, door: Door): User | null {
     if (this.isOpen) return this.guest(door);
     if (credentials === null || !this.caughtUp) return null;
@@ -188,7 +188,7 @@ export class Access {
     return account.by(visitor.door);
   }
 
-  /** Resolves when it holds, as what is known of the users changes. @throws (rejects) TidelineError `not-ready` with the message when it takes long */
+  /** Resolves when a change of the users makes the condition true. @throws (rejects) TidelineError `not-ready` after a timeout */
   until(condition: () => boolean, message: string): Promise<void> {
     if (condition()) return Promise.resolve();
     return new Promise((resolve, reject) => {
@@ -214,13 +214,13 @@ export class Access {
     for (const check of this.waiting) check();
   }
 
-  /** The account that a password kept by the cluster opens; null: the name or the password is wrong. */
+  /** Checks a password of one of the cluster's own users. Returns null if the name or the password is wrong. */
   private async own(
     credentials: Credentials,
     visitor: Visitor,
     reject: (reason: Rejection, error: TidelineError) => TidelineError,
   ): Promise<Account | null> {
-    // At the first start the password of a file takes a moment.
+    // At the first start, the user of the admin password file takes a moment to be created.
     const { usersRequired, issuer } = this.options;
     if (usersRequired && !issuer) await this.until(() => this.users.size > 0, 'there are no users yet');
     return this.lookAt(credentials, visitor).catch((error: TidelineError) => {
@@ -228,18 +228,18 @@ export class Access {
     });
   }
 
-  /** Returns what the newest password of the user was kept as, for a login that never sends it. @throws (rejects) TidelineError as `identify` */
+  /** Returns the verifier of the user's newest password, for a SCRAM login. @throws (rejects) TidelineError as `identify` */
   async verifierFor(name: string, { address }: Visitor): Promise<PasswordVerifier> {
     await this.until(() => this.caughtUp, STARTING.message);
     if (this.isOpen) throw new TidelineError('unauthorized', 'there are no users yet: connect without credentials');
     await this.attempts.turn(name, address);
     const verifier = this.users.get(name)?.record.passwords.at(-1);
-    // Whoever asks for a name that is not there gets a salt, too, and always the same.
+    // An unknown name gets a stable fake salt, so that the client cannot tell that it is unknown.
     const salt = hash('sha256', `${this.digestKey}${name}`, 'buffer').subarray(0, SALT_BYTES).toString('base64');
     return verifier ?? { ...(await this.nobodys), salt };
   }
 
-  /** The end of such a login. @throws TidelineError `unauthorized` */
+  /** Completes a SCRAM login. @throws TidelineError `unauthorized` */
   proved(name: string, { storedKey }: PasswordVerifier, visitor: Visitor & { readonly isRight: boolean }): User {
     const { door, address, isRight } = visitor;
     const account = isRight ? this.account(name, storedKey) : null;
@@ -250,7 +250,7 @@ export class Access {
     throw new TidelineError('unauthorized', message);
   }
 
-  /** Requests that come together with the same password share the look at it. */
+  /** Concurrent requests with the same address and credentials share one check. */
   private lookAt(credentials: Credentials, visitor: Visitor): Promise<Account | null> {
     const digest = `${visitor.address} ${this.digestOf(credentials)}`;
     let looking = this.looking.get(digest);
@@ -282,7 +282,7 @@ export class Access {
     return right === null ? null : this.account(name, right);
   }
 
-  /** Null when the credential has ended meanwhile. */
+  /** Returns null if the credential has been revoked meanwhile. */
   private account(name: string, credential: string): Account | null {
     const known = this.accounts.get(credential);
     if (known !== undefined) return known;
@@ -312,13 +312,13 @@ export class Access {
     for (const check of this.waiting) check();
   }
 
-  /** Secrets are not kept; the key makes digests worthless elsewhere. */
+  /** The cache holds digests in place of secrets. The random key makes them useless outside this process. */
   private digestOf({ name, secret }: Credentials): string {
     return hash('sha256', `${this.digestKey}${name ?? ''}\0${secret}`, 'base64');
   }
 }
 
-/** The hashes and keys that the cluster keeps of the passwords and tokens that open a user. */
+/** Returns the stored keys and hashes of a user's passwords and tokens. */
 const credentialsOf = (user: KnownUser | undefined): readonly string[] =>
   user === undefined
     ? []

@@ -47,7 +47,7 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
     this.cancelRetry();
   }
 
-  /** The cluster may have users; a node that can be reached from other machines and knows of none would only keep everybody out. */
+  /** Ends the process if the cluster has no users: a node that other machines can reach would reject every client. */
   private async rejectWithoutUsers(): Promise<void> {
     await this.users.known();
     if (this.users.count > 0) return;
@@ -56,7 +56,7 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
     endRefused(new TidelineError('bad-option', message));
   }
 
-  /** The work needs the cluster, which may not be ready yet, so it is tried again until it succeeds. */
+  /** Retries the work until it succeeds, because the cluster may not be ready yet. */
   private async untilDone(work: () => Promise<void>): Promise<void> {
     try {
       await work();

@@ -14,7 +14,7 @@ const macOf = (credential: string, name: string, expiresMs: number): string =>
 export const loginCookie = (name: string, credential: string, expiresMs: number): string =>
   `${Buffer.from(name).toString('base64url')}.${expiresMs}.${macOf(credential, name, expiresMs)}`;
 
-/** The credential it was made with, of those that the named user has; null: none, or the time is over. */
+/** Returns the user and the credential that signed the cookie, or null if none did or the cookie has expired. */
 export const credentialOfCookie = (
   cookie: string,
   credentialsOf: (name: string) => readonly string[],

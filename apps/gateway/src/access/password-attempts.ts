@@ -4,9 +4,9 @@ import { TidelineError, type Clock, type Scheduler } from '#kernel';
 const FREE_TRIES = 10;
 const PAUSE_MS_MIN = 250;
 const PAUSE_MS_MAX = 10_000;
-/** Wrong passwords are forgotten when none has followed for so long. */
+/** Wrong passwords are forgotten after this time without another one. */
 const FORGET_MS = 10 * 60_000;
-/** Names and addresses that are remembered, and tries of one that wait. */
+/** The most pairs of name and address that are tracked, and the most waiting attempts of one pair. */
 const REMEMBERED_MAX = 10_000;
 const WAITING_MAX = 10;
 
@@ -14,18 +14,18 @@ interface Tries {
   wrong: number;
   lastMs: number;
   waiting: number;
-  /** When the next one may be looked at. */
+  /** The earliest time of the next check, on the monotonic clock. */
   nextMs: number;
 }
 
-/** Slows down whoever tries passwords: each name from each address by itself, so that nobody else behind the address waits. */
+/** Throttles password guessing per name and address, so that other users behind the same address are not delayed. */
 export class PasswordAttempts {
-  /** The longest unused first. */
+  /** Attempts by address and name, least recently used first. */
   private readonly tries = new Map<string, Tries>();
 
   constructor(private readonly time: { readonly clock: Clock; readonly scheduler: Scheduler }) {}
 
-  /** Resolves when a password may be looked at. @throws (rejects) TidelineError `overloaded` */
+  /** Resolves when the next password may be checked. @throws (rejects) TidelineError `overloaded` */
   async turn(name: string, address: string): Promise<void> {
     const tries = this.tries.get(`${address} ${name}`);
     const { clock, scheduler } = this.time;

@@ -2,26 +2,26 @@ import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } f
 import { TidelineError, type Clock } from '#kernel';
 
 const ANSWER_TIMEOUT_MS = 5_000;
-/** Then the keys are asked for again: some may have been withdrawn. */
+/** The keys are fetched again after this time, because some may have been revoked. */
 const KEYS_MS_MAX = 10 * 60_000;
-/** Between two questions, for keys that the provider did not have before, or after a question that failed. */
+/** The least time before the keys are fetched again for an unknown key id or after a failure. */
 const PAUSE_MS = 5_000;
-/** The longest pause that a provider gets when it asks for one. */
+/** The cap on a provider's Retry-After. */
 const RETRY_AFTER_MS_MAX = 10 * 60_000;
 const MISSING_KEYS_MAX = 1_000;
 
 interface KeySet {
   readonly find: JWTVerifyGetKey;
   readonly askedMs: number;
-  /** Keys that tokens name, that the provider was asked for and does not have. */
+  /** Key ids that tokens have named and that this key set lacks. */
   readonly missing: Set<string | undefined>;
 }
 
-/** The provider answered, but not with what it was asked for. */
+/** The provider answered with an error or an invalid document. */
 class ProviderRejection extends Error {
   constructor(
     message: string,
-    /** How long it wants to be left alone. */
+    /** The provider's Retry-After. */
     readonly retryAfterMs = 0,
   ) {
     super(message);
@@ -32,7 +32,7 @@ class ProviderRejection extends Error {
 export class ProviderKeys {
   private keySet: KeySet | null = null;
   private asking: Promise<KeySet> | null = null;
-  /** Why the last question failed, and until when there is no other. */
+  /** The error of the last fetch, and the earliest time of the next one. */
   private failure: { readonly message: string; readonly untilMs: number } | null = null;
 
   constructor(
@@ -40,7 +40,7 @@ export class ProviderKeys {
     private readonly clock: Clock,
   ) {}
 
-  /** The key of a token. @throws (rejects) JWKSNoMatchingKey: the provider has none · TidelineError `not-ready`: it cannot be asked now */
+  /** Finds a token's key. @throws (rejects) JWKSNoMatchingKey if there is none · TidelineError `not-ready` if it cannot be fetched */
   readonly find: JWTVerifyGetKey = async (header, token) => {
     const known = this.keySet;
     const ageMs = known === null ? Infinity : this.clock.monotonicMs() - known.askedMs;
@@ -63,7 +63,7 @@ export class ProviderKeys {
     }
   };
 
-  /** Whoever comes meanwhile waits for the same answer. */
+  /** Concurrent callers share one fetch. */
   private ask(): Promise<KeySet> {
     this.asking ??= this.askNow().finally(() => {
       this.asking = null;
@@ -94,7 +94,7 @@ export class ProviderKeys {
   private async keysUrl(): Promise<string> {
     const document = await this.read(`${this.issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
     const { issuer, jwks_uri: url } = document as { readonly issuer?: unknown; readonly jwks_uri?: unknown };
-    // Discovery 1.0, 4.3: else one provider could speak for another.
+    // Discovery 1.0, 4.3 requires this check; without it one provider could impersonate another.
     if (issuer !== this.issuer) throw new ProviderRejection(`it calls itself ${String(issuer)}`);
     if (typeof url !== 'string') throw new ProviderRejection('it does not say where they are');
     return url;

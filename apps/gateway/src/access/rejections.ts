@@ -6,7 +6,7 @@ import type { RejectionReport } from './user.js';
 const LOG_EVERY_MS = 1000;
 const REMEMBERED_MAX = 10_000;
 
-/** Counts who is refused, and logs it once a second for each user and reason. */
+/** Counts rejected clients, and logs at most one line a second for each user and reason. */
 @Injectable()
 export class Rejections {
   private readonly loggedMs = new Map<string, number>();

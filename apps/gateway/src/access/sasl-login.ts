@@ -4,13 +4,13 @@ import { TidelineError } from '#kernel';
 import type { Access, Visitor } from './access.js';
 import type { User } from './user.js';
 
-/** A login by SASL: takes the messages of the client in turn. */
+/** The server's side of a SASL exchange. */
 export interface SaslLogin {
-  /** `user`: null while another message must come. @throws (rejects) TidelineError `unauthorized` · `overloaded` · `not-ready` */
+  /** `user` is null until the exchange is complete. @throws (rejects) TidelineError `unauthorized` · `overloaded` · `not-ready` */
   answer(message: Buffer): Promise<{ readonly reply: Buffer; readonly user: User | null }>;
 }
 
-/** PLAIN (RFC 4616): whom to act for, which is passed over, name and password, with a zero byte between them. A token can stand for the password. */
+/** PLAIN (RFC 4616): authorization id (ignored), name and password, separated by zero bytes. A token can replace the password. */
 export class PlainLogin implements SaslLogin {
   constructor(
     private readonly access: Access,

@@ -5,17 +5,17 @@ import type { GatewayTime } from '../service/gateway-options.js';
 import { ProviderKeys } from './provider-keys.js';
 import { Account, type RejectionReport } from './user.js';
 
-/** All signatures of RFC 7518 and RFC 8037 with a key that is public; `Ed25519` is the name that RFC 9864 gives to EdDSA with that curve. */
+/** The public-key signatures of RFC 7518 and RFC 8037. `Ed25519` is RFC 9864's name for EdDSA with that curve. */
 const ALGORITHMS = ['RS', 'PS', 'ES'].flatMap((family) => [256, 384, 512].map((bits) => `${family}${bits}`));
 ALGORITHMS.push('EdDSA', 'Ed25519');
-/** The issuer's clock may be ahead by so many seconds. */
+/** The tolerated clock skew of the issuer, in seconds. */
 const SKEW_S = 10;
-/** Longer than timers last; whoever comes again then has the token looked at again. */
+/** The longest delay of a Node timer. A token that lives longer is verified again on its next use after that time. */
 const ACCOUNT_MS_MAX = 2 ** 31 - 1;
 const ACCOUNTS_MAX = 10_000;
 const NAME_CHARS_MAX = 128;
 
-/** Reads the claims without a look at the signature. */
+/** Decodes the claims without verifying the signature. */
 const claimsOf = (token: string): JWTPayload => {
   try {
     return decodeJwt(token);
@@ -26,7 +26,7 @@ const claimsOf = (token: string): JWTPayload => {
 
 const refusedToken = (what: string): TidelineError => new TidelineError('unauthorized', `the token ${what}`);
 
-/** Characters of a claim or a header that a message shows. */
+/** The most characters of a claim or header that an error message quotes. */
 const SHOWN_CHARS_MAX = 200;
 
 const shown = (value: unknown): string => String(value).slice(0, SHOWN_CHARS_MAX);
@@ -43,10 +43,9 @@ export interface TokenOptions {
 type Users = ReadonlyMap<string, KnownUser>;
 
 /**
- * Users whom somebody else knows, by JSON Web Tokens (RFC 7519) whose keys OpenID Connect Discovery names:
- *
- *     iss: the issuer · aud: jwt-audience · sub: who · exp: until when · the claim jwt-claim: rules, as of a user of ours, or
- *     the claim jwt-user: the name of a user of ours, whose rules count
+ * Authenticates external users by JSON Web Tokens (RFC 7519), whose keys are found by OpenID Connect Discovery.
+ * `iss` must be jwt-issuer, `aud` must match jwt-audience, `sub` names the user, and `exp` ends the account.
+ * The rights are the rules in the claim jwt-claim, or those of the cluster's user that the claim jwt-user names.
  */
 export class TokenIssuer {
   private readonly keys: ProviderKeys;
@@ -61,16 +60,16 @@ export class TokenIssuer {
     this.keys = new ProviderKeys(options.jwtIssuer, time.clock);
   }
 
-  /** Ms since 1970, as the token says; undefined: it is none of this issuer. */
+  /** Returns the token's expiry in ms since 1970, or undefined if the token is not from this issuer. */
   endOf(token: string): number | undefined {
     const { iss, exp } = claimsOf(token);
     return iss === this.options.jwtIssuer && exp !== undefined ? exp * 1000 : undefined;
   }
 
   /**
-   * Undefined: it is no token of an issuer.
-   * @throws (rejects) TidelineError `unauthorized`: what is wrong with the token · `forbidden`: it has no rules, or its user is none of ours · `not-ready`: the issuer
-   * does not tell its keys
+   * Verifies a JWT and returns its account, or undefined if the text is not a JWT with an issuer.
+   * @throws (rejects) TidelineError `unauthorized`: the token is invalid · `forbidden`: it has no rules, or names an unknown user ·
+   * `not-ready`: the issuer's keys cannot be fetched
    */
   async accountOf(token: string, users: () => Users): Promise<Account | undefined> {
     const { iss } = claimsOf(token);
@@ -81,7 +80,7 @@ export class TokenIssuer {
     const { jwtUser } = this.options;
     const account =
       jwtUser === null
-        ? // No name of ours has a colon.
+        ? // The names of the cluster's own users have no colon, so this name cannot collide.
           new Account(`jwt:${claims.sub!.slice(0, NAME_CHARS_MAX)}`, this.rulesOf(claims), this.refused)
         : this.accountOfUser(claims, jwtUser, users());
     this.endLater(account, Math.min(claims.exp! * 1000 - this.time.clock.wallMs(), ACCOUNT_MS_MAX));
@@ -91,7 +90,7 @@ export class TokenIssuer {
   private accountOfUser(claims: JWTPayload, claim: string, users: Users): Account {
     const name = claims[claim];
     if (typeof name !== 'string') throw refusedToken(`has no claim ${claim} that names a user`);
-    // Anybody may enter somebody else's address at a provider that does not ask for a proof. Some providers write the boolean as a text.
+    // A provider may let a user enter an address without proof. Some providers send the boolean as a string.
     if (claim === 'email' && String(claims['email_verified']) !== 'true')
       throw refusedToken(`is of ${shown(name)}, an address that its issuer has not verified`);
     const user = users.get(name);
@@ -99,17 +98,17 @@ export class TokenIssuer {
     throw new TidelineError('forbidden', `the token is of ${shown(name)}, and this cluster has no user of that name`);
   }
 
-  /** Gives the accounts that have the rules of users those that are valid now. */
+  /** Updates the rules of the accounts that are mapped to users of the cluster. */
   usersChanged(users: Users): void {
     if (this.options.jwtUser === null) return;
     for (const account of this.accounts.keys()) account.change(users.get(account.name)?.rules ?? null);
   }
 
-  /** A claim such as `groups` has texts for others, too, which are left out. */
+  /** Values that are not rules are ignored, because a claim such as `groups` also serves other applications. */
   private rulesOf(claims: JWTPayload): AccessRules {
     const { jwtClaim } = this.options;
     const given = [claims[jwtClaim] ?? []].flat().map(String);
-    // Some providers have no spaces in such texts.
+    // Some providers allow no spaces in these values, so a colon may stand for the space.
     const texts = given.map((text) => (text.includes(' ') ? text : text.replace(':', ' ')));
     const sound = texts.filter((text) => typeof AccessRules.parse([text]) !== 'string');
     const rules = AccessRules.parse(sound.length > 0 ? sound : texts);
@@ -141,7 +140,7 @@ export class TokenIssuer {
     }
   }
 
-  /** The reason why a token is refused, in words for whoever has it. */
+  /** Returns the reason for a token's rejection, worded for its holder. */
   private reasonOf(error: errors.JOSEError, token: string): string {
     if (error instanceof errors.JWTExpired) return `expired at ${new Date(error.payload.exp! * 1000).toISOString()}`;
     if (error instanceof errors.JWTClaimValidationFailed) {
@@ -159,7 +158,7 @@ export class TokenIssuer {
     return `cannot be read: ${error.message}`;
   }
 
-  /** Connections and streams end with the token. */
+  /** Ends the account, and with it its connections and streams, when the token expires. */
   private endLater(account: Account, leftMs: number): void {
     if (this.accounts.size >= ACCOUNTS_MAX) throw new TidelineError('overloaded', `${ACCOUNTS_MAX} tokens are in use`);
     const end = (): void => {

@@ -18,7 +18,7 @@ import type { User } from './user.js';
 /** Settings of a user that are left out stay as they are. */
 export interface UserChanges {
   readonly password?: string;
-  /** The passwords before it are valid, too: the last one until the next change. */
+  /** Keeps the previous password valid until the next change. */
   readonly keepPassword?: boolean;
   readonly allow?: readonly string[];
 }
@@ -32,11 +32,11 @@ export const PASSWORD_BYTES_MAX = 1024;
 const ADMIN = 'admin';
 const TOKEN_BYTES = 32;
 const TOKEN_ID_BYTES = 6;
-/** Somebody else may change the same user at the same moment. */
+/** The most attempts of a change that conflicts with concurrent changes of the same user. */
 const TRIES_MAX = 5;
 const DAY_MS = 24 * 60 * 60_000;
 
-/** Administrators manage users and their rules here, which changes the user records in group 0. */
+/** Manages users and their rules by changing the user records in group 0. */
 export class UserAdministration {
   /** Tokens whose use is recorded for this day, by their hashes. */
   private readonly noted = new Set<string>();
@@ -56,7 +56,7 @@ export class UserAdministration {
     return this.parts.access.users.size;
   }
 
-  /** Resolves when it is known which users there are. @throws (rejects) TidelineError `not-ready` · `shutting-down` */
+  /** Resolves when the list of users has been loaded. @throws (rejects) TidelineError `not-ready` · `shutting-down` */
   known(): Promise<void> {
     const { access } = this.parts;
     return access.until(() => access.isKnown, 'this node does not know yet which users there are');
@@ -67,7 +67,7 @@ export class UserAdministration {
     return [...this.parts.access.users.values()].map(({ record }) => record);
   }
 
-  /** With a token, if asked for: whoever adds the first user has no credentials to ask for one afterwards. @throws (rejects) TidelineError `user-exists` · `bad-request` */
+  /** The first user needs `token`: its creator has no credentials to request one later. @throws (rejects) `user-exists` · `bad-request` */
   async create(
     user: User,
     name: string,
@@ -129,7 +129,7 @@ export class UserAdministration {
     });
   }
 
-  /** The day alone, or each use would be a record. */
+  /** Records only the day of a token's use, so that a token causes at most one record a day. */
   private noteUse(name: string, hash: string): void {
     const nowMs = this.parts.clock.wallMs();
     const lastUsed = nowMs - (nowMs % DAY_MS);
@@ -146,8 +146,8 @@ export class UserAdministration {
   }
 
   /**
-   * The user `admin` with this password, which may do everything: as a file says at each start, and so the way back after a lost password. What is thrown may
-   * be tried again.
+   * Gives the user `admin` this password and all rights. It runs at each start with the password file, which is how a lost password is
+   * recovered. The caller may retry after any error.
    */
   async ensureAdmin(password: string): Promise<void> {
     const { access } = this.parts;
@@ -157,13 +157,13 @@ export class UserAdministration {
     if (seen?.rules.allowEverywhere('admin') && newest && (await verifies(newest, password))) return;
     const given = await recordChanges({ password, allow: ['admin'] });
     await this.change(ADMIN, (record) => {
-      // Another node may have the same file, and was first.
+      // Another node with the same file may have been first.
       if (record !== (seen?.record ?? null)) throw new TidelineError('condition-failed', 'admin was changed meanwhile');
       return given(record ?? { name: ADMIN, allow: [], passwords: [], tokens: [] });
     });
   }
 
-  /** Resolves when this gateway knows it, too. */
+  /** Resolves when this gateway has applied the change. */
   private async change(name: string, decide: (record: UserRecord | null) => UserRecord | null): Promise<void> {
     const { access, cluster } = this.parts;
     if (!USER_NAME_PATTERN.test(name)) {

@@ -2,16 +2,16 @@ import { AccessRules, type Action } from '#access';
 import { TidelineError, type ErrorCode } from '#kernel';
 import { RecordUser, checkEncodedHeaders, checkHeaders, type RecordCursor, type RecordInput } from '#wire';
 
-/** Why somebody was refused. */
+/** The reason why a client was rejected. */
 export type Rejection = 'no-credentials' | 'wrong-credentials' | 'credentials-ended' | 'not-allowed' | 'too-many-tries';
 
-/** The protocol by which somebody comes. */
+/** The protocol that a client uses. */
 export type Door = 'http' | 'native' | 'nest-tcp' | 'redis' | 'grpc' | 'kafka';
 
 export interface RejectionReport {
   readonly door: Door;
   readonly reason: Rejection;
-  /** The user's name; null: nobody was identified. */
+  /** The user's name, or null if the client was not identified. */
   readonly name: string | null;
   readonly message: string;
 }
@@ -24,9 +24,9 @@ export interface ClosedReason {
 
 const ALL_KEYS = Buffer.alloc(0);
 
-/** The access that one password or token of a user opens. It lasts as long as connections do, while its rules change. */
+/** The rights that one password or token grants. Open connections keep the account while its rules change. */
 export class Account {
-  /** Marks what is written; null: there are no users. */
+  /** Signs the user's records. Null if there are no users. */
   readonly writer: RecordUser | null;
   /** Called after each change; see User.whileAllowed. */
   readonly listeners = new Set<() => void>();
@@ -34,7 +34,7 @@ export class Account {
 
   constructor(
     readonly name: string,
-    /** Null: it opens nothing, or nothing any more. */
+    /** Null if the account grants nothing, for example after its credential was revoked. */
     public rules: AccessRules | null,
     readonly report: (rejection: RejectionReport) => void = () => undefined,
     public closed: ClosedReason = {
@@ -59,8 +59,8 @@ export class Account {
 }
 
 /**
- * Who asks. Everything that reads, writes or administrates takes one and asks it first, so a protocol cannot forget to. What a user may not touch is refused
- * by its name alone: nobody learns whether it exists.
+ * The caller of a request. Every read, write and administration takes a User and checks it first, so a protocol cannot forget the check.
+ * A forbidden topic or key is rejected by its name alone, so the client does not learn whether it exists.
  */
 export class User {
   constructor(
@@ -68,7 +68,7 @@ export class User {
     readonly door: Door,
   ) {}
 
-  /** @throws TidelineError `unauthorized` for whoever has shown nothing where that is needed, or whose credentials have ended */
+  /** @throws TidelineError `unauthorized` if required credentials are missing or no longer valid */
   enter(): void {
     void this.rules;
   }
@@ -77,7 +77,7 @@ export class User {
     return this.account.rules !== null;
   }
 
-  /** Empty: there are no users yet, and everybody may do everything. */
+  /** The name is empty for the anonymous user. */
   get name(): string {
     return this.account.name;
   }
@@ -94,12 +94,12 @@ export class User {
     checkEncodedHeaders(cursor);
   };
 
-  /** One key of a topic, or of a view of that name. @throws TidelineError `forbidden` · `unauthorized` */
+  /** Checks the right to one key of a topic or view. @throws TidelineError `forbidden` · `unauthorized` */
   allow(action: Action, topic: string, key: Uint8Array): void {
     if (!this.rules.allow(action, topic, key)) this.forbid(`${action} this key of ${topic}`, `${action} ${topic}`);
   }
 
-  /** All keys that begin so; without a prefix the whole topic. @throws TidelineError `forbidden` · `unauthorized` */
+  /** Checks the right to all keys with the prefix, by default the whole topic. @throws TidelineError `forbidden` · `unauthorized` */
   allowAll(action: Action, topic: string, prefix: Uint8Array = ALL_KEYS): void {
     if (this.rules.allowAll(action, topic, prefix)) return;
     this.forbid(
@@ -112,7 +112,7 @@ export class User {
     return this.account.rules?.allowAll(action, topic, ALL_KEYS) ?? false;
   }
 
-  /** Passes a user who may do this to at least some of the topic. @throws TidelineError `forbidden` · `unauthorized` */
+  /** Checks the right to at least some keys of the topic. @throws TidelineError `forbidden` · `unauthorized` */
   allowSome(action: Action, topic: string): void {
     if (!this.rules.allowSome(action, topic)) this.forbid(`${action} ${topic}`, `${action} ${topic}`);
   }
@@ -137,7 +137,7 @@ export class User {
     return this.account.rules?.mention(topic) ?? false;
   }
 
-  /** Checks now, and after each change of the user until the returned function is called; `end` is told when a later check throws. */
+  /** Runs `check` now and after each change of the user, until the returned function is called. `end` receives a later failure. */
   whileAllowed(check: () => void, end: (error: TidelineError) => void): () => void {
     check();
     const { listeners } = this.account;
@@ -153,7 +153,7 @@ export class User {
     return () => listeners.delete(listener);
   }
 
-  /** Calls once, when the credentials are not valid any more. Returns how to take that back. */
+  /** Calls `end` once when the credentials become invalid. Returns a function that unsubscribes. */
   onEnd(end: (error: TidelineError) => void): () => void {
     const { listeners } = this.account;
     const listener = (): void => {
@@ -173,7 +173,7 @@ export class User {
     return this.reject(this.name === '' ? 'no-credentials' : 'credentials-ended', code, message);
   }
 
-  /** `right`: the rule that would allow it. */
+  /** `right` is the rule that would allow the action. */
   private forbid(what: string, right: string): never {
     const message = `user ${this.name} may not ${what}: the right "${right}" is needed`;
     return this.reject('not-allowed', 'forbidden', message);
@@ -185,5 +185,5 @@ export class User {
   }
 }
 
-/** The user in whose name this process does what nobody asked for. */
+/** The system user, in whose name the process does its own work. */
 export const ITSELF = new Account('', AccessRules.everything).by('native');

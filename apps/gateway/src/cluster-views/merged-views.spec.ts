@@ -19,7 +19,7 @@ test.each([false, true])(
       offset: asOffset(i + 1),
       value: Buffer.from('value'),
       logTime: asLogTime(1),
-      // Many at the same time.
+      // Many entries expire at the same time.
       expiresAt: asLogTime(10 + randomBelow(rng, 20)),
       evicted: false,
     }));

@@ -1,7 +1,7 @@
 import { encodeCursor, keyDigest } from '#kernel';
 import type { ArchivedEntry, ArchivePage, ProjectionBuilding, ProjectionDescription, ViewStats } from '#views';
 
-/** Several hosts tell of their partitions, each of which is in one of the answers. These functions make one answer of them. */
+/** Each host reports on its own partitions, and each partition is in one answer. The functions of this file merge the answers. */
 
 export const mergeStats = (answers: readonly (readonly ViewStats[])[]): ViewStats[] => {
   const merged = new Map<string, ViewStats>();
@@ -18,7 +18,7 @@ export const mergeStats = (answers: readonly (readonly ViewStats[])[]): ViewStat
   return [...merged.values()];
 };
 
-/** Worst last. */
+/** The states from best to worst. */
 const STATES: readonly ProjectionDescription['state'][] = ['live', 'building', 'halted', 'rejected'];
 
 export const mergeProjections = (answers: readonly (readonly ProjectionDescription[])[]): ProjectionDescription[] => {
@@ -51,13 +51,13 @@ const joinedBuilding = (one: ProjectionBuilding, other: ProjectionBuilding): Pro
   };
 };
 
-/** Pages of the same request to several partitions. The order is that of an archive: by time, then partition, offset and key. */
+/** Merges pages of one request to several partitions in archive order: by time, partition, offset and key. */
 export const mergeArchivePages = (
   pages: readonly ArchivePage[],
   { newestFirst, limit }: { readonly newestFirst: boolean; readonly limit: number },
 ): ArchivePage => {
   const order = newestFirst ? (a: ArchivedEntry, b: ArchivedEntry) => inOrder(b, a) : inOrder;
-  // A page that has another one after it says nothing of entries behind its last.
+  // Entries after the last one of a page with a cursor are unknown, so the merged page ends there.
   const ends = pages.flatMap(({ entries, cursor }) => (cursor === null ? [] : entries.slice(-1))).sort(order);
   const known = pages
     .flatMap(({ entries }) => entries)

@@ -4,13 +4,13 @@ import type { ViewQuery, WatchChunk } from '#views';
 import { viewServiceV1 } from '#wire';
 import { Observable, catchError, concat, map, of } from 'rxjs';
 
-/** A few chunks: what is beyond waits at the host, which reads no further ahead. */
+/** The credit covers a few chunks. The host stops reading ahead when it is used up. */
 const WATCH_CREDIT_BYTES = 1024 * 1024;
 
 type Host = Pick<Connection, 'openStream' | 'level'>;
 type WatchRequest = Parameters<ViewQuery['watch']>[0];
 
-/** A watch at a host in another process. */
+/** Opens a watch on a host in another process. */
 export const watchAt = (host: Host, request: WatchRequest): Observable<WatchChunk> => {
   const { after } = request;
   if (after === undefined) return withoutPositions(host, request);
@@ -19,7 +19,7 @@ export const watchAt = (host: Host, request: WatchRequest): Observable<WatchChun
     map(({ item, release }) => ({ ...item, release })),
     catchError((error) => {
       if (!isTidelineError(error, 'unsupported-version')) throw error;
-      // The host still runs 0.1.0 and cannot go on from a position.
+      // The host still runs 0.1.0 and cannot resume from a position.
       const begin = { events: [], position: NO_OFFSET, isRestart: after !== null, release: () => undefined };
       return concat(of(begin), withoutPositions(host, request));
     }),

@@ -31,7 +31,7 @@ afterEach(async () => {
 });
 
 interface FakeHost {
-  /** Offsets that gets were to wait for. */
+  /** The offsets that get requests had to wait for. */
   readonly waited: number[];
   readonly address: string;
   readonly asked: number[];
@@ -147,7 +147,7 @@ const queryOf = (
   return query;
 };
 
-/** Of hosts that have everything. */
+/** Builds a query over hosts that each have all partitions. */
 const queryOver = (...addresses: string[]): RoutingViewQuery =>
   queryOf(new BehaviorSubject(clusterOf(addresses, [addresses.map((_, i) => i + 1)])));
 
@@ -280,12 +280,12 @@ describe('views elsewhere', () => {
     const query = queryOf(new BehaviorSubject(cluster), { node: asNodeId(1), views });
     expect(await get(query)).toBe('here');
     here.isReady = false;
-    // Until there is a connection to the other.
+    // This loop waits for the connection to the other host.
     while ((await get(query)) === 'here') await new Promise(setImmediate);
     expect(await get(query)).toBe('b');
     here.isReady = here.refuses = true;
     expect(await get(query)).toBe('b');
-    // Nobody else has it.
+    // No other host has this partition.
     await expect(get(query, 5000, 2)).rejects.toMatchObject({ code: 'not-ready', message: 'it moves away' });
     const stale = { view: 'v', partition: 0, key: Buffer.from('k'), at: { offset: asOffset(0), time: null } };
     expect(query.getNow(stale)).not.toBeNull();

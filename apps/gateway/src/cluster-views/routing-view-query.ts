@@ -32,10 +32,10 @@ import { watchAt } from './remote-watch.js';
 import { ShownOffsets } from './shown-offsets.js';
 import { ViewHosts } from './view-hosts.js';
 
-/** The host of views of this process. */
+/** The views that this process hosts. */
 export interface LocalViews extends ViewQuery {
   readonly upkeep: ViewUpkeep;
-  /** Whether it has the partition and can answer as well as any other host. */
+  /** Whether this process has the partition and is not behind the other hosts. */
   isReady(view: string, partition: number): boolean;
 }
 
@@ -44,30 +44,30 @@ export interface RoutingViewQueryOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
-  /** The cluster, as it is and whenever that changes. */
+  /** Emits the cluster's description now and after each change. */
   readonly changes: Observable<ClusterDescription>;
   readonly region?: string;
-  /** Null: this process hosts no views. */
+  /** Null if this process hosts no views. */
   readonly local: { readonly node: NodeId; readonly views: LocalViews } | null;
 }
 
-/** Longer than the wait that was asked for: the host should be the one to say that it did not get there in time. */
+/** Extra time beyond a request's timeout, so that the host's own timeout error arrives first. */
 const ANSWER_SLACK_MS = 500;
 const STATS_TIMEOUT_MS = 2_000;
-/** The catalog may be a database elsewhere. */
+/** The catalog may be a remote database. */
 const ARCHIVE_TIMEOUT_MS = 10_000;
-/** All of a view is written, or read, meanwhile. */
+/** A snapshot request writes or reads a whole view. */
 const SNAPSHOT_TIMEOUT_MS = 120_000;
-/** The first is short: a connection that is being made is there soon. */
+/** The first pause is short, because a connection that is being opened is usually ready soon. */
 const RETRY_PAUSE_MS_MIN = 2;
 const RETRY_PAUSE_MS_MAX = 50;
-/** Number of times that a question to all partitions waits for a connection to those that no host has answered for. */
+/** How often a request to all partitions waits for a connection to the hosts that are still missing. */
 const CONNECTION_WAITS_MAX = 4;
 
-/** The calls to hosts elsewhere, by the names that the host in this process has for the same. */
+/** The calls to remote hosts. Their names are those of the local host's methods. */
 const CALLS = { ...viewServiceV1, ...projectionServiceV1, ...snapshotServiceV1 };
 type Name = Exclude<keyof typeof CALLS, 'watch' | 'resumableWatch'>;
-/** Reads of one partition, which say themselves how long they may take. */
+/** Reads of one partition, whose requests carry their own timeout. */
 type ReadName = Exclude<keyof typeof viewServiceV1 & Name, 'stats' | 'archive'> | 'lookup' | 'parked';
 type Request<N extends Name> = Parameters<Answers<typeof CALLS>[N]>[0];
 type Response<N extends Name> = Awaited<ReturnType<Answers<typeof CALLS>[N]>>;
@@ -95,7 +95,7 @@ type PartitionRequest = PartitionOfView & { readonly timeoutMs: number };
 type Host = ReconnectingPeer | typeof HERE;
 const HERE = 'here';
 
-/** A round of questions: the hosts that have refused, and how long to wait before the next round. */
+/** One pass over a partition's hosts: the hosts that failed, and the pause before the next pass. */
 interface Round {
   readonly refused: Set<Host>;
   pauseMs: number;
@@ -109,8 +109,8 @@ interface Answer<Told> {
 }
 
 /**
- * The views of the whole cluster. What this process hosts it answers itself; the rest is asked of another node that hosts the partition, and of the next one
- * when that is gone, starting or full. What is asked changes nothing, so it may be asked again.
+ * Routes queries to the views of the whole cluster. Local partitions are answered in this process. Other queries go to a node that hosts
+ * the partition, and to the next one if that is unreachable, starting or overloaded. Queries change nothing, so retries are safe.
  */
 export class RoutingViewQuery implements ViewQuery {
   private readonly hosts: ViewHosts;
@@ -132,7 +132,7 @@ export class RoutingViewQuery implements ViewQuery {
     });
   }
 
-  /** Partitions whose views nobody can be asked for. */
+  /** The partitions that have no reachable host. */
   get unreachable(): readonly PartitionPlace[] {
     return this.hosts.unreachable;
   }
@@ -165,13 +165,13 @@ export class RoutingViewQuery implements ViewQuery {
     return read;
   }
 
-  /** The views of this process. A read that waits for nothing gets what a host has that is not behind. */
+  /** Returns the local views, or null if they are behind and the read has no offset to wait for. */
   private viewsFor({ view, partition, at }: PartitionOfView & { readonly at: ReadPoint }): LocalViews | null {
     const views = this.options.local?.views ?? null;
     return at.offset === NO_OFFSET && views?.isReady(view, partition) === false ? null : views;
   }
 
-  /** From one host; when that goes it ends with an error that is `retriable` and is to be begun anew: entries and positions are that host's. */
+  /** Watches one host. If the host is lost, the stream ends with a `retriable` error and must restart: its positions are that host's. */
   watch(request: Parameters<ViewQuery['watch']>[0]): Observable<WatchChunk> {
     const { local, clock } = this.options;
     return defer(() => {
@@ -212,7 +212,7 @@ export class RoutingViewQuery implements ViewQuery {
   readonly upkeep: ViewUpkeep = {
     snapshots: async (request) => {
       const answers = await this.askAll('snapshots', () => request, request.view);
-      // Hosts that share a partition tell of one another's.
+      // Hosts that share a partition also report each other's snapshots.
       const keyOf = ({ host, view, partition, offset }: SnapshotInfo): string =>
         `${host} ${view} ${partition} ${offset}`;
       const distinct = new Map(answers.flatMap(({ answer }) => answer.map((info) => [keyOf(info), info] as const)));
@@ -279,14 +279,14 @@ export class RoutingViewQuery implements ViewQuery {
       } catch (thrown) {
         const error = toTidelineError(thrown);
         if (!this.mayAskAnother(error, part)) throw error;
-        // A lost connection is an unknown outcome for a write; nothing was written here.
+        // A lost connection means an unknown outcome only for a write, so a query reports it as `not-ready`.
         failure = error.code === 'connection-lost' ? unreachable(part, error) : error;
         round.refused.add(host);
       }
     }
   }
 
-  /** The other hosts may do better: this one is gone, starting, full, or has not heard of the topic yet. */
+  /** Whether another host may succeed: this one is unreachable, starting or overloaded, or does not know the topic yet. */
   private mayAskAnother({ code }: TidelineError, { view, partition }: PartitionOfView): boolean {
     const topic = this.knownTopicOf(view);
     if (this.hosts.othersOf({ topic, partition }).length === 0) return false;
@@ -294,7 +294,7 @@ export class RoutingViewQuery implements ViewQuery {
     return ['connection-lost', 'not-ready', 'overloaded', 'shutting-down'].includes(code);
   }
 
-  /** Resolves with the host to ask next. When all have refused they are asked again after a moment. Rejects `not-ready` when there is none in time. */
+  /** Resolves with the next host. After all have failed, it pauses and starts over. Rejects with `not-ready` at the deadline. */
   private async hostFor(part: PartitionOfView, round: Round, deadline: number): Promise<Host> {
     const { clock } = this.options;
     const topic = await this.topicOf(part.view);
@@ -320,7 +320,7 @@ export class RoutingViewQuery implements ViewQuery {
     });
   }
 
-  /** This process if it is not behind, else another node, else this process all the same. */
+  /** Prefers this process if it is not behind, then another node, then this process even though it is behind. */
   private nextHost({ view, partition }: PartitionOfView, topic: string, refused: ReadonlySet<Host>): Host | null {
     const { local } = this.options;
     const place = { topic, partition };
@@ -334,7 +334,7 @@ export class RoutingViewQuery implements ViewQuery {
     );
   }
 
-  /** All partitions of a view, or one. In one request where every host has all of them. */
+  /** Sends the request for one partition or all. One request suffices if the same hosts have all partitions. */
   private async ofPartitions<N extends 'archive' | 'createSnapshots' | 'restoreSnapshots'>(
     name: N,
     request: Request<N> & { readonly view: string; readonly partition: number | null },
@@ -352,7 +352,7 @@ export class RoutingViewQuery implements ViewQuery {
     );
   }
 
-  /** Asks as few hosts as have all partitions together, this process first. Partitions that no host answers for are missing. */
+  /** Asks few hosts that together cover all partitions, this process first. Partitions without an answering host are left out. */
   private async askAll<N extends Name>(
     name: N,
     requestFor: (places: readonly PartitionPlace[]) => Request<N>,
@@ -363,7 +363,7 @@ export class RoutingViewQuery implements ViewQuery {
     const answers: Answer<Response<N>>[] = [];
     let left = this.hosts.places(view === null ? undefined : await this.topicOf(view));
     if (local !== null) {
-      // Also when it has none of them: it may know of views that cannot be hosted.
+      // The local host is asked even if it has no partition, because it may know of views that cannot be hosted.
       const places = left.filter((place) => this.hosts.isHere(place));
       answers.push({ places, answer: await answerHere(local.views, name, requestFor(places)) });
       left = left.filter((place) => !this.hosts.isHere(place));

@@ -23,7 +23,7 @@ describe('what readers have been shown', () => {
     ['orders', 'visits', 'totals'].map((view) => shown.atLeast(stale(view)).at.offset);
 
   test('outlives other topics', () => {
-    // The simulator (35) found it: a topic was deleted, and a read through the same gateway went back from offset 125 to 86.
+    // The simulator (seed 35) found this: after a topic was deleted, a read through the same gateway went back from offset 125 to 86.
     const shown = shownOf({ orders: 1, visits: 2 });
     shown.follow(clusterWith({ orders: 1 }));
     expect(floors(shown)).toEqual([125, 0, 0]);

@@ -8,20 +8,20 @@ interface Reading {
   readonly at?: ReadPoint;
 }
 
-/** Up to which offset readers have been shown each partition of a view: whatever host answers next, nobody gets anything older. */
+/** Keeps reads monotonic: it tracks the highest offset served from each partition, so that no later host answers with older data. */
 export class ShownOffsets {
   /** The largest offset shown, by view, then partition. */
   private readonly offsets = new Map<string, Offset[]>();
-  /** First groups of the topics there are, by name. */
+  /** The first group of each existing topic, by name. It distinguishes topics that reuse a name. */
   private topics: ReadonlyMap<string, GroupId> = new Map();
 
-  /** Offsets of a deleted topic say nothing of a later one of its name. */
+  /** Drops the offsets of deleted topics, which do not apply to a later topic of the same name. */
   follow({ topics }: ClusterDescription): void {
     const now = new Map(topics.map(({ name, partitions }) => [name, partitions[0].group]));
     const ended = [...this.topics].filter(([name, group]) => now.get(name) !== group).map(([name]) => name);
     this.topics = now;
     if (ended.length === 0) return;
-    // A view that is no topic may have been of one of these.
+    // A view that is not a topic is a projection, and may have belonged to a deleted topic.
     for (const view of this.offsets.keys()) if (ended.includes(view) || !now.has(view)) this.offsets.delete(view);
   }
 
@@ -31,7 +31,7 @@ export class ShownOffsets {
     else if (!(shown[partition] >= offset)) shown[partition] = offset;
   }
 
-  /** The request, which waits for what was shown. */
+  /** Returns the request with its read point raised to the highest offset served. */
   atLeast<Request extends Reading>(request: Request): Request {
     const { at, view, partition } = request;
     if (at === undefined) return request;

@@ -7,13 +7,13 @@ export interface ViewHostsOptions {
   readonly transport: Transport;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
-  /** This process, if it hosts views; else NO_NODE. */
+  /** This node's id if it hosts views, else NO_NODE. */
   readonly own: NodeId;
   /** Region of a process that hosts no views. */
   readonly region?: string | undefined;
 }
 
-/** Which nodes host the views of which partitions, and the connections to them. A node is connected to while it has what this process has not, or once it was asked. */
+/** Tracks which nodes host each partition's views. It connects to the hosts of non-local partitions at once, to others on first use. */
 export class ViewHosts {
   private readonly addresses = new Map<NodeId, string>();
   private readonly peers = new Map<NodeId, ReconnectingPeer>();
@@ -55,7 +55,7 @@ export class ViewHosts {
       .flatMap(([name, partitions]) => partitions.map(({ partition }) => ({ topic: name, partition })));
   }
 
-  /** The nodes are in several regions. */
+  /** Whether the nodes are in several regions. */
   get areFarApart(): boolean {
     return new Set(this.regions.values()).size > 1;
   }
@@ -72,12 +72,12 @@ export class ViewHosts {
     return this.hostsOf(place).includes(this.options.own);
   }
 
-  /** Nodes other than this one, as the cluster describes them. */
+  /** Returns the partition's hosts other than this node. */
   othersOf(place: PartitionPlace): readonly NodeId[] {
     return this.hostsOf(place).filter((id) => id !== this.options.own);
   }
 
-  /** Tells whether the same nodes host all of the partitions. */
+  /** Whether the same nodes host all of the partitions. */
   areTogether(places: readonly PartitionPlace[]): boolean {
     return new Set(places.map((place) => String([...this.hostsOf(place)].sort((a, b) => a - b)))).size <= 1;
   }
@@ -87,8 +87,8 @@ export class ViewHosts {
   }
 
   /**
-   * Another node to ask, of those that are wanted, nodes of the same region first: the one that was chosen last, else the leader, whose view is the first to have
-   * what is written; else the next one that there is a connection to. Null: there is none.
+   * Picks a connected remote host that `isWanted` accepts, or null. Hosts of this region come first. The search starts at the host chosen
+   * last, or else at the leader, whose view is the first to see a write.
    */
   choose(place: PartitionPlace, isWanted: (peer: ReconnectingPeer) => boolean): ReconnectingPeer | null {
     const region = this.regions.get(this.options.own) ?? this.options.region;
@@ -117,7 +117,7 @@ export class ViewHosts {
     return null;
   }
 
-  /** Partitions that no node answers for which there is a connection to, nor this one. */
+  /** The partitions that are neither hosted here nor on a connected node. */
   get unreachable(): PartitionPlace[] {
     return this.places().filter(
       (place) => !this.isHere(place) && !this.othersOf(place).some((id) => this.peers.get(id)?.connection),

@@ -35,7 +35,7 @@ const answersOf = (group: ConsumerGroup) =>
     ...('error' in answer ? { error: answer.error.code } : { answer: answer.answer }),
   }));
 
-/** Members that have joined together and share out partitions by name: each gets its own. */
+/** Builds a stable group whose members are each assigned their own name. */
 const stableGroup = (...names: readonly string[]): ConsumerGroup => {
   const group = new ConsumerGroup(NO_GROUP, 0);
   for (const name of names) group.join(joinOf(name), 0);
@@ -124,7 +124,7 @@ describe('a consumer group', () => {
     group.join(joinOf('second', { instanceId: 'one' }), 1_000);
     const { record, answers } = group.takeEffects();
     expect(record?.members.map(({ id }) => id)).toEqual(['second']);
-    // A leader would share out anew.
+    // A member that saw itself as leader would compute a new assignment.
     expect(answers).toMatchObject([{ memberId: 'second', answer: { generation: 1, leader: 'first', members: [] } }]);
     group.sync({ ...sync, memberId: 'second', assignments: [] }, 1_000);
     expect(answersOf(group)).toMatchObject([{ answer: { assignment: Buffer.from('all') } }]);
@@ -162,7 +162,7 @@ class Client {
   constructor(
     readonly name: string,
     readonly isStatic: boolean,
-    /** Keeps its partitions while the group shares them out anew, and gives up only those that another one is to have. */
+    /** The client keeps its partitions during a rebalance, and revokes only those that move to another member. */
     readonly isCooperative: boolean,
   ) {}
 
@@ -175,7 +175,7 @@ class Client {
   }
 }
 
-/** The leader's share-out: eager members have given up all; what a cooperative one still reads goes to nobody else in this generation. */
+/** The leader's assignment. Eager members have revoked all; a partition that a cooperative one still owns moves in a later generation. */
 const shareOut = ({ members }: Joined): { readonly memberId: string; readonly assignment: Buffer }[] => {
   const owners = new Map<number, string>();
   for (const { id, metadata } of members) for (const partition of metadata) owners.set(partition, id);
@@ -224,18 +224,18 @@ class Group {
     client.joined = null;
     for (const partition of assignment) {
       const place = `${client.generation}/${partition}`;
-      // A static member that starts again reads on as the same one.
+      // A restarted static member counts as the same owner.
       const owner = client.isStatic ? client.name : client.id;
       assert.equal(this.owners.get(place) ?? owner, owner, `partition ${place} has two owners`);
       this.owners.set(place, owner);
     }
     const lost = client.owned.filter((partition) => !assignment.includes(partition));
     client.owned = [...assignment];
-    // It has given up what another member waits for, and says so.
+    // The client rejoins to report that it has revoked partitions.
     if (client.isCooperative && lost.length > 0) client.mustJoin = true;
   }
 
-  /** The next thing that the client has to do. */
+  /** Performs the client's next action. */
   step(client: Client): void {
     if (client.waits) return;
     try {
@@ -262,7 +262,7 @@ class Group {
     this.execute();
   }
 
-  /** Another node takes over with what is stored: whoever waited hears nothing, and asks again. */
+  /** Another node takes over from the stored record. Waiting clients get no answer, and ask again. */
   takeOver(): void {
     this.machine = new ConsumerGroup(this.stored, this.now);
     for (const client of this.clients) {

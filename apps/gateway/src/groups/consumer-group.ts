@@ -15,11 +15,11 @@ import { NO_GROUP, type GroupRecord, type MemberProtocol, type MemberRecord } fr
 export type GroupState = 'empty' | 'joining' | 'assigning' | 'stable';
 
 export interface JoinRequest extends Omit<MemberRecord, 'id' | 'assignment'> {
-  /** Empty the first time. */
+  /** Empty on a member's first join. */
   readonly memberId: string;
-  /** The id for a member that has none. Who has chosen its id itself says it here each time. */
+  /** The id to give a member that has none. A client that chooses its own id passes it here on every join. */
   readonly newMemberId: string;
-  /** A new member must first learn its id and join again with it, so that a lost answer leaves no second one behind. */
+  /** A new member must learn its id and rejoin with it, so that a lost answer leaves no duplicate member. */
   readonly needsKnownId: boolean;
   readonly protocolType: string;
 }
@@ -44,7 +44,7 @@ export interface MemberAt extends MemberName {
 }
 
 export interface SyncRequest extends MemberAt {
-  /** Null: the member does not say which one it means. */
+  /** Null if the member does not name it. */
   readonly protocolType: string | null;
   readonly protocol: string | null;
   /** Empty for all but the leader. */
@@ -64,12 +64,12 @@ export type Answer = { readonly memberId: string } & (
 );
 
 export interface Effects {
-  /** Null: nothing has changed that must outlive this coordinator. */
+  /** The record to store, or null if no durable state has changed. */
   readonly record: GroupRecord | null;
   readonly answers: readonly Answer[];
 }
 
-/** The time in which the first members of a group find each other, ms. */
+/** How long the first rebalance of a group waits for further members, in ms. */
 export const FIRST_ROUND_MS = 200;
 export const MEMBERS_MAX = 1_000;
 const PROTOCOLS_MAX = 32;
@@ -82,7 +82,7 @@ interface Member extends MemberRecord {
   readonly assignment: Buffer;
   /** The call that the member waits for. */
   readonly waitsFor: 'join' | 'sync' | null;
-  /** The time at which a member that does not wait is given up, unless it is heard of before. */
+  /** The end of the member's session, which each request extends. It does not apply while the member waits for an answer. */
   readonly silentAtMs: number;
 }
 
@@ -98,18 +98,18 @@ export class ConsumerGroup {
   private protocolType: string;
   private protocol: string | null;
   private leader: string | null;
-  /** Members by id, in the order in which they came. */
+  /** Members by id, in join order. */
   private readonly members = new Map<string, Member>();
-  /** Ids that were given out and have not joined yet, with the time until which they are waited for. */
+  /** Ids that were handed out but have not joined yet, with their deadlines. */
   private readonly announced = new Map<string, number>();
-  /** The end of `joining` or `assigning`. */
+  /** The deadline of the state `joining` or `assigning`. */
   private roundEndsAtMs = Number.POSITIVE_INFINITY;
-  /** The first members of a group wait for others until the end of the round. */
+  /** Set in a group's first rebalance, which waits for further members until its deadline. */
   private waitsForMore = false;
   private isChanged = false;
   private answers: Answer[] = [];
 
-  /** Goes on with what is stored; all members have their whole time again. */
+  /** Resumes from the stored record. Every member's session timeout starts again. */
   constructor(record: GroupRecord, nowMs: number) {
     ({ generation: this.generation, protocolType: this.protocolType } = record);
     ({ protocol: this.protocol, leader: this.leader } = record);
@@ -197,7 +197,7 @@ export class ConsumerGroup {
     return id;
   }
 
-  /** A member waits until the leader has shared out the partitions. @throws TidelineError `rebalancing` · as `heartbeat` */
+  /** The member's answer waits until the leader has sent the assignments. @throws TidelineError `rebalancing` · as `heartbeat` */
   sync({ protocolType, protocol, assignments, ...speaker }: SyncRequest, nowMs: number): void {
     const member = this.at(speaker);
     if (
@@ -241,18 +241,18 @@ export class ConsumerGroup {
   }
 
   /**
-   * Says whether offsets may be committed. A consumer that shares partitions with nobody is no member, and may commit while there are none.
+   * Checks that offsets may be committed. A standalone consumer is not a member, and may commit only while the group is empty.
    * @throws TidelineError `rebalancing` · as `heartbeat`
    */
   checkCommit(speaker: MemberAt, nowMs: number): void {
     if (speaker.generation < 0 && speaker.memberId === '' && this.members.size === 0) return;
     const member = this.at(speaker);
     this.hear(member, nowMs);
-    // Until a member has its partitions of the new generation it has none to commit for.
+    // A member has no partitions to commit for until it receives its assignment of the new generation.
     if (this.current === 'assigning') throw rebalancing();
   }
 
-  /** Gives up members that were silent for too long, and ends a round whose time is over. */
+  /** Removes members whose sessions have expired, and ends a round whose deadline has passed. */
   expire(nowMs: number): void {
     for (const [id, untilMs] of this.announced) if (untilMs <= nowMs) this.announced.delete(id);
     for (const member of this.members.values())
@@ -272,7 +272,7 @@ export class ConsumerGroup {
     return null;
   }
 
-  /** Null: the group does not know it. Without a member id it is whoever has the instance id. @throws TidelineError `fenced-member` */
+  /** Finds a member, by its instance id if it has one. Returns null if it is unknown. @throws TidelineError `fenced-member` */
   private memberOf({ memberId, instanceId }: MemberName): Member | null {
     if (instanceId === null) return this.members.get(memberId) ?? null;
     const member = this.instance(instanceId);
@@ -305,11 +305,11 @@ export class ConsumerGroup {
     throw error('inconsistent-protocol', 'the members of the group share out partitions in other ways');
   }
 
-  /** A static member has started again: it gets the place that it had, and whoever has its former id is told so. */
+  /** A restarted static member takes its former place, and its former id is fenced. */
   private replace(before: Member, member: Member, nowMs: number): void {
     this.reject(before, fenced(before.instanceId!));
     const formerLeader = this.leader;
-    // The order of the members stays, so that the leader shares out as before.
+    // The order of the members is kept, so that the leader assigns as before.
     const members = [...this.members.values()].map((each) => (each === before ? member : each));
     this.members.clear();
     for (const each of members) this.members.set(each.id, each);
@@ -319,11 +319,11 @@ export class ConsumerGroup {
       return;
     }
     this.isChanged = true;
-    // A member that took itself for the leader would share out anew: it hears of the former one.
+    // The answer names the former leader's id, because a member that saw itself as leader would compute a new assignment.
     this.answerJoin(member, nowMs, formerLeader!);
   }
 
-  /** A member whose answer was lost asks again. A leader that says its id wants to share out anew; who has chosen its id itself always says it. */
+  /** A repeated join after a lost answer needs no rebalance. A leader's rejoin requests one, unless the leader chose its own id. */
   private needsNoRound(before: Member, member: Member, hasChosenId: boolean): boolean {
     if (this.current === 'joining' || !sameProtocols(before.protocols, member.protocols)) return false;
     return this.current === 'assigning' || hasChosenId || member.id !== this.leader;
@@ -349,12 +349,12 @@ export class ConsumerGroup {
 
   private endRound(nowMs: number): void {
     if (this.current === 'assigning') {
-      // Members that are heard of and never ask for their partitions would keep them from the others.
+      // Members that send heartbeats but never sync are removed, or they would block the assignment.
       for (const member of this.members.values()) if (member.waitsFor === null) this.members.delete(member.id);
       this.beginRound(nowMs);
       return;
     }
-    // Members that did not join in time are out. Static members may still be starting: they have their session timeout.
+    // Members that did not rejoin in time are removed. Static members may be restarting, and stay until their session timeout.
     for (const member of this.members.values()) {
       if (member.waitsFor !== 'join' && member.instanceId === null) this.members.delete(member.id);
     }
@@ -380,7 +380,7 @@ export class ConsumerGroup {
     for (const { id } of joined) this.answerJoin(this.members.get(id)!, nowMs);
   }
 
-  /** Returns the protocol that most members like best among those that all know; of several the one that the first member likes better. */
+  /** Returns the protocol that most members prefer among those that all support. The first member's preference breaks a tie. */
   private chooseProtocol(): string {
     const [first, ...others] = this.members.values();
     const shared = first.protocols
@@ -400,7 +400,7 @@ export class ConsumerGroup {
     this.beginRound(nowMs);
   }
 
-  /** The member waits no more; without effect on one that does not wait. */
+  /** Fails the call that the member waits for, if any. */
   private reject({ id, waitsFor }: Member, reason: TidelineError): void {
     if (waitsFor === null) return;
     this.answers.push({ memberId: id, call: waitsFor, error: reason });

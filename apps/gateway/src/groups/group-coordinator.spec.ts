@@ -7,7 +7,7 @@ import { MemoryGroupStore } from './testing/memory-group-store.js';
 const GROUP = 'billing';
 const SESSION_MS = 10_000;
 
-/** Leadership as a test gives it: a node that stood still believes for a while that it still leads. */
+/** Leadership under a test's control. A paused node believes for a while that it still leads. */
 class Lead implements Leadership {
   isHere = true;
   isConfirmed = true;
@@ -58,7 +58,7 @@ const speakerOf = ({ memberId, generation }: Pick<Joined, 'memberId' | 'generati
   instanceId: null,
 });
 
-/** Joins, and shares out so that each member has its own name. */
+/** Joins the members, and assigns each its own name. */
 const enter = async (coordinator: GroupCoordinator, ...names: readonly string[]): Promise<Joined[]> => {
   const joined = await time.until(Promise.all(names.map((name) => coordinator.join(GROUP, joinOf(name)))));
   const assignments = names.map((name) => ({ memberId: name, assignment: Buffer.from(name) }));
@@ -139,7 +139,7 @@ describe('a coordinator', () => {
   test('whose process stood still hears the members before it gives them up', async () => {
     const coordinator = start();
     const [a] = await enter(coordinator, 'a');
-    // The clock has gone on, and nothing ran meanwhile.
+    // The clock advances while no timer runs.
     const ran = time.monotonicMs();
     time.monotonicMs = () => ran + 60_000;
     await time.advance(200);

@@ -12,17 +12,17 @@ import {
 import type { GroupRecord } from './group-record.js';
 import type { CommittedOffset, GroupStore } from './group-store.js';
 
-/** Whether this node is the one that coordinates. */
+/** Tells whether this node is the group coordinator. */
 export interface Leadership {
-  /** True if this node coordinates, as last heard. */
+  /** The last known state, which may be stale. */
   readonly isHere: boolean;
-  /** Asks the others. */
+  /** Confirms the leadership with a read barrier. */
   confirm(): Promise<boolean>;
 }
 
-/** Time between two looks at members that may have fallen silent, ms. */
+/** The interval between checks for expired sessions. */
 const LOOK_EVERY_MS = 100;
-/** The members' time goes on by so much at most between two looks: while this process stands still it cannot hear them. */
+/** The most that the session clock advances in one tick. A paused process receives no heartbeats, and must not expire members for it. */
 const LOOK_MS_MAX = 1_000;
 const GROUPS_MAX = 10_000;
 
@@ -36,28 +36,28 @@ interface LiveGroup {
   readonly name: string;
   readonly machine: ConsumerGroup;
   version: Offset;
-  /** Done when all that was promised so far is stored. */
+  /** Resolves when all changes so far are stored. */
   stored: Promise<void>;
-  /** The calls of each member that wait, oldest first. */
+  /** Each member's pending calls, oldest first. */
   readonly waiting: Map<string, Waiting[]>;
-  /** It is not kept here any more: whoever comes reads it anew. */
+  /** The group was dropped from memory, so the next request loads it again. */
   isGone: boolean;
 }
 
 const elsewhere = (): TidelineError => new TidelineError('not-leader', 'another node coordinates the consumer groups');
 
 /**
- * Keeps the members of all groups of the cluster, on the node that leads their topic. Whatever an answer rests on is stored before it is given, on the
- * condition that nobody else has changed the group: a node that has lost the lead, and does not know it, can neither share out partitions nor take offsets.
+ * Coordinates all groups of the cluster, on the node that leads their topic. A change is stored before it is answered, conditionally on the
+ * group's version. So a deposed coordinator that still thinks it leads can neither assign partitions nor commit offsets.
  */
 export class GroupCoordinator {
   private readonly groups = new Map<string, Promise<LiveGroup>>();
-  /** Members' time: see LOOK_MS_MAX. */
+  /** The session clock; see `LOOK_MS_MAX`. */
   private nowMs = 0;
   private lookedAtMs: number;
   private cancelLook: () => void = () => undefined;
   private isClosed = false;
-  /** All groups with members are known here, so that silent ones are missed. */
+  /** All groups with members have been loaded, so that their sessions can expire. */
   private hasTakenOver = false;
 
   constructor(
@@ -72,7 +72,7 @@ export class GroupCoordinator {
     return this.on(group, (live) => waitFor<Joined>(live, live.machine.join(request, this.nowMs)));
   }
 
-  /** Waits until the leader has shared out the partitions. @throws (rejects) `not-leader` · as ConsumerGroup.sync */
+  /** Waits until the leader has sent the assignments. @throws (rejects) `not-leader` · as ConsumerGroup.sync */
   sync(group: string, request: SyncRequest): Promise<Synced> {
     return this.on(group, (live) => {
       live.machine.sync(request, this.nowMs);
@@ -101,7 +101,7 @@ export class GroupCoordinator {
         return;
       } catch (thrown) {
         const error = toTidelineError(thrown);
-        // The members were being stored meanwhile: whether this one may still commit is asked anew.
+        // If the group was being stored meanwhile, the member's right to commit is checked again.
         const isOvertaken = live.version !== version || live.stored !== stored;
         if (error.code !== 'condition-failed') throw error;
         if (isOvertaken || live.isGone) continue;
@@ -115,7 +115,7 @@ export class GroupCoordinator {
     return this.parts.leadership.isHere;
   }
 
-  /** Returns the group as this node knows it; null: it has no members here. */
+  /** Returns the group's state in memory, or null if it is not loaded on this node. */
   async live(group: string): Promise<Pick<ConsumerGroup, 'state' | 'record'> | null> {
     return (await this.groups.get(group))?.machine ?? null;
   }
@@ -126,10 +126,10 @@ export class GroupCoordinator {
     this.forgetAll(new TidelineError('shutting-down', 'the node is stopping'));
   }
 
-  /** Does something with the group, and answers when what that rests on is stored. */
+  /** Runs `act` on the group, and resolves when the resulting changes are stored. */
   private async on<T>(name: string, act: (group: LiveGroup) => Promise<T>): Promise<T> {
     const { leadership } = this.parts;
-    // The members may hear of a new lead before this node does.
+    // Members may learn of a new leader before this node does.
     if (!leadership.isHere && !(await leadership.confirm())) {
       this.forgetAll(elsewhere());
       throw elsewhere();
@@ -137,7 +137,7 @@ export class GroupCoordinator {
     const live = await (this.groups.get(name) ?? this.open(name));
     if (live.isGone) return this.on(name, act);
     const answer = act(live);
-    // Where storing fails first, nobody waits for it.
+    // If storing fails first, the answer is never awaited.
     answer.catch(() => undefined);
     this.applyEffects(live);
     await live.stored.catch((error: unknown) => {
@@ -157,7 +157,7 @@ export class GroupCoordinator {
     return opened;
   }
 
-  /** Writing the members again, unchanged, shuts out the last coordinator. */
+  /** Loads the group and rewrites it unchanged. The new version fences the previous coordinator. */
   private async takeOver(name: string): Promise<LiveGroup> {
     const { store, leadership } = this.parts;
     if (!(await leadership.confirm())) throw elsewhere();
@@ -186,11 +186,11 @@ export class GroupCoordinator {
         () => call.reject(elsewhere()),
       );
     }
-    // Nothing is lost: what there is to know of an empty group is stored.
+    // An empty group is fully stored, so it can be dropped from memory.
     if (live.machine.state === 'empty' && live.machine.nextExpiryMs === Number.POSITIVE_INFINITY) this.drop(live);
   }
 
-  /** One change after the other, each on the condition that the last one made it. */
+  /** Stores changes in sequence, each conditional on the version that the previous one produced. */
   private storeNext(
     live: LiveGroup,
     change: { readonly record: GroupRecord; readonly commits?: readonly CommittedOffset[] },
@@ -203,7 +203,7 @@ export class GroupCoordinator {
     return stored;
   }
 
-  /** Drops a group whose state here is not what is stored, or cannot be stored. Its members hear so, and come again to whichever node coordinates. */
+  /** Drops a group whose state differs from the store or cannot be stored. Its pending calls fail, and the members rejoin. */
   private forget(live: LiveGroup, thrown: unknown): void {
     this.drop(live);
     const error = toTidelineError(thrown);
@@ -257,7 +257,7 @@ export class GroupCoordinator {
       const live = await opened.catch(() => null);
       if (live && live.machine.nextExpiryMs <= this.nowMs) due.push(live);
     }
-    // A node that has lost the lead would throw out the members of the next coordinator. What they said meanwhile is heard first.
+    // A deposed coordinator must not expire its successor's members. Heartbeats that arrive during the check still count.
     if (due.length === 0 || !(await leadership.confirm())) return;
     for (const live of due) {
       if (live.isGone) continue;

@@ -2,7 +2,7 @@ import { ITSELF } from '../access/user.js';
 import type { GatewayTime } from '../service/gateway-options.js';
 import type { Groups, PartitionProgress } from './groups.js';
 
-/** The lag is asked for again when somebody looks at it, at most this often. */
+/** The least time between two refreshes of the lag. */
 const REFRESH_MS = 5_000;
 
 export interface GroupLag {
@@ -10,7 +10,7 @@ export interface GroupLag {
   readonly partitions: readonly PartitionProgress[];
 }
 
-/** How far groups are behind, as it was found when somebody last looked. The node that coordinates them knows; others know of none. */
+/** A cache of the groups' lag, refreshed when it is read. It is empty on all nodes but the coordinator. */
 export class KnownLag {
   private known: readonly GroupLag[] = [];
   private askedMs = Number.NEGATIVE_INFINITY;
@@ -20,7 +20,7 @@ export class KnownLag {
     private readonly time: GatewayTime,
   ) {}
 
-  /** Returns what is known, and asks for what there is by now. */
+  /** Returns the cached lag, and starts a refresh if one is due. */
   look(): readonly GroupLag[] {
     const nowMs = this.time.clock.monotonicMs();
     if (!this.groups.coordinator?.leads) this.known = [];

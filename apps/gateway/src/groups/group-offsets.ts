@@ -17,17 +17,17 @@ export interface TopicOffset extends TopicPartition {
 
 const nameOf = ({ topicId, partition }: PartitionOfTopic): string => `${topicId}/${partition}`;
 
-/** Words that a client may leave with an offset, bytes. */
+/** The most bytes of metadata that a client may commit with an offset. */
 export const METADATA_BYTES_MAX = 4_096;
 
-/** The offsets of groups by the names of topics. They are stored by the topics' ids: one that is deleted takes its offsets along. */
+/** Committed offsets by topic name. They are stored by topic id, so a deleted topic's offsets do not apply to its successor. */
 export class GroupOffsets {
   constructor(
     private readonly store: GroupStore,
     private readonly topics: TopicDirectory,
   ) {}
 
-  /** All that the group has committed, of topics that are still there. */
+  /** Returns all offsets that the group has committed for topics that still exist. */
   async of(group: string): Promise<readonly TopicOffset[]> {
     const committed = await this.store.offsets(group);
     const isNews = committed.some(({ topicId }) => this.topics.withId(topicId) === undefined);
@@ -38,7 +38,7 @@ export class GroupOffsets {
     });
   }
 
-  /** Null where nothing was committed, or nothing is. A topic is looked up by its name, so that one of which this node has not heard yet does not begin anew. */
+  /** Returns each partition's committed offset, or null. Topics are looked up by name, so one that is not cached yet keeps its offsets. */
   async at(group: string, asked: readonly TopicPartition[]): Promise<readonly (TopicOffset | null)[]> {
     const committed = new Map((await this.store.offsets(group)).map((each) => [nameOf(each), each]));
     return Promise.all(
@@ -73,7 +73,7 @@ export class GroupOffsets {
     throw new TidelineError('unknown-partition', `topic ${topic} has partitions 0 to ${partitions - 1}`);
   }
 
-  /** Topics that are not there are not in the answer. */
+  /** Unknown topics are left out of the result. */
   async partitionCounts(names: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const found = await Promise.all(
       [...new Set(names)].map((name) =>

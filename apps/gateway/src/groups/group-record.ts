@@ -11,7 +11,7 @@ export interface GroupRecord {
   readonly generation: number;
   /** Empty for a group that has had no members yet. */
   readonly protocolType: string;
-  /** Null where there are no members. */
+  /** Null if the group has no members. */
   readonly protocol: string | null;
   readonly leader: string | null;
   readonly assigned: boolean;
@@ -20,7 +20,7 @@ export interface GroupRecord {
 
 export interface MemberRecord {
   readonly id: string;
-  /** The name that a static member keeps when it starts again. */
+  /** The id that a static member keeps across restarts. */
   readonly instanceId: string | null;
   readonly clientId: string;
   readonly clientHost: string;
@@ -30,7 +30,7 @@ export interface MemberRecord {
   readonly assignment: Buffer;
 }
 
-/** A way of sharing out partitions that a member knows, the one it likes best first. What the metadata say is between the members. */
+/** An assignment strategy that a member supports. A member lists its preferred one first. The metadata is opaque to the coordinator. */
 export interface MemberProtocol {
   readonly name: string;
   readonly metadata: Buffer;

@@ -12,16 +12,16 @@ export interface PartitionOfTopic {
   readonly partition: number;
 }
 
-/** The offset of the first record that the group has not dealt with yet. */
+/** The offset of the first record that the group has not processed yet. */
 export interface CommittedOffset extends PartitionOfTopic {
   readonly offset: number;
-  /** The committer's own words. */
+  /** Free text from the committing client. */
   readonly metadata: string;
 }
 
 export interface StoredGroup {
   readonly record: GroupRecord;
-  /** Another one after each change of the record; 0: there is no such group. */
+  /** The version changes with each change of the record. It is 0 if the group does not exist. */
   readonly version: Offset;
 }
 
@@ -35,17 +35,17 @@ export interface GroupChange {
 export interface GroupStore {
   read(group: string): Promise<StoredGroup>;
   /**
-   * Makes the whole change if the record is still of this version, else nothing; resolves with the version that it has then. Of several coordinators
-   * that take themselves for the only one all but one fail here. Rejects with `condition-failed` …
+   * Applies the change atomically if the record still has this version, and resolves with the resulting version.
+   * Otherwise it rejects with `condition-failed`, which fences all competing coordinators but one.
    */
   change(group: string, version: Offset, change: GroupChange): Promise<Offset>;
   offsets(group: string): Promise<readonly CommittedOffset[]>;
-  /** The group and its offsets are gone. Rejects with `condition-failed` … */
+  /** Removes the group and its offsets. Rejects with `condition-failed` if the version differs. */
   remove(group: string, version: Offset): Promise<void>;
   list(): Promise<readonly (StoredGroup & { readonly group: string })[]>;
 }
 
-/** A group without members and its offsets are kept for so long. */
+/** How long an empty group and its offsets are kept. */
 export const EMPTY_GROUP_TTL_MS = 7 * 24 * 3_600_000;
 const PAGE_ENTRIES = 1_000;
 const PAGE_BYTES = 4 * 1024 * 1024;
@@ -131,7 +131,7 @@ export class ViewGroupStore implements GroupStore {
     }
   }
 
-  /** True if there is a topic of groups. Asking does not make it. */
+  /** Whether the groups topic exists. The check does not create it. */
   private async exists(): Promise<boolean> {
     if (this.system.topics.known(GROUPS_TOPIC) !== null) return true;
     try {

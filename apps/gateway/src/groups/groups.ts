@@ -18,21 +18,21 @@ export interface GroupsParts {
   readonly recordsEnd: RecordsEnd;
   readonly log: CommandLog;
   readonly time: GatewayTime;
-  /** Undefined: the log is no cluster of ours. */
+  /** Undefined if the log is not a Tideline cluster. */
   readonly calls: GroupCalls | undefined;
-  /** Undefined: this process has no log, and coordinates nothing. */
+  /** Undefined if this process has no log node, and so cannot be the coordinator. */
   readonly localNode: GroupHost | undefined;
 }
 
 export interface GroupSummary {
   readonly group: string;
   readonly state: 'empty' | 'rebalancing' | 'stable';
-  /** How the members share out partitions; null: there are none. */
+  /** The members' assignment strategy, or null if the group is empty. */
   readonly protocol: string | null;
   readonly members: number;
 }
 
-/** Lag: offsets from the committed one to the end of the records; null where nothing was committed. */
+/** `lag` counts the offsets from the committed one to the end of the records. It is null if nothing was committed. */
 export interface PartitionProgress extends TopicPartition {
   readonly committedOffset: number | null;
   readonly endOffset: number | null;
@@ -56,13 +56,13 @@ export interface GroupDescription extends Omit<GroupSummary, 'members'> {
 const GROUP_NAME_BYTES_MAX = 255;
 
 /**
- * Consumer groups, for users. Whoever may read the topic of a group's name may use the group. What is told of a group is what is stored, so any gateway can
- * tell it; what members do goes to the node that coordinates.
+ * The consumer group service. A user may use a group if it may read a topic of the group's name.
+ * Descriptions come from the store, so any gateway can serve them. Members' calls go to the coordinator.
  */
 export class Groups {
   readonly offsets: GroupOffsets;
   readonly store: ViewGroupStore;
-  /** Null: this process coordinates nothing. */
+  /** Null if this process has no log node. */
   readonly coordinator: GroupCoordinator | null = null;
 
   constructor(private readonly parts: GroupsParts) {
@@ -91,7 +91,7 @@ export class Groups {
     user.allowAll('read', group);
   }
 
-  /** Returns the calls of members, whichever node coordinates; a new group makes the topic of groups. @throws (rejects) as `allow` · `method-not-allowed` */
+  /** Creates the groups topic and returns members' calls to the coordinator. @throws (rejects) as `allow` · `method-not-allowed` */
   async membersOf(user: User, group: string): Promise<GroupCalls> {
     this.allow(user, group);
     const { calls, system } = this.parts;
@@ -119,7 +119,7 @@ export class Groups {
     return { ...summaryOf(group, record), generation: record.generation, members, partitions, lag };
   }
 
-  /** Says where an empty group goes on; one that is new is made. @throws (rejects) TidelineError `group-not-empty` · `unknown-topic` … */
+  /** Sets the offsets of an empty group, creating the group if needed. @throws (rejects) `group-not-empty` · `unknown-topic` … */
   async reset(user: User, group: string, offsets: readonly TopicOffset[]): Promise<void> {
     this.allow(user, group);
     for (const { topic } of offsets) user.allowAll('read', topic);
@@ -128,7 +128,7 @@ export class Groups {
     await this.store.change(group, version, { record, commits });
   }
 
-  /** Forgets offsets of an empty group, as if it had never read there. @throws (rejects) TidelineError `unknown-group` · `group-not-empty` */
+  /** Deletes offsets of an empty group. @throws (rejects) TidelineError `unknown-group` · `group-not-empty` */
   async forget(user: User, group: string, partitions: readonly TopicPartition[]): Promise<void> {
     this.allow(user, group);
     await this.existing(group);
@@ -187,7 +187,7 @@ export class Groups {
     );
   }
 
-  /** Null: nobody can tell now. */
+  /** Returns null if the partition does not answer. */
   private endOf(place: TopicPartition): Promise<Offset | null> {
     return this.parts.recordsEnd.of(ITSELF, place).then(asOffset, () => null);
   }
@@ -199,7 +199,7 @@ const summaryOf = (group: string, { members, assigned, protocol }: GroupRecord):
   protocol,
 });
 
-/** Members that are no consumers, such as those of Kafka Connect, share out other things. */
+/** Members that are not consumers, such as Kafka Connect workers, are assigned other things than partitions. */
 const assignedTo = ({ protocolType }: GroupRecord, assignment: Buffer): readonly TopicPartition[] => {
   if (protocolType !== 'consumer') return [];
   try {

@@ -2,17 +2,15 @@ import type { TopicPartitions } from '#kafka';
 
 export interface Subscriber {
   readonly id: string;
-  /** Static members keep their places when they start again. */
+  /** Static members are sorted by this id, so they keep their partitions across restarts. */
   readonly instanceId: string | null;
   readonly topics: readonly string[];
 }
 
-/** The name by which Kafka's clients know this way of sharing out. */
+/** The name of this assignment strategy in Kafka's clients. */
 export const RANGE = 'range';
 
-/**
- * Shares out the partitions of each topic among those who want it, in ranges of equal length, the first ones one longer.
- */
+/** Divides each topic's partitions among its subscribers in equal ranges. The first ranges take the remainder. */
 export const rangesOf = (
   subscribers: readonly Subscriber[],
   partitionsOf: (topic: string) => number,

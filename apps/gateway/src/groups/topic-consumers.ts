@@ -17,8 +17,8 @@ interface Speaker {
 const nameOf = ({ member, generation }: Omit<Speaker, 'group'>) => ({ memberId: member, instanceId: null, generation });
 
 /**
- * Members that come by our own protocol. They are spared the sharing out: here it is done for the one that leads its group, as Kafka's consumers do it, so
- * that both can be in one group.
+ * Serves group members that use the native protocol. When such a member leads its group, the assignment is computed here, in the format of
+ * Kafka's consumers, so that both kinds can share a group.
  */
 export class TopicConsumers implements GroupCalls {
   constructor(

@@ -7,13 +7,13 @@ import type { GatewayServices } from '../service/gateway-services.js';
 import type { Message } from './messages.js';
 import { reading, writing, type Methods } from './method.js';
 
-/** `Retention` of tideline.proto: REST has a word for one that keeps what is needed, and null where gRPC has 0. */
+/** Converts `Retention` of tideline.proto to REST's form, which has the word `state`, and null where gRPC has 0. */
 const retentionOf = ({ ms, bytes, state }: Message): unknown =>
   state ? 'state' : { ms: ms || null, bytes: bytes || null };
 
 const retentionMessage = (retention: unknown): unknown => (retention === 'state' ? { state: true } : retention);
 
-/** Settings that were sent. 0 and no text say that there is none. */
+/** Returns the settings that were sent. 0 and the empty string mean that a setting is absent. */
 const settingsOf = (message: Message): Message => {
   const given = Object.entries(message).filter(([, value]) => value !== 0 && value !== '');
   const { retention, view, ...rest } = Object.fromEntries(given) as Record<string, Message>;
@@ -28,7 +28,7 @@ const nodeMessage = (node: Message): Message => ({
   addresses: Object.entries(node['addresses'] as object).map(([service, address]) => ({ service, address })),
 });
 
-/** Topics and the cluster, as REST has them. */
+/** The topic and cluster methods, which run REST's operations. */
 export const administrationMethods = (services: GatewayServices): Methods => {
   const operations: readonly AnyOperation[] = [...topicOperations(services), ...clusterOperations(services)];
   const answerOf = (id: string) => {

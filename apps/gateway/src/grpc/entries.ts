@@ -47,7 +47,6 @@ interface GivenCondition extends GivenKey {
 const conditionOf = ({ ifMatch, ifNoneMatch }: GivenCondition): ReturnType<typeof writeCondition> =>
   writeCondition(tagOf(ifMatch || undefined), tagOf(ifNoneMatch || undefined));
 
-/** Entries of views. */
 export const entryMethods = (services: GatewayServices): Methods => {
   const { reads, writes, limits } = services;
   const tag = text('An offset, or *');

@@ -2,9 +2,7 @@ import type { Socket } from 'node:net';
 import { listenForSockets, type Door } from '../door.js';
 import type { GrpcServer } from './grpc-server.js';
 
-/**
- * gRPC clients. The first connection loads the server behind it: @grpc/grpc-js takes a tenth of a second, which a start without gRPC clients does not pay.
- */
+/** Serves gRPC. The server is loaded on the first connection, because importing @grpc/grpc-js takes a tenth of a second. */
 export const grpcDoor: Door = {
   portOption: 'grpcPort',
   async listen(gateway, port) {

@@ -33,14 +33,14 @@ const SERVICE = 'tideline.v1.Tideline';
 const HEALTH = 'grpc.health.v1.Health';
 /** Calls that one connection may have open at the same time. */
 const CALLS_MAX = 1000;
-/** A client that has gone away without a word is noticed by pings. */
+/** Pings detect a client that vanished without closing its connection. */
 const PING_EVERY_MS = 30_000;
-/** Calls that have not ended by then are cut off when the node stops. */
+/** At shutdown, calls still open after this time are aborted. */
 const DRAIN_MS = 3_000;
-/** Pings keep a connection busy that takes nothing: a large answer has this many times the patience that REST has with a silent one. */
+/** Pings hide a stalled reader from an idle timeout. So a large answer gets a fixed deadline of this many times `slowReaderMs`. */
 const PATIENCE = 4;
 
-/** A method by its name, and what counts its calls. */
+/** A method's name, and the function that records the duration and outcome of its calls. */
 interface TimedMethod {
   readonly name: string;
   readonly ended: ReturnType<typeof requestTimes>;
@@ -51,12 +51,12 @@ const outcomeOf = (code: status | undefined): RequestOutcome =>
 
 const protoFile = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
 
-/** Serves gRPC clients. It is loaded when the first one comes, see grpc-door.ts. */
+/** Serves gRPC clients. grpc-door.ts loads it on the first connection. */
 export class GrpcServer {
   private readonly logger = new Logger('grpc');
   private readonly server: Server;
   private readonly connections: ReturnType<Server['createConnectionInjector']>;
-  /** Sockets by the names that calls have for their peers. */
+  /** Sockets by the name that `call.getPeer()` returns. */
   private readonly sockets = new Map<string, Socket>();
 
   private readonly services: GatewayServices;
@@ -90,7 +90,7 @@ export class GrpcServer {
       healthService(health, services, new Set([SERVICE, HEALTH])),
     );
     new ReflectionService(definitions).addToServer(this.server);
-    // TLS has ended before a connection comes here.
+    // The listener has already terminated TLS.
     this.connections = this.server.createConnectionInjector(ServerCredentials.createInsecure());
   }
 
@@ -137,7 +137,7 @@ export class GrpcServer {
     };
   }
 
-  /** A call is over when its client has all of the answer, or has gone: that is when grpc-js says `cancelled`. */
+  /** grpc-js emits `cancelled` whenever a call is over: when the client has the whole answer, or has disconnected. */
   private receiverOf(call: ServerUnaryCall<Message, object>): AnswerReceiver {
     const { scheduler } = this.services.time;
     return {

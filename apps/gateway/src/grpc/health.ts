@@ -13,7 +13,7 @@ interface HealthAnswer {
 
 const WATCH_EVERY_MS = 1000;
 
-/** `grpc.health.v1.Health`: says of the node, and of each of its services, what `/readyz` says. */
+/** `grpc.health.v1.Health` reports the result of `/readyz` for the node and for each of its services. */
 export const healthService = (
   health: HealthRegistry,
   { streams, time }: GatewayServices,

@@ -9,11 +9,11 @@ import { checkKey, checkRecord, opOfJson } from '../service/record-json.js';
 /** A message of tideline.proto: only the fields that were sent, enums by their names, 64-bit numbers as doubles. */
 export type Message = Readonly<Record<string, unknown>>;
 
-/** Fields that differ when 0 was sent and when nothing was: `optional` in tideline.proto. */
+/** The fields that are `optional` in tideline.proto, for which 0 differs from absent. */
 const OPTIONAL = new Set(['partition']);
 const ENUMS = new Set(['acks', 'consistency']);
 
-/** Checks a request by the schemas of REST's parameters, which have the same names. Enums are written there in small letters. */
+/** Validates a request with the schemas of REST's parameters, which have the same names but lower-case enums. */
 export const messageCheck = <P extends TProperties>(members: P): ((message: Message) => Given<P>) => {
   const check = requestCheck(parameters(members));
   return (message) => {
@@ -30,7 +30,7 @@ export const name = Type.String({ default: 'default' });
 const bytes = Type.Optional(Type.Unsafe<Buffer>({}));
 export const keyFields = { key: Type.String({ default: '' }), keyBytes: bytes };
 export const valueField = { value: bytes };
-/** Messages within a message. */
+/** A repeated field, whose items the schema does not validate. */
 export const listOf = <Item>() => Type.Unsafe<readonly Item[]>({ default: [] });
 
 export const NO_BYTES = Buffer.alloc(0);
@@ -51,7 +51,7 @@ export const keyOrNone = ({ key = '', keyBytes = NO_BYTES }: GivenKey, limits: G
 export const keyOf = (given: GivenKey, limits: GatewayLimits): Buffer =>
   keyOrNone(given, limits) ?? reject('key', 'is needed');
 
-/** Text where the key is UTF-8, bytes where it is not. */
+/** A key is sent as text if it is UTF-8, else as bytes. */
 export const keyMessage = (key: Buffer): Message => (isUtf8(key) ? { key: key.toString() } : { keyBytes: key });
 
 export const entryMessage = (entry: Entry, withValue = true): Message => ({
@@ -103,7 +103,6 @@ export const recordMessage = (record: LogRecord, partition: number): Message => 
   };
 };
 
-/** The result of a command as `Value`. */
 const valueMessage = (result: Result): Message => {
   switch (result.tag) {
     case 'none':
@@ -134,7 +133,7 @@ const valueMessage = (result: Result): Message => {
 export const resultMessage = (result: ApplyResult | null): Message | null =>
   result?.value ? valueMessage(result.value) : null;
 
-/** Returns the message that tells what the view made of a record. */
+/** Returns the message for the view's result of a record. */
 export const appliedMessage = (applied: ApplyResult): Message =>
   applied.ok
     ? { ok: true, result: resultMessage(applied) }

@@ -1,7 +1,7 @@
 import type { Caller } from '../operations/operation.js';
 import type { Message } from './messages.js';
 
-/** A method with one request and one answer. What it throws is answered as a status. */
+/** A unary method. An error that it throws is answered as a status. */
 export interface Method {
   /** Errors of writes tell whether the write may have taken effect. */
   readonly isWrite: boolean;

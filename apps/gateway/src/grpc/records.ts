@@ -6,7 +6,6 @@ import { writeFields, writeOptionsOf } from './entries.js';
 import { appliedMessage, listOf, messageCheck, name, recordMessage, recordOf, type GivenRecord } from './messages.js';
 import { reading, writing, type Methods } from './method.js';
 
-/** Records of topics. */
 export const recordMethods = ({ writes, records, limits }: GatewayServices): Methods => {
   const checkAppend = messageCheck({ topic: name, records: listOf<GivenRecord>(), ...writeFields });
   const checkRead = messageCheck({ topic: name, ...fetchParameters(limits) });

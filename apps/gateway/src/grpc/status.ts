@@ -9,7 +9,7 @@ import {
 import { ERROR_CODES, type ErrorCode } from '#kernel';
 import { toProblem } from '#platform';
 
-/** Status of gRPC by the status that REST answers. A write is UNAVAILABLE only when it has not taken effect: clients send it again by themselves. */
+/** The gRPC status for each HTTP status. A write is UNAVAILABLE only if it had no effect, because clients retry that automatically. */
 const STATUS_OF_HTTP: Readonly<Record<number, status>> = {
   401: status.UNAUTHENTICATED,
   403: status.PERMISSION_DENIED,
@@ -23,7 +23,7 @@ const STATUS_OF_HTTP: Readonly<Record<number, status>> = {
   504: status.DEADLINE_EXCEEDED,
 };
 
-/** Where gRPC has a word that HTTP has not. */
+/** Error codes for which gRPC has a more specific status than HTTP. */
 const STATUS_OF_CODE: Readonly<Partial<Record<ErrorCode, status>>> = {
   'offset-out-of-range': status.OUT_OF_RANGE,
   'topic-exists': status.ALREADY_EXISTS,
@@ -33,7 +33,7 @@ const STATUS_OF_CODE: Readonly<Partial<Record<ErrorCode, status>>> = {
 const asciiJson = (value: unknown): string =>
   JSON.stringify(value).replace(/[^ -~]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
-/** Clients take 8 KiB of trailers. */
+/** Clients accept at most 8 KiB of trailers. */
 const DETAILS_CHARS_MAX = 4096;
 
 /** An error as a status, with the code, the outcome of a write and the details in the trailing metadata. */
@@ -50,14 +50,14 @@ export const errorAnswer = (thrown: unknown, isWrite: boolean): Pick<ServiceErro
 
 type PartialStatus = Parameters<ServerInterceptingCall['sendStatus']>[0];
 
-/** Codes for what grpc-js itself finds wrong with a call. The rest is about a request that it cannot read. */
+/** Error codes for the statuses that grpc-js raises itself. Any other status means an undecodable request. */
 const CODE_OF_STATUS: Readonly<Partial<Record<status, ErrorCode>>> = {
   [status.DEADLINE_EXCEEDED]: 'timeout',
   [status.NOT_FOUND]: 'not-found',
   [status.RESOURCE_EXHAUSTED]: 'request-too-large',
   [status.UNKNOWN]: 'internal',
 };
-/** How grpc-js begins what it says of an answer that it cannot send; its status is that of a request that it cannot read. */
+/** Matches grpc-js's messages for an answer that it cannot send. They have the same status as an undecodable request. */
 const ANSWER_FAILED = /^(Error serializing|Error writing|Internal server error)/;
 
 /** Gives a code and an outcome to the errors that grpc-js raises without asking a method. `writes` has the paths of methods that write. */
@@ -73,7 +73,7 @@ export const codedErrors =
       if (writes.has(path)) metadata.set('tideline-outcome', ERROR_CODES[code].outcome);
       return { ...ending, metadata };
     };
-    // grpc-js calls it, too. Our own errors have metadata.
+    // grpc-js also sends its own errors through `sendStatus`. Only the gateway's errors already have metadata.
     call.sendStatus = (ending) => sendStatus(ending.code === status.OK || ending.metadata ? ending : coded(ending));
     return call as ServerInterceptingCall;
   };

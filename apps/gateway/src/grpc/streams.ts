@@ -9,7 +9,7 @@ import type { TailedRecord } from '../service/tail-stream.js';
 import type { WatchItem } from '../service/watch-stream.js';
 import { entryMessage, keyMessage, messageCheck, name, recordMessage, type Message } from './messages.js';
 
-/** A stream that has begun, and what its client gets of an item. */
+/** A started stream, and the conversion of its items to messages. */
 export interface Source<Item = never> {
   readonly stream: {
     readonly positionText: string;
@@ -26,7 +26,7 @@ export type Streams = Readonly<Record<string, (user: User, request: Message) => 
 /** gRPC has no header Last-Event-ID, and calls the position `after`. */
 const withPosition = ({ after, ...rest }: Message): Message => ({ ...rest, ...(after ? { lastEventId: after } : {}) });
 
-/** The methods that answer for as long as the call lasts. */
+/** The server-streaming methods. */
 export const streamMethods = (services: GatewayServices): Streams => {
   const checkTail = messageCheck({ topic: name, ...tailParameters });
   const checkWatch = messageCheck({ view: name, ...watchParameters });
@@ -65,7 +65,7 @@ export const streamMethods = (services: GatewayServices): Streams => {
   };
 };
 
-/** Gives a stream to the client of a call, at its pace. Resolves when the stream has ended. @throws (rejects) why, if there is something to tell */
+/** Sends a stream at the client's pace, and resolves when it has ended. @throws (rejects) the stream's error */
 export const send = async (
   call: ServerWritableStream<Message, Message>,
   { stream, messageOf, first }: Source,
@@ -74,7 +74,7 @@ export const send = async (
   const stop = (): void => stream.end(null);
   call.on('cancelled', stop);
   if (call.cancelled) return stop();
-  // The client learns that the stream has begun, also when there is nothing to say for long.
+  // The initial metadata tells the client that the stream has started, even if no item follows for a long time.
   call.sendMetadata(new Metadata());
   let bytesWaiting = 0;
   let resume: (() => void) | null = null;
@@ -98,7 +98,7 @@ export const send = async (
   });
 };
 
-/** Bytes that a message takes besides a value. */
+/** Estimated bytes of a message without its value. */
 const MESSAGE_BYTES = 256;
 
 const bytesOf = ({ record, entry }: Message): number =>

@@ -15,7 +15,7 @@ const orNull = (schema: TSchema) => Type.Union([schema, Type.Null()]);
 export const array = (items: TSchema) => Type.Array(items);
 export const object = (needed: TProperties, optional: TProperties = {}) =>
   Type.Object({ ...needed, ...Type.Partial(Type.Object(optional)).properties });
-/** Members of one type. */
+/** Gives all named members the same schema. */
 const all = (schema: TSchema, ...names: string[]): TProperties =>
   Object.fromEntries(names.map((name) => [name, schema]));
 export const integers = (...names: string[]) => all(integer, ...names);
@@ -27,7 +27,7 @@ const viewSettings = {
   archive: boolean,
   ...all(orNull(integer), 'defaultTtlMs', 'maxIdleMs', 'maxEntries', 'maxBytes'),
 };
-/** A key and a value are text or JSON, or else Base64. */
+/** A key or value is text or JSON where possible, else Base64. */
 const keyAndValue = { key: orNull(string), keyBase64: string, value: anything, valueBase64: string };
 const place = integers('partition', 'offset', 'logTime');
 const range = integers('partition', 'firstOffset', 'lastOffset');
@@ -241,13 +241,13 @@ export const json = (description: string, schema: TSchema, headers?: Json): Json
 /** An answer without a body. */
 export const done = (description: string): Json => ({ description });
 
-/** Acks `none` may come without offsets: nobody knows them. */
+/** A write with acks `none` may be answered before its offsets are known. */
 export const sent = json('Acks none: sent, nothing is known', object({ partition: integer }));
 
-/** How much of the log has been looked through for the records of an answer. */
+/** The progress of a search or history, in offsets scanned out of the total. */
 export const progress = integers('searched', 'total');
 
-/** Every answer about data has these headers: the offset that it reflects, and the leader that it rests on. */
+/** Every answer about data has these headers: the offset that it reflects, and the partition's leader. */
 export const dataHeaders = {
   'Tideline-Offset': Type.String({
     description: 'The offset the answer reflects; partition:offset pairs for several partitions',
@@ -266,7 +266,7 @@ export const logTimeHeader = {
 
 export const entityTagHeader = { ETag: Type.String({ description: '"OFFSET" of the record that wrote the entry' }) };
 
-/** An entry as REST gives it: its value, and all else in headers. */
+/** REST returns an entry's value as the body, and its other fields as headers. */
 export const valueAnswers = {
   200: {
     description: 'The value',

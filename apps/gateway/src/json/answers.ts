@@ -18,7 +18,7 @@ import type { WatchChange } from '../service/watch-stream.js';
 import type { TransactionAnswer } from '../service/transaction.js';
 import type { AppendAnswer, EntryWrite } from '../service/write-path.js';
 
-/** Acks none may come without offsets: nobody knows them. */
+/** A write with acks `none` may be answered before its offsets are known. */
 export const isSentOnly = ({ partitions }: AppendAnswer): boolean => partitions[0].lastOffset === 0;
 
 /** The answer of REST and Nest TCP to an append. */
@@ -53,10 +53,10 @@ export const writtenToJson = ({ partition, offset }: EntryWrite): string =>
 export const commandToJson = ({ partition, offset, result }: EntryWrite): string =>
   `{"result":${result?.value ? resultToJson(result.value) : 'null'},"partition":${partition},"offset":${offset}}`;
 
-/** Text made in one turn of the event loop: some 10 ms, when all values are JSON that is to be checked. */
+/** Characters built in one turn of the event loop. They take about 10 ms if all values are JSON that must be validated. */
 const CHARS_PER_TURN = 64 * 1024;
 
-/** A JSON array. Others have their turns of the event loop while a long one is made. */
+/** Builds a JSON array, and yields to the event loop while building a long one. */
 const arrayToJson = async <T>(items: readonly T[], toJson: (item: T) => string): Promise<string> => {
   let text = '[';
   let pauseAt = CHARS_PER_TURN;
@@ -78,7 +78,7 @@ export const pageToJson = async (page: RecordPage, partition: number, services: 
   );
 };
 
-/** Found records and versions of an entry: how much of the log has been looked through for them. */
+/** Formats how much of the log a search or history has scanned. */
 const progressToJson = ({ searched, total }: { readonly searched: number; readonly total: number }): string =>
   `"searched":${searched},"total":${total}`;
 
@@ -103,7 +103,7 @@ export const scanToJson = async (page: ScanRead, values: boolean, services: Gate
   return `{"entries":${entries},"cursor":${page.more && last ? `"${last.key.toString('base64url')}"` : 'null'}}`;
 };
 
-/** The entry, or the one that was removed; null: there is none. */
+/** Formats the live entry, or else the removed one. Returns null if there is neither. */
 export const readToJson = ({ entry, removed = null }: EntryRead, { isJson }: GatewayServices): string | null => {
   if (entry !== null) return entryToJson(entry, isJson);
   return removed && removedEntryToJson(removed, isJson);

@@ -5,11 +5,11 @@ import type { RecordInput } from '#wire';
 import type { GatewayLimits } from '../service/gateway-options.js';
 import { recordOfJson } from '../service/record-json.js';
 
-/** The records of a request: a JSON object that holds them, or one a line. All of them are good or none is taken. */
+/** Parses the records of a request, from a JSON object or from NDJSON. One invalid record rejects the whole request. */
 const NEWLINE = 0x0a;
 const SHOWN_CHARS_MAX = 80;
 const RECORDS_PER_TURN = 1000;
-/** Read in one turn of the event loop: some 10 ms for the shortest records. */
+/** Bytes parsed in one turn of the event loop. They take about 10 ms for the shortest records. */
 const LINES_BYTES_PER_TURN = 64 * 1024;
 
 const tooMany = (limits: GatewayLimits): TidelineError =>
@@ -17,7 +17,7 @@ const tooMany = (limits: GatewayLimits): TidelineError =>
     details: { limit: limits.recordsPerRequestMax },
   });
 
-/** The error with the place in the body where it happened. */
+/** Adds the position in the body to the error. */
 const located = (error: unknown, where: Readonly<Record<string, number>>, label: string): unknown =>
   isTidelineError(error)
     ? new TidelineError(error.code, `${label}: ${error.message}`, {
@@ -26,7 +26,7 @@ const located = (error: unknown, where: Readonly<Record<string, number>>, label:
       })
     : error;
 
-/** `{"records": […]}`. Others have their turns of the event loop meanwhile. @throws (rejects) TidelineError; details.record is the index of a bad one */
+/** Parses `{"records": […]}`, yielding to the event loop. @throws (rejects) TidelineError; details.record is the bad record's index */
 export const recordsOfJson = async (body: unknown, limits: GatewayLimits): Promise<RecordInput[]> => {
   const records = typeof body === 'object' && body !== null ? (body as { records?: unknown }).records : undefined;
   if (!Array.isArray(records)) {
@@ -47,7 +47,7 @@ export const recordsOfJson = async (body: unknown, limits: GatewayLimits): Promi
   return recordsOf(records, recordOfJson, limits);
 };
 
-/** Records of a request, however they are spelled there. @throws (rejects) TidelineError; details.record is the index of a bad one */
+/** Converts the records of any protocol's request. @throws (rejects) TidelineError; details.record is the bad record's index */
 export const recordsOf = async <Given>(
   given: readonly Given[],
   recordOf: (given: Given, limits: GatewayLimits) => RecordInput,
@@ -69,8 +69,8 @@ export const recordsOf = async <Given>(
 };
 
 /**
- * One record a line; empty lines do not count as records. Others have their turns of the event loop meanwhile.
- * @throws (rejects) TidelineError; details.line is the number of a bad one, from 1
+ * Parses one record per line and skips empty lines. It yields to the event loop during a long body.
+ * @throws (rejects) TidelineError; details.line is the bad line's number, from 1
  */
 export const recordsOfLines = async (body: Buffer, limits: GatewayLimits): Promise<RecordInput[]> => {
   const records: RecordInput[] = [];

@@ -22,7 +22,7 @@ export const wholeNumberOr = (otherwise: number, description: string, minimum: n
 
 const FLAGS: Readonly<Record<string, boolean>> = { true: true, '1': true, '': true, false: false, '0': false };
 
-/** Queries are text, and so may be the payloads of messages. What is not exactly a number or a flag stays as it is, and is rejected by the schema. */
+/** Coerces query text to the schema's type. Text that is not exactly a number or a flag is left for the schema to reject. */
 const readAs = (type: unknown, given: unknown): unknown => {
   if (type === 'string') return typeof given === 'number' ? String(given) : given;
   if (typeof given !== 'string') return given;
@@ -43,11 +43,11 @@ const reasonOf = ({ keyword, params, message }: { keyword: string; params: objec
 };
 
 /**
- * A check of the query or the JSON body of a request, or of the payload of a message. Members that the schema does not know are rejected, those with a
- * default are filled in, null counts as not given. Every rejection names the member in `details.parameter`.
+ * Returns a validator for a query, a JSON body or a message's payload. It rejects unknown members, fills in defaults, and treats null as
+ * absent. Every rejection names the member in `details.parameter`.
  */
 export const requestCheck = <S extends TObject>(schema: S): ((given: unknown) => Static<S>) => {
-  // Compiled for the first request: a start with all routes would take a tenth of a second longer.
+  // The schema is compiled on first use. Compiling all routes would delay the start by a tenth of a second.
   let validator: ReturnType<typeof Compile<S>> | null = null;
   const fields = new Map(Object.entries<{ type?: unknown; default?: unknown }>(schema.properties));
   const defaults = Object.fromEntries(
@@ -70,7 +70,7 @@ export const requestCheck = <S extends TObject>(schema: S): ((given: unknown) =>
       .map((error) => ({ ...error, path: error.instancePath.slice(1).split('/') }));
     const { requiredProperties } = errors[0].params as { requiredProperties?: string[] };
     if (requiredProperties) return reject(requiredProperties[0], 'is needed');
-    // Where one of several forms is allowed, what fits best is wrong furthest inside.
+    // In a union, the deepest error belongs to the alternative that fits best.
     const depth = Math.max(...errors.map(({ path }) => path.length));
     const { instancePath, path } = errors.find((error) => error.path.length === depth)!;
     const reasons = errors.filter((error) => error.instancePath === instancePath && error.keyword !== 'anyOf');

@@ -31,7 +31,7 @@ import { flag, type Given, parameters, reject, text, wholeNumber, wholeNumberOr 
 // REST takes these parameters in a query and Nest TCP in a payload, under the same names and with the same limits.
 
 const PARTITION_MAX = PARTITIONS_MAX - 1;
-/** Ten minutes: a looser bound says nothing. */
+/** The upper bound of `maxLagMs` and `timeoutMs`: ten minutes. */
 const WAIT_MS_MAX = 600_000;
 
 export const partition = wholeNumber('One partition only', 0, PARTITION_MAX);
@@ -123,7 +123,7 @@ export const scanOf = (
   return {
     prefix: Buffer.from(prefix ?? ''),
     index: index === undefined ? null : { name: index, value: value ?? reject('value', 'is needed with index') },
-    /** The last key of the page before, so that it stays valid whatever is written meanwhile. */
+    /** The cursor is the last key of the previous page, so it stays valid whatever is written meanwhile. */
     after: after ? Buffer.from(after, 'base64url') : null,
     limit,
     values,
@@ -138,7 +138,7 @@ export const ttlMsOf = (ttl: string | undefined): number | null => {
   return checkTtlMs(parseDurationMs(ttl, 'ms') ?? reject('ttl', `is ${DURATION_SYNTAX}`), 'ttl');
 };
 
-/** Which records, of those there are and of those that come. */
+/** The filter parameters that searches and tails share. */
 const recordParameters = {
   key: text('Only records with this key'),
   keyEncoding,
@@ -232,7 +232,7 @@ export const conditionsSchema = Type.Optional(
   }),
 );
 
-/** The body of a transaction. @throws (rejects) TidelineError `bad-request` */
+/** Parses the body of a transaction. @throws (rejects) TidelineError `bad-request` */
 export const transactionOf = async (
   { conditions = [], commands }: { readonly conditions?: readonly GivenCondition[]; readonly commands: unknown },
   limits: GatewayLimits,

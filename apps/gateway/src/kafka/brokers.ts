@@ -9,7 +9,7 @@ export interface Broker extends Address {
 
 export const NO_BROKER = -1;
 
-/** The nodes of the cluster, as far as Kafka's clients can reach them. */
+/** The nodes of the cluster that Kafka's clients can reach. */
 export class Brokers {
   readonly all: readonly Broker[];
   /** This node, which takes requests for any partition. */
@@ -24,7 +24,7 @@ export class Brokers {
     this.all = [this.own, ...others];
   }
 
-  /** The one to be asked about what `leader` leads: this node in place of one without Kafka's port. Null: nobody leads. */
+  /** Returns the leader's broker, or this node if the leader has no reachable Kafka port. Returns null if there is no leader. */
   for(leader: NodeId): Broker | null {
     return leader === NO_NODE ? null : (this.all.find(({ nodeId }) => nodeId === leader) ?? this.own);
   }

@@ -47,7 +47,7 @@ const GROUP_NUMBERS: Partial<Record<ErrorCode, number>> = {
   'record-too-large': KafkaError.offsetMetadataTooLarge,
 };
 
-/** Returns Kafka's error number for a call about groups: where the coordinator cannot answer, clients look for it again. */
+/** Returns Kafka's error number for a group call. A coordinator's failure maps to a number that makes clients find it again. */
 export const groupErrorNumberOf = (thrown: unknown): number => {
   const { code, outcome } = toTidelineError(thrown);
   const ofGroup = GROUP_NUMBERS[code];

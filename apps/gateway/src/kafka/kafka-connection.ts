@@ -18,16 +18,16 @@ import type { AnyHandler, KafkaClient } from './handlers/handler.js';
 import type { KafkaServer } from './kafka-server.js';
 import { ProducerPace } from './producer-pace.js';
 
-/** Requests under way, and their bytes, beyond which the socket is not read. */
+/** The socket is paused when this many requests, or this many of their bytes, are in flight. */
 const REQUESTS_MAX = 16;
 const REQUEST_BYTES_UNDER_WAY_MAX = 16 * 1024 * 1024;
 /** Bytes of a request besides its records. */
 const FRAME_SPARE_BYTES = 1024 * 1024;
-/** Bytes of answers not taken by the client, beyond which the socket is not read. */
+/** The socket is paused when more than this many bytes of answers are unsent. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
-/** Time after which a client is dropped that takes nothing while an answer waits. */
+/** A client that reads nothing for this long while an answer waits is disconnected. */
 const SLOW_READER_MS = 30_000;
-/** A client that has not said who it is, where it has to, may send this much, and is dropped after this time. */
+/** The largest frame of a client that still has to log in, and the time after which it is disconnected. */
 const STRANGER_FRAME_BYTES_MAX = 64 * 1024;
 const STRANGER_MS = 10_000;
 
@@ -39,7 +39,7 @@ interface Request {
   readonly bytes: number;
   readonly handler: AnyHandler;
   state: 'waiting' | 'begun' | 'done';
-  /** Null: none is wanted, or there is none yet. */
+  /** Null until the request is done, and if the client expects no answer. */
   answer: Buffer | null;
 }
 
@@ -50,7 +50,7 @@ const mayShare = (earlier: AnyHandler, later: AnyHandler): boolean =>
 
 const isProducers = ({ handler }: Request): boolean => handler.sharesConnection === 'with-all';
 
-/** One client: its requests are answered in their order, though some begin before others have ended. */
+/** One Kafka client's connection. Requests are answered in order, although some run concurrently. */
 export class KafkaConnection implements KafkaClient {
   readonly host: string;
   login: SaslLogin | null = null;
@@ -80,7 +80,7 @@ export class KafkaConnection implements KafkaClient {
       this.frames.push(chunk);
       this.readFrames();
     });
-    // `close` follows.
+    // A `close` event follows every error.
     socket.on('error', () => undefined);
     socket.on('drain', () => {
       this.beginNext();
@@ -162,7 +162,7 @@ export class KafkaConnection implements KafkaClient {
     }
   }
 
-  /** An error has no place in such an answer, so the connection ends with it. */
+  /** A bare SASL token has no error field, so an error closes the connection. */
   private async answerToken(token: Buffer): Promise<void> {
     this.isAnsweringToken = true;
     try {
@@ -179,9 +179,9 @@ export class KafkaConnection implements KafkaClient {
     this.readFrames();
   }
 
-  /** Begins what may begin, in the order in which it came. */
+  /** Starts the waiting requests that may run now, in arrival order. */
   private beginNext(): void {
-    // A client that does not take its answers gets no more of them.
+    // No request starts while the client is not reading its answers.
     if (this.socket.writableLength > UNSENT_BYTES_MAX) return;
     const waitingBytes = this.inState('waiting').map(({ bytes }) => bytes);
     if (waitingBytes.length === 0) return;
@@ -206,7 +206,7 @@ export class KafkaConnection implements KafkaClient {
     const { header, body, handler } = request;
     const { access } = this.server;
     try {
-      // If users are still not known then, the answer says so.
+      // If the users are still not loaded after the wait, the handler's answer reports it.
       if (!access.isKnown && header.key !== API_VERSIONS_KEY) {
         await access.until(() => access.isKnown, 'the users are not known yet').catch(() => undefined);
       }
@@ -231,7 +231,7 @@ export class KafkaConnection implements KafkaClient {
     if (this.socket.isPaused()) this.readFrames();
   }
 
-  /** Ends the connection: a request that cannot be read cannot be answered either. */
+  /** Closes the connection, because a request that cannot be parsed cannot be answered. */
   private fail(error: unknown): void {
     if (this.socket.destroyed) return;
     this.logger.warn(`the connection of ${this.host} ends: ${(error as Error).message}`);

@@ -1,7 +1,7 @@
 import { listenForSockets, type Door } from '../door.js';
 import { KafkaServer } from './kafka-server.js';
 
-/** Kafka's clients. A node that leads the topic of consumer groups coordinates them, so gateways by themselves have no such port. */
+/** Serves Kafka's clients. Their group coordinator must be a log node, so a separate gateway process has no Kafka port. */
 export const kafkaDoor: Door = {
   portOption: 'kafkaPort',
   needsWholeNode: true,

@@ -16,7 +16,7 @@ export class KafkaServer {
   readonly news: PartitionNews;
   readonly passedEntries = new PassedEntries();
   readonly misplacedKeys = new MisplacedKeys();
-  /** Where clients reach this node. */
+  /** The address at which clients reach this node. */
   address: Address = { host: '', port: 0 };
   private readonly connections = new Set<KafkaConnection>();
 

@@ -3,18 +3,18 @@ import { partitionOf } from '#kernel';
 import type { KafkaRecord } from '#kafka';
 import type { LogTopic } from '#command-log';
 
-/** Topics of which this was said. */
+/** The most topics that get a warning. */
 const TOLD_MAX = 1_000;
 
 /**
- * Notices clients that put keys into other partitions than a view looks in, and says once for each topic what helps: librdkafka and others hash keys in
- * another way unless told.
+ * Warns once per topic when a client puts keys into other partitions than the view reads them from.
+ * librdkafka and some other clients use a different hash by default.
  */
 export class MisplacedKeys {
   private readonly logger = new Logger('kafka');
   private readonly told = new Set<string>();
 
-  /** Looks at the first key of a batch: all of them come from one client. */
+  /** Checks only the first key of a batch, since all its keys come from one client. */
   look(
     { id, name, partitions, view }: LogTopic,
     partition: number,

@@ -3,7 +3,7 @@ import type { Target } from '#command-log';
 import { ITSELF } from '../access/user.js';
 import type { RecordReader } from '../service/record-reader.js';
 
-/** Time that a question for news waits at a log. It goes on when those who wanted to know have left. */
+/** The duration of one long poll of a log. A poll runs to its end even if its listeners have left. */
 const QUESTION_MS = 5_000;
 
 interface Listener {
@@ -11,13 +11,13 @@ interface Listener {
   readonly notify: () => void;
 }
 
-/** Tells who waits for new entries of a partition when there are some. All who wait share one question to its log. */
+/** Notifies waiting fetches when a partition grows. All listeners of a partition share one long poll of its log. */
 export class PartitionNews {
   private readonly questions = new Map<string, Question>();
 
   constructor(private readonly records: Pick<RecordReader, 'fetch'>) {}
 
-  /** Calls `notify` once, when there is an entry at `from` or the log cannot be read. Returns how to take that back. */
+  /** Calls `notify` once, when an entry exists at `from` or the log cannot be read. Returns a function that unsubscribes. */
   listen(target: Target, from: Offset, notify: () => void): () => void {
     const name = `${target.topic}/${target.partition}/${target.id ?? ''}`;
     let question = this.questions.get(name);
@@ -57,7 +57,7 @@ class Question {
         this.notify();
       } while (this.listeners.size > 0);
     } catch {
-      // Those who read again hear why.
+      // All listeners are woken, and get the error from their own next read.
       this.commitOffset = asOffset(Number.MAX_SAFE_INTEGER);
       this.notify();
     }

@@ -12,10 +12,10 @@ import { toKafka } from './records.js';
 export class PartitionRead {
   errorCode: number = KafkaError.none;
   records: Buffer | null = null;
-  /** Behind the last record where the log was read to its end: clients count what is left to read by it. */
+  /** At the end of the log, this is the offset after the last record, because clients compute their lag from it. */
   highWatermark = -1;
   logStartOffset = -1;
-  /** Where to go on: entries of the log's own are passed over. */
+  /** The next offset to read. It skips Raft's own entries. */
   next: Offset;
   private readonly partition: string;
 
@@ -37,7 +37,7 @@ export class PartitionRead {
     return this.records?.length ?? 0;
   }
 
-  /** Reads what is there, and does not wait. */
+  /** Reads the available records without waiting. */
   async run(reader: RecordReader, maxBytes: number): Promise<void> {
     try {
       while (!this.isDone) if (await this.readPage(reader, maxBytes)) return;

@@ -1,6 +1,6 @@
 import { asOffset, type Offset } from '#kernel';
 
-/** Partitions that are remembered. */
+/** The most partitions that are cached. */
 const REMEMBERED_MAX = 10_000;
 
 interface Passed {
@@ -9,19 +9,19 @@ interface Passed {
 }
 
 /**
- * Remembers stretches at the ends of logs that hold no records. A log of its own writes entries also while nobody appends, and a consumer that waits behind the last
- * record asks for that place again with each request.
+ * Caches the ranges without records at the ends of logs. A log writes control entries even when idle, and a consumer that waits after the
+ * last record would otherwise read them again with each fetch.
  */
 export class PassedEntries {
   private readonly known = new Map<string, Passed>();
 
-  /** Returns where a reader who wants the records from `offset` on may begin. */
+  /** Returns the first offset at or after `offset` that may hold a record. */
   skipFrom(partition: string, offset: Offset): Offset {
     const passed = this.known.get(partition);
     return passed !== undefined && offset >= passed.from && offset < passed.next ? passed.next : offset;
   }
 
-  /** There is no record from `from` up to `next`. */
+  /** Notes that there is no record from `from` up to `next`. */
   add(partition: string, { from, next }: Passed): void {
     const before = this.known.get(partition);
     const continues = before !== undefined && from >= before.from && from <= before.next;

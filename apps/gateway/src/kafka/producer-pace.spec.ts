@@ -24,7 +24,7 @@ const come = (requests: number): void => {
     begin();
   }
 };
-/** All that are under way get their answers. */
+/** Answers all requests in flight. */
 const answer = (): void => {
   time.pass(TOOK_MS);
   underWay = 0;

@@ -1,18 +1,16 @@
 import type { GatewayTime } from '../service/gateway-options.js';
 
-/** Bytes that begin at once, beside others: to gather more would save little. */
+/** Waiting requests start at once when they have this many bytes, because a larger group would save little. */
 const WAITING_BYTES_MAX = 96 * 1024;
 const WAIT_MS_MAX = 20;
 
 /**
- * A producer has several requests under way, and sends the next one when it has an answer. What begins together is one write of the log, one message to each
- * follower, and one burst of answers, on which as many requests come again. So requests wait for each other: until as many are there as the client had under way
- * lately, but no longer than the last ones took.
- *
- * A client that sends one after the other never waits.
+ * Groups the pipelined requests of a producer, which sends a new request for each answer. Requests that start together cost one log write
+ * and one message to each follower, and their answers trigger as many new requests. So requests wait until as many have arrived as the
+ * client recently had in flight, but no longer than the last group took. A client that does not pipeline never waits.
  */
 export class ProducerPace {
-  /** Requests that the client had under way at the same time. */
+  /** The number of requests that the client recently had in flight at once. */
   private together = 1;
   private beganMs = 0;
   private tookMs = 0;
@@ -25,7 +23,7 @@ export class ProducerPace {
     private readonly begin: () => void,
   ) {}
 
-  /** Whether the requests that wait, of these bytes each, are to begin now. */
+  /** Whether the waiting requests, given by their sizes, should start now. */
   mayBegin(waitingBytes: readonly number[], underWay: number): boolean {
     const isWhole = underWay === 0 && waitingBytes.length >= this.together;
     const bytes = waitingBytes.reduce((sum, each) => sum + each, 0);
@@ -43,7 +41,7 @@ export class ProducerPace {
     return true;
   }
 
-  /** All that had begun have ended; so many have come meanwhile. */
+  /** Notes that all started requests have ended, and that `waiting` new ones arrived meanwhile. */
   ended(waiting: number): void {
     this.together += waiting;
     this.tookMs = this.time.clock.monotonicMs() - this.beganMs;

@@ -5,11 +5,8 @@ import type { GatewayLimits } from '../service/gateway-options.js';
 import { checkRecordBytes, checkRecordKey } from '../service/record-json.js';
 
 /*
- * Kafka's records as ours, and back. Both have key, value, headers and timestamp; the rest of ours are headers there:
- *
- *     tideline-ttl    time to live in ms
- *     tideline-type   event type
- *     tideline-op     name of a command of a data type, only outwards
+ * Converts between Kafka's records and Tideline's. Both have key, value, headers and timestamp. Tideline's other fields become headers:
+ * `tideline-ttl` (time to live in ms), `tideline-type` (event type), and, only towards Kafka's clients, `tideline-op` (name of a command).
  */
 const TTL_HEADER = 'tideline-ttl';
 const TYPE_HEADER = 'tideline-type';

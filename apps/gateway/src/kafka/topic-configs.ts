@@ -88,13 +88,12 @@ const limitOf = (values: Readonly<Record<string, string>>, name: string): number
   throw new TidelineError('bad-option', `${name} is a whole number from 1, or -1 for no limit`);
 };
 
-/** How one configuration is to change. */
 export interface ConfigChange extends TopicConfig {
-  /** 0: it gets this value · 1: its default · 2 and 3: the value is put into the list that it is, or taken out. */
+  /** 0 sets the value, 1 restores the default, 2 appends the value to a list, and 3 removes it from a list. */
   readonly operation: number;
 }
 
-/** The configurations after the changes. */
+/** Returns the configurations with the changes applied. */
 export const changedConfigs = (
   configs: readonly TopicConfig[],
   changes: readonly ConfigChange[],
@@ -107,7 +106,7 @@ export const changedConfigs = (
   return [...values].map(([name, value]) => ({ name, value }));
 };
 
-/** All configurations of a topic as they are. */
+/** Returns all configurations of a topic with their current values. */
 export const configsOf = ({ view, retention }: ConfiguredSettings): readonly TopicConfig[] => {
   const { ms, bytes } = retention === 'state' ? { ms: null, bytes: null } : retention;
   const own: Readonly<Record<string, string>> = {

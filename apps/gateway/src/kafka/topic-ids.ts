@@ -5,7 +5,7 @@ import { ITSELF } from '../access/user.js';
 
 const UUID_BYTES = 16;
 
-/** Kafka's clients know a topic by 16 bytes: the first ones of the SHA-256 of its id. */
+/** Maps topics to Kafka's 16-byte topic ids, which are the first bytes of the SHA-256 of Tideline's id. */
 export class TopicIds {
   private known = new Map<string, Omit<Target, 'partition'>>();
 
@@ -15,11 +15,11 @@ export class TopicIds {
     return createHash('sha256').update(id).digest().subarray(0, UUID_BYTES);
   }
 
-  /** Undefined: there is no such topic. */
+  /** Returns undefined if no topic has this id. */
   async find(uuid: Buffer): Promise<Omit<Target, 'partition'> | undefined> {
     const name = uuid.toString('hex');
     const found = this.known.get(name);
-    // The topic may be gone, and another one have its name.
+    // The cached topic may have been deleted and its name reused.
     if (found !== undefined && this.topics.known(found.topic)?.id === found.id) return found;
     await this.refresh();
     return this.known.get(name);

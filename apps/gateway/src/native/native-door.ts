@@ -3,7 +3,7 @@ import { tlsOf } from '#platform';
 import type { Door } from '../door.js';
 import { serveGateway } from './native-service.js';
 
-/** The protocol of the SDK and the command line. */
+/** The native protocol, used by the TypeScript client and the command line. */
 export const nativeDoor: Door = {
   portOption: 'nativePort',
   listen({ options, services, access }, port) {

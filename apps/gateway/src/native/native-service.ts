@@ -23,11 +23,11 @@ import { consistencyOf, type Consistency } from '../service/consistency.js';
 import type { ScanRequest } from '../service/read-path.js';
 import type { User } from '../access/user.js';
 
-/** Chunks of a tail read ahead while its reader has no credit. */
+/** Bytes that a tail reads ahead while its reader has no credit. */
 const TAIL_READ_AHEAD_BYTES = 256 * 1024;
-/** Events in one item of a watch. */
+/** The most events in one item of a watch. */
 const WATCH_ITEM_EVENTS_MAX = 256;
-/** Bytes in one item of a watch: with so many waiting the reader is behind. */
+/** The most bytes in one item of a watch. The stream pauses while a full item waits for credit. */
 const WATCH_ITEM_BYTES_MAX = 256 * 1024;
 
 const readOf = ({
@@ -124,7 +124,7 @@ export const serveGateway = (
   access: Pick<Access, 'guest' | 'identify'>,
 ): ConnectionHandler => {
   const users = new WeakMap<Connection, User>();
-  /** A connection whose credentials have ended is closed: its client comes again, with better ones if it has any. */
+  /** Cancels the listener that closes a connection when its credentials become invalid. The client then reconnects and logs in again. */
   const endings = new WeakMap<Connection, () => void>();
   const enter = (connection: Connection, user: User): void => {
     endings.get(connection)?.();
@@ -167,7 +167,7 @@ export const serveGateway = (
   };
 };
 
-/** Events wait for the end of the turn of the event loop, or until an item is full, and for credit. */
+/** Collects events into items. An item is sent when it is full or the turn of the event loop ends, provided that there is credit. */
 const serveWatch = async (
   services: GatewayServices,
   user: User,

@@ -5,7 +5,7 @@ import type { Door } from '../door.js';
 import { operationsOf } from '../operations/operations.js';
 import { Patterns } from './patterns.js';
 
-/** Clients of Nest's own TCP transport. */
+/** Serves clients of Nest's own TCP transport. */
 export const nestTcpDoor: Door = {
   portOption: 'nestPort',
   async listen({ options, services, access, users }, port) {

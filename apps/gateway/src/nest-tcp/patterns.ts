@@ -22,7 +22,7 @@ export type PatternHandler = (payload: unknown, context: TcpContext) => unknown;
 
 const anything = Type.Optional(Type.Unknown());
 
-/** Members of the payload for what REST has in the path. */
+/** The payload members that replace REST's path parameters. */
 const NAMES: Readonly<Record<string, TProperties>> = {
   topic: { topic: Type.String({ default: 'default' }) },
   view: { view: Type.String({ default: 'default' }) },
@@ -30,7 +30,7 @@ const NAMES: Readonly<Record<string, TProperties>> = {
   group: { group: Type.String() },
 };
 
-/** Members of the payload for what REST has in headers and raw bodies. */
+/** The payload members that replace REST's headers and raw bodies. */
 const TAKEN: Readonly<Record<keyof Taken, TProperties>> = {
   idempotencyKey: { idempotencyKey: text('As the header Idempotency-Key') },
   condition: { ifMatch: tag, ifNoneMatch: tag },
@@ -72,7 +72,7 @@ export class Patterns {
     const { jsonDepthMax } = this.services.limits;
     this.handlers.set(cmd, async (payload, context) => {
       try {
-        // The payload came through JSON.parse alone.
+        // JSON.parse has built the payload without the checks of a REST body.
         checkParsedJson(payload, jsonDepthMax);
         return await handle(check(payload ?? null) as Given<P>, context);
       } catch (error) {
@@ -81,7 +81,7 @@ export class Patterns {
     });
   }
 
-  /** Returns the error that a client is shown. The text of a defect is for the log alone. */
+  /** Returns the error to send to the client. The message of an unexpected error goes only to the log. */
   private shown(error: unknown): TidelineError {
     if (error instanceof TidelineError) return error;
     this.logger.error(error);
@@ -96,7 +96,7 @@ export class Patterns {
       const asked: Record<string, unknown> = { ...given };
       if (names.includes('key')) asked['key'] = this.keyOf(given);
       for (const name of takes) asked[name] = await this.taken(name, given);
-      // Back pressure of the connection limits what its answers take.
+      // No memory is reserved, because the connection's backpressure already limits its answers.
       const { json } = await run(asked, { user: this.userOf(context), reserve: () => Promise.resolve() });
       return typeof json === 'string' ? (JSON.parse(json) as unknown) : json;
     });
@@ -124,7 +124,7 @@ export class Patterns {
     }
   }
 
-  /** Items `{position, record}`; `lastEventId: position` goes on after one. */
+  /** Streams items `{position, record}`. `lastEventId: position` resumes after an item. */
   private async tail(
     given: Given<typeof tailParameters> & { readonly topic: string },
     context: TcpContext,
@@ -158,7 +158,7 @@ export class Patterns {
     });
   }
 
-  /** Once a connection, with the name and password of a user, or a token: what is sent after the answer is asked by that user. */
+  /** Authenticates the connection with a name and password, or a token. Requests sent after the answer run as that user. */
   private async logIn(
     { user: name, password, token }: { readonly user?: string; readonly password?: string; readonly token?: string },
     context: TcpContext,
@@ -183,7 +183,7 @@ export class Patterns {
   }
 }
 
-/** The items of a stream as they are sent, after some others. */
+/** Yields `first`, then the stream's items converted by `toJson`. */
 const mapped = <Item>(
   stream: AsyncIterable<Item>,
   first: readonly object[],

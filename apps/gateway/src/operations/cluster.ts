@@ -13,7 +13,7 @@ const NODE_ID_MAX = 2 ** 31 - 1;
 const described = { 200: json('The cluster', ref('Cluster')) };
 const recorded = { 202: json('It is recorded; GET /v1/cluster shows how far it is', ref('Cluster')) };
 
-/** The nodes of the cluster: how they are, and what operators ask of them. */
+/** Operations that describe the cluster and manage its nodes. */
 export const clusterOperations = ({ administration, topics }: GatewayServices) => {
   const describe = async (user: User): Promise<Answer> => {
     const cluster = administration.cluster(user, 'monitor');
@@ -125,7 +125,7 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
   ];
 };
 
-/** The cluster as the leader of group 0 knows it; without one, as the node knows it that this process asks. */
+/** Returns the cluster's status from the leader of group 0, or from the connected node's own knowledge if there is no leader. */
 const statusOf = async (cluster: ClusterAdmin): Promise<ClusterStatus> => {
   try {
     const status = await cluster.controller.status();
@@ -180,7 +180,7 @@ const statusWithoutLeader = ({ clusterId, node, nodes, topics }: ClusterDescript
   };
 };
 
-/** Each node knows which versions all nodes run, also while the leader of group 0 runs a version that does not ask for them. */
+/** Versions come from the node's own description, because an older leader of group 0 does not collect them. */
 const statusToJson = (
   { nodes, topics, events, home, ...status }: ClusterStatus,
   { level, nodes: described }: ClusterDescription,

@@ -27,7 +27,7 @@ const positionOf = (text: string, name: string): { readonly partition: number; r
   return more.length > 0 ? reject(name, 'is one position, such as 0:12') : { partition, offset };
 };
 
-/** Events that a projection could not apply: listed, and tried again. */
+/** Operations that list and replay dead letters: events that a projection could not apply. */
 export const deadLetterOperations = (services: GatewayServices) => {
   const { reads, writes, topics, limits } = services;
   return [

@@ -33,11 +33,11 @@ import { operation, type Answer } from './operation.js';
 
 const VERSIONS_MAX = 1000;
 
-/** Acks none may come without an offset: nobody knows it. */
+/** A write with acks `none` may be answered before its offset is known. */
 const writtenAnswer = (write: EntryWrite): Answer =>
   write.offset === 0 ? { status: 202, json: writtenToJson(write) } : { json: writtenToJson(write), reflects: write };
 
-/** Entries of views. A value is bytes: it is kept as it was sent, with its content type, and given back so. */
+/** Operations on entries. A value is stored and returned as the bytes that were sent, with their content type. */
 export const entryOperations = (services: GatewayServices) => {
   const { reads, writes, history, limits } = services;
   return [

@@ -8,7 +8,7 @@ import { parseStart, type StreamStart } from '../service/stream-position.js';
 import { partitionsOf } from '../service/topic-directory.js';
 import { operation } from './operation.js';
 
-/** Consumer groups: who is in them, how far they are, and where an empty one goes on. */
+/** Operations that describe, reset and delete consumer groups. */
 export const groupOperations = ({ groups, records, recordsEnd, topics }: GatewayServices) => {
   const offsetOf = async (user: User, place: TopicPartition, start: StreamStart): Promise<number> => {
     if (start.kind === 'earliest') return (await records.extent(user, place)).firstOffset;

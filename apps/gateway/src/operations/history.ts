@@ -8,7 +8,7 @@ import { operation } from './operation.js';
 
 const orNull = (schema: Type.TSchema) => Type.Union([schema, Type.Null()]);
 
-/** How the nodes of the cluster did in the last hour. */
+/** Operations on the metrics that a node keeps of its last hour. */
 export const historyOperations = ({ administration }: GatewayServices) => [
   operation({
     id: 'getHistory',

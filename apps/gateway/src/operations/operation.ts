@@ -6,9 +6,9 @@ import type { User } from '../access/user.js';
 import type { Json } from '../json/answer-schemas.js';
 import type { EntryRead } from '../service/read-path.js';
 
-/** Parts of a request that each protocol has in a place of its own: REST in headers and raw bodies, Nest TCP in members of the payload. */
+/** Inputs that each protocol carries differently: REST in headers and raw bodies, Nest TCP in members of the payload. */
 export interface Taken {
-  /** Null: a retry would write again. */
+  /** Null if the client gave none, so that a retry writes again. */
   readonly idempotencyKey: string | null;
   /** The condition that a write depends on; null: there is none. */
   readonly condition: EntryCondition | null;
@@ -16,24 +16,24 @@ export interface Taken {
   readonly records: readonly RecordInput[];
 }
 
-/** The user who asks, and the memory for the answer. */
+/** The request's user, and its access to the memory for answers. */
 export interface Caller {
   readonly user: User;
-  /** Resolves when there is memory for an answer of up to so many bytes. */
+  /** Resolves when memory for an answer of up to `bytes` is reserved. */
   reserve(bytes: number): Promise<void>;
 }
 
 export interface Answer {
-  /** JSON text, or what becomes it. */
+  /** JSON text, or an object to serialize. */
   readonly json: string | object | null;
-  /** Status of REST, where it is not the first of the operation's `answers`. */
+  /** The HTTP status, if it is not the first of the operation's `answers`. */
   readonly status?: number;
-  /** The state that the answer reflects: an offset, or positions of several partitions, and the leader it rests on. */
+  /** The state that the answer reflects: an offset or a position of several partitions, and the leader. */
   readonly reflects?: { readonly offset: Offset | string } & PartitionLeader;
   readonly logTime?: LogTime;
   /** Offset of the record that wrote the entry, from which its ETag is made. */
   readonly entryOffset?: Offset;
-  /** No cache may keep it. */
+  /** The answer must not be cached. */
   readonly isSecret?: true;
   /** An entry, which REST sends as the bytes that were stored. */
   readonly entry?: EntryRead;
@@ -47,7 +47,7 @@ type NamesIn<Route extends string> = Route extends `${string}:${infer Name}/${in
 
 export const namesIn = (route: string): string[] => [...route.matchAll(/:(\w+)/g)].map(([, name]) => name);
 
-/** The names in a path with what was given for them. A key is bytes, however the protocol spells it. */
+/** The values of a route's path parameters. A key is bytes, however the protocol encodes it. */
 type InPath<Route extends string> = {
   readonly [Name in NamesIn<Route>]: Name extends 'key' ? Buffer : string;
 };
@@ -55,8 +55,8 @@ type InPath<Route extends string> = {
 type NoParameters = TObject<Record<never, never>>;
 
 /**
- * One thing that users can ask of a gateway: what it takes, what it answers, and what it does. REST has a route for each (rest/routes.ts), which also
- * describes it in the OpenAPI document; Nest TCP has a pattern for those that name one (nest-tcp/patterns.ts).
+ * One request type of the gateway: its inputs, its answers and its handler. Each operation becomes a REST route and a part of the OpenAPI
+ * document (rest/routes.ts). One that names a pattern is also served over Nest TCP (nest-tcp/patterns.ts).
  */
 export interface Operation<
   Route extends string = string,
@@ -66,7 +66,7 @@ export interface Operation<
 > {
   /** `operationId` in the OpenAPI document. */
   readonly id: string;
-  /** Method and path, such as `GET /v1/topics/:topic`; names in paths are described in rest/routes.ts. */
+  /** Method and path, such as `GET /v1/topics/:topic`. Path parameters are described in rest/route-schema.ts. */
   readonly route: Route;
   /** `{cmd: …}` of Nest TCP. */
   readonly pattern?: string;
@@ -83,7 +83,7 @@ export interface Operation<
   ): Answer | Promise<Answer>;
 }
 
-/** An operation of whatever parameters: a protocol gives it what its schemas say. */
+/** An operation with its parameter types erased. The protocol validates the input against its schemas. */
 export interface AnyOperation extends Omit<Operation, 'query' | 'body' | 'takes' | 'run'> {
   readonly query?: TObject;
   readonly body?: TObject;

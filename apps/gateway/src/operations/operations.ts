@@ -13,7 +13,7 @@ import { transactionOperations } from './transactions.js';
 import { userOperations } from './users.js';
 import { viewOperations } from './views.js';
 
-/** All that can be asked of a gateway with one answer; streams are apart. */
+/** Returns all request-response operations. Streams are registered separately. */
 export const operationsOf = (services: GatewayServices, users: UserAdministration): readonly AnyOperation[] => [
   ...entryOperations(services),
   ...transactionOperations(services),

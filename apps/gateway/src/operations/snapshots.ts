@@ -12,7 +12,7 @@ const toJson = (infos: readonly SnapshotInfo[]): object => ({
   snapshots: infos.map((info) => ({ ...info, createdAt: new Date(info.createdAt).toISOString() })),
 });
 
-/** Snapshots of a view: which there are, one more, a view built from one. */
+/** Operations that list, create and restore the snapshots of a view. */
 export const snapshotOperations = ({ administration }: GatewayServices) => [
   operation({
     id: 'listSnapshots',

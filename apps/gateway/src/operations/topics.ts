@@ -69,7 +69,6 @@ const fixed = {
 
 const described = { 200: json('The topic', ref('Topic')) };
 
-/** Topics as the log describes them. */
 export const topicOperations = ({ topics }: GatewayServices) => {
   const describe = async (user: User, name: string) => {
     user.know(name);

@@ -6,7 +6,6 @@ import { conditionsSchema, transactionOf } from '../json/requests.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { operation } from './operation.js';
 
-/** Conditions and commands as one atomic batch. */
 export const transactionOperations = ({ writes, limits }: GatewayServices) => [
   operation({
     id: 'transact',

@@ -10,7 +10,6 @@ import { keyEncoding, keyOf, timeOf } from '../json/requests.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { operation } from './operation.js';
 
-/** An archive gives at most so many entries at once. */
 const ARCHIVE_LIMIT_MAX = 1000;
 const described = Type.Union([ref('View'), ref('Projection')]);
 
@@ -24,7 +23,7 @@ const statsToJson = (stats: ViewStats, health: readonly PartitionHealth[]) => {
     partitions,
     /** Committed records not applied yet, all partitions together. */
     lag: partitions.reduce((sum, { lag }) => sum + lag, 0),
-    /** Partitions of which a view is being built, or cannot be; empty when all is well. */
+    /** Partitions whose view is being rebuilt or cannot be built. It is empty for a healthy view. */
     restoring: health
       .filter(({ view: name }) => name === stats.view || name.startsWith(`${stats.view}@`))
       .map(({ partition, restoring, problem }) => ({ partition, ...restoring, problem })),
@@ -39,7 +38,7 @@ const projectionToJson = (
   health: readonly PartitionHealth[],
 ) => ({ ...(stats && statsToJson(stats, health)), ...description, kind: 'projection' as const });
 
-/** Views as their hosts describe them, and what has expired from them. */
+/** Operations that describe views and query their archives. */
 export const viewOperations = (services: GatewayServices) => {
   const { reads, topics, administration, limits } = services;
 

@@ -13,7 +13,7 @@ import { rejectionReply, replyOf } from './errors.js';
 import type { RedisSession } from './redis-session.js';
 import type { Reply } from './resp-writer.js';
 
-/** Where the reply to a call or record comes from. */
+/** The position of a call or record in its partition's commands, by which its reply is found. */
 interface Place {
   readonly part: PartitionCommands;
   readonly index: number;
@@ -24,12 +24,12 @@ interface PendingCommand {
   readonly places: readonly Place[];
 }
 
-/** With so much to be written to a partition, the next write begins another arrival. */
+/** Once a partition has this many bytes or records to append, the next write begins a new arrival. */
 const WRITTEN_BYTES_MAX = 1024 * 1024;
 const RECORDS_MAX = 16_384;
-/** A command whose records have more is appended in several batches. */
+/** A command whose records have more bytes is appended in several batches. */
 const BATCH_BYTES_MAX = REQUEST_BYTES_MAX;
-/** Likewise where each record has a result. */
+/** A command with more records is also split if their results are needed. */
 const BATCH_RESULTS_MAX = 32_768;
 
 /**
@@ -45,7 +45,7 @@ export class Arrival {
   private readonly parts: (PartitionCommands | undefined)[] = [];
   private readonly commands: (PendingCommand | Reply)[] = [];
   private asks = false;
-  /** Commands whose replies were given. */
+  /** The number of commands whose replies have been returned. */
   private replied = 0;
 
   constructor(
@@ -55,12 +55,12 @@ export class Arrival {
     private readonly session: Pick<RedisSession, 'readOnly' | 'writtenTo'>,
   ) {}
 
-  /** Takes the reply to a command that needs no planning; it has its place among the others. */
+  /** Adds a reply that is already known, keeping its position among the other commands. */
   answer(reply: Reply): void {
     this.commands.push(reply);
   }
 
-  /** False: the command must wait for the replies to those that are there, and nothing was added. */
+  /** Returns false without adding the command if it must wait for the replies to the earlier ones. */
   add(plan: EntryPlan): boolean {
     if (plan.does === 'read') {
       if (plan.calls.some(({ key }) => this.part(key).asksMuch)) return false;
@@ -71,7 +71,7 @@ export class Arrival {
       return true;
     }
     if (this.database.shared !== undefined) {
-      // A command that the topic does not take is appended alone: a plain SET beside it would be refused, too.
+      // A command that the topic does not accept is rejected here. In a batch it would make a plain SET beside it fail, too.
       try {
         plan.records.forEach(checkSharedRecord);
       } catch (error) {
@@ -93,19 +93,19 @@ export class Arrival {
     return true;
   }
 
-  /** All replies were given. */
+  /** Whether all replies have been returned. */
   get isAnswered(): boolean {
     return this.replied === this.commands.length;
   }
 
-  /** The next replies, in the order in which the commands were added: all, or as many as are long together, but one at least. Never rejects. */
+  /** Returns the next replies in command order: as many as fit the size limit, but at least one. It never rejects. */
   async replies(): Promise<readonly Reply[]> {
     const { commands, replied, parts } = this;
     if (replied === 0) {
       const { readOnly } = this.session;
       const written = this.session.writtenTo(this.database);
       const kind = readOnly ? 'stale' : 'default';
-      // Most commands come alone, and each promise that a reply waits for takes its time.
+      // A single partition skips `Promise.all`: most commands arrive alone, and each extra promise adds latency.
       if (parts.length === 1) await parts[0]!.begin(kind, written);
       else await Promise.all(parts.map((part) => part?.begin(kind, written)));
     } else {
@@ -145,19 +145,19 @@ const replyTo = ({ plan, places }: PendingCommand): Reply => {
 class PartitionCommands {
   private readonly records: PlannedRecord[] = [];
   private writtenBytes = 0;
-  /** Records whose results may be as long as an entry. */
+  /** The number of records whose results may be as long as an entry. */
   private longResults = 0;
-  /** Records up to and with the last one of each step: what belongs to one takes effect together. */
+  /** The end index of each step in `records`. The records of one step take effect together. */
   private readonly stepEnds: number[] = [];
   private wantsResults = false;
   private readonly calls: KeyCall[] = [];
-  /** Calls up to and with the last one of each command. */
+  /** The end index of each command in `calls`. */
   private readonly commandEnds: number[] = [];
-  /** Keys of the first `keysSeen` calls, in latin1. They are gathered when a write asks for them. */
+  /** The keys of the first `keysSeen` calls, in latin1. They are collected only when a write checks for a conflict. */
   private readonly keys = new Set<string>();
   private keysSeen = 0;
 
-  /** Why none of the records is known to be in the log. */
+  /** The reply to every record if the append failed. */
   private appendError: Reply | null = null;
   private results: readonly ApplyResult[] = [];
   private resultsError: Reply | null = null;
@@ -165,7 +165,7 @@ class PartitionCommands {
   /** Answers to the calls from `answeredBefore` on. Earlier answers have been sent and are not kept. */
   private answers: readonly ApplyResult[] = [];
   private answeredBefore = 0;
-  /** Instead of the answers that are missing. */
+  /** The reply to every unanswered call if a read failed. */
   private answersError: Reply | null = null;
 
   constructor(
@@ -218,18 +218,16 @@ class PartitionCommands {
     return this.answersError !== null || index < this.answeredBefore + this.answers.length;
   }
 
-  /** The reply to a record. */
   resultOf(index: number, isCertain = false): Reply {
     return this.appendError ?? (isCertain ? OK : (this.resultsError ?? replyOfResult(this.results[index])));
   }
 
-  /** The reply to a call. */
   answer(index: number): Reply {
     const answer = this.answers.at(index - this.answeredBefore);
     return answer === undefined ? this.answersError! : replyOfResult(answer);
   }
 
-  /** `written`: up to where the connection has written each partition, which its reads see whatever they are. */
+  /** Appends the records, then starts the reads. `written` has the connection's last offset by partition, which every read must see. */
   async begin(kind: 'stale' | 'default', written: Map<number, Offset>): Promise<void> {
     const { partition } = this;
     const appended = this.records.length === 0 ? null : await this.append();
@@ -239,7 +237,7 @@ class PartitionCommands {
     if (this.calls.length > 0) await this.readMore();
   }
 
-  /** The answers to the next calls; those of one command are all as of one position. */
+  /** Fetches the answers to the next calls. The calls of one command are answered at one position of the view. */
   async readMore(): Promise<void> {
     const { calls, commandEnds, user, view, consistency } = this;
     const start = this.answeredBefore + this.answers.length;
@@ -260,7 +258,7 @@ class PartitionCommands {
     }
   }
 
-  /** One append for all, or, where a command has more than fits in one, several after each other. */
+  /** Appends all records in one batch, or in several consecutive batches if they do not fit. */
   private async append(): Promise<AppendedTogether | null> {
     const { records, user, view, partition, wantsResults } = this;
     const results: ApplyResult[] = [];

@@ -7,8 +7,8 @@ const NO_PASSWORD =
 const WRONG = 'WRONGPASS invalid username-password pair or user is disabled.';
 
 /**
- * AUTH and HELLO … AUTH. Without a name the secret is a token, or the password of the user `default`. Until the cluster has users there is one, without a
- * password, as in a Redis that has none. @throws (rejects) RedisError
+ * Implements AUTH and HELLO … AUTH. Without a name the secret is a token, or the password of the user `default`.
+ * A cluster without users behaves like a Redis whose `default` user has no password. @throws (rejects) RedisError
  */
 export const authenticate = async (session: RedisSession, name: string | null, secret: string): Promise<void> => {
   const { access } = session.server;

@@ -11,21 +11,21 @@ interface BlockingRequest {
   readonly session: RedisSession;
   readonly database: LogTopic;
   readonly keys: readonly Buffer[];
-  /** 0: for ever. */
+  /** 0 means no timeout. */
   readonly timeoutMs: number;
-  /** Null: there is nothing to be had. `again`: the client has waited. */
+  /** Tries the command, and resolves with null if there is no element. `again` is false on the first attempt. */
   readonly attempt: (again: boolean) => Promise<Reply | null>;
 }
 
-/** Keys that clients of one gateway wait for. */
+/** The most keys that the clients of one gateway wait for. */
 const KEYS_MAX = 10_000;
 
-/** A client that waits for one of some keys. */
+/** A blocked client, which waits for any of its keys. */
 class Waiting {
-  /** One of its keys has changed since it last tried. */
+  /** One of the client's keys has changed since its last attempt. */
   private changed = false;
   private ended = false;
-  /** The reply if the wait ends without an element; null: the one that the command has for a timeout. */
+  /** The reply if the wait ends without an element. Null selects the command's timeout reply. */
   reply: Reply | null = null;
   private resolve: (() => void) | null = null;
 
@@ -39,7 +39,7 @@ class Waiting {
     this.resolve?.();
   }
 
-  /** False: it has waited long enough. */
+  /** Resolves with true when a key has changed, or with false when the wait has ended. */
   async next(): Promise<boolean> {
     if (!this.changed && !this.ended) {
       await new Promise<void>((resolve) => {
@@ -51,20 +51,20 @@ class Waiting {
   }
 }
 
-/** A key that somebody waits for, and who, longest first. */
+/** A key with its blocked clients, longest waiting first. */
 interface AwaitedKey {
   readonly id: string;
   readonly waiting: Set<Waiting>;
   readonly watch: Subscription;
 }
 
-/** Whoever waits longest tries; when it is served, the next one does. */
+/** Wakes the client that has waited longest. When it is served, it wakes the next. */
 const notifyFirst = (waiting: ReadonlySet<Waiting>): void => {
   const [first] = waiting;
   first?.notify();
 };
 
-/** Clients of BLPOP and its kin. An element that is pushed anywhere wakes one client of each gateway; the fastest gets it. */
+/** The clients blocked in BLPOP and similar commands. A push wakes one client on each gateway, and the fastest gets the element. */
 export class BlockedClients {
   private readonly keys = new Map<string, AwaitedKey>();
   private readonly waiting = new Map<RedisSession, Waiting>();
@@ -75,7 +75,7 @@ export class BlockedClients {
     return this.waiting.size;
   }
 
-  /** Null: the time is over, or `release` was called. */
+  /** Resolves with null on a timeout, or when `release` is called without an error. */
   async wait(request: BlockingRequest): Promise<Reply | null> {
     const { session, timeoutMs, attempt } = request;
     const atOnce = await attempt(false);
@@ -88,7 +88,7 @@ export class BlockedClients {
       for (const key of request.keys) awaited.add(this.awaitedKey(request.database, key));
       for (const key of awaited) key.waiting.add(waiting);
       this.waiting.set(session, waiting);
-      // Something may have come between the first attempt and now.
+      // An element may have arrived since the first attempt.
       waiting.notify();
       while (await waiting.next()) {
         const reply = await attempt(true);
@@ -109,7 +109,7 @@ export class BlockedClients {
     }
   }
 
-  /** Ends the wait of a client as if its time was over, or with an error; false: it does not wait. */
+  /** Ends a client's wait as a timeout or with an error. Returns false if the client is not blocked. */
   release(session: RedisSession, how: 'TIMEOUT' | 'ERROR' = 'TIMEOUT'): boolean {
     const waiting = this.waiting.get(session);
     if (waiting === undefined) return false;

@@ -8,7 +8,7 @@ export const CONDITION_FAILED = 'ERR a watched key has changed';
 
 export const TOO_LARGE = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
 
-/** In Redis's own words, which its tests and some clients compare. Codes that are missing here get their own message behind `ERR`. */
+/** Redis's exact error texts, which its tests and some clients compare. Any other code gets `ERR` and its own message. */
 const WORDS: Partial<Record<ErrorCode, string>> = {
   'wrong-type': 'WRONGTYPE Operation against a key holding the wrong kind of value',
   'not-an-integer': 'ERR value is not an integer or out of range',
@@ -29,7 +29,7 @@ const BOUND = 'ERR min or max is not a float';
 const NO_KEYS = 'ERR numkeys should be greater than 0';
 const POSITIVE = 'ERR value is out of range, must be positive';
 
-/** Where Redis says it otherwise, by the command's name. */
+/** Error texts that Redis words differently for certain commands, by command name. */
 const OWN_WORDS: readonly (readonly [RegExp, Partial<Record<ErrorCode, string>>])[] = [
   [/^getbit$/, { 'not-an-integer': 'ERR bit offset is not an integer or out of range' }],
   [/^(setbit|getbit)$/, { 'index-out-of-range': 'ERR bit offset is not an integer or out of range' }],
@@ -57,7 +57,7 @@ const OWN_WORDS: readonly (readonly [RegExp, Partial<Record<ErrorCode, string>>]
   [/^bitfield/, { 'index-out-of-range': 'ERR bit offset is not an integer or out of range' }],
 ];
 
-/** Commands of which nothing but the number of arguments can be wrong. */
+/** Commands whose only possible syntax error is the number of arguments. */
 const PAIRS = /^(hm?set|msetnx)$/;
 
 /** The reply to a command whose arguments are wrong. */
@@ -72,29 +72,29 @@ export const argumentErrorReply = (command: string, thrown: unknown): Reply => {
   return replyOf(thrown, { wrote: false });
 };
 
-/** Words that clients know for errors that are not their fault. The message follows the word. */
+/** Prefixes by which clients recognize errors of the server's state. The message follows the prefix. */
 const STATES: Partial<Record<ErrorCode, string>> = {
   'no-leader': 'CLUSTERDOWN',
   'not-leader': 'CLUSTERDOWN',
   'not-ready': 'LOADING',
-  // The first topics of a cluster come a moment after its nodes.
+  // A cluster's first topics are created a moment after its nodes start.
   'unknown-view': 'LOADING',
   'shutting-down': 'LOADING',
   overloaded: 'BUSY',
   'storage-full': 'OOM',
 };
 
-/** A command is wrong; `message` is what its client reads. */
+/** An invalid command. `message` is sent to the client as it is. */
 export class RedisError extends Error {}
 
-/** A command that MULTI does not take, and after which EXEC is refused. Other errors are the reply to their command within EXEC. */
+/** An error that keeps MULTI from queueing the command and aborts EXEC. Any other error becomes the command's reply within EXEC. */
 export class RefusedCommand extends RedisError {}
 
 export const crossSlot = (): RedisError => new RefusedCommand(CROSS_SLOT);
 export const syntaxError = (): RedisError => new RedisError(SYNTAX_ERROR);
 export const notAnInteger = (): RedisError => new RedisError(WORDS['not-an-integer']);
 
-/** The error of a command that says how many keys it has, when `numkeys` is no number of keys. */
+/** Returns the error for an invalid `numkeys` argument. */
 export const wrongKeyCount = (name: string, numkeys: string): RedisError => {
   if (!/^z(union|inter|diff)(store)?$/.test(name)) return new RedisError(NO_KEYS);
   return /^-?\d+$/.test(numkeys)
@@ -107,7 +107,7 @@ export const wrongArity = (name: string): RedisError =>
 
 export const errorReply = (value: string): Reply => ({ tag: 'error', value });
 
-/** Where a reply says more than a code does, by the message of the error. */
+/** Redis's error texts by Tideline's error message, for cases that the error code does not distinguish. */
 const SAID: ReadonlyMap<string, string> = new Map([
   [emptyKey().message, `ERR ${emptyKey().message}`],
   ['the score would not be a number', 'ERR resulting score is not a number (NaN)'],
@@ -135,7 +135,7 @@ const SAID: ReadonlyMap<string, string> = new Map([
 export const rejectionReply = ({ code, message }: { readonly code: string; readonly message: string }): Reply =>
   errorReply(SAID.get(message) ?? WORDS[code as ErrorCode] ?? `ERR ${message === '' ? code : message}`);
 
-/** An outcome that is not known is always `UNKNOWN`: the command may still take effect. */
+/** Returns the reply for an error. A write with an unknown outcome is always `UNKNOWN`, because it may still take effect. */
 export const replyOf = (thrown: unknown, { wrote }: { readonly wrote: boolean }): Reply => {
   if (thrown instanceof RedisError) return errorReply(thrown.message);
   const error = toTidelineError(thrown);

@@ -1,6 +1,4 @@
-/**
- * A word, of which the end may be in quotes. Behind it comes a space, or nothing. The white space is that of C: no byte above 0x7f.
- */
+/** Matches a word that may end in a quoted part, followed by white space or the line's end. White space is ASCII only, as in C. */
 const WORD = /([^\t-\r\0 "']*)(?:"((?:\\[^]|[^"\\])*)"|'((?:\\'|\\(?!')|[^'\\])*)')?(?:[\t-\r\0 ]+|$)/y;
 const ESCAPED = /\\(?:x([0-9a-f]{2})|([^]))/gi;
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\x07' };
@@ -11,8 +9,8 @@ const unescaped = (quoted: string): string =>
   );
 
 /**
- * The words of a line as `redis-cli` and telnet users type it: "…" with \n, \r, \t, \b, \a and \xHH, '…' with \' alone. Null: a quote is not
- * closed, or a word goes on behind one.
+ * Splits a line as `redis-cli` and telnet users type it: "…" with \n, \r, \t, \b, \a and \xHH, '…' with \' alone.
+ * Returns null if a quote is not closed, or if a word continues after its closing quote.
  */
 export const splitInlineCommand = (line: Buffer): Buffer[] | null => {
   const text = line.toString('latin1').replace(/^[\t-\r\0 ]+/, '');

@@ -1,7 +1,7 @@
 import { retryDelayMs, systemRng, type Scheduler } from '#kernel';
 import { Observable, concat, defer, retry, throwError } from 'rxjs';
 
-/** Begins a watch anew whenever it ends: later each time, until it gives something again. */
+/** Restarts a watch whenever it ends, with a backoff that resets once the watch emits again. */
 export const lasting = <T>(watch: () => Observable<T>, scheduler: Scheduler): Observable<T> =>
   concat(
     defer(watch),

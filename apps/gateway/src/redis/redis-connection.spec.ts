@@ -9,7 +9,7 @@ import type { RedisServer } from './redis-server.js';
 
 test('what a slow subscriber has not taken needs little more memory than it has bytes', () => {
   const pieces: Buffer[] = [];
-  /** Takes the first piece and never says that it has. */
+  /** The socket accepts the first write and never completes it. */
   const socket = new Duplex({ read: () => undefined, write: () => undefined, decodeStrings: false });
   const { write } = socket;
   socket.write = ((piece: Buffer) => {

@@ -24,24 +24,24 @@ const STRANGER_LIMITS: RespLimits = {
   unauthenticated: true,
 };
 const STRANGER_BYTES_MAX = 64 * 1024;
-/** It is dropped after so long. */
+/** A client that has not logged in after this time is disconnected. */
 const STRANGER_MS = 10_000;
 
-/** While so much of what was answered is not sent, no more commands are carried out. */
+/** No further commands run while more than this many bytes of replies are unsent. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
-/** Bytes that may wait to be read as commands while others are under way. With more, the socket is paused. */
+/** The socket is paused when more than this many unparsed bytes arrive while commands are running. */
 const PENDING_BYTES_MAX = 256 * 1024;
-/** Scripts of one connection that are under way at the same time. */
+/** The most concurrent scripts of one connection. */
 const SCRIPTS_MAX = 1000;
 const REPLY_BYTES_FIRST = 512;
-/** A subscriber that has not taken so much is dropped. */
+/** A subscriber with more unsent bytes is disconnected. */
 const PUSHED_BYTES_MAX = 8 * 1024 * 1024;
-/** Messages for a subscriber that is behind are gathered: each by itself would take far more memory than it has bytes. */
+/** Messages for a slow subscriber are gathered into writes of this size, because many small buffers would waste memory. */
 const GATHERED_BYTES_MIN = 64 * 1024;
-/** Likewise a client that takes nothing for so long while something waits. */
+/** A client that reads nothing for this long while replies wait is disconnected. */
 const SLOW_READER_MS = 30_000;
 
-/** One client: reads commands, has them carried out arrival by arrival, and answers in their order. */
+/** One Redis client's connection. It parses commands, runs them one arrival at a time (arrival.ts), and replies in order. */
 export class RedisConnection implements RedisClient {
   readonly remoteAddress: string;
   readonly localAddress: string;
@@ -65,7 +65,7 @@ export class RedisConnection implements RedisClient {
       if (!this.session.user.isIn) this.close();
     });
     socket.on('data', (chunk: Buffer) => this.received(chunk));
-    // `close` follows.
+    // A `close` event follows every error.
     socket.on('error', () => undefined);
     socket.on('end', () => {
       this.session.hasLeft = true;
@@ -102,7 +102,7 @@ export class RedisConnection implements RedisClient {
     else if (this.reader.pendingBytes > PENDING_BYTES_MAX) this.socket.pause();
   }
 
-  /** Until all that has come is answered. */
+  /** Runs commands until all that were received are answered. */
   private async work(): Promise<void> {
     this.working = true;
     try {
@@ -120,17 +120,17 @@ export class RedisConnection implements RedisClient {
     this.finish();
   }
 
-  /** All that has come is answered. */
+  /** Sends the last replies, then closes or resumes the socket. */
   private finish(): void {
     this.send();
-    // Not only this side of it: what the client still sends is for nobody.
+    // Both directions are closed, because further input would not be read.
     if (this.session.quits || this.session.hasLeft) this.socket.destroySoon();
     else if (this.socket.isPaused()) this.socket.resume();
   }
 
   private async executeAll(): Promise<void> {
     const { reader, server, session } = this;
-    // Commands on entries that came together, or scripts that follow each other: one of the two is empty.
+    // The commands in progress: an arrival of commands on entries, or consecutive scripts, but never both.
     let arrival: Arrival | null = null;
     let scripts: Promise<Reply>[] = [];
     const answerAll = async (): Promise<void> => {
@@ -229,7 +229,7 @@ export class RedisConnection implements RedisClient {
     this.writer = new ByteWriter(REPLY_BYTES_FIRST);
   }
 
-  /** With all that this turn brings. */
+  /** Sends at the end of this turn of the event loop, together with later messages of the turn. */
   private sendLater(): void {
     if (this.sending) return;
     this.sending = true;
@@ -239,7 +239,7 @@ export class RedisConnection implements RedisClient {
     });
   }
 
-  /** Resolves when the client has taken so much that more may be carried out. */
+  /** Sends the replies, and resolves when the client has read enough for further commands to run. */
   private async sendAll(): Promise<void> {
     this.send();
     if (this.socket.writableLength <= UNSENT_BYTES_MAX) return;

@@ -1,7 +1,6 @@
 import { listenForSockets, type Door } from '../door.js';
 import { RedisServer } from './redis-server.js';
 
-/** Redis clients. */
 export const redisDoor: Door = {
   portOption: 'respPort',
   async listen({ options, services, access }, port) {

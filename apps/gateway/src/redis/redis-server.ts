@@ -20,10 +20,10 @@ import { Subscriptions } from './subscriptions.js';
 
 export interface RedisSettings {
   readonly port: number;
-  /** Where clients on other machines reach this node. */
+  /** The address at which clients on other machines reach this node. */
   readonly advertised: Address;
   readonly connectionsMax: number;
-  /** Views by their numbers. */
+  /** View names by database number. */
   readonly databases: readonly string[];
 }
 
@@ -78,7 +78,7 @@ export class RedisServer {
     return this.services.topics.known(this.settings.databases[database])?.partitions ?? 1;
   }
 
-  /** Returns the partition in which all keys lie: the given one, if any. Null: there are no keys. @throws RedisError `CROSSSLOT` */
+  /** Checks that all keys are in one partition, `given` if set, and returns it, or null without keys. @throws RedisError `CROSSSLOT` */
   onePartition(keys: readonly Buffer[], session: RedisSession, given: number | null = null): number | null {
     const partitions = this.partitions(session);
     if (partitions === 1) return 0;
@@ -87,7 +87,7 @@ export class RedisServer {
     return partition;
   }
 
-  /** A command by itself, with no others of its connection under way. Rejects only where there is no database. */
+  /** Runs one command while its connection runs no other. It rejects only if the database does not exist. */
   async execute(plan: Plan, session: RedisSession): Promise<Reply> {
     if (plan.does === 'answer') return plan.reply;
     if (plan.does === 'script') return this.scripts.runOne(plan, session);

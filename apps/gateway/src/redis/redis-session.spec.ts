@@ -9,7 +9,7 @@ import { COMMAND_TABLE } from './commands/command-table.js';
 import type { RedisServer } from './redis-server.js';
 import { RedisSession, type RedisClient } from './redis-session.js';
 
-/** Clients that go while a command of theirs is under way. */
+/** These tests cover clients that disconnect while one of their commands is running. */
 const account = new Account('ada', AccessRules.everything);
 const subscribed: string[] = [];
 const server = {

@@ -10,12 +10,12 @@ import { KINDS, type ChannelKind, type Subscriber } from './subscriptions.js';
 /** Commands between MULTI and EXEC. */
 export interface OpenTransaction {
   readonly plans: Plan[];
-  /** Name and arguments of each. */
+  /** The name and arguments of each command. */
   readonly commands: (readonly Buffer[])[];
   bytes: number;
-  /** In which all its keys lie; null: it has none yet. */
+  /** The partition of all the transaction's keys, or null before the first key. */
   partition: number | null;
-  /** A command was wrong: EXEC is refused. */
+  /** A command was rejected, so EXEC will abort. */
   failed: boolean;
 }
 
@@ -23,21 +23,21 @@ export interface WatchedKey {
   readonly key: Buffer;
   /** Offset of the last write or touch when WATCH came; 0: there was no entry. */
   readonly version: number;
-  /** Number of the database that it is in. */
+  /** The number of the key's database. */
   readonly database: number;
 }
 
-/** Where a session's replies go. */
+/** The connection that receives a session's replies. */
 export interface RedisClient {
   readonly remoteAddress: string;
   readonly localAddress: string;
-  /** Received, and not read as a command yet. */
+  /** Bytes received but not yet parsed into a command. */
   readonly unreadBytes: number;
-  /** Answered, and not taken by the client yet. */
+  /** Bytes of replies not yet sent. */
   readonly unsentBytes: number;
-  /** Sends what was not asked for. */
+  /** Sends an out-of-band message. */
   push(message: Reply): void;
-  /** Sends a message that was not asked for, behind the replies to commands that are under way. */
+  /** Sends an out-of-band message after the replies to the commands in progress. */
   pushAfterReplies(message: Reply): void;
   close(): void;
 }
@@ -51,32 +51,32 @@ export class RedisSession implements Subscriber {
   libraryName = '';
   libraryVersion = '';
   database = 0;
-  /** Reads take what the view has. */
+  /** Set by READONLY, which makes reads `stale`. */
   readOnly = false;
-  /** Null: the client does not want to know when what it has read changes. */
+  /** Null while CLIENT TRACKING is off. */
   tracking: TrackingOptions | null = null;
   /** CLIENT CACHING was the last command, or came in front of this transaction. */
   caching = false;
   transaction: OpenTransaction | null = null;
   watched: readonly WatchedKey[] = [];
-  /** Names in latin1. */
+  /** The subscribed names, in latin1. */
   readonly subscriptions = { channel: new Set<string>(), pattern: new Set<string>(), shard: new Set<string>() };
-  /** Its name, or `command|subcommand`. */
+  /** The last command's name, or `command|subcommand`. */
   lastCommand = '';
-  /** Replies that are not sent: CLIENT REPLY. */
+  /** The number of replies still to be suppressed for CLIENT REPLY. */
   repliesSkipped = 0;
   /** The connection ends when the reply is sent. */
   quits = false;
-  /** The client sends nothing more. It may still read the answers to what it has sent. */
+  /** The client has closed its sending side. It may still read the replies to its earlier commands. */
   hasLeft = false;
-  /** Messages that come while a transaction is carried out follow its reply. */
+  /** Set while EXEC runs. Messages that arrive meanwhile follow its reply. */
   isExecuting = false;
   /** Time of the last command by the monotonic clock; before the first one, the time of connecting. */
   lastCommandMs: number;
   /** The connection has ended, perhaps while a command was under way. */
   ended = false;
   private readonly connectedMs: number;
-  /** In whose name commands are carried out; `become` changes it. */
+  /** The user in whose name commands run. `become` changes it. */
   user!: User;
   private forgetUser = (): void => undefined;
   private forgetChannels: (() => void) | null = null;
@@ -91,12 +91,12 @@ export class RedisSession implements Subscriber {
     this.become(server.access.guest('redis'));
   }
 
-  /** That the database's number stands for. */
+  /** The view of the selected database. */
   get view(): string {
     return this.server.settings.databases[this.database];
   }
 
-  /** The connection ends with the user's credentials: messages would go on coming. */
+  /** Switches the user. The connection closes when its credentials become invalid, or it would keep receiving messages. */
   become(user: User): void {
     this.forgetUser();
     this.forgetChannels?.();
@@ -115,7 +115,7 @@ export class RedisSession implements Subscriber {
     this.user.allow('write', this.server.settings.databases[0], channel);
   }
 
-  /** `name` in latin1. @throws TidelineError `forbidden` */
+  /** `name` is in latin1. @throws TidelineError `forbidden` */
   allowListening(kind: ChannelKind, name: string): void {
     const [view] = this.server.settings.databases;
     const bytes = Buffer.from(name, 'latin1');
@@ -123,7 +123,7 @@ export class RedisSession implements Subscriber {
     else this.user.allow('read', view, bytes);
   }
 
-  /** The connection ends when its user may not listen any more. */
+  /** Adds a subscription. The connection closes if its user loses the right to any of them. */
   addChannel(kind: ChannelKind, name: string): void {
     this.subscriptions[kind].add(name);
     this.forgetChannels ??= this.user.whileAllowed(
@@ -151,7 +151,7 @@ export class RedisSession implements Subscriber {
     this.transaction = { plans: [], commands: [], bytes: 0, partition, failed: false };
   }
 
-  /** Begun or not: nothing is watched any more. */
+  /** Ends the transaction, if any, and unwatches all keys. */
   endTransaction(): void {
     this.transaction = null;
     this.watched = [];

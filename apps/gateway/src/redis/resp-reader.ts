@@ -9,22 +9,22 @@ import { splitInlineCommand } from './inline-command.js';
  * https://redis.io/docs/latest/develop/reference/protocol-spec
  */
 export interface RespLimits {
-  /** Arguments of a command, its name included. */
+  /** The most arguments of a command, including its name. */
   readonly argumentsMax: number;
-  /** A longer argument is read past, and its command is marked. */
+  /** A longer argument is skipped, and its command is marked as `oversized`. */
   readonly argumentBytesKeptMax: number;
   /** A longer argument ends the connection. */
   readonly argumentBytesMax: number;
-  /** Kept arguments of one command together. */
+  /** The most bytes of one command's kept arguments. */
   readonly commandBytesMax: number;
-  /** The client has not said who it is, although it must. */
+  /** The client still has to log in. */
   readonly unauthenticated?: boolean;
 }
 
 const INLINE_BYTES_MAX = 64 * 1024;
 /** Digits of a length, and its sign. */
 const LENGTH_DIGITS_MAX = 20;
-/** Room for what comes after the first bytes of a command that is not whole. */
+/** The smallest buffer for an incomplete command. */
 const HELD_BYTES_MIN = 1024;
 
 const CR = 0x0d;
@@ -33,28 +33,28 @@ const ASTERISK = 0x2a;
 const DOLLAR = 0x24;
 const MINUS = 0x2d;
 
-/** The connection cannot go on: nobody knows where the next command begins. */
+/** A fatal error of the connection, after which the start of the next command is unknown. */
 export class RespProtocolError extends Error {}
 
-/** Stands for an argument that was read past. */
+/** The placeholder for a skipped argument. */
 const SKIPPED = Buffer.alloc(0);
 const NOTHING_READ = Buffer.alloc(0);
 
-/** A native frame begins with its length, which has a zero in it; no line that somebody types has. */
+/** A native frame begins with its length, which contains a zero byte. A typed line never does. */
 const FRAME_LENGTH_BYTES = 4;
 
-/** The line is not there as a whole. */
+/** The result of `readLength` for an incomplete line. */
 const INCOMPLETE = -2;
 
 /**
- * Gives the commands in what was read of a connection. Arguments are parts of the bytes given: whoever keeps one for long copies it.
- * Memory is taken for what has come, never for what a length promises.
+ * Parses commands from a connection's bytes. Arguments are slices of the input, so a caller that keeps one must copy it.
+ * Memory is allocated for received bytes only, never for a declared length.
  */
 export class RespReader {
   private bytes: Buffer = NOTHING_READ;
   private at = 0;
   private end = 0;
-  /** `bytes` is this reader's own, with room after `end`. */
+  /** Whether `bytes` is the reader's own buffer, with room after `end`. */
   private held = false;
   /** Number of bytes after `at` that were searched for a line end and have none. */
   private searched = 0;
@@ -68,12 +68,12 @@ export class RespReader {
   private bytesToSkip = 0;
   private skipped = false;
 
-  /** An argument of the command that `next` gave last was longer than is kept; it is empty instead. */
+  /** Whether the last command from `next` had an argument too long to keep. That argument is empty. */
   oversized = false;
 
   constructor(public limits: RespLimits) {}
 
-  /** Bytes given that no command was made of yet. */
+  /** Bytes received but not yet returned as a command. */
   get pendingBytes(): number {
     return this.end - this.at + this.argBytes;
   }
@@ -88,7 +88,7 @@ export class RespReader {
       return;
     }
     if (!this.held || this.bytes.length - this.end < chunk.length) {
-      // Arguments given out are parts of the old bytes, which therefore stay as they are.
+      // Returned arguments are slices of the old buffer, so it must not be overwritten.
       const grown = Buffer.allocUnsafe(Math.max(HELD_BYTES_MIN, 2 * (left + chunk.length)));
       this.bytes.copy(grown, 0, this.at, this.end);
       this.bytes = grown;
@@ -100,7 +100,7 @@ export class RespReader {
     this.end += chunk.length;
   }
 
-  /** Name and arguments of the next command; null: it is not there as a whole. @throws RespProtocolError */
+  /** Returns the name and arguments of the next command, or null if it is incomplete. @throws RespProtocolError */
   next(): readonly Buffer[] | null {
     for (;;) {
       if (this.argsMissing === 0) {
@@ -114,7 +114,7 @@ export class RespReader {
         }
         const count = this.readLength('multibulk', this.limits.argumentsMax);
         if (count === INCOMPLETE) return null;
-        // An empty command is passed over, as in Redis.
+        // An empty command is skipped, as in Redis.
         if (count <= 0) continue;
         this.argsMissing = count;
         this.args = [];
@@ -129,7 +129,7 @@ export class RespReader {
     }
   }
 
-  /** True: all are there. */
+  /** Returns true when all arguments have been read. */
   private readArguments(): boolean {
     while (this.argsMissing > 0) {
       if (this.bytesToSkip > 0) {
@@ -160,7 +160,7 @@ export class RespReader {
         this.length = length;
       }
       const { at, length } = this;
-      // The line end after it is not looked at, as in Redis.
+      // The line end after an argument is not validated, as in Redis.
       if (this.end - at < length + 2) return false;
       this.args.push(this.bytes.subarray(at, at + length));
       this.at = at + length + 2;
@@ -170,7 +170,7 @@ export class RespReader {
     return true;
   }
 
-  /** The number in a line such as `*2` or `$5`. Negative numbers but −1 are no lengths. */
+  /** Reads the number in a line such as `*2` or `$5`. Every negative number is returned as −1. */
   private readLength(what: 'multibulk' | 'bulk', max: number): number {
     const { bytes, end } = this;
     let at = this.at + 1;
@@ -198,7 +198,7 @@ export class RespReader {
     const { bytes, at, end } = this;
     const lineEnd = bytes.subarray(0, end).indexOf(LF, at + this.searched);
     if (lineEnd < 0) {
-      // A hello of the native protocol: its client is to hear at once that it has the wrong port.
+      // A native client that uses the wrong port gets an error at once.
       if (bytes.subarray(at, Math.min(end, at + FRAME_LENGTH_BYTES)).includes(0))
         throw new RespProtocolError('this is no command; native clients have another port');
       this.searched = end - at;

@@ -10,8 +10,8 @@ export type Reply =
   /** The error as clients see it: a word in capitals, then text. */
   | { readonly tag: 'error'; readonly value: string }
   /**
-   * `push` was not asked for: a message of a channel. In version 2 it looks like an answer.
-   * `several`: what a command in a transaction answers beside its one reply.
+   * `push` is an out-of-band message, such as that of a channel; in RESP2 it looks like a reply.
+   * `several` holds the replies of a command that has more than one within a transaction.
    */
   | { readonly tag: 'list' | 'set' | 'push' | 'several'; readonly value: readonly Reply[] }
   /** `by-key`, the values found under each key: a map, and in version 2 a list of pairs. */
@@ -24,7 +24,7 @@ export type Reply =
 const CRLF = 0x0a0d;
 const NUMBER_LENGTH_MAX = 32;
 
-/** One byte, a number and the end of the line. */
+/** Writes a type byte, a number and CRLF. */
 const line = (writer: ByteWriter, first: string, value: number): void => {
   writer.ensure(NUMBER_LENGTH_MAX);
   const { buffer } = writer;
@@ -50,14 +50,14 @@ const bulk = (writer: ByteWriter, bytes: Buffer): void => {
 export const doubleText = (value: number): string =>
   value === Infinity ? 'inf' : value === -Infinity ? '-inf' : String(value);
 
-/** First bytes of what has others in it, in version 3. */
+/** The type bytes of aggregates in RESP3. */
 const HEADS = { list: '*', set: '~', push: '>', pairs: '*', map: '%', 'by-key': '%' };
 const FIXED = {
   2: { ok: Buffer.from('+OK\r\n'), none: Buffer.from('$-1\r\n'), 'no-list': Buffer.from('*-1\r\n') },
   3: { ok: Buffer.from('+OK\r\n'), none: Buffer.from('_\r\n'), 'no-list': Buffer.from('_\r\n') },
 };
 
-/** Writes a reply as the version has it. */
+/** Writes a reply in the given protocol version. */
 export const writeReply = (writer: ByteWriter, reply: Reply, version: RespVersion): void => {
   const all = (replies: readonly Reply[]): void => {
     for (const one of replies) writeReply(writer, one, version);
@@ -107,7 +107,7 @@ export const writeReply = (writer: ByteWriter, reply: Reply, version: RespVersio
       return;
     default: {
       const { tag, value } = reply;
-      // One of the versions has a list for each pair, the other all keys and values in a row.
+      // `pairs` in RESP3 and `by-key` in RESP2 have a list for each pair. All other forms have keys and values in a row.
       const isNested = (tag === 'pairs') === (version === 3) && tag !== 'map';
       line(writer, version === 3 ? HEADS[tag] : '*', value.length * (isNested || version === 3 ? 1 : 2));
       for (const pair of value) {

@@ -8,10 +8,10 @@ import { channelMessage, patternMessage } from './subscriptions.js';
 
 const CHANNEL = '+switch-master';
 const CHANNEL_BYTES = Buffer.from(CHANNEL);
-/** Masters that clients have asked for. Clients of further ones get addresses, and no message when a node is lost. */
+/** The most master names that are remembered. Clients of further names get addresses, but no message when a node is lost. */
 const NAMES_MAX = 100;
 const NAME = /^[!-~]{1,100}$/;
-/** The name in most configurations. Some clients look for theirs in a list before they ask for it. */
+/** The master name of most configurations. Some clients look for their name in the list of masters before they ask for it. */
 const USUAL_NAME = 'mymaster';
 
 /** An IPv6 address has no brackets here. */
@@ -21,9 +21,8 @@ const splitAddress = (address: string): Address => {
 };
 
 /**
- * A sentinel tells clients which Redis takes writes. Every node does, so each node is a sentinel and names itself, whatever the master is called.
- *
- * When a node is lost, the others say on the channel `+switch-master` that they are the master now: some clients ask once, and only listen from then on.
+ * Emulates Redis Sentinel, which tells clients where to write. Every node accepts writes, so each names itself as any master.
+ * When a node is lost, the others announce themselves on `+switch-master`, because some clients ask once and then only listen.
  */
 export class Sentinel {
   readonly names = new Set([USUAL_NAME]);
@@ -34,7 +33,7 @@ export class Sentinel {
     this.following = server.services.topics.nodes.subscribe((nodes) => this.follow(nodes));
   }
 
-  /** Where a client reaches this node. One on the same machine goes on using the address that it came to. */
+  /** Returns this node's address for a client. A client on the same machine keeps the address that it connected to. */
   addressFor({ client }: RedisSession): Address {
     const isHere = isLoopback(splitAddress(client.remoteAddress).host);
     return isHere ? splitAddress(client.localAddress) : this.server.settings.advertised;

@@ -7,7 +7,6 @@ import type { Reply } from './resp-writer.js';
 export type ChannelKind = ChannelInterest['kind'];
 export const KINDS = ['channel', 'pattern', 'shard'] as const;
 
-/** A client that gets messages. */
 export interface Subscriber {
   push(message: Reply): void;
 }
@@ -29,26 +28,25 @@ export const patternMessage = (pattern: string, { channel, message }: ChannelMes
   value: [PATTERN_MESSAGE, bytes(Buffer.from(pattern, 'latin1')), bytes(channel), bytes(message)],
 });
 
-/** Names in latin1, which keeps every byte. */
+/** Maps by channel kind and name. Names are in latin1, which preserves every byte. */
 type ByName<T> = Readonly<Record<ChannelKind, Map<string, T>>>;
 const byName = <T>(): ByName<T> => ({ channel: new Map(), pattern: new Map(), shard: new Map() });
 
 interface Channel {
   readonly subscribers: Set<Subscriber>;
-  /** Clients that want it, those included that wait to be told that they get it. */
+  /** The number of subscribers, including those whose subscription is not confirmed yet. */
   clients: number;
 }
 
 /**
- * The channels and patterns that the clients of this gateway listen to. The leader of group 0 is told how many want what, and is asked for messages as long
- * as anybody does.
- * After messages were lost, because it was another node or the connection broke, everything is told anew.
+ * The channels and patterns that this gateway's clients subscribe to. The gateway sends their subscriber counts to the leader of group 0,
+ * and polls it for messages while any subscriber exists. After a change of leader or a broken connection, it sends all counts again.
  */
 export class Subscriptions {
   private readonly channels = byName<Channel>();
-  /** Names whose number of clients has changed since the leader was told. */
+  /** Names whose subscriber count has changed since it was last sent. */
   private changed = byName<true>();
-  /** Under which the leader knows this gateway; null: it does not. */
+  /** The id under which the leader knows this gateway, or null if it is not registered. */
   private listener: string | null = null;
   private telling: Promise<void> | null = null;
   private receiving = false;
@@ -56,7 +54,7 @@ export class Subscriptions {
 
   constructor(private readonly services: Pick<GatewayServices, 'channels' | 'time'>) {}
 
-  /** Resolves when messages that are published from now on will come. The subscriber gets them after `add`. */
+  /** Resolves when the gateway will receive all later messages for these names. A subscriber gets them after `add`. */
   want(kind: ChannelKind, names: readonly string[]): Promise<void> {
     for (const name of names) this.count(kind, name, 1);
     return this.tell();
@@ -66,7 +64,7 @@ export class Subscriptions {
     this.channels[kind].get(name)!.subscribers.add(subscriber);
   }
 
-  /** The other side of `want` and `add`. */
+  /** Undoes `want` and `add`. */
   remove(kind: ChannelKind, name: string, subscriber: Subscriber): Promise<void> {
     this.channels[kind].get(name)?.subscribers.delete(subscriber);
     this.count(kind, name, -1);
@@ -89,7 +87,7 @@ export class Subscriptions {
     return KINDS.some((kind) => this.channels[kind].size > 0);
   }
 
-  /** Callers share one exchange after the other. */
+  /** Sends the changed counts to the leader. Concurrent callers share one exchange. */
   private tell(): Promise<void> {
     this.telling ??= Promise.resolve().then(() => this.tellChanges());
     return this.telling;
@@ -111,7 +109,7 @@ export class Subscriptions {
         await this.pause(attempt++);
       }
     }
-    // Cleared first, so that what changes from now on is told anew.
+    // Clearing this first makes any later change start a new exchange.
     this.telling = null;
     if (!this.receiving && this.wanted) void this.receive();
   }

@@ -7,22 +7,22 @@ import type { Reply } from './resp-writer.js';
 
 /** The options that a client has given to CLIENT TRACKING. */
 export interface TrackingOptions {
-  /** It is told of all keys with these prefixes; null: of those that it has read. */
+  /** The key prefixes of BCAST mode. Null tracks the keys that the client has read. */
   readonly prefixes: readonly Buffer[] | null;
   /** Which reads count: those after CLIENT CACHING YES, or all but those after CLIENT CACHING NO. */
   readonly choice: 'optin' | 'optout' | null;
-  /** Id of the connection that is told instead of this one; 0: this one is told. */
+  /** The id of the connection that receives the invalidations, or 0 for this one. */
   readonly redirect: number;
 }
 
-/** Keys that clients of one database may have read. With one more all of them are told that everything may have changed. */
+/** The most tracked keys of one database. Beyond it, all clients are told to invalidate everything. */
 const KEYS_MAX = 1_000_000;
 const CHANNEL = result.bytes(Buffer.from('__redis__:invalidate'));
 const text = (value: string): Reply => result.bytes(Buffer.from(value));
 
 const hasPrefix = (key: Buffer, prefix: Buffer): boolean => key.subarray(0, prefix.length).equals(prefix);
 
-/** Follows the changes of one database for clients that keep what they have read. */
+/** Watches the changes of one database for clients that cache their reads. */
 class TrackedDatabase {
   /** Clients that have read a key, by that key in latin1. */
   private readonly readers = new Map<string, Set<RedisSession>>();
@@ -35,7 +35,7 @@ class TrackedDatabase {
     readonly database: number,
   ) {}
 
-  /** Resolves when no change is missed any more. */
+  /** Resolves when all partitions are watched, so that no later change is missed. */
   async begin(): Promise<void> {
     const { reads, time } = this.server.services;
     const { name: view, partitions } = await this.server.database(this);
@@ -46,7 +46,7 @@ class TrackedDatabase {
       this.watches.add(
         lasting(watch, time.scheduler).subscribe((keys) => {
           live();
-          // It begins to see changes. Some may have been missed, so every key counts as changed.
+          // An empty list marks the start of a watch. Changes before it may have been missed, so every key is invalidated.
           if (keys.length === 0) this.invalidateAll();
           else this.invalidate(keys);
         }),
@@ -95,14 +95,14 @@ class TrackedDatabase {
   }
 }
 
-/** CLIENT TRACKING: clients that cache what they have read are told when it changes. */
+/** Implements CLIENT TRACKING, which sends invalidations to clients that cache their reads. */
 export class Tracking {
   /** The sessions whose tracking is on. */
   readonly listeners = new Set<RedisSession>();
-  /** Empty while no client needs them. */
+  /** The watched databases. The list is empty while no client has tracking on. */
   private databases: readonly TrackedDatabase[] = [];
   private ready: Promise<unknown> = Promise.resolve();
-  /** Clients that wait until `databases` miss no change. */
+  /** The number of clients that wait for the watches to start. */
   private beginning = 0;
 
   constructor(private readonly server: RedisServer) {}
@@ -125,7 +125,7 @@ export class Tracking {
     }
   }
 
-  /** The client is about to read these keys. */
+  /** Tracks keys that the client is about to read. */
   read(session: RedisSession, keys: readonly Buffer[]): void {
     const { tracking, caching, database } = session;
     if (tracking === null || tracking.prefixes !== null) return;
@@ -138,7 +138,7 @@ export class Tracking {
     const { redirect } = session.tracking;
     const told = redirect === 0 ? session : this.server.connections.get(redirect)?.session;
     if (told === undefined) return;
-    // A client that got the news before the value would keep the old one.
+    // A client that received the invalidation before the value would cache the old value.
     if (told.version === 3) told.client.pushAfterReplies({ tag: 'push', value: [text('invalidate'), keys] });
     else if (told.subscriptions.channel.has('__redis__:invalidate')) {
       told.push({ tag: 'push', value: [text('message'), CHANNEL, keys] });

@@ -7,7 +7,7 @@ import { Type } from 'typebox';
 import { TidelineError } from '#kernel';
 import { probeSchema } from '#platform';
 
-/** Where apps/console is: as seen from an installed package, from the compiled file, and from its source, which tests run. */
+/** The built console's folder, relative to an installed package, to the compiled file, and to the source file that tests run. */
 const FOLDERS = ['./console/', '../../../../console/', '../../../../dist/console/'].map((path) =>
   fileURLToPath(new URL(path, import.meta.url)),
 );
@@ -19,7 +19,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
-/** Scripts, styles and requests of this origin, and nothing else; no page may frame it. */
+/** The console may load scripts, styles and data from its own origin only, and no page may frame it. */
 const POLICY = [
   "default-src 'none'",
   ...['script-src', 'style-src', 'img-src', 'connect-src'].map((what) => `${what} 'self'`),
@@ -42,7 +42,7 @@ const readFiles = (folder: string): ReadonlyMap<string, File> => {
   );
 };
 
-/** The console, from memory. Returns how to answer with its page; null when it was not built. */
+/** Serves the console's files from memory. Returns the handler of its page, or null if the console was not built. */
 export const registerConsole = (
   fastify: FastifyInstance,
 ): ((request: FastifyRequest, reply: FastifyReply) => FastifyReply) | null => {
@@ -63,7 +63,7 @@ export const registerConsole = (
   fastify.get<{ Params: { file: string } }>('/assets/:file', open, (request, reply) => {
     const file = files.get(`assets/${request.params.file}`);
     if (file === undefined) throw new TidelineError('not-found', 'the console has no such file: load its page again');
-    // Its name changes with what is in it.
+    // An asset's name changes with its content, so it can be cached for ever.
     return send(file, request, reply.header('cache-control', 'public, max-age=31536000, immutable'));
   });
   return (request, reply) => send(files.get('index.html')!, request, reply.header('cache-control', 'no-cache'));

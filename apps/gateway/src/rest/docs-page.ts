@@ -103,7 +103,7 @@ const FRONT_PAGE = `This is a node of Tideline, a replicated append log with mat
 /metrics         figures for Prometheus
 `;
 
-/** The OpenAPI document, made of the schemas of the routes that are registered after this, and the same for people. */
+/** Serves the OpenAPI document, built from the schemas of the routes registered after this call, and its HTML version. */
 export const registerDocs = (fastify: FastifyInstance): void => {
   void fastify.register(swagger, {
     openapi: {
@@ -111,7 +111,7 @@ export const registerDocs = (fastify: FastifyInstance): void => {
       info,
       tags,
       components: { schemas: components as never, securitySchemes },
-      // None are needed while the cluster has no users.
+      // No credentials are needed while the cluster has no users.
       security: [{}, { password: [] }, { token: [] }],
     },
     transform: ({ schema, url }) => ({

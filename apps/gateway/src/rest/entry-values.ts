@@ -24,7 +24,7 @@ export const valueOf = ({ headers, body }: FastifyRequest): Taken['value'] => {
   return { bytes: (body as Buffer | undefined) ?? NO_BODY, contentType };
 };
 
-/** Returns the condition of a write. A condition that no record can carry is checked here, and then the entry must still be the same. */
+/** Returns the condition of a write. One that no record can carry is checked here, and replaced by "the entry is unchanged". */
 export const conditionOf = async (
   { headers, user }: FastifyRequest,
   { reads }: GatewayServices,
@@ -42,7 +42,7 @@ export const conditionOf = async (
   return entry === null ? { kind: 'absent' } : { kind: 'offset', offset: entry.offset };
 };
 
-/** The value as it was stored, or as it was when it was removed. @throws TidelineError `unknown-entry` */
+/** Sends the value of the live or removed entry. @throws TidelineError `unknown-entry` */
 export const sendValue = (
   { headers }: FastifyRequest,
   reply: FastifyReply,

@@ -18,7 +18,7 @@ import type { StreamReader } from '../service/reader-stream.js';
  *     event: end             the server ends the stream; data is a problem (RFC 9457), absent when all is said
  */
 const RETRY_MS = 1000;
-/** A reader that was dropped gets this long to take the last event. */
+/** Time that a dropped reader has to receive the last event. */
 const LAST_EVENT_GRACE_MS = 5_000;
 
 /** The events of a stream, and the position that its reader has reached. */
@@ -28,7 +28,7 @@ interface Source<Item> {
 }
 
 export class EventStream<Item> implements StreamReader<Item> {
-  /** Text of this turn of the event loop. */
+  /** Text buffered in this turn of the event loop. */
   private pending: string;
   private isFlushScheduled = false;
   private isQuiet = true;
@@ -48,7 +48,7 @@ export class EventStream<Item> implements StreamReader<Item> {
       'tideline-offset': position,
       'content-type': 'text/event-stream; charset=utf-8',
       'cache-control': 'no-store',
-      // Proxies that gather answers (nginx) would hold events back.
+      // Buffering proxies (nginx) would delay the events.
       'x-accel-buffering': 'no',
       ...headers,
     });
@@ -70,7 +70,7 @@ export class EventStream<Item> implements StreamReader<Item> {
     this.resume = resume;
   }
 
-  /** The last event. */
+  /** Sends the last event and ends the response. */
   end(error: TidelineError | null): void {
     if (this.response.closed) return;
     const data = error === null ? '{}' : JSON.stringify(toProblem(error, { write: false }).body);
@@ -111,7 +111,7 @@ export class EventStream<Item> implements StreamReader<Item> {
 
   private scheduleHeartbeat(): void {
     this.cancelHeartbeat = this.services.time.scheduler.after(this.services.limits.heartbeatMs, () => {
-      // A reader that is behind needs no sign of life. One whose filter lets nothing through still learns how far it is.
+      // A reader that is behind needs no heartbeat. A reader whose filter matches nothing still learns its position from one.
       if (this.isQuiet && this.response.writableLength === 0) {
         const { positionText } = this.source;
         this.write(positionText === this.positionSent ? ': \n\n' : `: \nid: ${positionText}\n\n`);

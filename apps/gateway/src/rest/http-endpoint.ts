@@ -23,9 +23,7 @@ const outcomeOf = (status: number): RequestOutcome => {
   return status === 500 ? 'failed' : 'rejected';
 };
 
-/**
- * The REST routes. Each group has parsers of its own: an entry's body is bytes, records are JSON or lines of it. All errors become problems.
- */
+/** Registers the REST routes, in one Fastify scope for each kind of body. All errors are answered as problems (RFC 9457). */
 @Injectable()
 export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
   private readonly filter = new ProblemFilter();
@@ -72,7 +70,7 @@ export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
     };
   }
 
-  /** Streams end with a word of why; a stop must not wait for their readers. */
+  /** Streams are ended with an error that gives the reason, so that the shutdown does not wait for their readers. */
   async beforeApplicationShutdown(): Promise<void> {
     this.stopCollecting();
     await this.services.close();
@@ -101,7 +99,7 @@ export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
           done();
         };
       });
-      // Curl sends this type with a body when nobody names one: the parser that Nest brings would make a member of the whole text.
+      // Curl sends this content type by default. Nest's parser for it would turn the whole body into one member's name.
       scope.removeContentTypeParser('application/x-www-form-urlencoded');
       register(useRouteSchemas(scope));
     });

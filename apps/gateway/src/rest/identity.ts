@@ -18,7 +18,7 @@ const cookieOf = ({ headers: { cookie = '' } }: FastifyRequest): string | undefi
     .find((pair) => pair.startsWith(`${LOGIN_COOKIE}=`))
     ?.slice(LOGIN_COOKIE.length + 1);
 
-/** Each request has its user before anything of it is looked at; routes that are open to all go on without one. */
+/** Authenticates each request before it is parsed. On open routes, a client without valid credentials continues as the guest. */
 export const identifyRequests = (fastify: FastifyInstance, access: Access): void => {
   fastify.decorateRequest('user', null as never);
   fastify.addHook('onRequest', (request, _reply, done) => {
@@ -41,7 +41,7 @@ export const identifyRequests = (fastify: FastifyInstance, access: Access): void
       const shown = credentialsOf(request.headers.authorization);
       const cookie = shown === null ? cookieOf(request) : undefined;
       const credentials = cookie === undefined ? shown : access.credentialsIn(cookie);
-      // Probes are answered also before it is known which users there are.
+      // Probes are answered even before the list of users is loaded.
       if (needed === 'open' && credentials === null && cookie === undefined) return enter(access.guest('http'));
       const known =
         (cookie !== undefined && access.withCookie(cookie, 'http')) || access.identifyNow(credentials, 'http');

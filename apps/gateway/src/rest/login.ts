@@ -9,10 +9,10 @@ import { LOGIN_COOKIE } from './identity.js';
 import type { RestServer } from './route-schema.js';
 
 const LOGIN_BYTES_MAX = 16 * 1024;
-/** Then people log in again. */
+/** The lifetime of a login cookie. */
 const LOGIN_MS = 12 * 60 * 60_000;
 
-/** Browsers drop a cookie of more than 4,096 with its name and attributes, without a word. */
+/** Browsers silently drop a cookie of more than 4,096 bytes, including its name and attributes. */
 const COOKIE_CHARS_MAX = 3_900;
 
 const account = json('Who asks; empty while there are no users', object({ user: string }));

@@ -30,7 +30,7 @@ export type RestServer = FastifyInstance<
 
 const NO_PARAMETERS = parameters({});
 
-/** Queries and JSON bodies of the scope are checked by the schemas of its routes. All other schemas describe only: values are bytes, and answers go out as they are. */
+/** Validates the scope's queries and JSON bodies with the routes' schemas. All other schemas serve only the OpenAPI document. */
 export const useRouteSchemas = (scope: FastifyInstance): RestServer => {
   scope.setValidatorCompiler<TObject>(({ schema, httpPart, contentType }) => {
     if (httpPart !== 'querystring' && (httpPart !== 'body' || contentType !== undefined)) return () => true;
@@ -56,7 +56,7 @@ const IN_PATH = {
   token: 'Id of the token',
 };
 
-/** Describes names in the path of a route. */
+/** Describes the path parameters of a route. */
 export const inPath = <Name extends keyof typeof IN_PATH>(...names: readonly Name[]) =>
   Type.Object(
     Object.fromEntries(names.map((name) => [name, Type.String({ description: IN_PATH[name] })])) as Record<
@@ -65,7 +65,7 @@ export const inPath = <Name extends keyof typeof IN_PATH>(...names: readonly Nam
     >,
   );
 
-/** Headers of a request, by name with what they are for. */
+/** Describes request headers, given as descriptions by name. */
 export const headers = (described: Readonly<Record<string, string>>): Json => ({
   type: 'object',
   properties: Object.fromEntries(
@@ -83,10 +83,10 @@ export const READ_CONDITIONS = {
   'If-None-Match': 'ETags the caller has: 304 when one is current',
 };
 
-/** Headers under which a write is not to be done as it stands. */
+/** Headers that change the meaning of a write. */
 const CONDITIONS = [...Object.keys(WRITE_CONDITIONS), 'Content-Range'];
 
-/** A write whose route does not evaluate a condition would be done whatever it says: it is rejected. */
+/** Rejects a write with a conditional header that its route does not evaluate, since the write would ignore the condition. */
 const conditionCheck = ({ schema }: RouteOptions): onRequestHookHandler => {
   const known = (schema?.headers as { readonly properties?: object } | undefined)?.properties ?? {};
   const unknown = CONDITIONS.filter((name) => !(name in known));
@@ -103,7 +103,7 @@ const conditionCheck = ({ schema }: RouteOptions): onRequestHookHandler => {
   };
 };
 
-/** None while no leader is known, nor where the log is not a cluster of ours. */
+/** The leader's headers are omitted while no leader is known, and if the log is not a Tideline cluster. */
 export const leaderHeaders = ({ term, node, consistency }: PartitionLeader): Record<string, string> => ({
   ...(node !== NO_NODE && { 'tideline-term': String(term), 'tideline-node': String(node) }),
   ...(consistency && { 'tideline-consistency': consistency }),

@@ -62,7 +62,6 @@ export const parseBodies = (fastify: FastifyInstance, kind: BodyKind, { limits }
   );
 };
 
-/** The route of an operation. */
 export const registerOperation = (
   fastify: FastifyInstance,
   services: GatewayServices,
@@ -105,7 +104,7 @@ export const registerOperation = (
   });
 };
 
-/** Where REST has what other protocols have elsewhere. */
+/** Reads each protocol-specific input from a REST request. */
 const TAKEN: {
   readonly [Name in keyof Taken]: (
     request: FastifyRequest,

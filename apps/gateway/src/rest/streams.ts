@@ -22,19 +22,19 @@ const events = (description: string) => ({
   headers: dataHeaders,
 });
 
-/** An EventSource gives up for good at any status but 200, so a stream that cannot begin yet waits for so long. */
+/** An EventSource never reconnects after a status other than 200, so the start of a stream is retried for this long. */
 const START_MS_MAX = 10_000;
 const START_PAUSE_MS = 200;
 const PASSING: ReadonlySet<ErrorCode> = new Set(['no-leader', 'not-leader', 'not-ready', 'connection-lost', 'timeout']);
 
 const EXPORT_TYPE = 'application/vnd.tideline.view-export';
 
-/** Server-Sent Events: tails of topics and watches of views; and a view as one file. */
+/** Registers tails and watches as Server-Sent Events, and the export of a view. */
 export const registerStreamRoutes = (fastify: RestServer, services: GatewayServices): void => {
   const { limits } = services;
   const { clock, scheduler } = services.time;
 
-  /** Starts a stream and sends what it gives. Until it has started, an error is an ordinary answer. */
+  /** Starts a stream and sends its items. An error before the start is an ordinary HTTP answer. */
   const send = async <Chunk extends { release(): void }, Item>(
     reply: FastifyReply,
     name: string,
@@ -137,7 +137,7 @@ export const registerStreamRoutes = (fastify: RestServer, services: GatewayServi
     },
     handler: async ({ user, params: { view } }, reply) => {
       const pieces = await exportView(services, user, view);
-      // An error on the way breaks the connection off: the file then has no end.
+      // A later error aborts the connection, which leaves the file without its end marker.
       return reply.type(EXPORT_TYPE).send(Readable.from(pieces, { objectMode: false }));
     },
   });

@@ -15,9 +15,9 @@ import type { TailRequest } from '../service/tail-stream.js';
 
 type TailQuery = Given<typeof tailParameters>;
 
-/** Most bytes in a message of a client. Such messages are not read. */
+/** The size limit of a client's message. Clients' messages are ignored. */
 const MESSAGE_BYTES_MAX = 4096;
-/** A client that does not answer a close gets this long. */
+/** Time that a client has to answer a close frame. */
 const CLOSE_TIMEOUT_MS = 5_000;
 const NORMAL = 1000;
 const INTERNAL_ERROR = 1011;
@@ -28,7 +28,7 @@ const CLOSE_CODES: Partial<Record<ErrorCode, number>> = {
   overloaded: 1013,
 };
 
-/** Routes with a `wsHandler` take WebSockets from now on. */
+/** Enables WebSocket upgrades for the routes with a `wsHandler` that are registered after this call. */
 export const acceptWebSockets = (fastify: FastifyInstance): void => {
   const { server } = fastify;
   // The plugin sees only the upgrades that are for it.
@@ -37,18 +37,18 @@ export const acceptWebSockets = (fastify: FastifyInstance): void => {
     if (request.headers.upgrade?.toLowerCase() === 'websocket') webSockets.emit('upgrade', request, socket, head);
     else withoutUpgrade(server, request, socket, head);
   });
-  // Apart from the call, since the types of `ws` do not know closeTimeout.
+  // The options are a separate constant because the types of `ws` lack closeTimeout.
   const options = { server: webSockets as Server, maxPayload: MESSAGE_BYTES_MAX, closeTimeout: CLOSE_TIMEOUT_MS };
   void fastify.register(webSocketPlugin, {
     options,
-    // A broken frame has been answered by then.
+    // `ws` has already answered an invalid frame when this handler runs.
     errorHandler: (_error, socket) => socket.close(INTERNAL_ERROR),
   });
 };
 
 /**
- * Node hands over every request that asks for another protocol once there is a listener, HTTP/2 among them (Java's client always asks). Such a
- * request may be answered as if it had not asked (RFC 9110 §7.8): it is put back before the parser without the question.
+ * Once an upgrade listener exists, Node hands it every upgrade request, including those for HTTP/2, which Java's client always sends.
+ * A server may ignore an upgrade (RFC 9110 §7.8), so the request is returned to the HTTP parser without its upgrade headers.
  */
 const withoutUpgrade = (server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void => {
   const { rawHeaders, method, url } = request;
@@ -63,7 +63,7 @@ const withoutUpgrade = (server: Server, request: IncomingMessage, socket: Duplex
 
 /** The options that let a route take WebSockets, too. */
 export const webSocketTail = (services: GatewayServices) => ({
-  /** A request that is wrong is refused before the protocols are switched. */
+  /** An invalid request is rejected before the upgrade. */
   preHandler: async (request: FastifyRequest): Promise<void> => {
     if (!request.ws) return;
     const asked = askedOf(services, request);
@@ -73,7 +73,7 @@ export const webSocketTail = (services: GatewayServices) => ({
   wsHandler: (socket: WebSocket, request: FastifyRequest): Promise<void> => sendTail(services, socket, request),
 });
 
-/** The parameters with what the header of the same meaning says, which wins. */
+/** Returns the query with the Last-Event-ID header, which overrides the parameter `lastEventId`. */
 export const withLastEventId = <Query extends { readonly lastEventId?: string }>(
   query: Query,
   headers: IncomingHttpHeaders,
@@ -134,13 +134,13 @@ const sendTail = async (services: GatewayServices, socket: WebSocket, request: F
   }
 };
 
-/** A ping each heartbeat; a client from which nothing came between two is gone. Returns how to stop. */
+/** Pings at each heartbeat, and disconnects a client that sent nothing since the last ping. Returns a function that stops it. */
 const keepAlive = ({ limits, time }: GatewayServices, socket: WebSocket, connection: Duplex): (() => void) => {
   let isHeard = true;
   connection.on('data', () => (isHeard = true));
   const beat = (): void => {
     cancel = afterRunning(time.scheduler, limits.heartbeatMs, beat);
-    // A client that is behind needs no sign of life.
+    // A client that is behind is not pinged.
     if (connection.writableLength > 0) return;
     if (!isHeard) socket.terminate();
     else socket.ping();

@@ -10,26 +10,26 @@ import type { User } from '../access/user.js';
 export class Administration {
   constructor(
     private readonly parts: {
-      /** Null: the log is not our own cluster. */
+      /** Null if the log is not a Tideline cluster. */
       readonly cluster: ClusterAdmin | null;
       readonly views: ViewQuery;
       readonly topics: TopicDirectory;
       readonly joinSecret: () => string | null;
       /** The metrics of this process; null where it keeps none. */
       readonly history: MetricsHistory | null;
-      /** The log node of this process; null: there is none. */
+      /** The id of the log node in this process, or null if there is none. */
       readonly ownNode: NodeId | null;
     },
   ) {}
 
-  /** To look at (`monitor`) or to change (`admin`). @throws TidelineError `forbidden` · `method-not-allowed` */
+  /** Returns the cluster's admin port if the user has the right. @throws TidelineError `forbidden` · `method-not-allowed` */
   cluster(user: User, action: 'monitor' | 'admin'): ClusterAdmin {
     user.allowEverywhere(action);
     if (this.parts.cluster) return this.parts.cluster;
     throw new TidelineError('method-not-allowed', 'the log behind this gateway is not a cluster of ours');
   }
 
-  /** The last hour of a node; null: of this process. @throws (rejects) TidelineError `forbidden` · `not-a-member` · `not-found` · `timeout` … */
+  /** Returns a node's last hour of metrics; null means this process. @throws (rejects) `forbidden` · `not-a-member` · `not-found` … */
   async history(user: User, node: NodeId | null): Promise<NodeHistory & { readonly node: NodeId | null }> {
     user.allowEverywhere('monitor');
     const { history, ownNode } = this.parts;
@@ -41,7 +41,7 @@ export class Administration {
     return { node: ownNode, ...history.read() };
   }
 
-  /** Whoever knows it can be a node, and nodes may do everything. @throws TidelineError `forbidden` · `not-found` */
+  /** The secret is for admins only: it lets a node join, and nodes have all rights. @throws TidelineError `forbidden` · `not-found` */
   joinSecret(user: User): string {
     user.allowEverywhere('admin');
     const secret = this.parts.joinSecret();
@@ -52,7 +52,7 @@ export class Administration {
     );
   }
 
-  /** Snapshots of a view. @throws (rejects) TidelineError `forbidden` · `unknown-view` · `not-found` */
+  /** Returns the port that manages a view's snapshots. @throws (rejects) TidelineError `forbidden` · `unknown-view` · `not-found` */
   async upkeep(user: User, view: string, action: Action = 'admin'): Promise<ViewUpkeep> {
     user.allowAll(action, view);
     const { topics, views } = this.parts;

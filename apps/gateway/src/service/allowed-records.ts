@@ -6,7 +6,7 @@ import type { User } from '../access/user.js';
 export const mayWriteAnything = (user: User, topic: string): boolean =>
   user.may('write', topic) && user.may('read', topic);
 
-/** Conditions and commands tell of the entries they are about, so whoever gives them must be allowed to read these, too. @throws TidelineError `forbidden` */
+/** Conditions and commands reveal their entries' content, so they need the read right, too. @throws TidelineError `forbidden` */
 export const allowRecord = (user: User, topic: string, { key, op }: Pick<RecordInput, 'key' | 'op'>): void => {
   if (mayWriteAnything(user, topic)) return;
   const others = op ? otherKeysOfRecord(decodeOp(op)) : [];
@@ -16,7 +16,7 @@ export const allowRecord = (user: User, topic: string, { key, op }: Pick<RecordI
   }
 };
 
-/** A guard may take away the effect of what follows in its batch, where others have records, too. @throws TidelineError `bad-request` */
+/** A guard can cancel the records after it in a batch, which other clients share. @throws TidelineError `bad-request` */
 export const checkUnguarded = (op: Uint8Array): void => {
   if (decodeOp(op).name === GUARD) throw new TidelineError('bad-request', 'conditions belong to a transaction');
 };

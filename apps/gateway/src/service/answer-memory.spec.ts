@@ -3,7 +3,7 @@ import type { ServerResponse } from 'node:http';
 import { describe, expect, test } from '@jest/globals';
 import { AnswerMemory } from './answer-memory.js';
 
-/** A response that has only the members which the memory looks at. */
+/** A response with only the members that AnswerMemory uses. */
 class Response extends EventEmitter {
   closed = false;
   timeoutMs = 0;

@@ -3,10 +3,10 @@ import { TidelineError } from '#kernel';
 /** Smaller answers are not counted: the number of connections limits them. */
 export const COUNTED_ANSWER_BYTES_MIN = 64 * 1024;
 
-/** The response from which a client takes its answer: one of Node's HTTP server, or an object like it. */
+/** The part of Node's `ServerResponse` that AnswerMemory uses. */
 export interface AnswerReceiver {
   readonly closed: boolean;
-  /** Disconnects a client that takes nothing for so long. */
+  /** Disconnects a client that reads nothing for `ms`. */
   setTimeout(ms: number): unknown;
   once(event: 'close', listener: () => void): unknown;
 }
@@ -17,15 +17,15 @@ interface WaitingAnswer {
   readonly begin: () => void;
 }
 
-/** Memory for the large answers that clients have not taken yet, of all connections together. */
+/** Limits the memory of large answers that clients have not read yet, across all connections. */
 export class AnswerMemory {
   private bytesUsed = 0;
   private readonly waiting: WaitingAnswer[] = [];
 
-  /** A client that takes nothing for `slowReaderMs` is disconnected, or it would keep the memory. */
+  /** A client that reads nothing for `slowReaderMs` is disconnected, so that its memory is released. */
   constructor(private readonly limits: { readonly answersBytesMax: number; readonly slowReaderMs: number }) {}
 
-  /** Keeps room for an answer of up to so many bytes that is still to be made. Resolves when there is room, first come first served; never when the client leaves before. */
+  /** Reserves `bytes` for an answer. Reservations resolve in FIFO order; that of a client that disconnects first never does. */
   reserve(response: AnswerReceiver, bytes: number): Promise<void> {
     return new Promise((begin) => {
       this.waiting.push({ response, bytes: Math.min(bytes, this.limits.answersBytesMax), begin });
@@ -33,7 +33,7 @@ export class AnswerMemory {
     });
   }
 
-  /** Counts an answer that is there. @throws TidelineError `overloaded` when there is no room */
+  /** Counts an answer that is already built. @throws TidelineError `overloaded` when there is no room */
   add(response: AnswerReceiver, bytes: number): void {
     if (this.bytesUsed + bytes > this.limits.answersBytesMax) {
       throw new TidelineError('overloaded', 'too many large answers are under way');

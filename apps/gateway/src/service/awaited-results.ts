@@ -14,11 +14,11 @@ import { decodeOp, resultBytes, type RecordInput } from '#wire';
 import { answeredOf } from './commands.js';
 import type { GatewayLimits, GatewayTime } from './gateway-options.js';
 
-/** Bytes of results that a view keeps for one gateway until they are asked for. */
+/** Bytes of results that a view keeps for one gateway until it fetches them. */
 const RESULTS_BYTES_MAX = 64 * 1024 * 1024;
-/** Commands whose results may be long that can be appended together in any case. */
+/** The number of commands with long results that can always be appended together. */
 export const LONG_RESULTS_MAX = RESULTS_BYTES_MAX / RECORD_BYTES_MAX;
-/** That of a command on several keys is looked at no further. */
+/** Commands whose result is bounded by the entry of their one key. The result of any other command is not estimated. */
 const ON_ONE_KEY = /^([lrs]pop|zpop(min|max)|get(del|ex|set)|set)$/;
 
 export interface AwaitedResultsParts {
@@ -37,7 +37,7 @@ interface Waiting {
   readonly begin: () => void;
 }
 
-/** The bytes that results under way in one partition may have, and the writes that wait for room, in their order. */
+/** The bytes reserved for results in flight in one partition, and the writes that wait for room, in FIFO order. */
 interface Queue {
   bytes: number;
   readonly waiting: Waiting[];
@@ -46,8 +46,8 @@ interface Queue {
 const NOTHING = (): void => undefined;
 
 /**
- * What a command has taken out of an entry is in its result alone, which a view keeps for a time and up to a length. So a command whose result may be
- * long is appended only when there is room for its result, and refused where there can be none.
+ * Admission control for commands with long results. Data that a command removes from an entry exists only in its result, and a view keeps
+ * results for a limited time and size. So such a command is appended only when its result fits, and rejected if it never can.
  */
 export class AwaitedResults {
   private readonly queues = new Map<string, Queue>();
@@ -55,8 +55,9 @@ export class AwaitedResults {
   constructor(private readonly parts: AwaitedResultsParts) {}
 
   /**
-   * Runs `write`, which appends the records and asks for their results, when there is room for these. `bytesMax`: of what the results of one partition
-   * may have together. @throws (rejects) TidelineError `request-too-large` · `overloaded`: nothing was appended
+   * Runs `write`, which appends the records and fetches their results, once the results fit. `bytesMax` limits the results of one
+   * partition.
+   * @throws (rejects) TidelineError `request-too-large` · `overloaded`: nothing was appended
    */
   async withRoom<Answer>(
     parts: readonly RecordsOfPartition[],
@@ -72,7 +73,7 @@ export class AwaitedResults {
     }
   }
 
-  /** Where they are too long for one answer of another node, each half is asked for by itself. */
+  /** Fetches the results of a range of offsets. A range too large for one answer of a remote host is fetched in halves. */
   async results(
     range: Omit<Parameters<ViewQuery['results']>[0], 'timeoutMs'>,
     remainingMs: () => number,
@@ -103,14 +104,17 @@ export class AwaitedResults {
     return () => this.leave(id, queue, bytes);
   }
 
-  /** The greatest length that the result can have. An entry that this process has no view of may have any length; what comes to one meanwhile is on its way, and so no more than a gateway takes. */
+  /**
+   * Returns an upper bound of the result's length. An entry whose view is in another process may have any length.
+   * Data added to the entry meanwhile is in flight, so the gateway's request limits bound it.
+   */
   private lengthOf({ topic, partition }: Target, { key, op }: RecordInput): number {
     const { name, args } = decodeOp(op!);
     if (!key || !ON_ONE_KEY.test(name)) return RECORD_BYTES_MAX;
     const asked = { view: topic, partition, key: Buffer.from(key), at: { offset: NO_OFFSET, time: null } };
     const found = this.parts.views.getNow?.(asked) ?? null;
     if (found === null) return RECORD_BYTES_MAX;
-    // Without a count it is one element.
+    // Without a count argument, the result is one element.
     const max = args.length === (name === 'spop' ? 1 : 0) ? RECORD_BYTES_MAX : RESULT_BYTES_MAX;
     return found.entry === null ? 0 : Math.min(lengthOfValue(found.entry), max);
   }
@@ -144,7 +148,7 @@ export class AwaitedResults {
     if (queue.bytes === 0 && this.queues.get(id) === queue) this.queues.delete(id);
   }
 
-  /** The length is judged by what the commands would answer now: those that only ask are asked, the others count as if they took their whole entries. */
+  /** Estimates the results' length from the current state. Read commands are executed; write commands count as their whole entries. */
   private async checkLength({ topic, partition }: Target, records: readonly RecordInput[], max: number): Promise<void> {
     const { log, views, limits } = this.parts;
     const timeoutMs = limits.readTimeoutMs;
@@ -185,5 +189,5 @@ export class AwaitedResults {
 
 const lengthOfValue = (entry: Entry): number => (blocksOf(entry) ?? entry.value).length;
 
-/** Results with more than RESULTS_BYTES_MAX are let in when no others are under way. */
+/** Results larger than RESULTS_BYTES_MAX are admitted when no other results are in flight. */
 const hasRoom = (queue: Queue, bytes: number): boolean => queue.bytes === 0 || queue.bytes + bytes <= RESULTS_BYTES_MAX;

@@ -16,13 +16,12 @@ import {
 import type { CommandLog, Target } from '#command-log';
 import { newLogStart } from './record-reader.js';
 
-/** A record of a log, as it was found. */
 export interface FoundRecord extends LogRecord {
-  /** It belongs to a transaction with conditions: whether it had an effect is not in the log. */
+  /** The record is in a transaction with conditions, so the log does not show whether it took effect. */
   readonly isGuarded: boolean;
 }
 
-/** How the op of a guard begins. */
+/** The first bytes of every guard's op. */
 const GUARD_HEAD = encodeOp(GUARD, []).subarray(0, -1);
 
 const CLEAR_OP = encodeOp(CLEAR, []);
@@ -35,33 +34,32 @@ const guardedBy = (op: Buffer): number => {
   }
 };
 
-/** Which records are wanted. */
 export interface RecordFilter {
-  /** Bytes that stand in every record that is wanted, so that others need not be looked at; null: none are known. */
+  /** Bytes that every matching record contains, used to skip other records quickly; null if none are known. */
   readonly bytes: Buffer | null;
   wants(record: RecordCursor): boolean;
-  /** Finds the records that clear a view, too, which have no key. */
+  /** Records that clear a view match, too, although they have no key. */
   readonly clears?: true;
 }
 
 const FETCH_BYTES = 256 * 1024;
-/** Offsets of the first window. */
+/** The size of the first window, in offsets. */
 const WINDOW_MIN = 16;
 const WINDOW_MAX = 1024 * 1024;
 /** A window of fewer bytes is followed by a larger one. */
 const WINDOW_BYTES_WANTED = 512 * 1024;
-/** A window of more bytes is given up for a smaller one. */
+/** A window of more bytes is abandoned and retried with a smaller size. */
 const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Records of one partition, newest first. A log can only be read forwards: it is read so one window of offsets at a time, each before the last one. */
+/** Reads the records of one partition, newest first. A log can only be read forwards, so the scan steps back in windows of offsets. */
 export class BackwardScan {
   private window = WINDOW_MIN;
-  /** Log time of the oldest batch that was read: what is left is not newer. */
+  /** Log time of the oldest batch read so far. No unread record is newer. */
   time = Number.POSITIVE_INFINITY;
-  /** Where the log began when it was last read; 0: it was not. */
+  /** The log's first offset at the last read; 0 before the first read. */
   logStartOffset = asOffset(0);
 
-  /** Scans from `first` (inclusive) to `before` (exclusive), which moves towards it. */
+  /** The scan covers `first` (inclusive) to `before` (exclusive). `before` decreases as the scan proceeds. */
   constructor(
     private readonly log: CommandLog,
     private readonly target: Target,
@@ -73,7 +71,7 @@ export class BackwardScan {
     return this.before <= this.first;
   }
 
-  /** Records of the next window that the filter wants, newest first and `max` at most, as copies; none when the window holds none. */
+  /** Returns copies of at most `max` matching records of the next window, newest first. The result may be empty. */
   async next(filter: RecordFilter, max: number): Promise<FoundRecord[]> {
     while (!this.done) {
       const found = await this.readWindow(filter, max);
@@ -82,7 +80,7 @@ export class BackwardScan {
     return [];
   }
 
-  /** Null: it is too large, or the log begins later by now. */
+  /** Returns null if the window must be retried, because it was too large or the log was trimmed meanwhile. */
   private async readWindow(filter: RecordFilter, max: number): Promise<FoundRecord[] | null> {
     const { before } = this;
     const start = asOffset(Math.max(this.first, before - this.window));
@@ -110,7 +108,7 @@ export class BackwardScan {
         return null;
       }
       if (from === start && batches.length > 0) {
-        // The batch is here: what it holds before the window is looked at, too.
+        // The first batch may begin before the window. It is already fetched, so all of it is scanned.
         firstRead = asOffset(Math.max(this.first, Math.min(start, batchFirstOffset(batches))));
         time = batchLogTime(batches);
       }
@@ -120,7 +118,7 @@ export class BackwardScan {
     }
     if (bytes < WINDOW_BYTES_WANTED) this.window = Math.min(WINDOW_MAX, this.window * 4);
     const kept = found.slice(-max);
-    // Records that were left out are looked at again.
+    // Matches beyond `max` are scanned again by the next call.
     const [last] = found.length < max ? [] : kept;
     this.before = last?.offset ?? firstRead;
     this.time = last?.logTime ?? time;
@@ -135,7 +133,7 @@ const collect = (
 ): void => {
   const cursor = new RecordCursor();
   const { bytes } = filter;
-  /** Where the bytes stand next. */
+  /** The position of the next occurrence of `bytes`. */
   let hit = bytes === null ? 0 : batches.indexOf(bytes);
   let clear = filter.clears ? batches.indexOf(CLEAR_OP) : -1;
   forEachBatch(batches, (at, length) => {

@@ -3,9 +3,9 @@ import type { ClusterAdmin } from '#command-log';
 import { levelOfCommand } from '#views';
 import { allowLarge, decodeOp, type Op, type RecordInput } from '#wire';
 
-/** The level that all nodes of the cluster understand, as last heard: LEVEL_OF in libs/kernel says what came with which level. */
+/** The last known level that all nodes of the cluster support. LEVEL_OF in libs/kernel lists the features of each level. */
 export class ClusterLevel {
-  /** null: the log is no cluster of ours. */
+  /** `cluster` is null if the log is not a Tideline cluster. */
   constructor(private readonly cluster: Pick<ClusterAdmin, 'describe'> | null) {}
 
   /** @throws TidelineError `unsupported-version`, which names the nodes that hold the level back */
@@ -14,8 +14,8 @@ export class ClusterLevel {
   }
 
   /**
-   * A command that allows large collections comes from a client that has heard of their level, perhaps before this node has: levels never fall.
-   * @throws TidelineError as `assert`
+   * Checks that all nodes know the command. Its flag for large collections is not checked: the client may have learned of that level before
+   * this node, and levels never fall. @throws TidelineError as `assert`
    */
   assertKnows({ name, args }: Op): void {
     this.assert(levelOfCommand(name, args), name);
@@ -25,12 +25,12 @@ export class ClusterLevel {
     return this.cluster === null || this.cluster.describe().level >= level;
   }
 
-  /** Whether all nodes know all that this one does. */
+  /** Whether all nodes support every feature of this program. */
   get isThatOfThisProgram(): boolean {
     return this.has(THIS_PROGRAM.level);
   }
 
-  /** Returns the record as clusters of this level have it. */
+  /** Returns the record with its command flagged for large collections, if the cluster's level supports them. */
   inForm(record: RecordInput): RecordInput {
     return record.op !== undefined && this.has(LEVEL_OF.largeCollections)
       ? { ...record, op: allowLarge(record.op) }

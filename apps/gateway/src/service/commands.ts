@@ -4,7 +4,7 @@ import { ALSO, decodeOp, encodeOp, type Op, type RecordInput } from '#wire';
 import type { GatewayLimits } from './gateway-options.js';
 import { checkRecordBytes, checkRecordKey } from './record-json.js';
 
-/** A command that is wrong whatever the entry is takes no place in the log. @throws TidelineError */
+/** Rejects a command that is invalid for every entry, so that it never reaches the log. @throws TidelineError */
 export const checkCommand = (
   { key, op, value = null }: { readonly key: Buffer; readonly op: Buffer; readonly value?: Buffer | null },
   limits: GatewayLimits,
@@ -28,23 +28,23 @@ const ALSO_OP = encodeOp(ALSO, []);
 export const recordsOfOtherKeys = ({ name, args }: Op): { readonly key: Buffer; readonly op: Buffer }[] =>
   otherKeysOf(name, args).map((key) => ({ key, op: ALSO_OP }));
 
-/** The records of a command in the order in which they stand in the log. */
+/** Returns the records of a command in log order. */
 export const recordsOfCommand = (command: EntryCommand): EntryCommand[] =>
   command.op ? [...recordsOfOtherKeys(decodeOp(command.op)), command] : [command];
 
-/** From 1 to COMMANDS_MAX commands go together. @throws TidelineError `bad-request` */
+/** A request has 1 to COMMANDS_MAX commands. @throws TidelineError `bad-request` */
 export const checkCommandCount = (count: number): void => {
   if (count >= 1 && count <= COMMANDS_MAX) return;
   throw new TidelineError('bad-request', `${count} commands together; 1 to ${COMMANDS_MAX} are allowed`);
 };
 
-/** A view answers questions until the results are long together, and the rest when it is asked again. */
+/** Returns the results up to the point where the view reached its size limit. The remaining commands must be sent again. */
 export const answeredOf = (results: readonly ApplyResult[]): readonly ApplyResult[] => {
   const end = results.findIndex(({ ok, code }) => !ok && code === 'request-too-large');
   return end < 0 ? results : results.slice(0, end);
 };
 
-/** Why a command had no effect. `offset`: of its record, if it is one. */
+/** Returns the error for a command that had no effect. `offset` is that of its record, if it was appended. */
 export const rejectionOf = (result: ApplyResult, offset?: Offset): TidelineError => {
   const code = isErrorCode(result.code) ? result.code : 'bad-request';
   return new TidelineError(code, result.message === '' ? `the write had no effect: ${result.code}` : result.message, {

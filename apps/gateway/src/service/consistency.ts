@@ -20,14 +20,14 @@ export type Consistency = { readonly after?: StreamPosition | Offset } & (
 
 export const LINEARIZABLE: Consistency = { kind: 'linearizable' };
 
-/** How old a bounded read may be; null for all others. */
+/** Returns the maximum lag of a bounded read, or null for any other consistency. */
 export const maxLagMsOf = ({ reads }: LogTopic, consistency: Consistency): number | null => {
   if (consistency.kind === 'bounded') return consistency.maxLagMs;
   return consistency.kind === 'default' ? (reads?.maxLagMs ?? null) : null;
 };
 
 export interface ConsistencyFields {
-  /** Undefined: as the topic says. */
+  /** Undefined selects the topic's default. */
   readonly consistency?: TopicReads['consistency'] | undefined;
   /** An offset (for a view of one partition), or a position; null when not given. */
   readonly minOffset: StreamPosition | Offset | null;

@@ -13,7 +13,7 @@ import type { User } from '../access/user.js';
 export interface HistoryRequest {
   readonly view: string;
   readonly key: Buffer;
-  /** Only what was written before this offset; null: all. */
+  /** An exclusive upper bound of the offsets, or null for none. */
   readonly before: Offset | null;
   readonly limit: number;
   readonly bytesMax: number;
@@ -21,13 +21,13 @@ export interface HistoryRequest {
 
 export interface HistoryPage {
   readonly partition: number;
-  /** Newest first. Fewer than asked for, or none, when the time for a page was over. */
+  /** The versions, newest first. A page that ran out of time has fewer than `limit`, or none. */
   readonly versions: readonly EntryVersion[];
-  /** `before` of the next page; null: the log holds no more. */
+  /** The `before` of the next page, or null if the log has no older records. */
   readonly before: Offset | null;
   /** Records before this offset are no longer in the log. */
   readonly logStartOffset: Offset;
-  /** Offsets looked at so far, of so many in the partition. */
+  /** Offsets scanned so far, out of `total` in the partition. */
   readonly searched: number;
   readonly total: number;
 }
@@ -35,12 +35,12 @@ export interface HistoryPage {
 /** An offset, or a log time. */
 export type Moment = { readonly offset: Offset } | { readonly time: LogTime };
 
-/** Records of a key that are read to find what its commands worked on. */
+/** The most records of a key that are read back to find the state that its commands started from. */
 const FOLDED_RECORDS_MAX = 10_000;
-/** Records of a key that one step looks for. */
+/** The most records of a key that one scan step returns. */
 const STEP_RECORDS = 1000;
 
-/** Earlier versions of an entry, as far as the log reaches: the records of its key are read backwards, and applied as the view did. */
+/** Rebuilds earlier versions of an entry from the log. The records of its key are read backwards, then applied as a view would. */
 export class EntryHistory {
   constructor(
     private readonly parts: {
@@ -94,8 +94,8 @@ export class EntryHistory {
   }
 
   /**
-   * The entry as it was after the record at an offset, or at a time.
-   * @throws (rejects) `offset-out-of-range` with `logStartOffset` when records are needed that the log has no more · `timeout` · as `page`
+   * Returns the entry as it was after the record at an offset, or at a time.
+   * @throws (rejects) `offset-out-of-range` with `logStartOffset` when needed records have been trimmed · `timeout` · as `page`
    */
   async at(user: User, view: string, key: Buffer, moment: Moment): Promise<EntryRead> {
     user.allow('read', view, key);
@@ -171,7 +171,7 @@ const only = (key: Buffer): RecordFilter => ({
     keyStart >= 0 && keyEnd - keyStart === key.length && bytes.compare(key, 0, key.length, keyStart, keyEnd) === 0,
 });
 
-/** Newest first; at least one if there is one. */
+/** Returns the newest versions that fit the limits, newest first. The newest one is returned whatever its size. */
 const newestWithin = (
   versions: readonly EntryVersion[],
   { limit, bytesMax }: { readonly limit: number; readonly bytesMax: number },

@@ -7,8 +7,8 @@ export const entityTag = (offset: Offset | number): string => `"${offset}"`;
 const TAG = /^"(\d{1,16})"$/;
 
 /**
- * If-Match and If-None-Match of a write as a condition the view checks when it applies the record (RFC 9110 §13.1).
- * One tag or `*`: a log has no use for several.
+ * Converts If-Match or If-None-Match of a write to a condition that the view checks when it applies the record (RFC 9110 §13.1).
+ * The header must be one tag or `*`, because a record's condition holds one offset.
  * @throws TidelineError `bad-request`
  */
 export const writeCondition = (ifMatch: string | undefined, ifNoneMatch: string | undefined): EntryCondition | null => {
@@ -36,7 +36,7 @@ export const writeCondition = (ifMatch: string | undefined, ifNoneMatch: string 
   return null;
 };
 
-/** An entry, as far as conditions look at it; null: there is none. */
+/** The fields of an entry that conditions test, or null if there is no entry. */
 type Current = { readonly offset: Offset; readonly logTime: LogTime } | null;
 
 /** The headers of a request that make it conditional (RFC 9110 §13.1). */
@@ -46,7 +46,7 @@ export interface ConditionHeaders {
   readonly 'if-unmodified-since'?: string;
 }
 
-/** A condition that the view checks when it applies the record, or, where the log has no such condition, a check of the entry as it is now. */
+/** A condition that the view checks when it applies the record, or a predicate on the current entry where no such condition exists. */
 type HeaderCondition = EntryCondition | ((current: Current) => boolean) | null;
 
 const TAGS = /^(W\/)?"[^"]*"(\s*,\s*(W\/)?"[^"]*")*$/;
@@ -70,7 +70,7 @@ export const headerCondition = (headers: ConditionHeaders): HeaderCondition => {
     return writeCondition(ifMatch, ifNoneMatch);
   if (ifMatch !== undefined && ifNoneMatch !== undefined) return writeCondition(ifMatch, ifNoneMatch);
   if (ifMatch !== undefined) {
-    // A weak tag is never the same as a strong one, and a date says less than a tag.
+    // A weak tag never matches a strong one, and If-Match takes precedence over If-Unmodified-Since.
     const tags = ifMatch.trim() === '*' ? null : tagsOf(ifMatch, 'If-Match');
     return (current) => current !== null && (tags === null || tags.includes(entityTag(current.offset)));
   }
@@ -102,7 +102,7 @@ export const checkCondition = (condition: HeaderCondition, current: Current): vo
   throw new TidelineError('condition-failed', is, { details: { entryOffset: current?.offset ?? 0 } });
 };
 
-/** Whether a reader that has these tags needs no body: 304. Weak tags compare as strong ones do here (RFC 9110 §13.1.2). */
+/** Whether no tag of If-None-Match matches the entry; a match means 304. The comparison is weak (RFC 9110 §13.1.2). */
 export const matchesNoneOf = (ifNoneMatch: string, offset: Offset): boolean => {
   if (ifNoneMatch.trim() === '*') return false;
   const own = entityTag(offset);

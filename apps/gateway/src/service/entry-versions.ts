@@ -7,23 +7,23 @@ import { decodeOp, encodeBatch, stampBatch, type LogRecord } from '#wire';
 export interface EntryVersion {
   readonly record: LogRecord;
   /**
-   * put: it has a new value · touch: the same value lives for longer or shorter · delete: it was removed · none: the condition did not hold, the command was
-   * rejected, or there was nothing to do · unknown: that depends on records that were not read.
+   * put: the entry has a new value · touch: only its lifetime changed · delete: it was removed · none: the condition failed, the command
+   * was rejected, or it changed nothing · unknown: the change depends on records that were not read.
    */
   readonly change: 'put' | 'touch' | 'delete' | 'none' | 'unknown';
   /** Name of the record's command; null: a plain write. */
   readonly command: string | null;
-  /** The entry as it was after the record; null: there was none, or it is not known. */
+  /** The entry after the record, or null if it was absent or is unknown. */
   readonly entry: Entry | null;
 }
 
-/** Whatever was there before, it is gone after this record; one without a key cleared the view. */
+/** Whether the record replaces the entry regardless of its earlier state. A record without a key clears the view. */
 export const isWholeWrite = ({ key, op, isGuarded }: FoundRecord): boolean =>
   (op === undefined || key === null) && !isGuarded;
 
 /**
- * The entry after each of its records, by the same steps as in a view. `records`: all of one key, oldest first; `complete`: there are none before them.
- * What a view removes for want of room is not seen here.
+ * Replays the records of one key, oldest first, in a temporary view and returns the entry after each.
+ * `complete` means that the key has no earlier records. Evictions are not reproduced.
  */
 export const foldVersions = (
   records: readonly FoundRecord[],
@@ -52,7 +52,7 @@ export const foldVersions = (
       'what is there depends on other entries: it was written by a command on several keys, or under conditions',
     );
   };
-  // A view may have been cleared while there was no such entry.
+  // A clear of the view is omitted if the entry did not exist at that time.
   return { versions: versions.filter(({ record, change }) => record.key !== null || change !== 'none'), entryAt };
 };
 

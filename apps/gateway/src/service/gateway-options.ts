@@ -10,12 +10,12 @@ import {
   systemScheduler,
 } from '#kernel';
 
-/** Limits on what a request may ask for and on how long things may take. A request beyond them is refused, never cut silently unless the limit says so. */
+/** Size and time limits of requests. A request beyond a limit is rejected, not truncated, unless the limit's comment says otherwise. */
 export interface GatewayLimits {
   readonly keyBytesMax: number;
   readonly recordBytesMax: number;
   readonly requestBytesMax: number;
-  /** Records that take effect in one step and have more are appended as several batches. */
+  /** A transaction of more bytes is appended as several batches. */
   readonly batchBytesMax: number;
   readonly headerBytesMax: number;
   readonly jsonDepthMax: number;
@@ -31,22 +31,22 @@ export interface GatewayLimits {
   readonly scanEntriesMax: number;
   /** A page of a scan ends once it is this large. */
   readonly scanBytesMax: number;
-  /** Large answers that clients have not taken yet, of all connections together. */
+  /** Bytes of large answers that clients have not read yet, across all connections. */
   readonly answersBytesMax: number;
   /** Tails and watches open at once; one more is `overloaded`. */
   readonly streamsMax: number;
-  /** Credit of a tail towards the log. */
+  /** The flow-control credit that a tail grants the log. */
   readonly tailCreditBytes: number;
   /** Bytes waiting for one reader of a stream before the stream pauses. */
   readonly streamBufferBytesMax: number;
-  /** A reader that takes nothing for so long is dropped, a stream with `too-slow`. */
+  /** A client that reads nothing for this long is disconnected. Its stream ends with `too-slow`. */
   readonly slowReaderMs: number;
-  /** Quiet streams say something this often. */
+  /** The interval of heartbeats on an idle stream. */
   readonly heartbeatMs: number;
-  /** An append has its outcome by then, or ends as unknown. */
+  /** An append without an answer after this time ends with the outcome `unknown`. */
   readonly writeTimeoutMs: number;
   readonly readTimeoutMs: number;
-  /** A page of a search or a history ends when the log has been read for so long. */
+  /** A page of a search or a history ends after reading the log for this long. */
   readonly searchMs: number;
 }
 
@@ -74,7 +74,6 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   searchMs: 1_000,
 };
 
-/** Time as the gateway's services see it. */
 export interface GatewayTime {
   readonly clock: Clock;
   readonly scheduler: Scheduler;

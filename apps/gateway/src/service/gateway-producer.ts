@@ -5,11 +5,11 @@ import type { RecordInput } from '#wire';
 import type { GatewayLimits, GatewayTime } from './gateway-options.js';
 import type { ProducedRecords, RecordProducer, WriteAcks } from './write-path.js';
 
-/** Records that nobody waits for have no offsets. */
+/** Records appended without acknowledgement have no offsets, so 0 stays 0. */
 const shift = (firstOffset: Offset, by: number): Offset =>
   firstOffset === 0 ? firstOffset : asOffset(firstOffset + by);
 
-/** The SDK's batching producer over the command log itself: requests that come while a batch is in flight share the next one. */
+/** The client's batching producer, run directly on the command log. Requests that arrive while a batch is in flight share the next. */
 export class GatewayProducer implements RecordProducer {
   private readonly producer: BatchingProducer;
 

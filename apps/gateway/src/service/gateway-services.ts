@@ -40,14 +40,14 @@ export interface GatewayParts extends LogPorts {
 }
 
 export interface CommandOptions {
-  /** The consistency of a command that only asks. */
+  /** The consistency of a read command. */
   readonly consistency: Consistency;
   readonly timeoutMs?: number | undefined;
   /** The idempotency key of a command that writes. */
   readonly idempotencyKey: string | null;
 }
 
-/** Services for the topics that the process keeps for itself and no user reaches: for calls in the name of ITSELF. */
+/** Services for the internal topics, which no user can reach. They are called with the system user ITSELF. */
 export interface SystemServices {
   readonly topics: TopicDirectory;
   readonly writes: WritePath;
@@ -58,11 +58,11 @@ export interface SystemServices {
 type AllStreamParts = Parameters<typeof TailStream.start>[0] & Parameters<typeof WatchStream.start>[0];
 
 /**
- * What a gateway does, apart from any protocol: all of it over two ports, the command log and the views, and over a clock that
- * is given, so that it runs in simulation as it does in production. Protocols reach the ports through these services only, which ask the user first.
+ * The gateway's services, independent of any protocol. They depend only on the command log, the views and an injected clock, so they run in
+ * the simulator as in production. Protocols reach the ports only through these services, which check the user's rights first.
  */
 export class GatewayServices {
-  /** Channels of the whole cluster; of this gateway alone where the log is not our own. */
+  /** Publish/subscribe channels. They span the cluster, or only this gateway if the log is not a Tideline cluster. */
   readonly channels: ChannelCalls;
   readonly limits: GatewayLimits;
   readonly level: ClusterLevel;
@@ -145,7 +145,7 @@ export class GatewayServices {
     this.answerMemory = new AnswerMemory(this.limits);
   }
 
-  /** A command of a data type, as a record, or as a question where it only asks. @throws (rejects) `unknown-command` · `wrong-type` … */
+  /** Runs a data type's command: a write is appended, a read goes to the view. @throws (rejects) `unknown-command` · `wrong-type` … */
   async command(
     user: User,
     view: string,
@@ -174,17 +174,17 @@ export class GatewayServices {
     return this.writes.command(user, view, key, op, idempotencyKey);
   }
 
-  /** A stream that has started. @throws (rejects) `forbidden` · `unknown-topic` · `overloaded` … */
+  /** Starts a tail. @throws (rejects) `forbidden` · `unknown-topic` · `overloaded` … */
   tail(user: User, request: TailRequest): Promise<TailStream> {
     return TailStream.start(this.streamParts, user, request);
   }
 
-  /** A stream that has started. @throws (rejects) `forbidden` · `unknown-view` · `overloaded` … */
+  /** Starts a watch. @throws (rejects) `forbidden` · `unknown-view` · `overloaded` … */
   watch(user: User, request: WatchRequest): Promise<WatchStream> {
     return WatchStream.start(this.streamParts, user, request);
   }
 
-  /** Whether stored bytes that call themselves JSON may stand in an answer as JSON. */
+  /** Whether stored bytes with a JSON content type are valid JSON, and so can be embedded in an answer. */
   readonly isJson: JsonCheck = (text) => {
     try {
       parseJson(text, { depthMax: this.limits.jsonDepthMax, isTextKept: true });
@@ -194,7 +194,7 @@ export class GatewayServices {
     }
   };
 
-  /** Ends the streams; what is in flight is left to finish. */
+  /** Ends the streams and lets writes in flight finish. */
   async close(): Promise<void> {
     this.streams.close();
     this.topics.close();

@@ -12,7 +12,7 @@ export class GroupsTopic {
 
   constructor(private readonly parts: { readonly topics: TopicDirectory; readonly level: ClusterLevel }) {}
 
-  /** Makes the topic when it is first needed. @throws (rejects) TidelineError `unsupported-version` while a node does not know it · `no-leader` … */
+  /** Creates the topic on first use. @throws (rejects) TidelineError `unsupported-version` while a node is too old · `no-leader` … */
   async open(): Promise<LogTopic> {
     const { topics, level } = this.parts;
     const known = topics.known(GROUPS_TOPIC);
@@ -22,7 +22,7 @@ export class GroupsTopic {
     return topics.topic(GROUPS_TOPIC);
   }
 
-  /** The leader of the topic's partition, as last heard. */
+  /** The last known leader of the topic's partition. */
   get leader(): PartitionLeader {
     return this.parts.topics.leaderOf(this.target);
   }

@@ -8,7 +8,7 @@ import type { User } from '../access/user.js';
 
 /** Bytes of the results that one command reads as of one position. */
 const TOGETHER_BYTES_MAX = 256 * 1024 * 1024;
-/** Where the view moves on while it is asked. */
+/** The most attempts of a read during which the view advances. */
 const ROUNDS_MAX = 10;
 
 export interface CommandReads {
@@ -18,14 +18,14 @@ export interface CommandReads {
   readonly consistency: Consistency;
 }
 
-/** The results of the first commands that only ask, on keys of one partition: as many as a view gives at a time. */
+/** Runs as many of the read commands as the view answers in one request. Their keys are in one partition. */
 export const readSome = async (
   { reads, user, view, consistency }: CommandReads,
   commands: readonly KeyCommand[],
 ): Promise<readonly ApplyResult[]> =>
   answeredOf((await reads.commands(user, view, commands.slice(0, COMMANDS_MAX), consistency)).results);
 
-/** The results of all of them as of one position, however many they are. @throws (rejects) TidelineError `request-too-large` · `overloaded` … */
+/** Runs any number of read commands at one position of the view. @throws (rejects) TidelineError `request-too-large` · `overloaded` … */
 export const readTogether = async (
   { reads, user, view, consistency }: CommandReads,
   commands: readonly KeyCommand[],

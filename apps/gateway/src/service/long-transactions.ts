@@ -5,9 +5,9 @@ import { encodeTransaction, type RecordInput } from '#wire';
 import type { ClusterLevel } from './cluster-level.js';
 import type { GatewayLimits, GatewayTime } from './gateway-options.js';
 
-/** Appends records that take effect in one step and are more than a batch may have: as several batches (libs/wire whole-transactions.ts). */
+/** Appends a transaction that is too large for one batch as several batches (libs/wire whole-transactions.ts). */
 export class LongTransactions {
-  /** Each is in memory several times while it is appended. */
+  /** One transaction is appended at a time, because each is in memory several times meanwhile. */
   private readonly turns = new ConcurrencyLimit(1);
 
   constructor(
@@ -27,7 +27,7 @@ export class LongTransactions {
     return records.length * RECORD_BYTES_MAX > batchBytesMax && bytesOf(records) > batchBytesMax;
   }
 
-  /** The most that the cluster takes in one step. */
+  /** The size of the largest transaction that the cluster accepts. */
   get bytesMax(): number {
     const { level, limits, sessions } = this.parts;
     return sessions !== NO_SESSIONS && level.has(LEVEL_OF.longTransactions)
@@ -50,7 +50,7 @@ export class LongTransactions {
   }
 }
 
-/** 128 random bits: the batches of a transaction belong together by their key. */
+/** Returns 128 random bits. The batches of a transaction are tied together by their idempotency key. */
 const keyOfItsOwn = (rng: Rng): string => Array.from({ length: 4 }, () => rng.nextU32().toString(16)).join('-');
 
 const bytesOf = (records: readonly RecordInput[]): number => {

@@ -4,7 +4,7 @@ const OPERATORS = ['!=', '>=', '<=', '=', '>', '<'] as const;
 
 /** A condition on a member of a JSON value: `qty>1`, `to.city="New York"`. */
 export interface MemberCondition {
-  /** `['to', 'city']` for one further inside; of a list the index. */
+  /** The path to the member, such as `['to', 'city']`. An array element is named by its index. */
   readonly path: readonly string[];
   readonly operator: (typeof OPERATORS)[number];
   readonly wanted: string;
@@ -14,7 +14,7 @@ const QUOTED = /"(?:[^"\\]|\\.)*"/g;
 const PART = new RegExp(`(?:[^\\s"]|${QUOTED.source})+`, 'g');
 const CONDITION = new RegExp(`^([\\w.$-]+)(${OPERATORS.join('|')})(.+)$`);
 
-/** Text in quotes is a string of JSON, if it can be one. */
+/** Decodes quoted text as a JSON string. Text that is not valid JSON only loses its quotes. */
 const unquoted = (text: string): string =>
   text.replace(QUOTED, (quoted) => {
     try {
@@ -24,7 +24,7 @@ const unquoted = (text: string): string =>
     }
   });
 
-/** Conditions with spaces between them; quotes keep together what has some. @throws TidelineError `bad-request` */
+/** Parses conditions separated by spaces. Spaces within quotes do not separate. @throws TidelineError `bad-request` */
 export const parseConditions = (line: string): readonly MemberCondition[] =>
   (line.match(PART) ?? []).map((part) => {
     const [, path, operator, wanted] = CONDITION.exec(part) ?? [];
@@ -38,17 +38,17 @@ export const parseConditions = (line: string): readonly MemberCondition[] =>
     throw new TidelineError('bad-request', message, { details: { parameter: 'where' } });
   });
 
-/** Plain enough to stand in JSON as it is said. */
+/** Text that JSON does not escape. */
 const PLAIN = /^[\w.:+ -]+$/;
 
-/** A text that is in every value that meets them, the rarer the better; null: none is known. */
+/** Returns a text that every matching value contains, preferably a rare one, or null if none is known. */
 export const textOfConditions = (conditions: readonly MemberCondition[]): string | null => {
   const equal = conditions.find(({ operator, wanted }) => operator === '=' && PLAIN.test(wanted));
   const other = conditions.find(({ operator }) => operator !== '!=');
   return equal?.wanted ?? (other ? `"${other.path.at(-1)}"` : null);
 };
 
-/** A value that is no JSON meets only conditions with `!=`. */
+/** A value that is not JSON meets only conditions with `!=`. */
 export const meetsConditions = (value: Buffer | null, conditions: readonly MemberCondition[]): boolean => {
   const json = value === null ? undefined : parsed(value);
   return conditions.every(({ path, operator, wanted }) => holds(memberAt(json, path), operator, wanted));

@@ -5,13 +5,13 @@ interface Page {
   readonly more: boolean;
 }
 
-/** Entries to ask each partition for, so that almost always all together have a page: its share of the keys, and four standard deviations. */
+/** Returns the page size per partition that almost always fills a merged page: an equal share plus four standard deviations. */
 export const pageOfPartition = (limit: number, partitions: number): number => {
   const share = limit / partitions;
   return Math.min(limit, Math.ceil(share + 4 * Math.sqrt(share)));
 };
 
-/** Pages of several partitions as one, ascending by key; ends where a page that has more ran out: what follows there is not known. */
+/** Merges pages of several partitions by key. The result ends where a page with `more` runs out, since its next key is unknown. */
 export const mergePages = (pages: readonly Page[], limit: number): { entries: Entry[]; more: boolean } => {
   const next = pages.map(() => 0);
   const entries: Entry[] = [];

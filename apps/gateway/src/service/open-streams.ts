@@ -12,7 +12,7 @@ export class OpenStreams {
   }
 
   /**
-   * Registers a stream by how to end it. Returns how to take it back.
+   * Registers a stream by the function that ends it. Returns a function that unregisters it.
    * @throws TidelineError `overloaded` · `shutting-down`
    */
   add(end: (error: TidelineError) => void): () => void {

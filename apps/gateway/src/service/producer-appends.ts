@@ -6,17 +6,17 @@ import { allowRecords } from './allowed-records.js';
 import type { ClusterLevel } from './cluster-level.js';
 import type { GatewayLimits } from './gateway-options.js';
 
-/** The last batch of a producer to a partition that is not answered yet. */
+/** A producer's latest unanswered batch to one partition. */
 interface BatchUnderWay {
-  /** It is the first one of its epoch. */
+  /** The batch is the first of its producer epoch. */
   readonly isFirst: boolean;
-  /** Whether it got into the log. */
+  /** Whether the batch was appended. */
   readonly appended: Promise<boolean>;
 }
 
 /**
- * Appends batches of producers that number their records and send several at once. The log takes them in their order only. One that comes too early waits here
- * for the batch before it, and is refused at once when that one was: its producer sends both again.
+ * Appends the batches of idempotent producers, which number their records and pipeline their requests. The log accepts batches only in
+ * sequence. A batch that arrives early waits here for its predecessor, and fails at once if that fails; the producer resends both.
  */
 export class ProducerAppends {
   private readonly underWay = new Map<string, BatchUnderWay>();
@@ -53,7 +53,7 @@ export class ProducerAppends {
   private async appendAfter(before: BatchUnderWay | undefined, target: Target, batch: Buffer): Promise<AppendResult> {
     const { log, limits } = this.parts;
     const options = { timeoutMs: limits.writeTimeoutMs };
-    // The log takes any batch of a producer that it does not know, so the first one must not be overtaken.
+    // The log accepts any sequence number from an unknown producer, so the first batch must not be overtaken.
     if (before?.isFirst && !(await before.appended))
       throw new TidelineError('sequence-gap', 'the first batch of the producer did not get into the log');
     try {

@@ -39,7 +39,7 @@ import { ReadPoints } from './read-points.js';
 import { checkPartition, partitionOfKeys, partitionsOf, type TopicDirectory } from './topic-directory.js';
 import type { User } from '../access/user.js';
 
-/** The state that an answer about data rests on: what the view had applied, and the partition's leader as last heard. */
+/** The state that a read was answered from: the view's applied position and the partition's last known leader. */
 export interface ReadPosition extends PartitionLeader {
   readonly partition: number;
   readonly position: Position;
@@ -49,7 +49,7 @@ export interface ReadPosition extends PartitionLeader {
 
 export interface EntryRead extends ReadPosition {
   readonly entry: Entry | null;
-  /** Where nothing is live, and it was asked for: what of the key has expired or was evicted last. */
+  /** The key's last expired or evicted entry. It is set only on request, and only if no entry is live. */
   readonly removed?: RemovedEntry | null;
 }
 
@@ -73,13 +73,13 @@ export interface CopiedEntries {
 
 export interface ScanRequest {
   readonly prefix: Buffer;
-  /** Asks, instead of a prefix, for the entries that a projection's index has under a value. */
+  /** Selects the entries that a projection's index has under a value, in place of `prefix`. */
   readonly index?: { readonly name: string; readonly value: string } | null;
   /** Exclusive lower bound, null for none. */
   readonly after: Buffer | null;
   readonly limit: number;
   readonly values: boolean;
-  /** null: all, merged in key order. */
+  /** Null scans all partitions, merged in key order. */
   readonly partition: number | null;
   readonly bytesMax: number;
 }
@@ -94,7 +94,7 @@ export interface ScanRead {
 export interface GetManyRequest {
   readonly view: string;
   readonly partition: number;
-  /** How many the view has, as the asker knows. If that is not so, the keys may lie elsewhere, and none is answered. */
+  /** The view's partition count as the client knows it. If it is wrong, the keys may be elsewhere, and none is answered. */
   readonly partitions: number;
   readonly keys: readonly Buffer[];
   readonly bytesMax: number;
@@ -145,12 +145,12 @@ export class ReadPath {
     return { entry, partition, position, time, term, node, ...(given && { consistency: given }) };
   }
 
-  /** Null: other programs have placed keys of the topic by rules of their own, so all partitions are to be asked. */
+  /** Returns null if other producers place the topic's keys by their own rules, so that all partitions must be searched. */
   private usualPlaceOf(key: Buffer, { partitions, shared }: LogTopic): number | null {
     return shared?.isAnyPlace === true ? null : partitionOf(key, partitions);
   }
 
-  /** The partition that has the latest entry of the key; where none has one, the usual one. */
+  /** Returns the partition with the key's latest entry, or the key's usual partition if no entry exists. */
   private async findPlace(
     view: string,
     topic: LogTopic,
@@ -170,13 +170,13 @@ export class ReadPath {
     return latest.writtenAt < 0 ? partitionOf(key, topic.partitions) : latest.partition;
   }
 
-  /** The leader that an answer rests on. Of a topic that others write, what it says about its end is less than linearizable. */
+  /** Returns the leader to report with a read. A read of a topic that other programs write is `latest`, not linearizable. */
   private leaderFor(topic: LogTopic, partition: number, at: ReadPoint): PartitionLeader {
     const leader = this.parts.topics.leaderOf({ topic: topic.name, partition });
     return topic.shared === undefined || at.time === null ? leader : { ...leader, consistency: 'latest' };
   }
 
-  /** Reads like `get`. Where no entry is live, the answer is the one that departed last, whether the archive has it by now or not. */
+  /** Reads like `get`. If no entry is live, the answer has the last removed entry, archived or not. */
   async getOrRemoved(
     user: User,
     viewName: string,
@@ -196,7 +196,7 @@ export class ReadPath {
     return { ...found, partition, time, ...this.leaderFor(topic, partition, at) };
   }
 
-  /** Reads like `get`, for keys that whoever asks has placed in one partition. The entries are encoded as they are to be passed on. */
+  /** Reads like `get`, for keys that the client has mapped to one partition. The entries come encoded, ready to be forwarded. */
   async getMany(
     user: User,
     request: GetManyRequest,
@@ -227,7 +227,7 @@ export class ReadPath {
     return read;
   }
 
-  /** Commands that only ask, on keys of one partition, all answered as of one position: each with its result or why it has none. */
+  /** Runs read commands on keys of one partition, all at one position of the view. Each command gets a result or an error. */
   async commands(
     user: User,
     viewName: string,
@@ -260,23 +260,23 @@ export class ReadPath {
     return { ...answer, partition, time, ...this.leaderFor(topic, partition, at) };
   }
 
-  /** Where entries of a partition can be copied for scripts: sees every write acknowledged before. */
+  /** Returns the linearizable read point at which a script copies entries of a partition. */
   copyPoint({ view: topic, partition }: { readonly view: string; readonly partition: number }): Promise<ReadPoint> {
     return this.points.barrier(topic, partition, this.points.deadlineMs(undefined));
   }
 
-  /** The answer of `copy-entry` for each key. Whoever runs scripts checks the user's rights for each of their commands. */
+  /** Runs `copy-entry` for each key. The caller must check the user's rights for each command of the script. */
   copies(place: CopyPlace, keys: readonly Buffer[]): Promise<CopiedEntries> {
     const { views, limits } = this.parts;
     return views.readCommands({ ...place, commands: keys.map(copyOf), timeoutMs: limits.readTimeoutMs });
   }
 
-  /** The entries at once; null: the view is in another process, or has not come so far. */
+  /** Copies the entries synchronously. Returns null if the view is in another process or has not reached the read point. */
   copiesNow(place: CopyPlace, keys: readonly Buffer[]): CopiedStates | null {
     return this.parts.views.copiesNow?.({ ...place, keys }) ?? null;
   }
 
-  /** Keys whose entries are written or go, for a gateway that tells those who have read them. First an empty list: from then on nothing is missed. */
+  /** Emits the keys of written or removed entries, for client tracking. The first emission is empty; no later change is missed. */
   changedKeys(place: { readonly view: string; readonly partition: number }): Observable<readonly Buffer[]> {
     return this.parts.views.watch({ ...place, prefix: Buffer.alloc(0), current: false }).pipe(
       map(({ events, release }) => {
@@ -289,7 +289,7 @@ export class ReadPath {
     );
   }
 
-  /** Whenever something is stored under a key, not what: for a gateway that asks again in the name of its users. */
+  /** Emits whenever the key is written. It reveals no value: the caller reads the entry again with its user's rights. */
   puts({
     key,
     ...place
@@ -307,7 +307,7 @@ export class ReadPath {
     );
   }
 
-  /** Entries that have expired and are in the view's archive, page by page. */
+  /** Returns a page of the expired entries in the view's archive. */
   async archive(user: User, request: ArchiveRequest): Promise<ArchivePage> {
     if (request.key === null) user.allowAll('read', request.view);
     else user.allow('read', request.view, request.key);
@@ -342,11 +342,11 @@ export class ReadPath {
       }),
     );
     let merged = mergePages(pages, request.limit);
-    // Seldom: so many of the next keys are in one partition that its page ended before the others'.
+    // Rarely, so many of the next keys are in one partition that its page runs out before the merged page is full.
     while (merged.more && merged.entries.length < request.limit) {
       const last = merged.entries.at(-1);
       const ended = pages.find(({ more, entries }) => more && (entries.length === 0 || entries.at(-1) === last));
-      // Or its bytes did.
+      // A page that ended at its byte limit is not continued.
       if (last === undefined || ended === undefined || ended.entries.length < ended.asked.limit) break;
       const bytesLeft = bytesMax - ended.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
       if (bytesLeft <= 0) break;
@@ -367,7 +367,7 @@ export class ReadPath {
     };
   }
 
-  /** Keys of one partition, page by page, where nothing is kept between pages. */
+  /** Returns a page of one partition's keys. The server keeps no state between pages. */
   async scanHashes(
     user: User,
     viewName: string,
@@ -419,7 +419,7 @@ export class ReadPath {
     });
   }
 
-  /** Events that a projection set aside; partitions one after the other, `after` a position among them. */
+  /** Returns a page of a projection's dead letters, ordered by partition and offset and starting behind `after`. */
   async parked(
     user: User,
     viewName: string,
@@ -440,7 +440,7 @@ export class ReadPath {
         timeoutMs: this.points.remainingMs(deadlineMs),
       };
       const page = await this.parts.views.parked({ ...asked, at: { offset, time } }).catch((error: unknown) => {
-        // It will not get there, but what it has set aside can be looked at.
+        // A halted view never reaches the barrier, but its dead letters can still be read.
         if (!isTidelineError(error, 'view-halted')) throw error;
         return this.parts.views.parked({ ...asked, at: { offset: NO_OFFSET, time: null } });
       });

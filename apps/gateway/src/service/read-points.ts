@@ -6,13 +6,13 @@ import type { GatewayLimits, GatewayTime } from './gateway-options.js';
 
 interface CachedBarrier {
   readonly barrier: Barrier;
-  /** When it was asked for, monotonic: a read that it serves is at least that fresh. */
+  /** The monotonic time of the barrier's request. A read at this barrier is at least that fresh. */
   readonly askedMs: number;
-  /** How long the answer took. */
+  /** The round-trip time of the request. */
   readonly tookMs: number;
 }
 
-/** A barrier that took so long is renewed before it is needed. */
+/** A barrier that took this long is renewed before it is needed. */
 const SLOW_BARRIER_MS = 10;
 
 /** Finds the point that a view must have reached before it answers a read of a stated consistency. */
@@ -24,7 +24,7 @@ export class ReadPoints {
     private readonly parts: { readonly log: CommandLog; readonly limits: GatewayLimits; readonly time: GatewayTime },
   ) {}
 
-  /** The time on the monotonic clock by which a whole request ends, whatever it waits for. */
+  /** Returns the deadline of the whole request on the monotonic clock. */
   deadlineMs(timeoutMs: number | undefined): number {
     const { readTimeoutMs } = this.parts.limits;
     return this.parts.time.clock.monotonicMs() + Math.min(timeoutMs || readTimeoutMs, readTimeoutMs);
@@ -49,7 +49,7 @@ export class ReadPoints {
     }
   }
 
-  /** Null: a barrier is needed. */
+  /** Returns null if the read needs a new barrier. */
   pointNow(topic: LogTopic, partition: number, consistency: Consistency): ReadPoint | null {
     const { after = NO_OFFSET } = consistency;
     const kind = consistency.kind === 'default' ? (topic.reads?.consistency ?? 'linearizable') : consistency.kind;
@@ -61,7 +61,7 @@ export class ReadPoints {
     const ageMs = cached === undefined ? Infinity : this.parts.time.clock.monotonicMs() - cached.askedMs;
     if (ageMs > maxLagMs) return null;
     const { barrier, tookMs } = cached!;
-    // The leader is far away: the next barrier comes before this one is too old, and no read waits for it.
+    // The leader is far away, so the next barrier is requested before this one is too old, and no read waits for it.
     if (ageMs > maxLagMs / 2 && tookMs >= SLOW_BARRIER_MS) this.renew(topic.name, partition);
     return seen <= barrier.offset ? barrier : { ...barrier, offset: seen };
   }

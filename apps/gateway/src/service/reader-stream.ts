@@ -5,11 +5,11 @@ import type { GatewayLimits, GatewayTime } from './gateway-options.js';
 import type { OpenStreams } from './open-streams.js';
 import { formatPosition, type StreamPosition } from './stream-position.js';
 
-/** The far end of a stream that is pushed: a socket with a buffer. */
+/** The consumer of a pushed stream, such as a socket with a buffer. */
 export interface StreamReader<Item> {
-  /** False: it has enough for now; this item it has taken. */
+  /** Accepts the item. Returns false to request a pause, like `Writable.write`. */
   take(item: Item): boolean;
-  /** Calls once, when it takes more. */
+  /** Calls `resume` once, when the reader can accept more items. */
   whenReady(resume: () => void): void;
 }
 
@@ -19,7 +19,7 @@ export interface StreamParts {
   readonly streams: OpenStreams;
 }
 
-/** The part of a stream that a partition gives at once. Another one follows when it is released. */
+/** A piece of one partition's stream. Releasing it lets the next one come. */
 interface Chunk {
   release(): void;
 }
@@ -33,23 +33,23 @@ interface Chunk {
  * It ends when all partitions have ended or one has failed, when the user may not read any more, when the gateway stops, or when the reader is slow or gone.
  */
 export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIterable<Item> {
-  /** The last offset that the reader was given, by partition. */
+  /** The last offset delivered to the reader, by partition. */
   protected readonly reached = new Map<number, Offset>();
   private readonly chunks: { readonly partition: number; readonly chunk: Part }[] = [];
   private readonly subscription = new Subscription();
   private openPartitions = 0;
-  /** The error with which the stream ends after the chunks that are here; null: it ends without one; undefined: more may come. */
+  /** The error that ends the stream after the queued chunks. Null means a normal end, and undefined that the stream is open. */
   private ending: TidelineError | null | undefined;
   private isStopped = false;
-  /** Has whoever waits look again. */
+  /** Makes a pending `until` check its condition again. */
   private wake = (): void => undefined;
 
   constructor(protected readonly parts: StreamParts) {}
 
-  /** The items of a chunk. `reached` is brought up to date before each of them, and after the last. */
+  /** Yields the items of a chunk. It must update `reached` before each item and after the last. */
   protected abstract itemsOf(partition: number, chunk: Part): Iterable<Item>;
 
-  /** Where a reader that has everything given so far goes on, also past what a filter left out. */
+  /** The position from which the reader can resume. It also advances past records that a filter skipped. */
   get position(): StreamPosition {
     return this.reached;
   }
@@ -86,7 +86,7 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
     );
   }
 
-  /** Ends at once: what waits is dropped. The reader is told the error; null: there is nothing to tell. */
+  /** Ends the stream at once and drops the queued chunks. The reader receives `error` unless it is null. */
   end(error: TidelineError | null): void {
     if (this.isStopped) return;
     this.isStopped = true;
@@ -96,7 +96,7 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
     this.wake();
   }
 
-  /** Resolves with true when it holds, with false when the stream has ended. @throws (rejects) what the stream ends with */
+  /** Resolves with true when the condition holds, or with false when the stream has ended. @throws (rejects) the stream's error */
   protected async until(condition: () => boolean): Promise<boolean> {
     while (!condition()) {
       if (this.ending !== undefined) {
@@ -114,7 +114,7 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
     const items = this.items();
     return {
       next: () => items.next(),
-      // A generator that waits would hear of it only when the next chunk comes.
+      // A suspended generator would see `return` only after the next chunk, so the stream is ended first.
       return: () => {
         this.end(null);
         return items.return();
@@ -131,7 +131,7 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
           if (this.isStopped) break;
         }
         chunk.release();
-        // Others have their turns of the event loop.
+        // Other work gets a turn of the event loop between chunks.
         await new Promise<void>((resolve) => this.parts.time.scheduler.defer(resolve));
       }
     } finally {
@@ -139,7 +139,7 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
     }
   }
 
-  /** Resolves when the stream has ended. @throws (rejects) why, if there is something to tell; `too-slow` when the reader takes nothing for long */
+  /** Pushes all items to the reader until the stream ends. @throws (rejects) the stream's error · `too-slow` when the reader stalls */
   async giveTo(reader: StreamReader<Item>): Promise<void> {
     const { slowReaderMs } = this.parts.limits;
     for await (const item of this) {

@@ -2,13 +2,13 @@ import type { LogRecord } from '#wire';
 import { meetsConditions, textOfConditions, type MemberCondition } from './member-conditions.js';
 import type { User } from '../access/user.js';
 
-/** Which records of a topic somebody asks for: those for which all holds that is not null. */
+/** A filter on the records of a topic. A record must match every field that is not null. */
 export interface RecordQuery {
   /** Exactly this key. */
   readonly key: Buffer | null;
   readonly keyPrefix: Buffer | null;
   readonly type: string | null;
-  /** Bytes that stand in the key, the value, the type or a header. */
+  /** Bytes that occur in the key, the value, the type or a header. */
   readonly contains: Buffer | null;
   readonly where: readonly MemberCondition[] | null;
 }

@@ -22,7 +22,7 @@ const roundTrip = (json: unknown): Record<string, unknown> => {
   return JSON.parse(recordToJson(record, 0, isJson)) as Record<string, unknown>;
 };
 
-/** Names the parser refuses are left to the tests that are about them. */
+/** Values with names that the parser rejects are covered by their own tests. */
 const safeJson = fc
   .jsonValue({ maxDepth: 4 })
   .map((value) => JSON.parse(JSON.stringify(value)) as unknown)

@@ -44,13 +44,13 @@ const isObject = (value: unknown): value is Record<string, unknown> =>
 
 const BASE64 = /^[A-Za-z0-9+/_-]*={0,2}$/;
 
-/** Base64 or base64url, with or without padding. @throws TidelineError `bad-request` */
+/** Decodes Base64 or base64url, with or without padding. @throws TidelineError `bad-request` */
 export const bytesOfBase64 = (text: unknown, member: string): Buffer => {
   if (typeof text !== 'string' || !BASE64.test(text)) return fail(`${member} is not Base64`, member);
   return Buffer.from(text, 'base64');
 };
 
-/** A string with half a surrogate pair has no UTF-8: written as it is it would become another one. @throws TidelineError `bad-request` */
+/** A lone surrogate has no UTF-8 form, and encoding would silently replace it. @throws TidelineError `bad-request` */
 export const utf8Bytes = (text: string, member: string): Buffer => {
   if (toUSVString(text) !== text) fail(`${member} holds half a surrogate pair, which UTF-8 cannot`, member);
   return Buffer.from(text);
@@ -67,8 +67,8 @@ export const checkKey = (key: Buffer, limits: GatewayLimits): Buffer => {
 };
 
 /**
- * The key of a record to be written. Nothing is stored under an empty key; what an earlier version stored there can still be read and removed.
- * @throws TidelineError `key-too-large` | `bad-request`
+ * Checks the key of a record to be written. The empty key is rejected, but an entry that an earlier version stored under it can still be
+ * read and removed. @throws TidelineError `key-too-large` | `bad-request`
  */
 export const checkRecordKey = (
   { key, value = null, op }: { readonly key: Buffer; readonly value?: Uint8Array | null; readonly op?: Uint8Array },
@@ -113,7 +113,7 @@ const describeJson = (value: unknown): string =>
         ? 'an object'
         : `a ${typeof value}`;
 
-/** In text; lines may end. */
+/** Control characters other than tab, line feed and carriage return. */
 // eslint-disable-next-line no-control-regex
 const CONTROL_CHARACTERS = /[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]/;
 
@@ -163,7 +163,7 @@ const hasContentType = (headers: readonly RecordHeader[]): boolean =>
 const TYPE_EXPECTED = `type is a string of 1 to ${TYPE_BYTES_MAX} bytes`;
 
 /**
- * What holds for a record of a request, whatever protocol brings it.
+ * Checks a record of a request, for every protocol.
  * @throws TidelineError `bad-request` | `key-too-large` | `record-too-large`, with the member's name in details
  */
 export const checkRecord = (
@@ -196,10 +196,7 @@ export const checkRecord = (
   return record;
 };
 
-/**
- * One record of a request.
- * @throws TidelineError `bad-request` | `key-too-large` | `record-too-large`, with the member's name in details
- */
+/** @throws TidelineError `bad-request` | `key-too-large` | `record-too-large`, with the member's name in details */
 export const recordOfJson = (json: unknown, limits: GatewayLimits): RecordInput => {
   if (!isObject(json)) throw new TidelineError('bad-request', `a record is an object, not ${describeJson(json)}`);
   for (const member of Object.keys(json))
@@ -241,7 +238,6 @@ export const recordOfJson = (json: unknown, limits: GatewayLimits): RecordInput 
 
 export const keyToJson = (key: Buffer): string => bytesMember('key', key);
 
-/** An entry of a view as JSON text. */
 export const entryToJson = (entry: Entry, isJson: JsonCheck, withValue = true): string => {
   let text = `{${keyToJson(entry.key)},"offset":${entry.offset},"logTime":${entry.logTime}`;
   if (entry.contentType !== null) text += `,"contentType":${JSON.stringify(entry.contentType)}`;
@@ -264,10 +260,9 @@ export const versionToJson = ({ record, change, command, entry }: EntryVersion, 
   return `${text}}`;
 };
 
-/** Why an entry was removed. */
 export const causeOf = ({ evicted }: RemovedEntry): 'evicted' | 'expired' => (evicted ? 'evicted' : 'expired');
 
-/** An entry that expired or was evicted: as it was, where, why, and when it was archived; null: not yet. */
+/** Formats an expired or evicted entry with its partition, cause and archive time. `archivedAt` is null until it is archived. */
 export const removedEntryToJson = (entry: RemovedEntry, isJson: JsonCheck): string => {
   const { partition, archivedAt } = entry;
   const archived = archivedAt === null ? 'null' : JSON.stringify(isoTime(archivedAt));
@@ -275,7 +270,7 @@ export const removedEntryToJson = (entry: RemovedEntry, isJson: JsonCheck): stri
   return `${entryToJson(entry, isJson).slice(0, -1)},${more}}`;
 };
 
-/** An event that a projection set aside: where it is, what it is, what went wrong. */
+/** Formats a projection's dead letter: its position, its content and the error. */
 export const parkedEventToJson = (event: ParkedEvent, isJson: JsonCheck): string => {
   const { partition, offset, logTime, type, key, value, contentType, error, attempts } = event;
   let text = `{"position":"${partition}:${offset}","partition":${partition},"offset":${offset},"logTime":${logTime}`;
@@ -285,7 +280,7 @@ export const parkedEventToJson = (event: ParkedEvent, isJson: JsonCheck): string
   return `${text},"error":${JSON.stringify(error)},"attempts":${attempts}}`;
 };
 
-/** The largest time a Date can hold; later is written as that. */
+/** The largest time that a Date can hold. Later times are clamped to it. */
 const DATE_MS_MAX = 8.64e15;
 
 export const isoTime = (ms: number): string => new Date(Math.min(ms, DATE_MS_MAX)).toISOString();

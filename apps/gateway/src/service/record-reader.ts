@@ -9,7 +9,7 @@ import type { User } from '../access/user.js';
 
 export interface RecordPage {
   readonly records: readonly LogRecord[];
-  /** Where to go on. */
+  /** The offset at which the next page begins. */
   readonly nextOffset: Offset;
   readonly commitOffset: Offset;
   readonly logStartOffset: Offset;
@@ -29,8 +29,8 @@ export const batchConcerns = (batches: Buffer, at: number, from: Offset): boolea
 const LEADER_PAUSE_MS = 1_000;
 
 /**
- * A reader beyond the end of the log would wait for ever: its topic was made again, or it gave milliseconds as an offset. One past the end is where the
- * next record will be. The leader is asked, since a follower may be behind the position that another node gave.
+ * Rejects an offset beyond the log's end, where a reader would wait for ever: its topic was recreated, or it passed a time as an offset.
+ * The offset of the next record is valid. The leader is asked, since a follower may be behind a position that another node returned.
  * @throws (rejects) `offset-out-of-range`
  */
 export const checkReached = async (log: CommandLog, target: Target, from: Offset): Promise<void> => {
@@ -49,7 +49,7 @@ export class RecordReader {
     private readonly parts: { readonly log: CommandLog; readonly topics: TopicDirectory; readonly time: GatewayTime },
   ) {}
 
-  /** The first offset a reader that starts there wants. @throws (rejects) `unknown-topic` · `unknown-partition` */
+  /** Resolves a start position to its first offset. @throws (rejects) `unknown-topic` · `unknown-partition` */
   async startOffset(target: Target, start: StreamStart): Promise<Offset> {
     checkPartition(await this.parts.topics.topic(target.topic), target.partition);
     switch (start.kind) {
@@ -62,12 +62,12 @@ export class RecordReader {
       case 'offset':
         return asOffset(Math.max(1, start.offset));
       case 'earliest':
-        // A log that has been trimmed rejects it with its start, see newLogStart.
+        // A trimmed log rejects this offset and reports its real start; see newLogStart.
         return asOffset(1);
     }
   }
 
-  /** Batches as they are. @throws (rejects) `offset-out-of-range` … */
+  /** Returns undecoded batches. @throws (rejects) `offset-out-of-range` … */
   async fetch(
     user: User,
     target: Target,
@@ -77,12 +77,12 @@ export class RecordReader {
     await this.readable(user, target);
     const fetched = await this.parts.log.fetch(target, from, options);
     if (from > fetched.commitOffset + 1) await checkReached(this.parts.log, target, from);
-    // It may have waited for long.
+    // The user's rights may have changed during a long poll.
     user.allowAll('read', target.topic);
     return fetched;
   }
 
-  /** Batches as the log has them. The stream ends with `offset-out-of-range` also where the log ends before that offset. */
+  /** Streams undecoded batches. The stream also fails with `offset-out-of-range` if `from` is beyond the log's end. */
   tail(target: Target, from: Offset, options: { readonly creditBytes: number }): Observable<TailChunk> {
     const { log, time } = this.parts;
     const chunks = log.tail(target, from, options);
@@ -99,7 +99,7 @@ export class RecordReader {
     return merge(chunks, reached);
   }
 
-  /** Batches as they are committed, until the user may not read them any more. */
+  /** Streams batches as they are committed, until the user loses the read right. */
   batches(user: User, target: Target, from: Offset, options: { readonly creditBytes: number }): Observable<TailChunk> {
     return defer(() => this.readable(user, target)).pipe(
       switchMap(() => this.tail(target, from, options)),
@@ -136,7 +136,7 @@ export class RecordReader {
   }
 
   /**
-   * Up to `limit` records; waits up to `waitMs` for the first. `earliest` goes to the log's start also when that has moved meanwhile.
+   * Returns up to `limit` records, waiting up to `waitMs` for the first. `earliest` follows the log's start if it is trimmed meanwhile.
    * @throws (rejects) `offset-out-of-range` …
    */
   async read(user: User, target: Target, start: StreamStart, options: PageOptions): Promise<RecordPage> {
@@ -157,7 +157,7 @@ export class RecordReader {
         continue;
       }
       const page = pageOf(fetched, from, options.limit);
-      // Control batches alone are no answer as long as there is more or time to wait.
+      // A page of only control batches is skipped while the log has more, or while there is time to wait.
       const goOn = page.nextOffset <= page.commitOffset ? page.nextOffset > from : clock.monotonicMs() < deadline;
       if (page.records.length > 0 || !goOn) return page;
       from = page.nextOffset;
@@ -182,7 +182,7 @@ export class RecordReader {
   }
 }
 
-/** Where a log begins that has been trimmed beyond what its description said. */
+/** Returns the log's new start offset if the error says that `from` has been trimmed, else null. */
 export const newLogStart = (error: unknown, from: Offset): Offset | null => {
   if (!(error instanceof TidelineError) || error.code !== 'offset-out-of-range') return null;
   const { logStartOffset } = error.details;

@@ -5,7 +5,7 @@ import { BackwardScan, type RecordFilter } from './backward-scan.js';
 import { checkPartition, type TopicDirectory } from './topic-directory.js';
 
 const ANY_RECORD: RecordFilter = { bytes: null, wants: () => true };
-/** Partitions whose ends are remembered. */
+/** The most partitions whose ends are cached. */
 const REMEMBERED_MAX = 10_000;
 
 interface KnownEnd {
@@ -15,15 +15,15 @@ interface KnownEnd {
 }
 
 /**
- * Finds where the records of a partition end. Behind the last one there may be entries of the log's own, for which a reader that counts records would wait for
- * ever. What was found is remembered while the log does not grow.
+ * Finds where the records of a partition end. Raft entries may follow the last record, and a reader that counts records would wait for them
+ * for ever. The result is cached until the log grows.
  */
 export class RecordsEnd {
   private readonly known = new Map<string, KnownEnd>();
 
   constructor(private readonly parts: { readonly log: CommandLog; readonly topics: TopicDirectory }) {}
 
-  /** Returns the offset behind the last record; that at which the log begins where it has none. */
+  /** Returns the offset after the last record, or the log's start offset if it has no records. */
   async of(user: User, target: Target): Promise<Offset> {
     const { log, topics } = this.parts;
     user.allowAll('read', target.topic);
@@ -33,7 +33,7 @@ export class RecordsEnd {
     const name = `${target.id ?? topic.id}/${target.partition}`;
     const known = this.known.get(name);
     if (known?.lastOffset === lastOffset) return asOffset(Math.max(known.recordsEnd, firstOffset));
-    // Entries before those that were looked at last time hold no later record.
+    // Only the entries appended since the last scan can hold a later record.
     const first = asOffset(Math.max(firstOffset, (known?.lastOffset ?? 0) + 1));
     const scan = new BackwardScan(log, target, first, asOffset(lastOffset + 1));
     const [last] = await scan.next(ANY_RECORD, 1);

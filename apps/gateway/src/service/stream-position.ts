@@ -1,8 +1,8 @@
 import { TIME_SYNTAX, TidelineError, asOffset, parseRequestTimeMs, type Offset } from '#kernel';
 
 /**
- * Where a reader is: for each partition the last offset it has seen, written `partition:offset`, several with commas (`0:12,1:7`).
- * It is what a stream gives as id of an event and takes back to go on after it.
+ * A reader's position: the last offset that it has seen in each partition, written as `partition:offset` with commas (`0:12,1:7`).
+ * A stream sends it as an event's id and accepts it to resume after that event.
  */
 export type StreamPosition = ReadonlyMap<number, Offset>;
 

@@ -11,7 +11,7 @@ import { checkPartition, partitionsOf, type TopicDirectory } from './topic-direc
 
 export interface TailRequest extends RecordQuery {
   readonly topic: string;
-  /** null: all of them, merged as they come. */
+  /** Null tails all partitions, merged in arrival order. */
   readonly partition: number | null;
   readonly start: StreamStart;
   /** The position that the reader has reached; it wins over `start` for the partitions it names. */
@@ -74,7 +74,7 @@ export class TailStream extends ReaderStream<TailChunk, TailedRecord> {
     return this.parts.records.startOffset({ topic, partition }, start);
   }
 
-  /** The log may be trimmed between the question where it starts and the subscription. */
+  /** Restarts at the log's new start if a tail from `earliest` is trimmed before its first chunk. */
   private chunksOf(
     partition: number,
     from: Offset,

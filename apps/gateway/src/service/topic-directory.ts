@@ -33,7 +33,7 @@ import type { ProjectionDescription } from '#views';
 import { EMPTY, map, type Observable } from 'rxjs';
 import type { User } from '../access/user.js';
 
-/** The end of a partition's log is not known while the partition has no leader, and is waited for no longer than this. */
+/** The longest wait for a partition's extent, which is unavailable while the partition has no leader. */
 const EXTENT_TIMEOUT_MS = 500;
 
 interface GivenTopicChanges {
@@ -50,7 +50,7 @@ export interface ReadableView {
   readonly topic: LogTopic;
 }
 
-/** Null: nobody could tell in time. */
+/** A topic's description with the extent of each log. The offsets are null if the partition did not answer in time. */
 export interface TopicWithLogs extends Omit<TopicDescription, 'partitions'> {
   readonly partitions: readonly (TopicDescription['partitions'][number] & {
     readonly commitOffset: Offset | null;
@@ -58,7 +58,7 @@ export interface TopicWithLogs extends Omit<TopicDescription, 'partitions'> {
   })[];
 }
 
-/** The description of a topic whose log is no cluster of ours. */
+/** Describes a topic whose log is not a Tideline cluster. */
 const plainTopic = ({ name, partitions, view }: LogTopic): TopicDescription => ({
   name,
   partitions: Array.from({ length: partitions }, (_, index) => ({
@@ -80,20 +80,20 @@ const plainTopic = ({ name, partitions, view }: LogTopic): TopicDescription => (
 });
 
 /**
- * Topics and views by name, as last heard from the log and from a host of projections; asking costs nothing for a known one. A name that
- * neither knows is asked for again each time: it may have come meanwhile.
+ * A cache of topics and views by name, filled from the log and from the hosts of projections.
+ * An unknown name is looked up again each time, because it may have been created meanwhile.
  */
 export class TopicDirectory {
   private topics = new Map<string, LogTopic>();
   private readonly stopListening: () => void;
-  /** Topic by name of the projection. */
+  /** The topic's name by the projection's name. */
   private projections = new Map<string, string>();
   private asking: Promise<void> | null = null;
 
   constructor(
     private readonly ports: LogPorts,
     private readonly askProjections: () => Promise<readonly ProjectionDescription[]>,
-    /** Names of topics that are treated as if there were none. */
+    /** Selects the topics that are treated as nonexistent. */
     private readonly isHidden: (name: string) => boolean = isReservedName,
   ) {
     const subscription = ports.log.topicChanges.subscribe((topics) => {
@@ -102,7 +102,7 @@ export class TopicDirectory {
     this.stopListening = () => subscription.unsubscribe();
   }
 
-  /** The cluster as it is now: asks. Only topics that the user may know of, none of the system's; a log that is no cluster of ours has no nodes. */
+  /** Fetches the cluster's current description, without system topics or topics hidden from the user. A foreign log has no nodes. */
   async describe(user: User): Promise<ClusterDescription> {
     user.enter();
     const { log, cluster } = this.ports;
@@ -119,7 +119,7 @@ export class TopicDirectory {
     return { ...rest, topics: topics.filter(({ name }) => !this.isHidden(name) && user.mayKnow(name)) };
   }
 
-  /** All topics, or the one of this name, with where the logs of their partitions begin and end. */
+  /** Describes all topics, or only the named one, with the first and last offsets of their partitions. */
   async describeTopics(user: User, only?: string): Promise<TopicWithLogs[]> {
     const { topics } = await this.describe(user);
     const wanted = topics.filter(({ name }) => only === undefined || name === only);
@@ -139,7 +139,7 @@ export class TopicDirectory {
     );
   }
 
-  /** Resolves when it takes writes, also when it is there already with these settings. */
+  /** Resolves when the topic accepts writes. It also succeeds if the topic exists with the same settings. */
   async create(user: User, name: string, given: GivenTopicSettings): Promise<void> {
     user.allowAll('admin', name);
     const problem = this.isHidden(name) ? nameProblem(name) : null;
@@ -191,12 +191,12 @@ export class TopicDirectory {
     throw new TidelineError('method-not-allowed', 'the log behind this gateway is not a cluster of ours');
   }
 
-  /** The number of nodes, as last heard; 1 where the log is no cluster of ours. */
+  /** The last known number of nodes, or 1 if the log is not a Tideline cluster. */
   get nodeCount(): number {
     return this.ports.cluster?.describe().nodes.length ?? 1;
   }
 
-  /** The nodes of the cluster, now and after each change; never any where the log is no cluster of ours. */
+  /** Emits the cluster's nodes now and after each change. It emits nothing if the log is not a Tideline cluster. */
   get nodes(): Observable<readonly NodeDescription[]> {
     return this.ports.cluster?.changes.pipe(map(({ nodes }) => nodes)) ?? EMPTY;
   }
@@ -208,17 +208,17 @@ export class TopicDirectory {
     return shared?.sharedId ?? (clusterId && topicIdOf(clusterId, group));
   }
 
-  /** The partition's leader, as last heard; NO_NODE and NO_TERM when nobody is known to lead, or the log is no cluster of ours. */
+  /** Returns the last known leader. It has NO_NODE and NO_TERM if no leader is known or the log is not a Tideline cluster. */
   leaderOf(target: Target): PartitionLeader {
     return this.ports.cluster?.leaderOf(target) ?? NOBODY;
   }
 
-  /** The topic, as last heard; null: no topic of this name is known. */
+  /** Returns the cached topic, or null if the name is unknown. */
   known(name: string): LogTopic | null {
     return this.isHidden(name) ? null : (this.topics.get(name) ?? null);
   }
 
-  /** The topic, as last heard; undefined: it is deleted, or too new to be known. */
+  /** Returns the cached topic, or undefined if it is deleted or too new to be known. */
   withId(id: string): LogTopic | undefined {
     for (const topic of this.topics.values()) if (topic.id === id && !this.isHidden(topic.name)) return topic;
     return undefined;
@@ -263,7 +263,7 @@ export class TopicDirectory {
     return topic;
   }
 
-  /** A map view or a projection. Null: none of that name is known, or asking is needed. */
+  /** Returns a map view or a projection from the cache, or null if the cache does not have it. */
   knownView(name: string): ReadableView | null {
     const topic = this.known(name);
     if (topic !== null && topic.view.kind !== 'none') return { view: name, topic };
@@ -287,7 +287,7 @@ export class TopicDirectory {
     return of === undefined ? null : { view: name, topic: await this.find(of) };
   }
 
-  /** Callers that wait share one question. Without an answer what was known stands. */
+  /** Concurrent callers share one request. If it fails, the cached projections stay. */
   private refreshProjections(): Promise<void> {
     this.asking ??= this.askProjections()
       .then(

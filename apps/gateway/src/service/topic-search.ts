@@ -17,28 +17,28 @@ export interface SearchRequest extends RecordQuery {
   /** Log time, exclusive. */
   readonly to: LogTime | null;
   readonly limit: number;
-  /** The offset of each partition from which on everything was given; partitions that are not named are done. */
+  /** The exclusive upper offset of each partition's remaining range. Partitions that are not named are finished. */
   readonly cursor: StreamPosition | null;
 }
 
 export interface SearchPage {
-  /** Newest first. Fewer than asked for, or none, when the time for a page was over. */
+  /** The records, newest first. A page that ran out of time has fewer than `limit`, or none. */
   readonly records: readonly TailedRecord[];
-  /** Null: the search has come to its end. */
+  /** Null when the search is finished. */
   readonly cursor: StreamPosition | null;
-  /** Offsets looked at so far, of so many in the range. */
+  /** Offsets scanned so far, out of `total` in the range. */
   readonly searched: number;
   readonly total: number;
 }
 
-/** Searches and histories that read the log at a time, so that writes and other reads have most of the disk and the processor. */
+/** The most concurrent searches and histories. The limit leaves most of the disk and CPU to writes and other reads. */
 const AT_ONCE = 2;
 /** Partitions whose newest records are read at a time. */
 const PARTITIONS_AT_ONCE = 16;
 
-/** The log by content, newest first over all partitions. */
+/** Searches a topic's records by content, newest first across all partitions. */
 export class TopicSearch {
-  /** Shared by all that reads logs backwards. */
+  /** Limits all backward scans of searches and entry histories. */
   readonly turns = new ConcurrencyLimit(AT_ONCE);
 
   constructor(
@@ -71,7 +71,7 @@ export class TopicSearch {
         bytes += record.value?.length ?? 0;
       }
     };
-    // The rest of a partition is older than what was read of it. So the partition that was read least far goes on.
+    // A partition's unread records are older than those read. So the partition whose scan has gone back least is read next.
     for (let first = true; ; first = false) {
       const open = [...scans].filter(([, { done }]) => !done).sort(([, a], [, b]) => b.time - a.time);
       if (open.length === 0) break;
@@ -133,7 +133,7 @@ const pageOf = (search: {
   const records = found.slice(0, Math.min(limit, known < 0 ? found.length : known));
   const cursor = new Map<number, Offset>();
   for (const [partition, scan] of scans) if (!scan.done) cursor.set(partition, scan.before);
-  // Records that were found and are not given are found again.
+  // The cursor is moved back, so that the next page finds the matches that this page leaves out.
   for (const { partition, record } of found.slice(records.length).reverse())
     cursor.set(partition, asOffset(record.offset + 1));
   let left = 0;

@@ -9,13 +9,13 @@ import { checkKey, checkRecordKey } from './record-json.js';
 /** Several conditions and commands: the commands are applied in one step, or, where a condition does not hold, not at all. */
 export interface Transaction {
   readonly conditions: readonly KeyCondition[];
-  /** Puts, deletes and commands of data types, each with a key. One that its entry does not allow has no effect; the others have. */
+  /** Puts, deletes and commands of data types, each with a key. A command that its entry rejects does not cancel the others. */
   readonly commands: readonly EntryCommand[];
 }
 
 export interface TransactionAnswer extends PartitionLeader {
   readonly partition: number;
-  /** The offset of the commands' first record, which stands behind the guard where there are conditions. */
+  /** The offset of the first command's record, which follows the guard if there are conditions. */
   readonly firstOffset: Offset;
   readonly lastOffset: Offset;
   /** The results in the order of the commands. */
@@ -24,11 +24,11 @@ export interface TransactionAnswer extends PartitionLeader {
 
 export interface TransactionRecords {
   readonly records: readonly EntryCommand[];
-  /** Where the record of each command is among them; before the first may be a guard. */
+  /** The index of each command's record in `records`. */
   readonly places: readonly number[];
 }
 
-/** The records as they stand in the log: in front, where there are conditions, the guard. @throws TidelineError for what is wrong whatever the entries are */
+/** Returns the records in log order, led by a guard if there are conditions. @throws TidelineError for an invalid transaction */
 export const recordsOfTransaction = (
   { conditions, commands }: Transaction,
   limits: GatewayLimits,

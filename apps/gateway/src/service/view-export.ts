@@ -8,8 +8,8 @@ import type { User } from '../access/user.js';
 const ENTRY_OVERHEAD_BYTES = 16;
 
 /**
- * All entries of a map view as one file (libs/wire view-export-v1.ts): of a snapshot of each partition that is taken now, read piece by piece
- * as the reader takes them.
+ * Exports all entries of a map view as one file (libs/wire view-export-v1.ts).
+ * It takes a new snapshot of each partition and reads it piece by piece, at the reader's pace.
  */
 export const exportView = async (
   services: GatewayServices,
@@ -58,7 +58,7 @@ async function* pieces({ services, upkeep, topicId, snapshots }: Export): AsyncG
   yield writer.end();
 }
 
-/** Encoded, so that the entries may go. */
+/** Encodes the entries at once, so that they need not be kept. */
 function* sectionsOf(writer: ViewExportWriter, entries: readonly ExportedEntry[]): Generator<Buffer, void, undefined> {
   for (let from = 0; from < entries.length;) {
     let to = from;

@@ -10,9 +10,9 @@ export interface WatchRequest {
   readonly view: string;
   readonly partition: number | null;
   readonly prefix: Buffer;
-  /** False: only what changes from now on. Default true. */
+  /** Whether the stream begins with the current entries. The default is true. */
   readonly current?: boolean;
-  /** The position up to which the reader has been told all changes; null: the reader is new. Not given: it wants no positions. */
+  /** The position up to which the reader has received all changes. Null marks a new reader; undefined one that wants no positions. */
   readonly after?: StreamPosition | null;
 }
 
@@ -20,14 +20,14 @@ export type WatchChange = Exclude<WatchEvent, { type: 'live' }>;
 
 export type WatchItem =
   | WatchChange
-  /** Once, when the current entries of all partitions have been given; by partition the offset they reflect. */
+  /** Sent once, after the current entries of all partitions. `positions` has the offset that they reflect in each partition. */
   | { readonly type: 'live'; readonly positions: StreamPosition }
-  /** Before everything else: what changed since the position that the reader gave is not known. */
+  /** Sent first if the changes since the reader's position are no longer known. */
   | { readonly type: 'restart'; readonly error: TidelineError };
 
 /**
- * The entries of a view, then what changes. The host drops a reader for whom too many changes wait, as this end does one that takes nothing for long; a reader
- * without a position then starts over with the current entries.
+ * Streams the entries of a view, then their changes. The host drops a reader with too many queued changes, and the gateway drops one that
+ * stalls. A reader without a position then starts over with the current entries.
  */
 export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
   private readonly lives = new Map<number, Offset>();

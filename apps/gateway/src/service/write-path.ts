@@ -49,13 +49,13 @@ import { recordsOfTransaction, type Transaction, type TransactionAnswer } from '
 import type { User } from '../access/user.js';
 
 /**
- * none: answered without waiting · quorum: durable on a majority; `leader` means the same · applied: quorum plus the view's result. A write with an
- * Idempotency-Key waits for the log in any case.
+ * none: answered without waiting · quorum: durable on a majority; `leader` means the same · applied: quorum plus the view's result.
+ * A write with an Idempotency-Key always waits for the log.
  */
 export type WriteAcks = 'none' | 'leader' | 'quorum' | 'applied';
 export const WRITE_ACKS: readonly WriteAcks[] = ['none', 'leader', 'quorum', 'applied'];
 
-/** Puts records into batches and these into the log; what is on its way shares them. See libs/client. */
+/** Batches the records of concurrent requests and appends them to the log. See libs/client. */
 export interface RecordProducer {
   /** The records take consecutive offsets, in one batch. */
   append(target: Target, records: readonly RecordInput[], acks: WriteAcks): Promise<ProducedRecords>;
@@ -69,7 +69,7 @@ export interface ProducedRecords {
 }
 
 export interface AppendedTogether extends ProducedRecords {
-  /** The view's word on each record, or why it is not known. */
+  /** The view's result for each record, or the error that kept the results from being fetched. */
   readonly results: readonly ApplyResult[] | TidelineError;
 }
 
@@ -96,7 +96,7 @@ export interface EntryWrite extends PartitionLeader {
   readonly partition: number;
   /** The offset of the record that was written. */
   readonly offset: Offset;
-  /** The view's word, if it was asked. */
+  /** The view's result, or null if it was not requested. */
   readonly result: ApplyResult | null;
 }
 
@@ -141,9 +141,10 @@ export class WritePath {
   }
 
   /**
-   * Records of one request; those of one partition take consecutive offsets. Records without key go to one partition together.
-   * @throws (rejects) `unknown-topic` · `unknown-view` (acks applied without view) · errors of the log and the view. When some partitions
-   * have the records and others not, details.partitions says which, and the outcome is unknown: a retry with the same Idempotency-Key completes it.
+   * Appends the records of one request. Records of one partition take consecutive offsets; records without a key share one partition.
+   * @throws (rejects) `unknown-topic` · `unknown-view` (acks applied without view) · errors of the log and the view. If only some
+   * partitions fail, details.partitions lists the successful ones and the outcome is unknown: a retry with the same Idempotency-Key
+   * completes the write.
    */
   async append(
     user: User,
@@ -194,7 +195,7 @@ export class WritePath {
     );
   }
 
-  /** Removes an entry; there need not be one. @throws (rejects) `condition-failed` … */
+  /** Removes an entry, which need not exist. @throws (rejects) `condition-failed` … */
   async delete(
     user: User,
     view: string,
@@ -278,7 +279,7 @@ export class WritePath {
     );
   }
 
-  /** A batch that a native client has encoded. @throws (rejects) `malformed-batch` · `key-too-large` … */
+  /** Appends a batch that a native client has encoded. @throws (rejects) `malformed-batch` · `key-too-large` … */
   async appendBatch(
     user: User,
     target: Target,
@@ -309,7 +310,7 @@ export class WritePath {
     );
   }
 
-  /** Asks a projection to try parked events again, one or all of a partition: a record like any other. Answers with its offset. */
+  /** Appends a record that makes a projection retry one dead letter, or all of a partition. Returns that record's offset. */
   async replay(
     user: User,
     viewName: string,
@@ -324,7 +325,7 @@ export class WritePath {
     return { partition, offset: lastOffset, ...this.parts.topics.leaderOf(target), result: null };
   }
 
-  /** Records of one partition, together, and the view's word on each of them if it is asked for. */
+  /** Appends records to one partition in one step. It also fetches the view's result for each if `wantsResults` is set. */
   async appendTo(
     user: User,
     target: Target,
@@ -442,7 +443,7 @@ export class WritePath {
     });
   }
 
-  /** Records that take effect in one step. */
+  /** Appends records that take effect in one step. */
   private appendStep(
     target: Target,
     records: readonly RecordInput[],
@@ -454,7 +455,7 @@ export class WritePath {
       : this.appendOnce(target, records, idempotencyKey);
   }
 
-  /** A batch of its own that the log takes once, however often it is sent. */
+  /** Appends the records as a batch of their own, which the log deduplicates by the idempotency key. */
   private appendOnce(target: Target, records: readonly RecordInput[], idempotencyKey: string): Promise<AppendResult> {
     this.assertRepeatable();
     const batch = encodeIdempotentBatch(records, idempotencyKey, this.parts.time.clock.wallMs());
@@ -469,7 +470,7 @@ export class WritePath {
     });
   }
 
-  /** The time on the monotonic clock by which a whole write ends, its result included. */
+  /** Returns the deadline of the whole write, including its result, on the monotonic clock. */
   private deadlineMs(timeoutMs?: number): number {
     const { writeTimeoutMs } = this.parts.limits;
     return this.parts.time.clock.monotonicMs() + Math.min(timeoutMs || writeTimeoutMs, writeTimeoutMs);
@@ -500,8 +501,8 @@ export class WritePath {
 }
 
 /**
- * A batch's records, as far as they are a gateway's business. The payload's checksum is for the log, which takes no batch without it: here it only
- * tells damage from records that were wrong from the start.
+ * Validates the records of a batch. The log verifies the payload's checksum; the gateway does so only after a failure, to tell a damaged
+ * batch from invalid records.
  * @throws TidelineError `malformed-batch` · `key-too-large` …
  */
 const checkRecords = (batch: Buffer, limits: GatewayLimits, user: User): void => {
@@ -517,7 +518,7 @@ const checkRecords = (batch: Buffer, limits: GatewayLimits, user: User): void =>
 interface PartitionRecords {
   readonly partition: number;
   readonly records: readonly RecordInput[];
-  /** Where each was in the request. */
+  /** The index of each record in the request. */
   readonly indexes: readonly number[];
 }
 

@@ -7,7 +7,7 @@ interface Kept {
   readonly version: Offset;
 }
 
-/** Groups in memory, stored as they are in the view. `delay` is waited for before each change: by then another coordinator may have come first. */
+/** An in-memory GroupStore with the view's encoding. Each change first awaits `delay`, so that another coordinator can overtake it. */
 export class MemoryGroupStore implements GroupStore {
   private readonly groups = new Map<string, Kept>();
   private readonly committed = new Map<string, Map<string, CommittedOffset>>();

@@ -23,7 +23,7 @@ const clusterHandler = handler({
 /** The name under which clients see the data directory of a node. */
 const LOG_DIRECTORY = 'data';
 
-/** The logs that this node has, by what it reported last to the leader of the metadata. */
+/** Describes this node's logs, as it last reported them to the leader of the metadata. */
 const logsHandler = handler({
   api: describeLogDirs,
   async answer({ topics: asked }, { server, client }) {

@@ -12,7 +12,7 @@ import {
 } from '../topic-configs.js';
 import { handler, type AnyHandler, type KafkaCall } from './handler.js';
 
-/** Where a value comes from. */
+/** Kafka's numbers for the source of a configuration value. */
 const SOURCE = { topic: 1, default: 5 };
 
 /** Settings of brokers that clients look for before they create topics. */
@@ -30,7 +30,7 @@ interface Resource {
 
 const topicOf = async (name: string, { server, client }: KafkaCall): Promise<ConfiguredSettings> => {
   client.user.know(name);
-  // Asks anew for a topic that this node has not heard of yet.
+  // This call fetches a topic that this node has not cached yet.
   await server.services.topics.topic(name);
   const { topics } = await server.services.topics.describe(client.user);
   const found = topics.find((topic) => topic.name === name);
@@ -81,7 +81,7 @@ const rejectionOf = (error: unknown): { readonly errorCode: number; readonly err
   errorMessage: toTidelineError(error).message,
 });
 
-/** Sets configurations to others: the retention of a topic can change, its view is there for good. */
+/** Applies configuration changes. A topic's retention can change, but its view cannot. */
 const alter = async (
   { resourceType, resourceName: name }: Resource,
   changes: readonly ConfigChange[],
@@ -113,7 +113,7 @@ const alterHandler = handler({
   api: alterConfigs,
   async answer({ resources, validateOnly }, call) {
     const responses = resources.map(async ({ configs, ...resource }) => {
-      // Settings that are not named go back to their defaults, but for those that cannot change.
+      // Settings that are not named return to their defaults, except those that cannot change.
       const named = new Set(configs.map(({ name }) => name));
       const others = ['retention.ms', 'retention.bytes'].filter((name) => !named.has(name));
       const changes = [...configs, ...others.map((name) => ({ name, value: null }))];

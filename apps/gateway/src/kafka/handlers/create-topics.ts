@@ -7,10 +7,10 @@ import { handler, type KafkaCall } from './handler.js';
 type NewTopic = RequestOf<typeof createTopics>['topics'][number];
 type TopicAnswer = WrittenResponseOf<typeof createTopics>['topics'][number];
 
-/** Stands for "as the broker likes". */
+/** Kafka's value for "use the broker's default". */
 const DEFAULT = -1;
 const COPIES_DEFAULT = 3;
-/** The value is the topic's own. */
+/** Kafka's config source for a value that is set on the topic. */
 const TOPIC_SOURCE = 1;
 
 export const createTopicsHandler = handler({
@@ -49,7 +49,7 @@ const create = async (topic: NewTopic, validateOnly: boolean, { server, client }
   }
 };
 
-/** The cluster itself chooses the nodes: of an assignment its size counts. Numbers of copies that are not offered become three. */
+/** The cluster places replicas itself, so only the size of an assignment counts. An unsupported replication factor becomes three. */
 const placesOf = ({
   partitions,
   replicationFactor,

@@ -18,7 +18,7 @@ interface WantedTopic {
 
 export const fetchHandler = handler({
   api: fetch,
-  // One at a time: what several bring would wait in memory until the first is answered.
+  // Fetches run one at a time, because the results of later ones would wait in memory for the first one's answer.
   sharesConnection: 'with-others',
   async answer(request, call) {
     const { clock } = call.server.services.time;
@@ -55,7 +55,7 @@ const TOPIC_IDS_SINCE = 13;
 
 const wantedOf = async (asked: FetchTopic, { server, client, version }: KafkaCall): Promise<WantedTopic> => {
   const byId = version >= TOPIC_IDS_SINCE;
-  // With its id a later topic of the same name is another one.
+  // The id keeps the read from continuing in a later topic of the same name.
   const idOf = (topic: string): Pick<Target, 'id'> => {
     const id = server.services.topics.known(topic)?.id;
     return id === undefined ? {} : { id };
@@ -69,7 +69,7 @@ const wantedOf = async (asked: FetchTopic, { server, client, version }: KafkaCal
   return { asked, partitions };
 };
 
-/** Returns whether there is enough for an answer. */
+/** Reads all unfinished partitions. Returns whether the request can be answered: `minBytes` are there, or a partition failed. */
 const readAll = async (
   all: readonly Wanted[],
   { minBytes, maxBytes }: FetchRequest,
@@ -79,7 +79,7 @@ const readAll = async (
   let leftBytes = Math.min(maxBytes, limits.fetchBytesMax);
   let bytes = 0;
   for (const { read, maxBytes: partitionBytes } of all) {
-    // A record that is larger than what is left goes out alone, or its reader would never pass it.
+    // A record larger than the remaining budget is still sent, or its reader could never pass it.
     if (!read.isDone && leftBytes > 0) await read.run(records, Math.max(1, Math.min(partitionBytes, leftBytes)));
     leftBytes -= read.bytes;
     bytes += read.bytes;
@@ -87,7 +87,7 @@ const readAll = async (
   return bytes >= minBytes || all.some(({ read }) => read.errorCode !== KafkaError.none);
 };
 
-/** Resolves when one of the partitions has grown, or the time is over. */
+/** Resolves when one of the partitions has grown, or after `ms`. */
 const news = (all: readonly Wanted[], ms: number, { server }: KafkaCall): Promise<void> =>
   new Promise((resolve) => {
     const done = (): void => {

@@ -23,7 +23,7 @@ export const findCoordinatorHandler = handler({
 });
 
 const NOWHERE = { nodeId: NO_BROKER, host: '', port: NO_BROKER };
-/** The answer to producers with transactions: its error number makes them end at once. */
+/** The answer to transactional producers. Its error number makes them fail at once. */
 const NO_TRANSACTIONS = {
   ...NOWHERE,
   errorCode: KafkaError.unsupportedVersion,

@@ -12,9 +12,9 @@ const STATES: Readonly<Record<GroupState, string>> = {
   assigning: 'CompletingRebalance',
   stable: 'Stable',
 };
-/** Kafka's name for the state of a group that is not there. */
+/** Kafka's name for the state of a group that does not exist. */
 const NO_GROUP = 'Dead';
-/** Groups whose members share out their partitions themselves: there are no others here. */
+/** The only supported group type, in which the members assign the partitions themselves. */
 const TYPE = 'Classic';
 const NO_BYTES = Buffer.alloc(0);
 
@@ -64,7 +64,7 @@ export const listGroupsHandler = handler({
   api: listGroups,
   async answer({ statesFilter, typesFilter }, { server, client }) {
     const { groups } = server.services;
-    // Clients ask all nodes, and put their answers together.
+    // Clients ask every broker and merge the answers, so only the coordinator lists the groups.
     if (!groups.coordinator?.leads || !includes(typesFilter, TYPE)) return { errorCode: KafkaError.none, groups: [] };
     try {
       const stored = (await groups.store.list()).filter(({ group }) => client.user.mayKnow(group));

@@ -5,7 +5,7 @@ import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { KafkaError, groupErrorNumberOf } from '../errors.js';
 import { handler, type KafkaCall } from './handler.js';
 
-/** From these versions on a new member joins again with the id that it is given · an answer without a protocol has null there. */
+/** The first versions in which a new member must rejoin with its assigned id, and in which an absent protocol is null. */
 const KNOWN_ID_SINCE = 4;
 const NO_PROTOCOL_SINCE = 7;
 const NO_BYTES = Buffer.alloc(0);
@@ -37,7 +37,7 @@ export const joinGroupHandler = handler({
         sessionTimeoutMs,
         rebalanceTimeoutMs: times.rebalanceTimeoutMs < 0 ? sessionTimeoutMs : times.rebalanceTimeoutMs,
         protocolType,
-        // They outlive the request that they came with.
+        // The metadata is copied because it outlives the request's buffer.
         protocols: protocols.map(({ name, metadata }) => ({ name, metadata: Buffer.from(metadata) })),
       });
       return {
@@ -85,7 +85,7 @@ export const syncGroupHandler = handler({
   },
 });
 
-/** The error number of what was tried. */
+/** Runs the task and returns its Kafka error number. */
 const tried = (task: () => Promise<void>): Promise<number> =>
   Promise.resolve()
     .then(task)
@@ -108,7 +108,7 @@ export const leaveGroupHandler = handler({
     const left = [];
     for (const { memberId: id, groupInstanceId } of members)
       left.push({ memberId: id, groupInstanceId, errorCode: await leave(id, groupInstanceId) });
-    // Whoever is to be asked instead is no matter of a single member.
+    // A coordinator error applies to the whole request, not to a single member.
     const elsewhere = left.find(({ errorCode }) => ELSEWHERE.has(errorCode))?.errorCode ?? KafkaError.none;
     return { errorCode: elsewhere, members: left };
   },

@@ -11,7 +11,7 @@ const NO_OFFSET = -1;
 
 type CommittedTopic = RequestOf<typeof offsetCommit>['topics'][number];
 
-/** The offset to store, or the number of why it cannot be. */
+/** Returns the offset to store, or the error number that rejects it. */
 const commitOf = async (
   topic: string,
   { partition, committedOffset, committedMetadata }: CommittedTopic['partitions'][number],
@@ -62,7 +62,7 @@ export const offsetCommitHandler = handler({
 
 type Asked = RequestOf<typeof offsetFetch>['topics'];
 
-/** Null asks for all that the group has committed. */
+/** A null `asked` selects all offsets that the group has committed. */
 const committedOf = async (group: string, asked: Asked, { server, client }: KafkaCall) => {
   const { groups } = server.services;
   groups.allow(client.user, group);
@@ -85,7 +85,7 @@ const fetchOffsets = async (group: string, asked: Asked, call: KafkaCall) => {
     return { errorCode: KafkaError.none, topics: listOf(topics) };
   } catch (error) {
     const errorCode = groupErrorNumberOf(error);
-    // Versions without an error of the whole answer have it with each partition.
+    // Older versions have no top-level error, so each partition repeats it.
     for (const { name, partitions } of asked ?? [])
       topics.set(
         name,

@@ -4,7 +4,6 @@ import { deleteGroupsHandler, describeGroupsHandler, listGroupsHandler } from '.
 import { heartbeatHandler, joinGroupHandler, leaveGroupHandler, syncGroupHandler } from './group-members.js';
 import { offsetCommitHandler, offsetDeleteHandler, offsetFetchHandler } from './group-offsets.js';
 
-/** The APIs of consumer groups. */
 export const GROUP_HANDLERS: readonly AnyHandler[] = [
   findCoordinatorHandler,
   joinGroupHandler,

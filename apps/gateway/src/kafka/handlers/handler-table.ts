@@ -23,7 +23,7 @@ export const HANDLER_TABLE: ReadonlyMap<number, AnyHandler> = new Map(
   ].map((each: AnyHandler) => [each.api.key, each]),
 );
 
-/** With an error number it is in version 0, which every client reads: it has asked in a version that is not known here. */
+/** Builds the ApiVersions response. A request of an unknown version gets it with an error in version 0, which every client reads. */
 export const versionsAnswer = (errorCode: number): ResponseOf<typeof apiVersions> => ({
   errorCode,
   apiKeys: [...HANDLER_TABLE.values()].map(({ api, offeredFrom }) => ({

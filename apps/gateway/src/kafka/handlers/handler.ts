@@ -3,16 +3,16 @@ import type { SaslLogin } from '../../access/sasl-login.js';
 import type { User } from '../../access/user.js';
 import type { KafkaServer } from '../kafka-server.js';
 
-/** The connection that a request came by. */
+/** The connection on which a request arrived. */
 export interface KafkaClient {
   readonly host: string;
   /** The user in whose name requests are carried out. */
   readonly user: User;
-  /** Null: none has begun. */
+  /** The SASL exchange, or null if none has begun. */
   login: SaslLogin | null;
-  /** Until the login is over its messages come without Kafka's headers, and are answered so. */
+  /** After SaslHandshake v0, the login's messages and their answers have no Kafka headers. */
   sendsBareTokens: boolean;
-  /** The connection goes on as this user, as long as the credentials are valid. */
+  /** Switches the connection to this user. The connection closes when the user's credentials become invalid. */
   become(user: User): void;
   /** Runs the tasks of this connection one after the other. */
   inOrder<T>(task: () => Promise<T>): Promise<T>;
@@ -23,18 +23,18 @@ export interface KafkaCall {
   readonly server: KafkaServer;
   readonly client: KafkaClient;
   readonly version: number;
-  /** The name that the client gives itself; empty: it gives none. */
+  /** The client's own name for itself, or empty. */
   readonly clientId: string;
 }
 
-/** Answers the requests of one API. What can go wrong belongs in the answer: an error that is thrown ends the connection. */
+/** Answers the requests of one API. Errors belong in the answer, because a thrown error closes the connection. */
 export interface KafkaHandler<A extends AnyApi> {
   readonly api: A;
-  /** The lowest version that is offered, where clients look for one that is not served. */
+  /** The lowest advertised version, for clients that look for an older version than those served. */
   readonly offeredFrom?: number;
-  /** Which requests may be under way beside this one: those of other APIs that share the connection, or of its own as well. Absent: none. */
+  /** Which requests may run concurrently with this one: those of other sharing APIs, or of its own API, too. By default none may. */
   readonly sharesConnection?: 'with-others' | 'with-all';
-  /** Null: the client wants no answer. */
+  /** Returns null if the client expects no answer. */
   answer(request: RequestOf<A>, call: KafkaCall): Promise<WrittenResponseOf<A> | null> | WrittenResponseOf<A> | null;
 }
 

@@ -4,7 +4,7 @@ import type { Target } from '#command-log';
 import { KafkaError, errorNumberOf } from '../errors.js';
 import { handler, type KafkaCall } from './handler.js';
 
-/** No record is so late. */
+/** The answer if no record is at or after the requested time. */
 const NONE = { offset: -1, timestamp: -1 };
 
 export const listOffsetsHandler = handler({
@@ -37,7 +37,7 @@ const find = async (
   if (time === EARLIEST) return { offset: (await records.extent(user, target)).firstOffset };
   const end = await recordsEnd.of(user, target);
   if (time === LATEST) return { offset: end };
-  // The time of the log does not decrease, so the last record is the latest.
+  // Log time never decreases, so the last record is the latest.
   const from =
     time === MAX_TIMESTAMP ? asOffset(Math.max(1, end - 1)) : await records.offsetAtTime(user, target, asLogTime(time));
   if (from >= end) return NONE;

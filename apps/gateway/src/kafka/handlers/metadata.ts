@@ -9,7 +9,7 @@ import { handler, type KafkaCall } from './handler.js';
 type AskedTopic = NonNullable<RequestOf<typeof metadata>['topics']>[number];
 type TopicAnswer = WrittenResponseOf<typeof metadata>['topics'][number];
 
-/** A topic that comes by being asked for is like one that is created without settings: it has no view. */
+/** An auto-created topic has no view, like one that a Kafka client creates without settings. */
 const NEW_TOPIC: GivenTopicSettings = { view: { kind: 'none' } };
 
 export const metadataHandler = handler({
@@ -35,7 +35,7 @@ export const metadataHandler = handler({
     return {
       brokers: client.user.isIn ? brokers.all : [brokers.own],
       clusterId: cluster.clusterId,
-      // Any node takes what changes topics.
+      // Any node accepts requests that change topics.
       controllerId: brokers.own.nodeId,
       topics: wantsAll
         ? cluster.topics
@@ -60,14 +60,14 @@ const findTopic = (
       (name === null ? uuidOf(topic, call).equals(topicId) : topic.name === name),
   );
 
-/** Returns the number of the error for which there is no topic; 0: there is one now. */
+/** Creates a missing topic if that is allowed. Returns 0 if the topic now exists, else the error number. */
 const createMissing = async (
   { name }: AskedTopic,
   allowAutoTopicCreation: boolean,
   { server, client: { user } }: KafkaCall,
 ): Promise<number> => {
   if (name === null) return KafkaError.unknownTopicId;
-  // Clients give up at once by this number, and try others for a minute.
+  // Clients fail at once on this error number, whereas they retry others for a minute.
   if (!user.mayKnow(name)) return KafkaError.topicAuthorizationFailed;
   if (nameProblem(name) !== null) return KafkaError.invalidTopic;
   if (!allowAutoTopicCreation || !user.may('admin', name)) return KafkaError.unknownTopicOrPartition;

@@ -14,12 +14,12 @@ interface PartitionAnswer {
   readonly errorMessage?: string;
 }
 
-/** The number of acknowledgements for which a client wants no answer. */
+/** The `acks` value with which a client expects no answer. */
 const NO_ACKS = 0;
 
 export const produceHandler = handler({
   api: produce,
-  // librdkafka 2.0 sends compressed records only where it finds this version.
+  // librdkafka 2.0 compresses records only if the broker advertises version 0.
   offeredFrom: 0,
   sharesConnection: 'with-all',
   async answer({ acks, topics }, call) {
@@ -38,7 +38,7 @@ const appendPartition = async (
   call: KafkaCall,
 ): Promise<PartitionAnswer> => {
   try {
-    // Records that a client sends without waiting for answers go into the log in the order in which it sent them: each append begins after the one before it.
+    // Appends begin in request order, so that pipelined records reach the log in the order in which they were sent.
     const { appends } = await call.client.inOrder(() => beginAppends(topic, index, records, call));
     const [first] = await Promise.all(appends);
     return { index, errorCode: KafkaError.none, baseOffset: first.firstOffset };
@@ -49,7 +49,7 @@ const appendPartition = async (
   }
 };
 
-/** Resolves when the appends have begun, each in its place. */
+/** Resolves when the appends have begun, which fixes their order in the log. */
 const beginAppends = async (
   name: string,
   partition: number,

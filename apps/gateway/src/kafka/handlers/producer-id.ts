@@ -3,7 +3,7 @@ import { ITSELF } from '../../access/user.js';
 import { KafkaError, errorNumberOf } from '../errors.js';
 import { handler } from './handler.js';
 
-/** The id of a producer is an offset in the log of the groups' topic, where none is given twice. */
+/** A producer's id is an offset in the log of the groups topic, so no id is issued twice. */
 export const producerIdHandler = handler({
   api: initProducerId,
   async answer({ transactionalId }, { server, client }) {

@@ -28,7 +28,7 @@ const authenticateHandler = handler({
       if (user !== null) client.become(user);
       return { errorCode: KafkaError.none, errorMessage: null, authBytes: reply };
     } catch (error) {
-      // Clients take a refusal as final: while the users are not known yet they are to connect again.
+      // Clients treat a failed login as final. While the users are not loaded, the connection is closed instead, so that they reconnect.
       if (isTidelineError(error, 'not-ready')) throw error;
       return { errorCode: KafkaError.saslAuthenticationFailed, errorMessage: toTidelineError(error).message };
     }

@@ -32,13 +32,13 @@ interface Waiting {
   /** Takes elements from the first of `keys` that has any. */
   readonly take: EntryPlan;
   readonly keys: readonly Buffer[];
-  /** Says how many elements there are, so that empty keys cost no record. */
+  /** The command that counts the elements. It runs first, so that empty keys cost no record. */
   readonly sizeOf: 'llen' | 'zcard';
-  /** Puts what `take` has taken where it was; null: it is in another entry, and so not lost. */
+  /** Puts the taken elements back if the client has disconnected. Null if `take` moves them to another entry, where they are not lost. */
   readonly giveBack: ((taken: Reply) => EntryPlan) | null;
 }
 
-/** Waits until there is something to take, but not within MULTI. @throws RedisError */
+/** Blocks until there is an element to take. Within MULTI it does not block. @throws RedisError */
 const waitFor = ({ take, keys, sizeOf, giveBack }: Waiting, timeout: Buffer, session: RedisSession): Plan => {
   const timeoutMs = timeoutMsOf(timeout);
   if (session.transaction !== null) return take;
@@ -51,7 +51,7 @@ const waitFor = ({ take, keys, sizeOf, giveBack }: Waiting, timeout: Buffer, ses
   checked(take, session);
   const attempt = async (again: boolean): Promise<Reply | null> => {
     const found = await server.execute(sizes, session);
-    // An entry of another type is for `take` to reject, but only for whoever finds it when it comes.
+    // An entry of the wrong type is an error only on the first attempt. Later it counts as empty.
     const isEmpty = (size: Reply): boolean =>
       (size.tag === 'integer' && size.value === 0) ||
       (again && size.tag === 'error' && size.value.startsWith('WRONGTYPE'));
@@ -72,7 +72,7 @@ const waitFor = ({ take, keys, sizeOf, giveBack }: Waiting, timeout: Buffer, ses
   });
 };
 
-/** `[key, [element]]` as `[key, element]`, and a member with its score likewise. */
+/** Flattens `[key, [element]]` to `[key, element]`, and a member with its score likewise. */
 const flat = (reply: Reply): Reply => {
   if (reply.tag !== 'list') return reply;
   const [key, taken] = reply.value;
@@ -90,7 +90,7 @@ const leavesOf = (value: Reply): readonly Reply[] => {
   return value.tag === 'pairs' ? value.value.flat() : [value];
 };
 
-/** The reply has a key, then elements, or members with their scores. */
+/** Plans putting back the elements of a reply, which has a key, then elements or members with their scores. */
 const backTo =
   (name: 'lmpop' | 'zmpop', end: string) =>
   (reply: Reply): EntryPlan => {
@@ -139,7 +139,6 @@ const blockingMove = (name: 'lmove' | 'rpoplpush', usage: string) =>
     return waitFor({ take, keys: [source], sizeOf: 'llen', giveBack: null }, args.at(-1)!, session);
   });
 
-/** Commands that wait for elements. */
 export const blockingCommands: CommandRows = {
   blpop: blockingPop('lmpop', 'left'),
   brpop: blockingPop('lmpop', 'right'),

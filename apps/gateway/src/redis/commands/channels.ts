@@ -10,7 +10,7 @@ const ANY = Buffer.from('*');
 
 const nameOf = (name: Buffer): string => name.toString('latin1');
 
-/** Channels and patterns are counted together, sharded channels apart. */
+/** Channels and patterns are counted together, sharded channels separately. */
 const countOf = ({ subscriptions }: RedisSession, kind: ChannelKind): number =>
   kind === 'shard' ? subscriptions.shard.size : subscriptions.channel.size + subscriptions.pattern.size;
 
@@ -19,7 +19,7 @@ const confirmation = (session: RedisSession, kind: ChannelKind, word: string, na
   return { tag: 'push', value: [text(word), shown, result.integer(countOf(session, kind))] };
 };
 
-/** They are the command's reply where it has to have one: in a transaction. */
+/** Pushes the confirmations. In a transaction they are returned instead, because each command needs a reply there. */
 const confirm = (session: RedisSession, confirmations: readonly Reply[]): Reply => {
   if (session.isExecuting) return { tag: 'several', value: confirmations };
   for (const each of confirmations) session.push(each);
@@ -38,7 +38,7 @@ const subscribe = (kind: ChannelKind, word: string) =>
         for (const name of added) void hub.remove(kind, name, session);
         return { tag: 'nothing' };
       }
-      // Confirmed before the first message can come.
+      // The subscription is confirmed before its first message can arrive.
       return confirm(
         session,
         names.map((name) => {

@@ -13,7 +13,7 @@ export const keysOf = (plan: Plan): readonly Buffer[] => {
   return plan.does === 'write' ? plan.records.flatMap(({ key }) => key ?? []) : [];
 };
 
-/** The plan, if its user and the limits allow it. @throws TidelineError `forbidden` · `key-too-large` · `record-too-large` … · RedisError `CROSSSLOT` */
+/** Returns the plan if the user's rights and the limits allow it. @throws TidelineError `forbidden` … · RedisError `CROSSSLOT` */
 export const checked = <P extends Plan>(plan: P, session: RedisSession): P => {
   const { user, server } = session;
   const { limits } = server.services;

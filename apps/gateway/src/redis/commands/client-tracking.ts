@@ -16,7 +16,7 @@ const trackingOptionsOf = (args: readonly Buffer[], session: RedisSession): Trac
     else if (word === 'OPTIN' || word === 'OPTOUT') choice = word === 'OPTIN' ? 'optin' : 'optout';
     else if (word === 'PREFIX' && at + 1 < args.length) prefixes.push(Buffer.from(args[++at]));
     else if (word === 'REDIRECT' && at + 1 < args.length) redirect = integerOf(args[++at]);
-    // A client is told of its own writes, too, which it may not expect, but which does no harm.
+    // NOLOOP is accepted but ignored. The client gets harmless extra invalidations for its own writes.
     else if (word !== 'NOLOOP') throw syntaxError();
   }
   if (redirect !== 0 && !session.server.connections.has(redirect)) {
@@ -35,7 +35,7 @@ const tracking = ([mode, ...args]: readonly Buffer[], session: RedisSession): Pl
   const word = wordOf(mode);
   if (word !== 'ON' && word !== 'OFF') throw syntaxError();
   const options = trackingOptionsOf(args, session);
-  // Names of keys are told to whoever may read them.
+  // Invalidations reveal key names, so the user must be allowed to read each prefix.
   for (const view of server.settings.databases) {
     for (const prefix of options.prefixes ?? []) session.user.allowAll('read', view, prefix);
   }

@@ -5,7 +5,7 @@ import { integerOf, wordOf } from './arguments.js';
 import { callOf, command, list, mapped, recordOf, text, unlessError, type CommandRows } from './command.js';
 import { checkedFirst, typeCommand, type TypeCommand } from './type-commands.js';
 
-/** The elements of a collection, as a command of the view gives all of them. */
+/** Returns the elements from a reply that holds a whole collection. */
 const elementsOf = (reply: Reply): readonly (readonly Reply[])[] => {
   if (reply.tag === 'map' || reply.tag === 'pairs') return reply.value;
   return reply.tag === 'set' || reply.tag === 'list' ? reply.value.map((element) => [element]) : [];
@@ -20,7 +20,7 @@ const partOf = (reply: Reply): { readonly next: Reply; readonly items: readonly 
   };
 };
 
-/** HSCAN and its kin give all at once, but for collections of several megabytes. Hosts of before know no parts. */
+/** HSCAN, SSCAN and ZSCAN return all elements at once, unless the collection has several megabytes. Older hosts cannot page. */
 const scanOf = (type: string, name: string, ...args: readonly string[]) =>
   command('read', 'key cursor [MATCH pattern] [COUNT count]', ([key, cursor, ...options], session) => {
     if (!/^\d+$/.test(cursor.toString('latin1'))) throw new RedisError('ERR invalid cursor');
@@ -46,18 +46,18 @@ const scanOf = (type: string, name: string, ...args: readonly string[]) =>
         const elements = items.filter(
           ([element]) => pattern === null || (element.tag === 'bytes' && matchesGlob(pattern, element.value)),
         );
-        // Scores are text here, whatever the version.
+        // Scores are strings here in both protocol versions.
         const flat = elements.flat().map((one) => (one.tag === 'double' ? text(doubleText(one.value)) : one));
         return list([next, list(flat)]);
       }),
     };
   });
 
-/** Cursors of others than us may be longer, and lead to the end. */
+/** A longer cursor was not issued by Tideline, and ends the scan. */
 const CURSOR_DIGITS_MAX = 9;
 const LAST_CURSOR = '999999999';
 
-/** Without a count it is a member and its score, not a list of one such pair. */
+/** Without a count the reply is a member and its score, not a list of one such pair. */
 const popScored = (name: string): TypeCommand => {
   const command = typeCommand(name);
   const flat = (reply: Reply): Reply => (reply.tag === 'pairs' ? list(reply.value.flat()) : reply);
@@ -107,7 +107,7 @@ export const checkFinite = (increment: Buffer, message: string): void => {
   if (INFINITE.test(increment.toString('latin1'))) throw new RedisError(message);
 };
 
-/** Commands that Redis has otherwise than the data types, or beside them. */
+/** Collection commands that differ in Redis from those of the data types, or that the data types lack. */
 export const collections: CommandRows = {
   hscan: scanOf('hash', 'hgetall'),
   sscan: scanOf('set', 'smembers'),

@@ -6,7 +6,7 @@ export interface CommandShape {
   readonly argsMax: number;
   /** Position of the first key, the command's name being at 0; 0: there is no key. */
   readonly firstKey: number;
-  /** −1: the last argument, −2: the one before it. */
+  /** Position of the last key. −1 is the last argument, −2 the one before it. */
   readonly lastKey: number;
   readonly keyStep: number;
   /** Position of the argument that says how many keys follow it, the command's name being at 0; 0: there is no such argument. */
@@ -33,7 +33,7 @@ export const shapeOf = (usage: string): CommandShape => {
     if (!optional) argsMin += count;
     argsMax = repeated || (optional && /[ |…]/.test(word)) ? Infinity : argsMax + count;
   }
-  // Where keys end is another argument's business.
+  // With `numkeys`, the key positions depend on that argument, so only a destination has a fixed one.
   if (countAt > 0) [firstKey, lastKey, keyStep] = usage.startsWith('destination') ? [1, 1, 1] : [0, 0, 0];
   return { argsMin, argsMax, firstKey, lastKey, keyStep, countAt };
 };

@@ -20,7 +20,7 @@ export interface NamedCommand extends RedisCommand {
   readonly shape: CommandShape;
 }
 
-/** Command by name in small letters; what Redis knows and is not here gets Redis's answer to an unknown command. */
+/** Commands by lower-case name. A Redis command that is missing here is answered as an unknown command. */
 export type CommandTable = ReadonlyMap<string, NamedCommand>;
 
 const tableOf = (...families: readonly CommandRows[]): CommandTable =>

@@ -5,32 +5,32 @@ import type { RedisSession } from '../redis-session.js';
 import type { Reply } from '../resp-writer.js';
 import type { ScriptJob } from '../scripts/script-queue.js';
 
-/** A command of a data type that only asks about an entry (libs/views/src/types). */
+/** A read command of a data type on one entry (libs/views/src/types). */
 export interface KeyCall {
   readonly key: Buffer;
   readonly name: string;
   readonly args: readonly Buffer[];
-  /** Entries under these are looked at, too. */
+  /** The other keys that the command reads. */
   readonly otherKeys: readonly Buffer[];
 }
 
 export type KeyedRecord = RecordInput & { readonly key: Buffer };
-/** Without a key it concerns all entries. */
+/** A record without a key applies to all entries. */
 export type PlannedRecord = RecordInput & { readonly key: Buffer | null };
 
-/** Makes the reply of those to each call or record, of which some may be errors. */
+/** Builds a command's reply from the replies to its calls or records, some of which may be errors. */
 export type Combine = (replies: readonly Reply[]) => Reply;
 
 /** The reads or writes of entries that a command consists of. */
 export type EntryPlan =
   | { readonly does: 'read'; readonly calls: readonly KeyCall[]; readonly combine: Combine }
-  /** Records of one partition stay together. `inOnePartition`: they have to be all of one. */
+  /** Records of one partition stay together. `inOnePartition` requires all of them to be in the same partition. */
   | {
       readonly does: 'write';
       readonly records: readonly PlannedRecord[];
       readonly combine: Combine;
       readonly inOnePartition?: true;
-      /** Each may take effect by itself. */
+      /** Each record may take effect on its own. */
       readonly apart?: true;
       /** The effect of the records is certain: the reply to each is OK once it is in the log. */
       readonly isCertain?: true;
@@ -40,18 +40,18 @@ export type EntryPlan =
 export type Plan =
   | { readonly does: 'answer'; readonly reply: Reply }
   | EntryPlan
-  /** Commands on entries that are not known before it runs. `keys`: those that are. */
+  /** A job whose entries are known only when it runs. `keys` are those declared in advance. */
   | {
       readonly does: 'script';
       readonly job: ScriptJob;
       readonly keys: readonly Buffer[];
-      /** Name and arguments, with the digest of the script, for another node. */
+      /** The command in the form that is forwarded to another node, with the script's digest in place of its text. */
       readonly sent: readonly Buffer[];
     }
-  /** All commands before have their answers by then, and none after it has begun. */
+  /** Runs after all earlier commands are answered and before any later one begins. */
   | { readonly does: 'wait'; readonly run: () => Promise<Reply> | Reply };
 
-/** Arguments without the command's name. @throws RedisError */
+/** Plans a command from its arguments, without its name. @throws RedisError */
 export type PlanOf = (args: readonly Buffer[], session: RedisSession) => Plan;
 
 export type CommandKind = 'read' | 'write' | 'connection' | 'server' | 'pubsub' | 'transaction' | 'blocking' | 'script';
@@ -60,20 +60,20 @@ export interface RedisCommand {
   readonly kind: CommandKind;
   /** The arguments as Redis's documentation writes them; see command-shape.ts. */
   readonly usage: string;
-  /** Usage of each, where the first argument names one. */
+  /** The usage of each subcommand, if the first argument names one. */
   readonly subcommands?: readonly string[];
   readonly plan: PlanOf;
 }
 
-/** Rows of a family's table: the name is the row's. */
+/** The table of a command family. Each row builds its command from the row's name. */
 export type CommandRows = Readonly<Record<string, (name: string) => RedisCommand>>;
 
-/** Text that clients get as bytes. */
+/** Returns a bulk string reply. */
 export const text = (value: string): Reply => ({ tag: 'bytes', value: Buffer.from(value) });
 
 export const list = (value: readonly Reply[]): Reply => ({ tag: 'list', value });
 
-/** Names and values. */
+/** Returns a map reply. */
 export const fields = (values: Readonly<Record<string, Reply>>): Reply => ({
   tag: 'map',
   value: Object.entries(values).map(([name, value]) => [text(name), value]),
@@ -84,7 +84,7 @@ export const answer = (reply: Reply): Plan => ({ does: 'answer', reply });
 export const first: Combine = ([reply]) => reply;
 const last: Combine = (replies) => replies[replies.length - 1];
 
-/** Only if all are answers: the first error stands for all. */
+/** Combines the replies unless one is an error, in which case the first error is the reply. */
 export const unlessError =
   (combine: Combine): Combine =>
   (replies) =>
@@ -95,7 +95,7 @@ export const sum = unlessError((replies) => ({
   value: replies.reduce((total, reply) => total + (reply.tag === 'integer' ? reply.value : 0), 0),
 }));
 
-/** Arguments that are wrong for every entry are refused before the type of the entry is looked at, and take no place in the log. @throws TidelineError */
+/** Rejects arguments that are invalid for every entry, before any type check and without a record. @throws TidelineError */
 const check = (key: Buffer, name: string, args: readonly Buffer[]): void => {
   const problem = validateCommand(name, args, { key, value: null });
   if (problem !== null) throw problem;
@@ -124,7 +124,7 @@ export const planOne = (key: Buffer, name: string, args: readonly Buffer[] = [])
 
 const ok = unlessError(() => result.ok);
 
-/** Sets entries, whatever was there. */
+/** Plans unconditional writes of entries. */
 export const planPut = (records: readonly KeyedRecord[]): EntryPlan => ({
   does: 'write',
   records,
@@ -133,7 +133,7 @@ export const planPut = (records: readonly KeyedRecord[]): EntryPlan => ({
   isCertain: true,
 });
 
-/** The plan with another reply. */
+/** Returns the plan with its reply transformed by `map`. */
 export const mapped = (plan: EntryPlan, map: (reply: Reply) => Reply): EntryPlan => ({
   ...plan,
   combine: (replies) => map(plan.combine(replies)),
@@ -142,5 +142,5 @@ export const mapped = (plan: EntryPlan, map: (reply: Reply) => Reply): EntryPlan
 /** Runs when all commands before have their answers. */
 export const wait = (run: () => Promise<Reply> | Reply): Plan => ({ does: 'wait', run });
 
-/** A row for whatever is more than one command of a data type (type-commands.ts). */
+/** Builds a row for a command that is not simply one command of a data type (type-commands.ts). */
 export const command = (kind: CommandKind, usage: string, plan: PlanOf) => (): RedisCommand => ({ kind, usage, plan });

@@ -12,7 +12,7 @@ const TITLES: Readonly<Record<CommandKind, string>> = {
   server: 'Server',
 };
 
-/** The commands that there are, for docs/reference.md. */
+/** Returns the list of commands for docs/reference.md. */
 export const commandsMarkdown = (): string =>
   Object.entries(TITLES)
     .map(([kind, title]) => {

@@ -1,4 +1,4 @@
-/** The parameters of Redis 7, under old and new names: programs that set one are not to fail, although none has an effect here. */
+/** The parameters of Redis 7, under old and new names. None has an effect here, but programs that set one must not fail. */
 export const CONFIG_PARAMETERS: ReadonlySet<string> = new Set(
   `
 acl-pubsub-default aclfile acllog-max-len active-defrag-cycle-max active-defrag-cycle-min active-defrag-ignore-bytes
@@ -34,7 +34,7 @@ zset-max-ziplist-value
     .split(/\s+/),
 );
 
-/** Values of the parameters that programs look at. All other parameters have an empty value. */
+/** Values of the parameters that programs check. All other parameters have an empty value. */
 export const CONFIG_VALUES: Readonly<Record<string, string>> = {
   appendonly: 'yes',
   appendfsync: 'always',

@@ -17,7 +17,7 @@ const nameOf = (argument: Buffer, what: string): string => {
   return name;
 };
 
-// What changes replies, or which entries commands mean, waits until those before it are answered.
+// A command that changes the reply format or the database waits until all earlier commands are answered.
 
 const hello = (args: readonly Buffer[], session: RedisSession): Plan =>
   wait(async () => {
@@ -54,7 +54,7 @@ const hello = (args: readonly Buffer[], session: RedisSession): Plan =>
     });
   });
 
-/** Nothing is evicted for a client's sake, and reads are no use of an entry. */
+/** NO-EVICT and NO-TOUCH have no effect: clients are never evicted, and reads do not count as a use of an entry. */
 const onOrOff = ([word]: readonly Buffer[]): Plan => {
   if (!/^(on|off)$/i.test(word.toString('latin1'))) throw syntaxError();
   return answer(result.ok);
@@ -195,7 +195,7 @@ export const connection: CommandRows = {
     }),
   ),
   ping: command('connection', '[message]', ([message], session) => {
-    // Among messages of version 2 the answer must look like one.
+    // In RESP2 a subscribed client expects the answer in the form of a message.
     if (session.subscribed && session.version === 2) {
       return answer(list([text('pong'), result.bytes(message ?? Buffer.alloc(0))]));
     }
@@ -219,7 +219,7 @@ export const connection: CommandRows = {
     if (number < 0 || number >= session.server.settings.databases.length) {
       throw new RedisError('ERR DB index is out of range');
     }
-    // Commands on entries are carried out before the others of a transaction, and so would miss the change.
+    // A transaction runs its commands on entries before all others, so they would miss the change.
     if (session.transaction !== null && number !== session.database) {
       throw new RefusedCommand('ERR SELECT of another database inside MULTI is not allowed');
     }

@@ -49,7 +49,7 @@ const checkConditions = (options: readonly Buffer[]): void => {
   }
 };
 
-/** EXPIRE and its kin; a time that has passed removes the entry. */
+/** Builds EXPIRE and its variants. A time in the past removes the entry. */
 const expire = (name: string, unitMs: number, absolute: boolean) =>
   command('write', `key ${unitMs === 1 ? 'milliseconds' : 'seconds'} [NX|XX|GT|LT]`, ([key, time, ...options]) => {
     const ms = integerOf(time) * unitMs;
@@ -62,7 +62,7 @@ const expire = (name: string, unitMs: number, absolute: boolean) =>
     return planOne(key, absolute ? 'pexpireat' : 'expire', [within, ...options]);
   });
 
-/** In seconds, to the nearest; −1 and −2 stay. */
+/** Rounds a reply in ms to the nearest second. The codes −1 and −2 stay. */
 const inSeconds = (name: string) =>
   command('read', 'key', ([key]) => ({
     does: 'read',
@@ -72,7 +72,7 @@ const inSeconds = (name: string) =>
     ),
   }));
 
-/** One name for each type, whatever its size. */
+/** One encoding is reported for each type, whatever the entry's size. */
 const ENCODINGS: Readonly<Record<string, string>> = {
   string: 'raw',
   list: 'quicklist',
@@ -81,7 +81,7 @@ const ENCODINGS: Readonly<Record<string, string>> = {
   zset: 'skiplist',
 };
 
-/** Something about an entry that follows from its type; null if there is none. */
+/** Plans a reply that depends only on the entry's type. It is null if the entry does not exist. */
 const ofType =
   (tell: (type: string) => Reply): PlanOf =>
   ([key]) => ({
@@ -118,7 +118,7 @@ export const keys: CommandRows = {
   del: countWritten('del'),
   unlink: countWritten('del'),
   exists: countRead('exists'),
-  // Where nothing depends on when an entry was used last, a record would only break what others WATCH.
+  // If the view neither evicts nor has an idle limit, TOUCH only reads, because a record would break other clients' WATCH.
   touch: command('write', 'key…', (keys, session) => {
     const settings = session.server.services.topics.known(session.view)?.view;
     const isUseCounted =

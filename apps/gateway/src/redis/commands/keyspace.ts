@@ -9,16 +9,16 @@ import type { Reply } from '../resp-writer.js';
 import { integerOf, wordOf } from './arguments.js';
 import { command, list, text, unlessError, type CommandRows, type Plan, wait } from './command.js';
 
-/** Cursors of one partition are below this; a cursor of SCAN has the partition above them. */
+/** A SCAN cursor is the partition times this unit, plus the cursor within the partition. */
 const PARTITION_UNIT = 2 ** 32;
 const COUNT_DEFAULT = 10;
 const COUNT_MAX = 10_000;
-/** Keys that one reply has, or more memory than a gateway has might be wanted. */
+/** The most keys in a reply to KEYS. More could exhaust the gateway's memory. */
 const KEYS_MAX = 1_000_000;
 const PAGE_KEYS = 10_000;
 const PAGE_BYTES = 4 * 1024 * 1024;
 
-/** Whatever it is, the connection sees its own writes. */
+/** At any consistency, the connection sees its own writes. */
 const consistencyOf = (session: RedisSession, database: LogTopic): Consistency => ({
   kind: session.readOnly ? 'stale' : 'default',
   after: session.writtenTo(database),
@@ -70,7 +70,7 @@ const scan = async ({ cursor, count, pattern, type }: ScanOptions, session: Redi
   return list([text(String(next)), list(keys.map(({ key }) => result.bytes(key)))]);
 };
 
-/** Walks the ordered keys from the fixed beginning of the pattern. */
+/** Scans the keys in order, limited to the pattern's literal prefix. */
 const keysLike = async (pattern: Buffer, session: RedisSession): Promise<Reply> => {
   const database = await session.server.database(session);
   const prefix = fixedPrefixOf(pattern);
@@ -102,7 +102,7 @@ const countKeys = async (session: RedisSession): Promise<Reply> => {
   return result.integer(stats.find(({ view }) => view === database.name)?.entries ?? 0);
 };
 
-/** From a place drawn at random, or the beginning if nothing is behind it. */
+/** Picks a key after a random hash position, or from the beginning if none follows that position. */
 const randomKey = async (session: RedisSession): Promise<Reply> => {
   const database = await session.server.database(session);
   const { partitions } = database;
@@ -116,7 +116,7 @@ const randomKey = async (session: RedisSession): Promise<Reply> => {
   return result.none;
 };
 
-/** Part of a transaction only where there is one partition. */
+/** A flush can be part of a transaction only if it covers a single partition. */
 const flush = (all: boolean) =>
   command('write', '[ASYNC|SYNC]', ([mode], session) => {
     if (mode !== undefined && !/^a?sync$/i.test(mode.toString('latin1'))) throw syntaxError();
@@ -145,7 +145,6 @@ const waits =
   (_args: readonly Buffer[], session: RedisSession): Plan =>
     wait(() => run(session));
 
-/** Commands on all keys of a database. */
 export const keyspace: CommandRows = {
   scan: command('read', 'cursor [MATCH pattern] [COUNT count] [TYPE type]', (args, session) => {
     const options = scanOptionsOf(args);

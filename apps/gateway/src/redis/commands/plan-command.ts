@@ -5,23 +5,23 @@ import { checked, keysOf } from './checked-plan.js';
 import { answer, type Plan } from './command.js';
 import type { NamedCommand } from './command-table.js';
 
-/** Between MULTI and EXEC. */
+/** The most commands between MULTI and EXEC. */
 const TRANSACTION_COMMANDS_MAX = 32_768;
 const UNKNOWN_SHOWN_MAX = 128;
 
-/** Commands that MULTI does not keep for EXEC; an error of theirs leaves the transaction as it is. */
+/** Commands that MULTI does not queue. Their errors do not abort the transaction. */
 const AT_ONCE: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
 
-/** Commands for whoever has not said who it is. */
+/** Commands that a client may send before it has authenticated. */
 const BEFORE_AUTH: ReadonlySet<string> = new Set(['auth', 'hello', 'quit', 'reset']);
 
-/** First words of what a browser sends that was tricked into talking to this port. */
+/** The first words of an HTTP request, from a browser that was tricked into connecting to this port. */
 const OF_BROWSERS = /^(post|host:)$/i;
 
-/** In version 2 an answer could be taken for a message. */
+/** The only commands that a RESP2 subscriber may send, because other replies could be mistaken for messages. */
 const WHILE_SUBSCRIBED = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
 
-/** The plan of a command; for a wrong command it is an error reply. `oversized`: an argument was too long to be kept. */
+/** Plans a command. An invalid command's plan is an error reply. `oversized` means that an argument was too long to be kept. */
 export const planCommand = (command: readonly Buffer[], oversized: boolean, session: RedisSession): Plan => {
   const { transaction } = session;
   const [given, ...args] = command;
@@ -38,7 +38,7 @@ export const planCommand = (command: readonly Buffer[], oversized: boolean, sess
     session.lastCommandMs = session.server.services.time.clock.monotonicMs();
     if (!BEFORE_AUTH.has(name)) session.user.enter();
     if (args.length < shape.argsMin || args.length > shape.argsMax) throw wrongArity(name);
-    // Only a user who may touch some of the entries is told what is wrong with the arguments, or may wait.
+    // Only a user with rights to some entries gets argument errors, or may block.
     if (kind === 'read') session.user.allowSome('read', session.view);
     if (kind === 'write' || kind === 'blocking') session.user.allowSome('write', session.view);
     if (session.version === 2 && session.subscribed && !WHILE_SUBSCRIBED.test(name)) {
@@ -58,13 +58,13 @@ export const planCommand = (command: readonly Buffer[], oversized: boolean, sess
   }
 };
 
-/** Notes the keys that a command reads. CLIENT CACHING holds for the next command, or the next transaction, alone. */
+/** Notes the keys that a command reads. CLIENT CACHING applies only to the next command or transaction. */
 const track = (name: string, plan: Plan, session: RedisSession): void => {
   if (plan.does === 'read') session.server.tracking.read(session, keysOf(plan));
   if (!['client', 'multi', 'exec'].includes(name)) session.caching = false;
 };
 
-/** In the words of Redis, which clients look for. */
+/** The text is exactly that of Redis, because clients match it. */
 const unknownCommand = (name: Buffer, args: readonly Buffer[]): string => {
   let shown = '';
   for (const arg of args) {
@@ -74,7 +74,7 @@ const unknownCommand = (name: Buffer, args: readonly Buffer[]): string => {
   return `ERR unknown command '${name.toString('utf8', 0, UNKNOWN_SHOWN_MAX)}', with args beginning with: ${shown}`;
 };
 
-/** Wrong arguments are an error of their own command alone, as in Redis. @throws RefusedCommand · TidelineError `forbidden` */
+/** As in Redis, wrong arguments fail only their own command, not the transaction. @throws RefusedCommand · TidelineError `forbidden` */
 const planOrError = ({ name, plan }: NamedCommand, args: readonly Buffer[], session: RedisSession): Plan => {
   try {
     return plan(args, session);
@@ -95,7 +95,7 @@ const queue = (command: NamedCommand, args: readonly Buffer[], session: RedisSes
   if (transaction.bytes > transactionBytesMax) {
     throw new RedisError(`ERR a transaction has at most ${transactionBytesMax} bytes`);
   }
-  // Arguments are parts of what was read from the socket, which would be kept as a whole.
+  // Arguments are copied, because they are slices that would keep the whole socket buffer in memory.
   const kept = args.map((arg) => Buffer.from(arg));
   const plan = checked(planOrError(command, kept, session), session);
   transaction.partition = session.server.onePartition(keysOf(plan), session, transaction.partition);

@@ -83,7 +83,7 @@ export const scripting: CommandRows = {
         return answer(result.ok);
       },
     ],
-    // A script that runs for too long is stopped by itself.
+    // There is never a script to kill, because the time limit stops long ones.
     kill: [
       '',
       () => {

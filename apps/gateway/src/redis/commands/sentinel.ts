@@ -19,7 +19,7 @@ const describeMaster = (name: string, session: RedisSession): Reply => {
   });
 };
 
-/** Other nodes are not named: a client that used them as replicas or sentinels would have to know when they go. */
+/** Other nodes are not listed, because a client that used them as replicas or sentinels would need to learn when they fail. */
 const nobody: PlanOf = ([name], { server }) => {
   server.sentinel.remember(name.toString());
   return answer(result.list([]));

@@ -111,7 +111,7 @@ const config = subcommands('server', {
   ],
 });
 
-/** What INFO tells, by the titles of its sections. */
+/** Returns the fields of INFO by section title. */
 const sectionsOf = (
   server: RedisServer,
   keys: readonly number[],
@@ -182,7 +182,7 @@ export const server: CommandRows = {
       ),
     ),
   ),
-  // Everything that was acknowledged is at a majority already.
+  // Every acknowledged write is already on a majority.
   wait: command('server', 'numreplicas timeout', (args, { server }) => {
     args.forEach(integerOf);
     return answer(result.integer(Math.floor(server.services.topics.nodeCount / 2)));
@@ -190,7 +190,7 @@ export const server: CommandRows = {
   cluster: command('server', 'subcommand [argument…]', () => {
     throw new RedisError('ERR This instance has cluster support disabled');
   }),
-  // There are none; what Redis's own tests begin with.
+  // Functions are not supported. FUNCTION FLUSH exists because Redis's own tests begin with it.
   function: subcommands('server', { flush: ['[ASYNC|SYNC]', () => answer(result.ok)] }),
   time: command('server', '', (_args, { server }) => {
     const now = server.services.time.clock.wallMs();

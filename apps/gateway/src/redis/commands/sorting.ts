@@ -5,14 +5,14 @@ import type { ScriptedCommands } from '../scripts/scripted-commands.js';
 import { integerOf, wordOf } from './arguments.js';
 import { command, first, list, type CommandRows, type Plan } from './command.js';
 
-/** SORT looks at entries whose names it finds in others, so it is carried out as a script is, on copies. */
+/** The options of SORT. It reads entries whose keys come from other entries, so it runs like a script, on copies. */
 interface Sorting {
   readonly key: Buffer;
   /** Pattern of the keys whose values are compared; null: the elements themselves are compared. */
   readonly by: Buffer | null;
   readonly offset: number;
   readonly count: number;
-  /** `#` is the element itself. */
+  /** The GET patterns, in which `#` is the element itself. */
   readonly get: readonly Buffer[];
   readonly isDescending: boolean;
   readonly isOfText: boolean;
@@ -46,7 +46,7 @@ const words = (...texts: readonly (string | Buffer)[]): Buffer[] => texts.map((t
 
 const bytesOf = (reply: Reply): Buffer | null => (reply.tag === 'bytes' ? reply.value : null);
 
-/** The value under `pattern`, in which `*` is the element; `key->field` is that of a hash. */
+/** Returns the value at `pattern`, in which `*` stands for the element. `key->field` selects a field of a hash. */
 const valueAt = (pattern: Buffer, element: Buffer, commands: ScriptedCommands): Buffer | null => {
   if (pattern.toString() === '#') return element;
   const star = pattern.indexOf('*');
@@ -102,7 +102,7 @@ const sort = (sorting: Sorting, commands: ScriptedCommands): Reply => {
     found.tag === 'list' || found.tag === 'set' ? found.value.flatMap((each) => bytesOf(each) ?? []) : [];
   let ordered = elements;
   if (by === null || by.includes('*')) ordered = sortedElements(elements, sorting, commands);
-  // A pattern without a place for the element keeps their order, or its reverse. The order of a set counts only where it is stored.
+  // A BY pattern without `*` keeps the elements' order, or reverses it. A set is reversed only if the result is stored.
   else if (sorting.isDescending && (name !== 'set' || destination !== null)) ordered.reverse();
   const chosen = ordered.slice(offset, offset + count);
   const values =

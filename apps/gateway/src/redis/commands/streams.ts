@@ -21,7 +21,7 @@ import {
 import { subcommands } from './subcommands.js';
 import { typeCommand } from './type-commands.js';
 
-/** Where XADD has the id, behind its options. */
+/** Returns the index of XADD's id argument, which follows its options. */
 const placeOfId = (args: readonly Buffer[]): number => {
   const isWord = (at: number, ...words: readonly string[]): boolean =>
     at < args.length && words.includes(wordOf(args[at]));
@@ -31,7 +31,7 @@ const placeOfId = (args: readonly Buffer[]): number => {
   return isWord(at, 'LIMIT') ? at + 2 : at;
 };
 
-/** The gateway gives the time of a new id: a script knows the id before the entry is in the log. */
+/** The gateway supplies the time of a new id, so that a script knows the id before the entry is in the log. */
 const xadd = ([key, ...args]: readonly Buffer[], { server }: RedisSession): Plan => {
   const place = placeOfId(args);
   const dated = Buffer.from(`*${server.services.time.clock.wallMs()}`);
@@ -46,7 +46,7 @@ interface Reading {
   readonly keys: readonly Buffer[];
   readonly ids: readonly Buffer[];
   readonly count: Buffer | null;
-  /** Null: nothing waits. */
+  /** Null if the command does not block. */
   readonly timeoutMs: number | null;
 }
 
@@ -73,7 +73,7 @@ const readingOf = (args: readonly Buffer[]): Reading => {
 const COUNT = Buffer.from('count');
 const TO_THE_END = Buffer.from('+');
 
-/** Entries behind an id, of each stream that has any. */
+/** Plans reading the entries after each stream's id. Streams without such entries are left out. */
 const entriesBehind = ({ keys, count }: Reading, ids: readonly Buffer[]): EntryPlan => ({
   does: 'read',
   calls: keys.map((key, i): KeyCall => {

@@ -16,7 +16,7 @@ import {
 } from './command.js';
 import { checkedFirst, typeCommand } from './type-commands.js';
 
-/** When an entry expires: how long it lives, which is a field of the record, or until when, which is an argument. */
+/** An entry's expiry: a time to live, which is a field of the record, or an absolute time, which is an argument. */
 type Expiry = { readonly ttlMs: number } | { readonly pxat: Buffer };
 
 const EXPIRY_UNITS_MS: Readonly<Record<string, number>> = { EX: 1000, PX: 1, EXAT: 1000, PXAT: 1 };
@@ -30,7 +30,7 @@ const expiryOf = (option: string, argument: Buffer, name: string): Expiry => {
 
 const PXAT = Buffer.from('pxat');
 
-/** A command of the view with this expiry. */
+/** Returns the record of a view's command with this expiry. */
 const expiring = (expiry: Expiry, key: Buffer, name: string, args: readonly Buffer[] = []): KeyedRecord =>
   'pxat' in expiry ? recordOf(key, name, [...args, PXAT, expiry.pxat]) : { ...recordOf(key, name, args), ...expiry };
 
@@ -45,7 +45,7 @@ const set = ([key, value, ...options]: readonly Buffer[]): Plan => {
     else throw syntaxError();
   }
   if ((words.has('NX') && words.has('XX')) || (words.has('KEEPTTL') && expiry !== null)) throw syntaxError();
-  // Nothing can go wrong with these, so nobody has to ask the view.
+  // A plain SET cannot fail, so the view's result is not needed.
   if (words.size === 0 && (expiry === null || 'ttlMs' in expiry)) {
     return planPut([{ key, value, ...expiry }]);
   }
@@ -80,7 +80,7 @@ export const strings: CommandRows = {
   setex: setFor('setex', 'EX'),
   psetex: setFor('psetex', 'PX'),
   getex: command('write', 'key [EX seconds|PX ms|EXAT seconds|PXAT ms|PERSIST]', getex),
-  // An entry that is no string counts as none.
+  // An entry that is not a string counts as absent.
   mget: command('read', 'key…', (keys) => ({
     does: 'read',
     calls: keys.map((key) => callOf(key, 'get')),

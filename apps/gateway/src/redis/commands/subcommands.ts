@@ -2,7 +2,7 @@ import { RefusedCommand, wrongArity } from '../errors.js';
 import type { CommandKind, PlanOf, RedisCommand } from './command.js';
 import { shapeOf } from './command-shape.js';
 
-/** A row for a command whose first argument says what to do: usage and plan of each, by its name in small letters. */
+/** Builds the row of a command with subcommands, from the usage and plan of each by its lower-case name. */
 export const subcommands = (
   kind: CommandKind,
   rows: Readonly<Record<string, readonly [usage: string, plan: PlanOf]>>,

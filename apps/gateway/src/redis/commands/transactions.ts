@@ -25,8 +25,8 @@ const isEntryPlan = (plan: Plan): plan is EntryPlan => plan.does === 'read' || p
 const sizeOf = (plan: EntryPlan): number => (plan.does === 'read' ? plan.calls : plan.records).length;
 
 /**
- * The commands as one: a single read if none writes, else records that follow each other in one batch, which a view applies in one step. Where keys are
- * watched, a record in front has their versions, and the view skips the others if one differs.
+ * Merges the commands into one plan: a single read if none writes, else consecutive records of one batch, which a view applies atomically.
+ * With watched keys, a guard record in front holds their versions, and the view skips the other records if one differs.
  */
 const together = (plans: readonly EntryPlan[], watched: readonly WatchedKey[]): EntryPlan => {
   const combine: Combine = (replies) => {
@@ -61,7 +61,7 @@ const together = (plans: readonly EntryPlan[], watched: readonly WatchedKey[]): 
   };
 };
 
-/** Commands on entries are carried out first, then the others: PUBLISH is heard when the transaction has taken effect. */
+/** Commands on entries run before the others, so subscribers receive a PUBLISH only after the transaction has taken effect. */
 const execute = async (
   { plans, commands }: OpenTransaction,
   watched: readonly WatchedKey[],
@@ -78,7 +78,7 @@ const execute = async (
       ? session.server.scripts.run(
           transactionJob(ofEntriesOrScripts, watched),
           [...watched.map(({ key }) => key), ...ofEntriesOrScripts.flatMap(keysOf)],
-          // Commands of other kinds concern this connection, so a transaction that has any runs on this node.
+          // Other kinds of commands depend on this connection, so a transaction that has any runs on this node.
           areAll ? { commands, watched, isTransaction: true } : null,
           session,
         )
@@ -101,7 +101,7 @@ const execute = async (
   return list(all);
 };
 
-/** Nothing is kept on a server but the versions that the client has seen, so a change of leader does no harm. */
+/** WATCH only records versions in the session. The leader keeps no state for it, so it survives a change of leader. */
 const watch = async (keys: readonly Buffer[], session: RedisSession): Promise<Reply> => {
   const versions = await session.server.execute(
     { does: 'read', calls: keys.map((key) => callOf(key, 'version')), combine: list },

@@ -14,7 +14,7 @@ const checkKeyCount = (name: string, numkeys: Buffer): void => {
   if (!/^[1-9]\d{0,6}$/.test(given)) throw wrongKeyCount(name, given);
 };
 
-/** Plans `numkeys key …`, which views have under the first of the keys. @throws RedisError */
+/** Plans `numkeys key …`, which a view runs as a command on the first key. @throws RedisError */
 const planCounted = (name: string, [numkeys, key, ...args]: readonly Buffer[]): EntryPlan => {
   checkKeyCount(name, numkeys);
   if (name === 'sintercard' && Number(numkeys) > args.length + 1)
@@ -22,12 +22,12 @@ const planCounted = (name: string, [numkeys, key, ...args]: readonly Buffer[]): 
   return planOne(key, name, [numkeys, ...args]);
 };
 
-/** Names of arguments that say where, or how many. */
+/** The names of arguments that are positions or counts. */
 const PLACES = new Set(['start', 'stop', 'end', 'index', 'count', 'offset', 'rank', 'matches', 'length']);
-/** Shorter numbers are below 2^53. */
+/** Numbers with fewer digits are below 2^53. */
 const LONG_DIGITS = 16;
 
-/** Redis takes places and counts of 64 bits, and views those of 53. No collection has so many elements, so the largest number stands for all beyond it. */
+/** Clamps positions and counts from Redis's 64 bits to the views' 53. No collection is that large, so the results are the same. */
 const withinViews = (usage: string): ((args: readonly Buffer[]) => readonly Buffer[]) => {
   const names = usage.replaceAll(/[[\]]/g, '').split(' ');
   if (!names.some((name) => PLACES.has(name))) return (args) => args;
@@ -55,9 +55,9 @@ const planOfUsage = (usage: string, name: string, type: string): TypeCommand['pl
       checkKeyCount(name, numkeys);
       return planOne(destination, name, [numkeys, ...args]);
     };
-  // All replicas have to take the same elements, so the number is drawn here.
+  // All replicas must pick the same elements, so the random number is drawn here.
   const isRandom = usage.startsWith('key random');
-  // Streams have ids for places.
+  // The positions of a stream are ids, which are not clamped.
   const within = withinViews(type === 'stream' ? '' : usage.replace(' random', ''));
   return (given) => {
     const [key, ...args] = within(given);
@@ -65,7 +65,7 @@ const planOfUsage = (usage: string, name: string, type: string): TypeCommand['pl
   };
 };
 
-/** A command of a data type as Redis clients have it: with the arguments that its usage names, but for the random number. */
+/** Adapts a data type's command for Redis clients. It has the arguments of its usage, except for the random number. */
 export const typeCommand = (name: string): TypeCommand => {
   const { command, type } = BUILT_IN_COMMANDS.find(name)!;
   const { usage } = command;
@@ -90,7 +90,7 @@ export const checkedFirst =
     };
   };
 
-/** The commands of all data types. Rows of the other tables take the place of those that Redis has otherwise. */
+/** The commands of all data types. Rows of the other tables override those that differ in Redis. */
 export const typeCommands: CommandRows = Object.fromEntries(
   BUILT_IN_COMMANDS.names
     .filter((name) => BUILT_IN_COMMANDS.find(name)!.type.isInRedis !== false)

@@ -1,7 +1,7 @@
 import { LuaError, type LuaValue } from './lua-value.js';
 import type { NativeLibrary } from './lua-state.js';
 
-/** The whole number of 32 bits that a value stands for, modulo 2^32 as in BitOp. */
+/** Converts a value to a 32-bit integer, modulo 2^32 as in LuaBitOp. */
 const wordOf = (value: LuaValue): number => {
   const number = Buffer.isBuffer(value) ? Number(value.toString('latin1')) : Number(value);
   if (value === null || typeof value === 'boolean' || Number.isNaN(number)) {
@@ -50,12 +50,12 @@ export const bitLibrary: NativeLibrary = {
 const FIELD_BYTES = { b: 1, B: 1, h: 2, H: 2, i: 4, I: 4, l: 8, L: 8, t: 8, T: 8, f: 4, d: 8, c: 1, x: 1, s: 1 };
 
 interface Field {
-  /** In small letters. */
+  /** The format letter in lower case. */
   readonly kind: string;
   readonly isSigned: boolean;
   readonly bytes: number;
   readonly isLittle: boolean;
-  /** Bytes left free in front of it. */
+  /** Returns the alignment bytes before the field. */
   readonly padding: (at: number) => number;
 }
 
@@ -152,7 +152,7 @@ export const structLibrary: NativeLibrary = {
         values.push(take(end - at));
         at++;
       } else if (kind === 'c') {
-        // The number in front of it is its length.
+        // The previous value is the length of a `c0` string.
         const length = bytes === 0 ? Number(values.pop() ?? Number.NaN) : bytes;
         if (!(length >= 0)) throw new LuaError("format 'c0' needs a previous size");
         values.push(take(length));

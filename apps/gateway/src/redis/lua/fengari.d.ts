@@ -49,7 +49,7 @@ declare module 'fengari' {
   export interface LuaThread {
     readonly top: number;
     readonly stack: unknown[];
-    /** Grows with the stack. */
+    /** The stack's limit, which grows with it. */
     stack_last: number;
   }
   export type LuaFunction = (L: LuaThread) => number;

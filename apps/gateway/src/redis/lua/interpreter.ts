@@ -6,14 +6,14 @@ import { stringBudget } from './string-budget.js';
 /** The interpreter, once `loadFengari` has loaded it. */
 export let fengari: Fengari;
 
-/** Bytes that come one by one between two looks at the clock. */
+/** Bytes appended one at a time between two checks of the clock. */
 const LOOK_EVERY_BYTES = 0x4000;
 
 let isCompiling = false;
 
 /**
- * Loads an interpreter of Lua 5.3 and makes it one of Lua 5.1 as Redis has it, with limits. It is loaded when the first script comes, piece by piece: each piece
- * takes functions and settings of those before it, which have to be changed by then.
+ * Loads fengari, a Lua 5.3 interpreter, and patches it to behave like Redis's Lua 5.1, with limits. It is loaded for the first script,
+ * module by module: each module captures functions and settings of earlier ones, so those must be patched first.
  */
 export const loadFengari = async (): Promise<void> => {
   if (fengari !== undefined) return;
@@ -34,8 +34,9 @@ interface CompiledModule {
 }
 
 /**
- * The interpreter deletes each value that it takes off its stack, and an array with deletions is a dictionary to V8: scripts took twice as long. So its files are
- * loaded without that; `LuaState` clears the stack after each script. Returns a function that ends it. Where files are loaded in another way, they stay as they are.
+ * fengari uses `delete` on its stack, which makes V8 turn the array into a dictionary and doubles the time of scripts. So its files are
+ * loaded without the `delete`, and `LuaState` clears the stack after each script. Other module loaders leave the files unpatched.
+ * Returns a function that removes the loader hook.
  */
 const keepStackFast = (): (() => void) => {
   const prototype = Module.prototype as unknown as CompiledModule;
@@ -49,7 +50,7 @@ const keepStackFast = (): (() => void) => {
   };
 };
 
-/** Compiles a text to a function on the stack; answers with a status. */
+/** Compiles a text to a function on the stack, and returns Lua's status. */
 export const compileText = (L: LuaThread, text: Buffer, name: string): number => {
   isCompiling = true;
   try {
@@ -59,7 +60,7 @@ export const compileText = (L: LuaThread, text: Buffer, name: string): number =>
   }
 };
 
-/** Lua 5.3 has whole numbers of 32 bits besides doubles. Scripts do not: only the compiler counts its constants with them. */
+/** fengari has 32-bit integers besides doubles. Scripts get only doubles; the compiler still needs integers to index its constants. */
 const removeIntegers = async (): Promise<void> => {
   const { default: lobject } = await import('fengari/src/lobject.js');
   const { prototype } = lobject.TValue;
@@ -69,7 +70,7 @@ const removeIntegers = async (): Promise<void> => {
     return isCompiling && isCounting && ttisinteger.call(this);
   };
   const { luaO_arith } = lobject;
-  // The compiler works out constant expressions with this function. Their numbers are those of the script, so they count as doubles.
+  // The compiler folds constant expressions with this function. Their operands are the script's numbers, so they must be doubles.
   lobject.luaO_arith = (...operation) => {
     isCounting = false;
     luaO_arith(...operation);
@@ -78,7 +79,7 @@ const removeIntegers = async (): Promise<void> => {
 };
 
 const changeNumbers = async (): Promise<void> => {
-  // The settings need it, and it them: only in this order both are whole.
+  // `defs` and `luaconf` import each other, and both initialize fully only in this order.
   const { default: defs } = await import('fengari/src/defs.js');
   defs.constant_types.LUA_TNUMINT = defs.constant_types.LUA_TNUMFLT;
   const { default: luaconf } = await import('fengari/src/luaconf.js');
@@ -90,21 +91,21 @@ const changeNumbers = async (): Promise<void> => {
 const limitStrings = async (): Promise<void> => {
   const { default: lstring } = await import('fengari/src/lstring.js');
   const { luaS_bless } = lstring;
-  // No arrow function: the interpreter calls it with `new`, too.
+  // This cannot be an arrow function, because the interpreter also calls it with `new`.
   lstring.luaS_bless = function (L, bytes) {
     stringBudget.take(L, bytes.length);
     return luaS_bless(L, bytes);
   };
-  // The compiler reads names into a buffer that it uses again. Of other strings nobody changes the bytes, so they need no copy.
+  // The compiler reads names into a buffer that it reuses. The bytes of other strings never change, so they need no copy.
   lstring.luaS_new = function (L, bytes) {
     return lstring.luaS_bless(L, isCompiling ? new Uint8Array(bytes) : bytes);
   };
-  // A table finds its values by this text, and strings are ordered by it. Made byte by byte it took most of the time of a script.
+  // Tables look up and order strings by this text. The original builds it byte by byte, which took most of a script's time.
   lstring.luaS_hash = (bytes) => `|${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')}`;
   lstring.luaS_hashlongstr = (string) => (string.hash ??= lstring.luaS_hash(string.realstring));
 };
 
-/** Functions such as `string.rep` and `string.gsub` gather what they return in a buffer. No hook is called while they run, so the buffer has the limit. */
+/** Functions such as `string.rep` and `string.gsub` build their result in a buffer, with no hook running. So the buffer checks limits. */
 const limitBuffers = async (): Promise<void> => {
   const { default: lauxlib } = await import('fengari/src/lauxlib.js');
   const { luaL_buffinitsize, luaL_addlstring, luaL_addstring, luaL_addvalue, luaL_addchar } = lauxlib;

@@ -3,11 +3,11 @@ import { numberText } from './number-text.js';
 import { JSON_NULL, LuaError, LuaTable, type LuaValue } from './lua-value.js';
 import type { NativeLibrary } from './lua-state.js';
 
-/** A list may have so many holes in it for each item, and any if it is short. */
+/** A list's highest index may be SPARSE_RATIO times its number of items, or any index up to SPARSE_SAFE. */
 const SPARSE_RATIO = 2;
 const SPARSE_SAFE = 10;
 
-/** The highest index of a list; −1: it is none. @throws LuaError */
+/** Returns the highest index of a list, or −1 if the table is not a list. @throws LuaError */
 const listLength = ({ entries }: LuaTable): number => {
   let highest = 0;
   for (const [key] of entries) {
@@ -20,7 +20,7 @@ const listLength = ({ entries }: LuaTable): number => {
   return highest;
 };
 
-/** Text is bytes, of which latin1 keeps each. */
+/** Lua strings are bytes, so `text` is latin1, which preserves each of them. */
 const quoted = (text: string): string =>
   JSON.stringify(text)
     .replaceAll('/', String.raw`\/`)
@@ -71,7 +71,7 @@ export const jsonLibrary: NativeLibrary = {
       throw new LuaError("bad argument #1 to 'decode' (string expected)");
     }
     const text = Buffer.isBuffer(given) ? given : Buffer.from(numberText(given));
-    // Bytes that are no text come back as they are, too.
+    // latin1 preserves bytes that are not valid UTF-8.
     const encoding = isUtf8(text) ? 'utf8' : 'latin1';
     let parsed: unknown;
     try {

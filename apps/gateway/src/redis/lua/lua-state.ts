@@ -9,18 +9,18 @@ import { stringBudget } from './string-budget.js';
 export type NativeFunction = (args: readonly LuaValue[]) => readonly LuaValue[];
 export type NativeLibrary = Readonly<Record<string, NativeFunction | LuaValue>>;
 
-/** A script has so long, and then no effect. */
+/** A script that runs longer is stopped and has no effect. */
 const SCRIPT_MS_MAX = 100;
-/** Instructions between two looks at the clock. */
+/** Instructions between two checks of the clock. */
 const LOOK_EVERY = 1000;
 /** Compiled scripts that are kept. */
 const COMPILED_MAX = 1000;
-/** Places on the stack that are kept for the next script. */
+/** Stack slots that are kept for the next script. */
 const STACK_KEPT = 256;
-/** From here on a search might take longer than a script has: the length of the text to the power of the pattern's repetitions. */
+/** A pattern search above this cost runs under the watchdog. The cost is the text's length to the power of the pattern's repetitions. */
 const SEARCH_STEPS_WATCHED = 1_000_000;
 
-/** Why a script has no effect, whatever it did before. */
+/** The script was stopped, and all its changes are discarded. */
 export class ScriptStopped extends Error {}
 
 export interface ScriptError {
@@ -28,20 +28,20 @@ export interface ScriptError {
   readonly error: LuaValue;
 }
 
-/** Whether a script begins with a line that names its language, which is no Lua. */
+/** Whether a script begins with a `#!` line, which is not Lua. */
 export const hasShebang = (source: Buffer): boolean => source.subarray(0, 2).equals(SHEBANG) && source.includes('\n');
 const SHEBANG = Buffer.from('#!');
 
 /** The interpreter with the libraries of Redis. Scripts run one after the other, and leave nothing in it but their compiled form. */
 export class LuaState {
   private L!: LuaThread;
-  /** Functions by the digest of their text, the one used last at the end. */
+  /** Registry references of compiled scripts by digest, least recently used first. */
   private readonly compiled = new Map<string, number>();
   private setArguments = 0;
   private endsMs = 0;
   private processorEndsMs = 0;
   private stopped: Error | null = null;
-  /** A search is running that the watchdog ends if it takes too long. */
+  /** Whether a pattern search is running under the watchdog. */
   isWatched = false;
 
   constructor(private readonly libraries: Readonly<Record<string, NativeLibrary>>) {
@@ -75,7 +75,7 @@ export class LuaState {
     fengari.lua.lua_setfield(L, -2, Buffer.from('libraries'));
     if (fengari.lua.lua_pcall(L, 1, 2, 0) !== fengari.lua.LUA_OK) throw new Error(`prelude: ${this.text(-1)}`);
     this.setArguments = fengari.lauxlib.luaL_ref(L, fengari.lua.LUA_REGISTRYINDEX);
-    // Functions that are loaded from now on have this as their globals.
+    // Functions that are loaded from now on get the prelude's environment as their globals.
     fengari.lua.lua_rawseti(L, fengari.lua.LUA_REGISTRYINDEX, fengari.lua.LUA_RIDX_GLOBALS);
   }
 
@@ -104,14 +104,14 @@ export class LuaState {
     });
   }
 
-  /** An error of `redis.call` says where it was raised. */
+  /** Adds the script's current line to an error of `redis.call`. */
   private located(error: LuaTable): LuaTable {
     fengari.lauxlib.luaL_where(this.L, 1);
     const [, line = '0'] = /:(\d+):/.exec(this.text(-1)) ?? [];
     return new LuaTable([...error.entries, ...LuaTable.record({ line: Buffer.from(line) }).entries]);
   }
 
-  /** Ends the script, which then has no effect. A `pcall` cannot go on either: each instruction that follows raises the error again. */
+  /** Stops the script, which then has no effect. `pcall` cannot catch this, because every later instruction raises the error again. */
   private stop(reason: Error): never {
     this.stopped ??= reason;
     fengari.lua.lua_sethook(this.L, () => this.raise(), fengari.lua.LUA_MASKCOUNT, 1);
@@ -124,12 +124,12 @@ export class LuaState {
   }
 
   private visits = 0;
-  /** For what takes long without an instruction. */
+  /** Checks the time during native work, which runs no Lua instructions. */
   private readonly look = (): void => {
     if (++this.visits % LOOK_EVERY === 0) this.checkTime();
   };
 
-  /** The script has had its time, and the processor's, too: where others have it, a script is not to blame. */
+  /** The limit must be exceeded in both wall time and CPU time, so that a busy machine does not stop a script. */
   private readonly isOver = (): boolean => performance.now() > this.endsMs && processorMs() > this.processorEndsMs;
 
   private checkTime(): void {
@@ -145,7 +145,7 @@ export class LuaState {
       return;
     }
     const { L } = this;
-    // Compiled functions of other versions are no text, and could do anything.
+    // Precompiled bytecode is rejected, because it could do anything.
     if (source[0] === 0x1b) throw new LuaError('user_script: a script is text');
     const text = hasShebang(source) ? source.subarray(source.indexOf('\n')) : source;
     if (compileText(L, text, '@user_script') !== fengari.lua.LUA_OK) {
@@ -161,8 +161,8 @@ export class LuaState {
   }
 
   /**
-   * Runs a script and returns its value, or the error that it ended with. Changes that it made before an error stay.
-   * @throws ScriptStopped, or what a native function threw: then nothing that it did may have an effect
+   * Runs a script and returns its value or its error. Changes made before an error stay.
+   * @throws ScriptStopped, or a native function's error: then all of the script's changes must be discarded
    */
   run(digest: string, source: Buffer, keys: readonly Buffer[], args: readonly Buffer[]): LuaValue | ScriptError {
     this.compile(digest, source);
@@ -187,12 +187,12 @@ export class LuaState {
     const stopped = this.stopped as Error | null;
     if (stopped !== null) {
       fengari.lua.lua_settop(L, 0);
-      // Its memory may be held by what it has left behind.
+      // The state is replaced, because the script's leftovers may hold much memory.
       if (stopped instanceof ScriptStopped) this.open();
       throw stopped;
     }
     if (status < 0) {
-      // The interpreter itself has failed, as it does where calls are nested too deeply for it.
+      // The interpreter itself has failed, for example because calls were nested too deeply.
       this.open();
       throw new ScriptStopped('ERR the script needs more memory than it may have');
     }
@@ -218,7 +218,7 @@ export class LuaState {
     stack.fill(undefined, top);
   }
 
-  /** A search within a text is a single instruction, and may take for ever. Where that is possible, a watchdog ends it. */
+  /** A pattern search is a single instruction and may take exponential time. A watchdog ends one that could. */
   private search(L: LuaThread): number {
     const args = fengari.lua.lua_gettop(L) - 1;
     const [text, pattern] = [2, 3].map((at) =>
@@ -264,11 +264,11 @@ const processorMs = (): number => {
 const TOO_LONG = `ERR the script ran for longer than ${SCRIPT_MS_MAX} ms and was stopped; it has had no effect`;
 const TOO_LARGE = 'ERR the script made strings of more than 64 MiB and was stopped; it has had no effect';
 
-/** Node ends what runs within a `vm.Script` after a time, and nothing else. */
+/** Node can interrupt running code only through the timeout of a `vm.Script`. */
 const watchdog = { run: (): void => undefined };
 const WATCHED = { script: new vm.Script('watchdog.run()'), context: vm.createContext({ watchdog }) };
 
-/** A number from 0 to below 1, and the seed of the next one. */
+/** Returns a random number in [0, 1), and the next seed. */
 const drawn = (seed: number): readonly number[] => {
   let state = (Math.trunc(seed) + 0x6d2b79f5) >>> 0;
   const next = state;

@@ -1,7 +1,7 @@
 import type { LuaThread } from 'fengari';
 import { fengari } from './interpreter.js';
 
-/** A value of a script outside of its interpreter. Strings are bytes that nobody writes to; null is nil. */
+/** A Lua value outside the interpreter. Strings are buffers that must not be modified, and null is nil. */
 export type LuaValue = null | boolean | number | Buffer | LuaTable | typeof JSON_NULL;
 
 /** `cjson.null`: unlike nil it can be in a table. */
@@ -23,7 +23,7 @@ export class LuaTable {
     return this.entries.find(([key]) => Buffer.isBuffer(key) && key.toString('latin1') === name)?.[1] ?? null;
   }
 
-  /** Items 1, 2, … up to the first that is not there. */
+  /** The items 1, 2, … up to the first missing index. */
   get items(): LuaValue[] {
     const byNumber = new Map(this.entries);
     const items: LuaValue[] = [];
@@ -41,7 +41,7 @@ export class LuaError extends Error {
 
 const DEPTH_MAX = 1000;
 
-/** `visit` is called for each value within a table: there may be far more of them than a script has made. */
+/** `visit` is called for each value in a table. Shared tables can make these far more than the script has created. */
 export const readValue = (L: LuaThread, at: number, visit: () => void, depth = 0): LuaValue => {
   const { lua } = fengari;
   switch (lua.lua_type(L, at)) {
@@ -62,7 +62,7 @@ export const readValue = (L: LuaThread, at: number, visit: () => void, depth = 0
       lua.lua_pushnil(L);
       while (lua.lua_next(L, -2) !== 0) {
         visit();
-        // A number stays one: reading it as a string would change the key.
+        // A numeric key is read as a number, because reading it as a string would change it in place.
         entries.push([readValue(L, -2, visit, depth + 1), readValue(L, -1, visit, depth + 1)]);
         lua.lua_pop(L, 1);
       }

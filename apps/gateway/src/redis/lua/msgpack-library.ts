@@ -2,14 +2,14 @@ import { ByteWriter } from '#kernel';
 import { JSON_NULL, LuaError, LuaTable, type LuaValue } from './lua-value.js';
 import type { NativeLibrary } from './lua-state.js';
 
-/** Tables that are deeper within others are packed as nil. */
+/** Tables nested deeper than this are packed as nil. */
 const DEPTH_MAX = 16;
 
 const TEXT = { few: 0xa0, fewMax: 31, sized: 0xd9, sizeMin: 0 };
 const LIST = { few: 0x90, fewMax: 15, sized: 0xdb, sizeMin: 1 };
 const MAP = { few: 0x80, fewMax: 15, sized: 0xdd, sizeMin: 1 };
 
-/** A whole number in 1, 2, 4 or 8 bytes, as many as it needs. In front of it is `type`, which counts up with the size. */
+/** Encodes an integer in 1, 2, 4 or 8 bytes, after a type byte that is `type` plus 0, 1, 2 or 3. */
 const sized = (type: number, value: number, sizeMin = 0): Buffer => {
   const fits = (size: number): boolean =>
     value < 0 ? value >= -(2 ** (8 * 2 ** size - 1)) : value < 2 ** (8 * 2 ** size);
@@ -60,7 +60,7 @@ class Unpacker {
     public at: number,
   ) {}
 
-  /** Takes so many bytes and says where they begin. @throws LuaError */
+  /** Consumes `length` bytes and returns their start. @throws LuaError */
   private take(length: number): number {
     const start = this.at;
     if (start + length > this.bytes.length) throw new LuaError('Missing bytes in input.');

@@ -2,7 +2,7 @@ const DIGITS = 14;
 
 const withoutZeros = (text: string): string => (text.includes('.') ? text.replace(/\.?0+$/, '') : text);
 
-/** A number of a script as text, which is as C prints it with `%.14g`. */
+/** Formats a number as C's `%.14g` does. */
 export const numberText = (value: number): string => {
   if (Number.isInteger(value) && Math.abs(value) < 1e14) return Object.is(value, -0) ? '-0' : String(value);
   if (Number.isNaN(value)) return '-nan';

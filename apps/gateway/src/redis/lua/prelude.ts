@@ -1,6 +1,6 @@
 /**
- * The parts of Lua 5.1 that 5.3 lacks, and the tables that scripts find. Scripts share one state, so nothing that they reach by these names can be changed: each
- * library is behind an empty table that only answers reads. `...`: functions that are written in TypeScript.
+ * Lua code that adds the parts of 5.1 that 5.3 lacks and builds the scripts' globals. Scripts share one state, so each library is wrapped
+ * in a read-only proxy table. The chunk's argument `...` holds the functions that are written in TypeScript.
  */
 export const PRELUDE = `
 local native = ...

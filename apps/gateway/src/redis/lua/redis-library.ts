@@ -3,14 +3,14 @@ import { doubleText, type Reply } from '../resp-writer.js';
 import type { NativeLibrary } from './lua-state.js';
 import { LuaError, LuaTable, type LuaValue } from './lua-value.js';
 
-/** Carries out what a script asks for, and answers as a client is answered. */
+/** Runs a command of a script, and returns the reply that a client would get. */
 export type CallCommand = (args: readonly Buffer[]) => Reply;
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 
 const errorTable = (message: string): LuaTable => LuaTable.record({ err: bytes(message) });
 
-/** The value that a script gets for a reply, which has the form of version 2 of the protocol. */
+/** Converts a reply to the Lua value of its RESP2 form. */
 const valueOf = (reply: Reply): LuaValue => {
   switch (reply.tag) {
     case 'none':
@@ -64,7 +64,7 @@ export const replyOfValue = (value: LuaValue): Reply => {
   return { tag: 'list', value: value.items.map(replyOfValue) };
 };
 
-/** Numbers as C prints them with `%.17g`, where that is how they are written elsewhere, too. */
+/** Converts a script's value to an argument. Integers are written in full, other numbers like C's `%.17g`. */
 const argumentOf = (value: LuaValue): Buffer => {
   if (Buffer.isBuffer(value)) return value;
   if (typeof value === 'number') return bytes(Number.isInteger(value) ? BigInt(value).toString() : longText(value));
@@ -83,7 +83,7 @@ const withCode = (message: string): string => {
   return text.includes(' ') ? text : `ERR ${text}`;
 };
 
-/** `redis`, without what concerns replication, which a script has no part in here. */
+/** The `redis` library. Its replication functions have no effect here. */
 export const redisLibrary = (call: CallCommand): NativeLibrary => {
   const reply = (name: string, args: readonly LuaValue[]): LuaValue => {
     if (args.length === 0) {

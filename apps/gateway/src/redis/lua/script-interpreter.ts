@@ -13,7 +13,6 @@ export interface Script {
   readonly source: Buffer;
 }
 
-/** Runs the text of scripts. */
 export type Interpreter = Pick<ScriptInterpreter, 'isWatched' | 'check' | 'run'>;
 
 const WARM_UP_RUNS = 20;
@@ -36,7 +35,7 @@ export class ScriptInterpreter {
     return interpreter;
   }
 
-  /** Until Node has compiled the interpreter, scripts take ten times as long, and might be stopped for it. */
+  /** Until V8 has optimized the interpreter, scripts take ten times as long and might exceed their time limit. */
   private warmUp(): void {
     const none = (): Reply => ({ tag: 'none' });
     for (let i = 0; i < WARM_UP_RUNS; i++) this.run({ digest: '', source: WARM_UP }, [], [], none);
@@ -52,12 +51,12 @@ export class ScriptInterpreter {
     os: { clock: () => [performance.now() / 1000] },
   });
 
-  /** The watchdog may end the running script at any moment. */
+  /** Whether the watchdog may end the running script at any moment. */
   get isWatched(): boolean {
     return this.state.isWatched;
   }
 
-  /** Whether it is Lua; if not, the error that says why. */
+  /** Compiles the script. Returns the error reply if it is not valid Lua, else null. */
   check({ digest, source }: Script): Reply | null {
     try {
       this.state.compile(digest, source);
@@ -68,7 +67,7 @@ export class ScriptInterpreter {
     }
   }
 
-  /** @throws ScriptStopped, or what `call` threw: then nothing that the script did may have an effect */
+  /** @throws ScriptStopped, or an error of `call`: then all of the script's changes must be discarded */
   run(script: Script, keys: readonly Buffer[], args: readonly Buffer[], call: CallCommand): Reply {
     const wrong = this.check(script);
     if (wrong !== null) return wrong;
@@ -79,7 +78,7 @@ export class ScriptInterpreter {
   }
 }
 
-/** With the script and the line, as Redis has it. */
+/** Formats an error with the script's digest and line, as Redis does. */
 const errorText = (error: LuaValue, digest: string): string => {
   if (error instanceof LuaTable) {
     const message = error.get('err');

@@ -1,6 +1,6 @@
 import type { LuaThread } from 'fengari';
 
-/** Bytes of all strings that one script makes. */
+/** The most bytes of all strings that one script creates. */
 const STRING_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The bytes of strings that the running script may still make. Scripts run one after the other, so they share one budget. */
@@ -22,12 +22,12 @@ class StringBudget {
     this.isOver = () => false;
   }
 
-  /** For a string that is about to be made. */
+  /** Checks that a string of this size may be created. */
   check(L: LuaThread, bytes: number): void {
     if (bytes > this.bytesLeft) this.exceeded(L);
   }
 
-  /** For a string that grows byte by byte. */
+  /** Checks the size and the time limit while a string grows byte by byte. */
   look(L: LuaThread, bytes: number): void {
     if (bytes > this.bytesLeft || this.isOver()) this.exceeded(L);
   }

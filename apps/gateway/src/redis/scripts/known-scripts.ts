@@ -4,7 +4,7 @@ import type { Script } from '../lua/script-interpreter.js';
 const SCRIPTS_MAX = 10_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 
-/** Scripts by their digests, so that clients need not send them each time. Kept in memory, as in a Redis: clients send one again when it is not known. */
+/** The script cache, by digest. As in Redis, it is in memory only, and clients resend a script that it does not have. */
 export class KnownScripts {
   private readonly scripts = new Map<string, Script>();
   private bytes = 0;
@@ -13,7 +13,7 @@ export class KnownScripts {
     const digest = createHash('sha1').update(text).digest('hex');
     const known = this.find(digest);
     if (known !== undefined) return known;
-    // Arguments are parts of what was read from the socket.
+    // The text is copied, because an argument is a slice of the socket's buffer.
     const script = { digest, source: Buffer.from(text) };
     this.scripts.set(digest, script);
     this.bytes += text.length;
@@ -25,7 +25,7 @@ export class KnownScripts {
     return script;
   }
 
-  /** One that is used is forgotten last. */
+  /** A lookup marks the script as recently used. */
   find(digest: string): Script | undefined {
     const script = this.scripts.get(digest);
     if (script === undefined) return undefined;

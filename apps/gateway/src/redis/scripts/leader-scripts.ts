@@ -16,13 +16,13 @@ export interface SentScripts {
   readonly watched: readonly WatchedKey[];
 }
 
-/** Where the entries of a script lie. */
+/** The view and partition of a script's entries. */
 export interface ScriptTarget {
   readonly view: string;
   readonly partition: number;
 }
 
-/** Sends scripts to the node that leads their partition, and runs those that others send. */
+/** Forwards scripts to the leader of their partition, and runs those that other nodes forward. */
 export class LeaderScripts {
   constructor(private readonly server: RedisServer) {
     const { localNode } = server.services.scriptPorts;
@@ -30,7 +30,7 @@ export class LeaderScripts {
       localNode.scriptRunner = { run: async (request) => ({ reply: await this.answer(request) }) };
   }
 
-  /** Null: they are to run here, because this node leads, or the leader runs none. */
+  /** Returns null if the scripts must run here, because this node leads, no leader is known, or the leader rejected them. */
   async send(sent: SentScripts, target: ScriptTarget, session: RedisSession): Promise<Reply | null> {
     const { calls, localNode } = this.server.services.scriptPorts;
     const { node } = this.server.services.topics.leaderOf({ topic: target.view, partition: target.partition });
@@ -48,7 +48,7 @@ export class LeaderScripts {
     }
   }
 
-  /** The script itself instead of its digest. */
+  /** Turns EVALSHA into EVAL with the script's text. */
   private withText([name, digest, ...args]: readonly Buffer[]): readonly Buffer[] {
     const command = name.toString('latin1').toLowerCase();
     if (!command.startsWith('evalsha')) return [name, digest, ...args];

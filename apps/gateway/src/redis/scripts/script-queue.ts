@@ -10,11 +10,11 @@ import { AskedOutside, ScriptedCommands, type ScriptPlace } from './scripted-com
 
 /** A script with its arguments, or a transaction that has scripts. */
 export interface ScriptJob {
-  /** One after the other, from the first one each time that something was missing. @throws ScriptStopped · MissingCopy · AskedOutside */
+  /** The steps run in order, and restart from the first whenever data was missing. @throws ScriptStopped · MissingCopy · AskedOutside */
   readonly steps: readonly ((commands: ScriptedCommands) => Reply)[];
-  /** Makes the reply of those to the steps. */
+  /** Builds the job's reply from the replies of its steps. */
   readonly combine: (replies: readonly Reply[]) => Reply;
-  /** The reply if the steps are not to be taken; null: they are to be taken. @throws MissingCopy */
+  /** Returns a reply that replaces the steps, or null if they should run. @throws MissingCopy */
   readonly reject?: (commands: ScriptedCommands) => Reply | null;
 }
 
@@ -24,19 +24,19 @@ interface Waiting extends ScriptPlace {
 }
 
 /**
- * Scripts that run together, and for how long the next of them may begin. To write their batch takes as long however many they are, on a busy machine some 50 ms;
- * the longer they run, the more often others change their entries meanwhile.
+ * The most scripts in one group, and the time within which they must start. Appending a group takes the same time whatever its size, about
+ * 50 ms on a busy machine. But the longer a group runs, the more likely other clients change its entries.
  */
 const TOGETHER_MAX = 256;
 const TOGETHER_MS = 100;
 const TOGETHER_MS_AFTER_CONFLICT = 10;
-/** After so long everything else on this node has its turn. */
+/** Scripts yield to the event loop after this time. */
 const TURN_MS = 10;
 const WAITING_MAX = 100_000;
-/** Entries were written meanwhile by somebody who does not wait for this queue. */
+/** The most attempts of a group whose entries are changed by writers outside this queue. */
 const CONFLICTS_MAX = 20;
 const PAUSE_MS_MAX = 10;
-/** Entries that one script may look at, as it comes to them one after the other. */
+/** The most restarts of one script. Each entry that it has to fetch causes one. */
 const RESTARTS_MAX = 10_000;
 
 const BUSY = 'BUSY the entries of the script were changed by others again and again; it has had no effect';
@@ -52,7 +52,7 @@ const BUSY = 'BUSY the entries of the script were changed by others again and ag
 export class ScriptQueue {
   private readonly waiting: Waiting[] = [];
   private isRunning = false;
-  /** Time by the monotonic clock after which everything else on this node has its turn. */
+  /** The monotonic time at which the scripts next yield to the event loop. */
   private turnEndsMs = 0;
 
   constructor(
@@ -73,7 +73,7 @@ export class ScriptQueue {
 
   private async work(): Promise<void> {
     this.isRunning = true;
-    // All that this turn brings runs together.
+    // The wait lets scripts that are submitted together form one group.
     await Promise.resolve();
     while (this.waiting.length > 0) {
       const [{ user, database }] = this.waiting;
@@ -92,7 +92,7 @@ export class ScriptQueue {
     this.isRunning = false;
   }
 
-  /** Replies to the first of them, or to all. @throws (rejects) TidelineError */
+  /** Returns the replies to a prefix of the group, which may be all of it. @throws (rejects) TidelineError */
   private async runTogether(group: readonly Waiting[]): Promise<readonly Reply[]> {
     const { reads } = this.server.services;
     for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
@@ -143,7 +143,7 @@ export class ScriptQueue {
     return errorReply(`ERR the script asks for more than ${RESTARTS_MAX} entries`);
   }
 
-  /** One after the other: a transaction may have thousands of scripts, and the node has to answer meanwhile. */
+  /** Yields between steps, because a transaction may have thousands of scripts and the node must stay responsive. */
   private async takeSteps({ steps }: ScriptJob, commands: ScriptedCommands): Promise<readonly Reply[]> {
     const replies: Reply[] = [];
     const { clock, scheduler } = this.server.services.time;
@@ -157,7 +157,7 @@ export class ScriptQueue {
     return replies;
   }
 
-  /** Where the view is in this process. What is being watched may be ended at any moment, and so must not work on the view. */
+  /** Copies entries synchronously from a local view. Code under the watchdog may be aborted at any point, so it must not touch the view. */
   private copyNow(keys: readonly Buffer[], copies: EntryCopies, at: ReadPoint): boolean {
     const { view, partition } = this;
     const copied = this.interpreter.isWatched
@@ -184,7 +184,7 @@ export class ScriptQueue {
     return copies.hasVersionsOf(now);
   }
 
-  /** False: an entry has changed since it was copied, and nothing has had an effect. @throws (rejects) TidelineError */
+  /** Appends the changes. Returns false, with no effect, if an entry has changed since it was copied. @throws (rejects) TidelineError */
   private async takesEffect({ user }: Waiting, copies: EntryCopies): Promise<boolean> {
     const { services } = this.server;
     const records = copies.records();

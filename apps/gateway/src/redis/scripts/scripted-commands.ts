@@ -10,7 +10,7 @@ import { RedisSession } from '../redis-session.js';
 import type { Reply } from '../resp-writer.js';
 import type { ScriptJob } from './script-queue.js';
 
-/** A command that only the view as a whole can answer: it is asked outside of the script, which then starts again. */
+/** Thrown for a command that needs the whole view. The command runs outside the script, which then restarts with the answer. */
 export class AskedOutside extends Error {
   constructor(
     readonly question: string,
@@ -23,7 +23,7 @@ export class AskedOutside extends Error {
 /** Commands that `redis.call` has beside those on entries. */
 const ALLOWED = new Set(['ping', 'echo', 'time', 'publish', 'spublish', 'keys', 'scan', 'dbsize', 'randomkey', 'role']);
 
-/** Stands for the client where a command has none. */
+/** A stub client for sessions without a connection. */
 export const NOBODY = {
   remoteAddress: '',
   localAddress: '',
@@ -36,12 +36,11 @@ export const NOBODY = {
 
 export interface ScriptPlace {
   readonly user: User;
-  /** Number of the database. */
   readonly database: number;
   readonly partition: number;
 }
 
-/** Where commands believe to be. They are planned as within MULTI, where nothing waits. */
+/** Creates the session for a script's commands. They are planned as within MULTI, so none blocks. */
 export const scriptSession = (server: RedisServer, { user, database, partition }: ScriptPlace): RedisSession => {
   const session = new RedisSession(0, server, NOBODY);
   session.become(user);
@@ -53,7 +52,7 @@ export const scriptSession = (server: RedisServer, { user, database, partition }
 /** Carries out commands on copies of entries, in the name of a user. */
 export class ScriptedCommands {
   private readonly session: RedisSession;
-  /** To be published when the writes are in the log. */
+  /** Messages to publish once the writes are in the log. */
   private published: (() => void)[] = [];
   private readonly answers = new Map<string, Reply>();
 
@@ -127,7 +126,7 @@ export class ScriptedCommands {
     return answer;
   }
 
-  /** Within another one. @throws as its steps */
+  /** Runs a job nested in another one. @throws as its steps */
   runJob({ steps, combine }: ScriptJob): Reply {
     return combine(steps.map((step) => step(this)));
   }
@@ -152,7 +151,7 @@ export class ScriptedCommands {
     );
   }
 
-  /** Also for keys that the script has not named before: one in another partition could not be written in the same step. @throws RedisError `CROSSSLOT` */
+  /** Undeclared keys are checked, too, because a key in another partition cannot be written atomically. @throws RedisError `CROSSSLOT` */
   private checkPlace(keys: readonly Buffer[]): void {
     this.server.onePartition(keys, this.session, this.place.partition);
   }

@@ -12,7 +12,6 @@ import type { ScriptPlan } from './transaction-job.js';
 const loadLua = async (): Promise<Interpreter> =>
   (await import('../lua/script-interpreter.js')).ScriptInterpreter.load();
 
-/** The scripts of the clients of this gateway. */
 export class Scripts {
   readonly known = new KnownScripts();
   private interpreter: Promise<Interpreter> | null = null;
@@ -28,7 +27,7 @@ export class Scripts {
     this.leader = new LeaderScripts(server);
   }
 
-  /** Loaded when the first script comes. */
+  /** Loads the interpreter on first use. */
   load(): Promise<Interpreter> {
     this.interpreter ??= this.loadInterpreter();
     return this.interpreter;
@@ -38,7 +37,7 @@ export class Scripts {
     return this.run(job, keys, { commands: [sent], isTransaction: false, watched: [] }, session);
   }
 
-  /** `keys`: those that are known before it runs. `sent`: how another node is asked; null: it is a matter of this one. Never rejects. */
+  /** Runs a job and never rejects. `keys` are its declared keys. `sent` is its form for the leader, or null if it must run here. */
   async run(job: ScriptJob, keys: readonly Buffer[], sent: SentScripts | null, session: RedisSession): Promise<Reply> {
     try {
       this.server.services.level.assert(LEVEL_OF.scripts, 'scripts');

@@ -5,10 +5,10 @@ import type { ScriptJob } from './script-queue.js';
 
 export type ScriptPlan = Extract<Plan, { readonly does: 'script' }>;
 
-/** A watched entry has changed: no command was carried out. */
+/** The reply to EXEC if a watched entry has changed, so that no command ran. */
 export const CHANGED: Reply = { tag: 'no-list' };
 
-/** Commands and scripts on copies of entries, each on what the ones before have left. Nothing is written if a watched entry has changed. */
+/** Builds a job that runs commands and scripts in order, on copies of entries. It writes nothing if a watched entry has changed. */
 export const transactionJob = (
   plans: readonly (EntryPlan | ScriptPlan)[],
   watched: readonly Pick<WatchedKey, 'key' | 'version'>[],
