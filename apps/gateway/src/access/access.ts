@@ -1,11 +1,10 @@
-import { hash, randomBytes } from 'node:crypto';
-import { AccessRules, tokenHash, verifierOf, verifies, type KnownUser, type PasswordVerifier } from '#access';
+import { createHmac, hash, randomBytes } from 'node:crypto';
+import { AccessRules, isEqual, tokenHash, verifierOf, verifies, type KnownUser, type PasswordVerifier } from '#access';
 import { ClusterMetadata } from '#cluster';
 import type { ClusterAdmin } from '#command-log';
 import { TidelineError, ConcurrencyLimit } from '#kernel';
 import type { Subscription } from 'rxjs';
 import type { GatewayTime } from '../service/gateway-options.js';
-import { credentialOfCookie, loginCookie } from './login-cookie.js';
 import { PasswordAttempts } from './password-attempts.js';
 import type { TokenIssuer } from './token-issuer.js';
 import { Account, type ClosedReason, type Door, type Rejection, type RejectionReport, type User } from './user.js';
@@ -66,13 +65,13 @@ export class Access {
   /** Accounts by the digest of the credentials that a client presented. */
   private readonly verified = new Map<string, Account>();
   /** Accounts of users that other nodes have identified, by name. */
-  private readonly ofNodes = new Map<string, Account>();
-  private readonly looking = new Map<string, Promise<Account | null>>();
+  private readonly nodeAccounts = new Map<string, Account>();
+  private readonly passwordChecks = new Map<string, Promise<Account | null>>();
   private readonly digestKey = randomBytes(16).toString('hex');
   private readonly attempts: PasswordAttempts;
   private readonly derivations = new ConcurrencyLimit(DERIVATIONS_MAX);
-  private readonly anybody: Account;
-  private readonly following: Subscription | null;
+  private readonly guestAccount: Account;
+  private readonly metadataSubscription: Subscription | null;
   private readonly waiting = new Set<() => void>();
   /** Whether all metadata that was committed at startup has been applied. */
   private caughtUp = false;
@@ -80,17 +79,17 @@ export class Access {
   /** Called whenever a token authenticates a client. */
   tokenUsed: (name: string, hash: string) => void = () => undefined;
   /** A dummy verifier, so that an unknown name takes as long to reject as a known one. */
-  private readonly nobodys = verifierOf(randomBytes(16).toString('hex'));
+  private readonly dummyVerifier = verifierOf(randomBytes(16).toString('hex'));
 
   constructor(private readonly options: AccessOptions) {
     this.attempts = new PasswordAttempts(options.time);
     const { cluster, refused } = options;
-    this.anybody = new Account('', null, refused, STARTING);
+    this.guestAccount = new Account('', null, refused, STARTING);
     if (cluster === null) {
       this.caughtUp = true;
       this.changed();
     }
-    this.following =
+    this.metadataSubscription =
       cluster?.metadata.subscribe({
         next: ({ batches, nextOffset, commitOffset, release }) => {
           this.metadata.apply(batches);
@@ -118,7 +117,7 @@ export class Access {
 
   /** Returns the anonymous user, who has all rights or none. */
   guest(door: Door): User {
-    return this.anybody.by(door);
+    return this.guestAccount.by(door);
   }
 
   /** Returns a user whom another node has authenticated. @throws TidelineError `unauthorized` if the cluster has no such user */
@@ -126,8 +125,9 @@ export class Access {
     if (name === '') return this.guest(door);
     const rules = this.users.get(name)?.rules;
     if (rules === undefined) throw new TidelineError('unauthorized', `there is no user ${name}`);
-    let account = this.ofNodes.get(name);
-    if (account?.rules !== rules) this.ofNodes.set(name, (account = new Account(name, rules, this.options.refused)));
+    let account = this.nodeAccounts.get(name);
+    if (account?.rules !== rules)
+      this.nodeAccounts.set(name, (account = new Account(name, rules, this.options.refused)));
     return account.by(door);
   }
 
@@ -179,7 +179,7 @@ export class Access {
       .catch((error: TidelineError) => {
         throw error.code === 'unauthorized' ? reject('wrong-credentials', error) : error;
       });
-    const account = given ?? (await this.own(credentials, visitor, reject));
+    const account = given ?? (await this.checkOwnUser(credentials, visitor, reject));
     if (account === null) {
       throw reject('wrong-credentials', new TidelineError('unauthorized', 'the name or the password is wrong'));
     }
@@ -209,13 +209,13 @@ export class Access {
 
   close(): void {
     this.closed = true;
-    this.following?.unsubscribe();
+    this.metadataSubscription?.unsubscribe();
     this.options.issuer?.close();
     for (const check of this.waiting) check();
   }
 
   /** Checks a password of one of the cluster's own users. Returns null if the name or the password is wrong. */
-  private async own(
+  private async checkOwnUser(
     credentials: Credentials,
     visitor: Visitor,
     reject: (reason: Rejection, error: TidelineError) => TidelineError,
@@ -223,7 +223,7 @@ export class Access {
     // At the first start, the user of the admin password file takes a moment to be created.
     const { usersRequired, issuer } = this.options;
     if (usersRequired && !issuer) await this.until(() => this.users.size > 0, 'there are no users yet');
-    return this.lookAt(credentials, visitor).catch((error: TidelineError) => {
+    return this.checkPasswordOnce(credentials, visitor).catch((error: TidelineError) => {
       throw error.code === 'overloaded' ? reject('too-many-tries', error) : error;
     });
   }
@@ -236,7 +236,7 @@ export class Access {
     const verifier = this.users.get(name)?.record.passwords.at(-1);
     // An unknown name gets a stable fake salt, so that the client cannot tell that it is unknown.
     const salt = hash('sha256', `${this.digestKey}${name}`, 'buffer').subarray(0, SALT_BYTES).toString('base64');
-    return verifier ?? { ...(await this.nobodys), salt };
+    return verifier ?? { ...(await this.dummyVerifier), salt };
   }
 
   /** Completes a SCRAM login. @throws TidelineError `unauthorized` */
@@ -251,14 +251,14 @@ export class Access {
   }
 
   /** Concurrent requests with the same address and credentials share one check. */
-  private lookAt(credentials: Credentials, visitor: Visitor): Promise<Account | null> {
+  private checkPasswordOnce(credentials: Credentials, visitor: Visitor): Promise<Account | null> {
     const digest = `${visitor.address} ${this.digestOf(credentials)}`;
-    let looking = this.looking.get(digest);
-    if (looking === undefined) {
-      looking = this.withPassword(credentials, visitor).finally(() => this.looking.delete(digest));
-      this.looking.set(digest, looking);
+    let passwordCheck = this.passwordChecks.get(digest);
+    if (passwordCheck === undefined) {
+      passwordCheck = this.withPassword(credentials, visitor).finally(() => this.passwordChecks.delete(digest));
+      this.passwordChecks.set(digest, passwordCheck);
     }
-    return looking;
+    return passwordCheck;
   }
 
   private withToken({ name, secret }: Credentials): Account | null {
@@ -275,7 +275,7 @@ export class Access {
     await this.attempts.turn(name, address);
     const passwords = this.users.get(name)?.record.passwords ?? [];
     let right: string | null = null;
-    for (const verifier of passwords.length > 0 ? passwords : [await this.nobodys]) {
+    for (const verifier of passwords.length > 0 ? passwords : [await this.dummyVerifier]) {
       if (await this.derivations.take(() => verifies(verifier, secret))) right = verifier.storedKey;
     }
     this.attempts.ended(name, address, right !== null);
@@ -299,8 +299,8 @@ export class Access {
   }
 
   private changed(): void {
-    if (this.caughtUp) this.anybody.closed = CREDENTIALS_NEEDED;
-    this.anybody.change(this.isOpen ? AccessRules.everything : null);
+    if (this.caughtUp) this.guestAccount.closed = CREDENTIALS_NEEDED;
+    this.guestAccount.change(this.isOpen ? AccessRules.everything : null);
     for (const [credential, account] of this.accounts) {
       const rules = this.rulesOf(account.name, credential);
       if (rules === account.rules) continue;
@@ -323,3 +323,29 @@ const credentialsOf = (user: KnownUser | undefined): readonly string[] =>
   user === undefined
     ? []
     : [...user.record.passwords.map(({ storedKey }) => storedKey), ...user.record.tokens.map((token) => token.hash)];
+
+/**
+ * The login cookie replaces a browser's password, and is valid on every node:
+ *
+ *     NAME.EXPIRES.MAC     name in Base64url, ms since 1970, HMAC-SHA-256 of both
+ *
+ * The HMAC key is the stored hash of the password or token used at login, so revoking that credential ends the cookie.
+ */
+const macOf = (credential: string, name: string, expiresMs: number): string =>
+  createHmac('sha256', credential).update(`login ${name} ${expiresMs}`).digest('base64url');
+
+const loginCookie = (name: string, credential: string, expiresMs: number): string =>
+  `${Buffer.from(name).toString('base64url')}.${expiresMs}.${macOf(credential, name, expiresMs)}`;
+
+/** Returns the user and the credential that signed the cookie, or null if none did or the cookie has expired. */
+const credentialOfCookie = (
+  cookie: string,
+  credentialsOfName: (name: string) => readonly string[],
+  nowMs: number,
+): { readonly name: string; readonly credential: string } | null => {
+  const [, encoded, expires, mac] = /^([\w-]{1,128})\.(\d{1,15})\.([\w-]{1,64})$/.exec(cookie) ?? [];
+  if (mac === undefined || Number(expires) <= nowMs) return null;
+  const name = Buffer.from(encoded, 'base64url').toString();
+  const credential = credentialsOfName(name).find((each) => isEqual(macOf(each, name, Number(expires)), mac));
+  return credential === undefined ? null : { name, credential };
+};

@@ -31,7 +31,7 @@ class ProviderRejection extends Error {
 /** The keys of an OpenID Connect provider, found by OpenID Connect Discovery 1.0. */
 export class ProviderKeys {
   private keySet: KeySet | null = null;
-  private asking: Promise<KeySet> | null = null;
+  private fetching: Promise<KeySet> | null = null;
   /** The error of the last fetch, and the earliest time of the next one. */
   private failure: { readonly message: string; readonly untilMs: number } | null = null;
 
@@ -53,7 +53,7 @@ export class ProviderKeys {
         if (ageMs < PAUSE_MS) throw this.notReady('the key of this token is new', PAUSE_MS - ageMs);
       }
     }
-    const asked = await this.ask();
+    const asked = await this.fetchKeysOnce();
     try {
       return await asked.find(header, token);
     } catch (error) {
@@ -64,14 +64,14 @@ export class ProviderKeys {
   };
 
   /** Concurrent callers share one fetch. */
-  private ask(): Promise<KeySet> {
-    this.asking ??= this.askNow().finally(() => {
-      this.asking = null;
+  private fetchKeysOnce(): Promise<KeySet> {
+    this.fetching ??= this.fetchKeys().finally(() => {
+      this.fetching = null;
     });
-    return this.asking;
+    return this.fetching;
   }
 
-  private async askNow(): Promise<KeySet> {
+  private async fetchKeys(): Promise<KeySet> {
     const askedMs = this.clock.monotonicMs();
     if (this.failure !== null && askedMs < this.failure.untilMs)
       throw this.notReady(this.failure.message, this.failure.untilMs - askedMs);

@@ -110,8 +110,8 @@ export class TokenIssuer {
     const given = [claims[jwtClaim] ?? []].flat().map(String);
     // Some providers allow no spaces in these values, so a colon may stand for the space.
     const texts = given.map((text) => (text.includes(' ') ? text : text.replace(':', ' ')));
-    const sound = texts.filter((text) => typeof AccessRules.parse([text]) !== 'string');
-    const rules = AccessRules.parse(sound.length > 0 ? sound : texts);
+    const valid = texts.filter((text) => typeof AccessRules.parse([text]) !== 'string');
+    const rules = AccessRules.parse(valid.length > 0 ? valid : texts);
     if (typeof rules === 'string')
       throw new TidelineError('forbidden', `the claim ${jwtClaim} of the token: ${shown(rules)}`);
     return rules;

@@ -3,6 +3,7 @@ import {
   NO_NODE,
   NO_OFFSET,
   TidelineError,
+  isTidelineError,
   partitionOf,
   toTidelineError,
   type Clock,
@@ -10,7 +11,7 @@ import {
   type Rng,
   type Scheduler,
 } from '#kernel';
-import { FirstAnswer, ask, type ReconnectingPeer, type Transport } from '#net';
+import { FirstAnswer, ask, readChunks, type Connection, type ReconnectingPeer, type Transport } from '#net';
 import type {
   ArchivePage,
   ArchiveRequest,
@@ -26,9 +27,8 @@ import type {
   WatchChunk,
 } from '#views';
 import { projectionServiceV1, snapshotServiceV1, viewServiceV1, type Answers, type RequestCall } from '#wire';
-import { defer, from, switchMap, type Observable } from 'rxjs';
+import { Observable, catchError, concat, defer, from, map, of, switchMap } from 'rxjs';
 import { mergeArchivePages, mergeProjections, mergeStats } from './merged-views.js';
-import { watchAt } from './remote-watch.js';
 import { ShownOffsets } from './shown-offsets.js';
 import { ViewHosts } from './view-hosts.js';
 
@@ -97,15 +97,15 @@ const HERE = 'here';
 
 /** One pass over a partition's hosts: the hosts that failed, and the pause before the next pass. */
 interface Round {
-  readonly refused: Set<Host>;
+  readonly failedHosts: Set<Host>;
   pauseMs: number;
 }
-const firstRound = (): Round => ({ refused: new Set(), pauseMs: RETRY_PAUSE_MS_MIN });
+const firstRound = (): Round => ({ failedHosts: new Set(), pauseMs: RETRY_PAUSE_MS_MIN });
 
 /** The answer of one host about some partitions. */
-interface Answer<Told> {
+interface Answer<Value> {
   readonly places: readonly PartitionPlace[];
-  readonly answer: Told;
+  readonly answer: Value;
 }
 
 /**
@@ -205,7 +205,7 @@ export class RoutingViewQuery implements ViewQuery {
     const { view, key, newestFirst = false, limit } = request;
     const { length } = this.hosts.places(await this.topicOf(view));
     const asked = { ...request, newestFirst, partition: key === null ? null : partitionOf(key, length) };
-    const pages = await this.ofPartitions('archive', asked, ARCHIVE_TIMEOUT_MS);
+    const pages = await this.askPartitions('archive', asked, ARCHIVE_TIMEOUT_MS);
     return pages.length === 1 ? pages[0] : mergeArchivePages(pages, { newestFirst, limit });
   }
 
@@ -219,9 +219,9 @@ export class RoutingViewQuery implements ViewQuery {
       return [...distinct.values()].sort(newestFirst);
     },
     createSnapshots: async (request) =>
-      (await this.ofPartitions('createSnapshots', request, SNAPSHOT_TIMEOUT_MS)).flat(),
+      (await this.askPartitions('createSnapshots', request, SNAPSHOT_TIMEOUT_MS)).flat(),
     restoreSnapshots: async (request) =>
-      (await this.ofPartitions('restoreSnapshots', request, SNAPSHOT_TIMEOUT_MS)).flat(),
+      (await this.askPartitions('restoreSnapshots', request, SNAPSHOT_TIMEOUT_MS)).flat(),
     piece: (request) => this.ask('piece', request, { ...request, timeoutMs: ARCHIVE_TIMEOUT_MS }),
     health: async (request) => {
       const answers = await this.askAll('health', () => request, request.view);
@@ -273,7 +273,7 @@ export class RoutingViewQuery implements ViewQuery {
         return await this.firstAnswer.ask({
           kind: name,
           first: host,
-          second: () => this.hosts.choose(place, (peer) => peer !== host && !round.refused.has(peer)),
+          second: () => this.hosts.choose(place, (peer) => peer !== host && !round.failedHosts.has(peer)),
           ask: askOne,
         });
       } catch (thrown) {
@@ -281,7 +281,7 @@ export class RoutingViewQuery implements ViewQuery {
         if (!this.mayAskAnother(error, part)) throw error;
         // A lost connection means an unknown outcome only for a write, so a query reports it as `not-ready`.
         failure = error.code === 'connection-lost' ? unreachable(part, error) : error;
-        round.refused.add(host);
+        round.failedHosts.add(host);
       }
     }
   }
@@ -304,12 +304,12 @@ export class RoutingViewQuery implements ViewQuery {
       throw new TidelineError('unknown-partition', `view ${view} has no partition ${partition}`, { details });
     }
     for (;;) {
-      const host = this.nextHost(part, topic, round.refused);
+      const host = this.nextHost(part, topic, round.failedHosts);
       if (host !== null) return host;
       const leftMs = deadline - clock.monotonicMs();
       if (leftMs <= 0 || this.closed) throw unreachable(part);
       await this.pause(Math.min(leftMs, round.pauseMs));
-      round.refused.clear();
+      round.failedHosts.clear();
       round.pauseMs = Math.min(2 * round.pauseMs, RETRY_PAUSE_MS_MAX);
     }
   }
@@ -321,12 +321,12 @@ export class RoutingViewQuery implements ViewQuery {
   }
 
   /** Prefers this process if it is not behind, then another node, then this process even though it is behind. */
-  private nextHost({ view, partition }: PartitionOfView, topic: string, refused: ReadonlySet<Host>): Host | null {
+  private nextHost({ view, partition }: PartitionOfView, topic: string, failedHosts: ReadonlySet<Host>): Host | null {
     const { local } = this.options;
     const place = { topic, partition };
-    const isHere = local !== null && !refused.has(HERE) && (this.hosts.isHere(place) || !this.hosts.knows(topic));
+    const isHere = local !== null && !failedHosts.has(HERE) && (this.hosts.isHere(place) || !this.hosts.knows(topic));
     if (isHere && local.views.isReady(view, partition)) return HERE;
-    const isWanted = (peer: ReconnectingPeer): boolean => !refused.has(peer);
+    const isWanted = (peer: ReconnectingPeer): boolean => !failedHosts.has(peer);
     return (
       this.hosts.choose(place, (peer) => isWanted(peer) && !this.firstAnswer.isSlow(peer)) ??
       this.hosts.choose(place, isWanted) ??
@@ -335,7 +335,7 @@ export class RoutingViewQuery implements ViewQuery {
   }
 
   /** Sends the request for one partition or all. One request suffices if the same hosts have all partitions. */
-  private async ofPartitions<N extends 'archive' | 'createSnapshots' | 'restoreSnapshots'>(
+  private async askPartitions<N extends 'archive' | 'createSnapshots' | 'restoreSnapshots'>(
     name: N,
     request: Request<N> & { readonly view: string; readonly partition: number | null },
     timeoutMs: number,
@@ -359,7 +359,7 @@ export class RoutingViewQuery implements ViewQuery {
     view: string | null = null,
   ): Promise<Answer<Response<N>>[]> {
     const { local } = this.options;
-    const refused = new Set<Host>();
+    const failedHosts = new Set<Host>();
     const answers: Answer<Response<N>>[] = [];
     let left = this.hosts.places(view === null ? undefined : await this.topicOf(view));
     if (local !== null) {
@@ -372,7 +372,8 @@ export class RoutingViewQuery implements ViewQuery {
       const asked = new Map<ReconnectingPeer, PartitionPlace[]>();
       for (const place of left) {
         const host =
-          this.hosts.choose(place, (peer) => asked.has(peer)) ?? this.hosts.choose(place, (peer) => !refused.has(peer));
+          this.hosts.choose(place, (peer) => asked.has(peer)) ??
+          this.hosts.choose(place, (peer) => !failedHosts.has(peer));
         if (host !== null) asked.set(host, [...(asked.get(host) ?? []), place]);
       }
       await Promise.all(
@@ -381,7 +382,7 @@ export class RoutingViewQuery implements ViewQuery {
             answers.push({ places, answer: await askHost(host, name, requestFor(places), STATS_TIMEOUT_MS) });
             left = left.filter((place) => !places.includes(place));
           } catch {
-            refused.add(host);
+            failedHosts.add(host);
           }
         }),
       );
@@ -418,3 +419,32 @@ const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 /** Sorts by view and partition, and the snapshots of each by offset, the newest first. */
 const newestFirst = (a: SnapshotInfo, b: SnapshotInfo): number =>
   compare(a.view, b.view) || a.partition - b.partition || b.offset - a.offset || compare(a.host, b.host);
+
+/** The credit covers a few chunks. The host stops reading ahead when it is used up. */
+const WATCH_CREDIT_BYTES = 1024 * 1024;
+
+type WatchHost = Pick<Connection, 'openStream' | 'level'>;
+type WatchRequest = Parameters<ViewQuery['watch']>[0];
+
+/** Opens a watch on a host in another process. */
+const watchAt = (host: WatchHost, request: WatchRequest): Observable<WatchChunk> => {
+  const { after } = request;
+  if (after === undefined) return withoutPositions(host, request);
+  const asked = { current: true, ...request, after };
+  return new Observable(readChunks(host, viewServiceV1.resumableWatch, asked, WATCH_CREDIT_BYTES)).pipe(
+    map(({ item, release }) => ({ ...item, release })),
+    catchError((error) => {
+      if (!isTidelineError(error, 'unsupported-version')) throw error;
+      // The host still runs 0.1.0 and cannot resume from a position.
+      const begin = { events: [], position: NO_OFFSET, isRestart: after !== null, release: () => undefined };
+      return concat(of(begin), withoutPositions(host, request));
+    }),
+  );
+};
+
+const withoutPositions = (host: WatchHost, { view, partition, prefix, current = true }: WatchRequest) => {
+  const asked = { view, partition, prefix, current };
+  return new Observable(readChunks(host, viewServiceV1.watch, asked, WATCH_CREDIT_BYTES)).pipe(
+    map(({ item: events, release }): WatchChunk => ({ events, release })),
+  );
+};

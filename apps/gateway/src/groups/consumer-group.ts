@@ -2,15 +2,15 @@ import { TidelineError } from '#kernel';
 import { NO_GROUP, type GroupRecord, type MemberProtocol, type MemberRecord } from './group-record.js';
 
 /**
- * The members of one consumer group and how they come to share the partitions of its topics, as Kafka's classic protocol has it:
+ * The state machine of one consumer group, following Kafka's classic rebalance protocol:
  *
  *     empty ──join──► joining ──all have joined, or the time is over──► assigning ──the leader has shared out──► stable
  *       ▲                ▲                                                  │                                      │
  *       └──nobody left───┴───────────── a member joins, leaves or falls silent ◄───────────────────────────────────┘
  *
- * Each passage from `joining` begins a generation. One member, the leader, gets the list of the others and shares out the partitions; what is in the lists is
- * for the members to know. Pure: time is given, and what must be stored and answered is handed out by `takeEffects`. Answers of an effect may be sent only
- * when its record is stored, or a coordinator that takes over would know nothing of what it promised.
+ * Leaving `joining` begins a new generation. One member, the leader, receives the list of members and assigns the partitions; subscriptions
+ * and assignments are opaque here. The class is pure: time is an argument, and `takeEffects` returns what to store and to answer.
+ * The answers may be sent only after the record is stored, or a new coordinator would not know what was promised.
  */
 export type GroupState = 'empty' | 'joining' | 'assigning' | 'stable';
 
@@ -83,7 +83,7 @@ interface Member extends MemberRecord {
   /** The call that the member waits for. */
   readonly waitsFor: 'join' | 'sync' | null;
   /** The end of the member's session, which each request extends. It does not apply while the member waits for an answer. */
-  readonly silentAtMs: number;
+  readonly sessionEndsAtMs: number;
 }
 
 const error = (code: TidelineError['code'], message: string): TidelineError => new TidelineError(code, message);
@@ -101,7 +101,7 @@ export class ConsumerGroup {
   /** Members by id, in join order. */
   private readonly members = new Map<string, Member>();
   /** Ids that were handed out but have not joined yet, with their deadlines. */
-  private readonly announced = new Map<string, number>();
+  private readonly pendingIds = new Map<string, number>();
   /** The deadline of the state `joining` or `assigning`. */
   private roundEndsAtMs = Number.POSITIVE_INFINITY;
   /** Set in a group's first rebalance, which waits for further members until its deadline. */
@@ -114,7 +114,7 @@ export class ConsumerGroup {
     ({ generation: this.generation, protocolType: this.protocolType } = record);
     ({ protocol: this.protocol, leader: this.leader } = record);
     for (const member of record.members) {
-      this.members.set(member.id, { ...member, waitsFor: null, silentAtMs: nowMs + member.sessionTimeoutMs });
+      this.members.set(member.id, { ...member, waitsFor: null, sessionEndsAtMs: nowMs + member.sessionTimeoutMs });
     }
     this.current = record.members.length === 0 ? 'empty' : record.assigned ? 'stable' : 'assigning';
     if (this.current === 'assigning') this.roundEndsAtMs = nowMs + this.rebalanceTimeoutMs;
@@ -132,16 +132,18 @@ export class ConsumerGroup {
       protocol: this.protocol,
       leader: this.leader,
       assigned: this.current === 'stable',
-      members: [...this.members.values()].map(({ waitsFor: _waits, silentAtMs: _silent, ...member }) => member),
+      members: [...this.members.values()].map(
+        ({ waitsFor: _waits, sessionEndsAtMs: _sessionEnd, ...member }) => member,
+      ),
     };
   }
 
   /** The next time at which `expire` has something to do. */
   get nextExpiryMs(): number {
     let next = this.roundEndsAtMs;
-    for (const { waitsFor, silentAtMs } of this.members.values())
-      if (waitsFor === null) next = Math.min(next, silentAtMs);
-    for (const untilMs of this.announced.values()) next = Math.min(next, untilMs);
+    for (const { waitsFor, sessionEndsAtMs } of this.members.values())
+      if (waitsFor === null) next = Math.min(next, sessionEndsAtMs);
+    for (const untilMs of this.pendingIds.values()) next = Math.min(next, untilMs);
     return next;
   }
 
@@ -162,12 +164,12 @@ export class ConsumerGroup {
     const memberId = request.memberId === '' && this.members.has(newMemberId) ? newMemberId : request.memberId;
     const before = this.memberOf({ memberId, instanceId });
     this.checkProtocols(request, before);
-    if (before === null && memberId !== '' && !this.announced.delete(memberId)) throw unknownMember(memberId);
+    if (before === null && memberId !== '' && !this.pendingIds.delete(memberId)) throw unknownMember(memberId);
     if (before === null && this.members.size >= MEMBERS_MAX)
       throw error('group-full', `a group has at most ${MEMBERS_MAX} members`);
     if (before === null && memberId === '' && instanceId === null && request.needsKnownId) {
-      if (this.announced.size >= MEMBERS_MAX) throw error('group-full', 'too many members are about to join');
-      this.announced.set(newMemberId, nowMs + request.sessionTimeoutMs);
+      if (this.pendingIds.size >= MEMBERS_MAX) throw error('group-full', 'too many members are about to join');
+      this.pendingIds.set(newMemberId, nowMs + request.sessionTimeoutMs);
       throw new TidelineError('member-id-required', 'join again with this id', { details: { memberId: newMemberId } });
     }
     const id = memberId === '' ? newMemberId : memberId;
@@ -181,7 +183,7 @@ export class ConsumerGroup {
       protocols: request.protocols,
       assignment: before?.assignment ?? NOTHING,
       waitsFor: 'join',
-      silentAtMs: nowMs + request.sessionTimeoutMs,
+      sessionEndsAtMs: nowMs + request.sessionTimeoutMs,
     };
     if (before !== null && before.id !== id) this.replace(before, member, nowMs);
     else if (before !== null && this.needsNoRound(before, member, request.memberId === '')) {
@@ -198,8 +200,8 @@ export class ConsumerGroup {
   }
 
   /** The member's answer waits until the leader has sent the assignments. @throws TidelineError `rebalancing` · as `heartbeat` */
-  sync({ protocolType, protocol, assignments, ...speaker }: SyncRequest, nowMs: number): void {
-    const member = this.at(speaker);
+  sync({ protocolType, protocol, assignments, ...caller }: SyncRequest, nowMs: number): void {
+    const member = this.currentMember(caller);
     if (
       (protocolType !== null && protocolType !== this.protocolType) ||
       (protocol !== null && protocol !== this.protocol)
@@ -221,21 +223,21 @@ export class ConsumerGroup {
   }
 
   /** @throws TidelineError `rebalancing`: join again · `unknown-member` · `fenced-member` · `stale-generation` */
-  heartbeat(speaker: MemberAt, nowMs: number): void {
-    const member = this.at(speaker);
-    this.hear(member, nowMs);
+  heartbeat(caller: MemberAt, nowMs: number): void {
+    const member = this.currentMember(caller);
+    this.renewSession(member, nowMs);
     if (this.current === 'joining') throw rebalancing();
   }
 
   /** @throws TidelineError `unknown-member` · `fenced-member` */
-  leave(speaker: MemberName, nowMs: number): void {
-    const { memberId, instanceId } = speaker;
-    if (this.announced.delete(memberId)) {
+  leave(caller: MemberName, nowMs: number): void {
+    const { memberId, instanceId } = caller;
+    if (this.pendingIds.delete(memberId)) {
       this.endRoundIfComplete(nowMs);
       return;
     }
     // An administrator knows a static member by its instance alone.
-    const member = memberId === '' && instanceId !== null ? this.instance(instanceId) : this.memberOf(speaker);
+    const member = memberId === '' && instanceId !== null ? this.instance(instanceId) : this.memberOf(caller);
     if (member === null) throw unknownMember(memberId === '' ? `of instance ${instanceId}` : memberId);
     this.remove(member, nowMs);
   }
@@ -244,19 +246,19 @@ export class ConsumerGroup {
    * Checks that offsets may be committed. A standalone consumer is not a member, and may commit only while the group is empty.
    * @throws TidelineError `rebalancing` · as `heartbeat`
    */
-  checkCommit(speaker: MemberAt, nowMs: number): void {
-    if (speaker.generation < 0 && speaker.memberId === '' && this.members.size === 0) return;
-    const member = this.at(speaker);
-    this.hear(member, nowMs);
+  checkCommit(caller: MemberAt, nowMs: number): void {
+    if (caller.generation < 0 && caller.memberId === '' && this.members.size === 0) return;
+    const member = this.currentMember(caller);
+    this.renewSession(member, nowMs);
     // A member has no partitions to commit for until it receives its assignment of the new generation.
     if (this.current === 'assigning') throw rebalancing();
   }
 
   /** Removes members whose sessions have expired, and ends a round whose deadline has passed. */
   expire(nowMs: number): void {
-    for (const [id, untilMs] of this.announced) if (untilMs <= nowMs) this.announced.delete(id);
+    for (const [id, untilMs] of this.pendingIds) if (untilMs <= nowMs) this.pendingIds.delete(id);
     for (const member of this.members.values())
-      if (member.waitsFor === null && member.silentAtMs <= nowMs) this.remove(member, nowMs);
+      if (member.waitsFor === null && member.sessionEndsAtMs <= nowMs) this.remove(member, nowMs);
     if (this.roundEndsAtMs <= nowMs) this.endRound(nowMs);
     else this.endRoundIfComplete(nowMs);
   }
@@ -280,15 +282,15 @@ export class ConsumerGroup {
     return member;
   }
 
-  private at(speaker: MemberAt): Member {
-    const member = speaker.memberId === '' ? null : this.memberOf(speaker);
-    if (member === null) throw unknownMember(speaker.memberId);
-    if (speaker.generation === this.generation) return member;
-    throw error('stale-generation', `the group is at generation ${this.generation}, not ${speaker.generation}`);
+  private currentMember(caller: MemberAt): Member {
+    const member = caller.memberId === '' ? null : this.memberOf(caller);
+    if (member === null) throw unknownMember(caller.memberId);
+    if (caller.generation === this.generation) return member;
+    throw error('stale-generation', `the group is at generation ${this.generation}, not ${caller.generation}`);
   }
 
-  private hear(member: Member, nowMs: number): void {
-    this.members.set(member.id, { ...member, silentAtMs: nowMs + member.sessionTimeoutMs });
+  private renewSession(member: Member, nowMs: number): void {
+    this.members.set(member.id, { ...member, sessionEndsAtMs: nowMs + member.sessionTimeoutMs });
   }
 
   private checkProtocols({ protocolType, protocols }: JoinRequest, before: Member | null): void {
@@ -342,7 +344,7 @@ export class ConsumerGroup {
   }
 
   private endRoundIfComplete(nowMs: number): void {
-    if (this.current !== 'joining' || this.waitsForMore || this.announced.size > 0) return;
+    if (this.current !== 'joining' || this.waitsForMore || this.pendingIds.size > 0) return;
     for (const { waitsFor } of this.members.values()) if (waitsFor !== 'join') return;
     this.endRound(nowMs);
   }
@@ -418,7 +420,7 @@ export class ConsumerGroup {
       members: member.id === leader ? this.subscriptions() : [],
     };
     this.answers.push({ memberId: member.id, call: 'join', answer });
-    this.hear({ ...member, waitsFor: null }, nowMs);
+    this.renewSession({ ...member, waitsFor: null }, nowMs);
   }
 
   private subscriptions(): Joined['members'] {
@@ -432,7 +434,7 @@ export class ConsumerGroup {
   private answerSync(member: Member, nowMs: number): void {
     const answer = { protocolType: this.protocolType, protocol: this.protocol!, assignment: member.assignment };
     this.answers.push({ memberId: member.id, call: 'sync', answer });
-    this.hear({ ...member, waitsFor: null }, nowMs);
+    this.renewSession({ ...member, waitsFor: null }, nowMs);
   }
 }
 

@@ -21,9 +21,9 @@ export interface Leadership {
 }
 
 /** The interval between checks for expired sessions. */
-const LOOK_EVERY_MS = 100;
+const TICK_MS = 100;
 /** The most that the session clock advances in one tick. A paused process receives no heartbeats, and must not expire members for it. */
-const LOOK_MS_MAX = 1_000;
+const TICK_MS_MAX = 1_000;
 const GROUPS_MAX = 10_000;
 
 interface Waiting {
@@ -41,10 +41,11 @@ interface LiveGroup {
   /** Each member's pending calls, oldest first. */
   readonly waiting: Map<string, Waiting[]>;
   /** The group was dropped from memory, so the next request loads it again. */
-  isGone: boolean;
+  isDropped: boolean;
 }
 
-const elsewhere = (): TidelineError => new TidelineError('not-leader', 'another node coordinates the consumer groups');
+const notCoordinator = (): TidelineError =>
+  new TidelineError('not-leader', 'another node coordinates the consumer groups');
 
 /**
  * Coordinates all groups of the cluster, on the node that leads their topic. A change is stored before it is answered, conditionally on the
@@ -52,10 +53,10 @@ const elsewhere = (): TidelineError => new TidelineError('not-leader', 'another 
  */
 export class GroupCoordinator {
   private readonly groups = new Map<string, Promise<LiveGroup>>();
-  /** The session clock; see `LOOK_MS_MAX`. */
+  /** The session clock; see `TICK_MS_MAX`. */
   private nowMs = 0;
-  private lookedAtMs: number;
-  private cancelLook: () => void = () => undefined;
+  private lastTickMs: number;
+  private cancelTick: () => void = () => undefined;
   private isClosed = false;
   /** All groups with members have been loaded, so that their sessions can expire. */
   private hasTakenOver = false;
@@ -63,36 +64,36 @@ export class GroupCoordinator {
   constructor(
     private readonly parts: { readonly store: GroupStore; readonly leadership: Leadership; readonly time: GatewayTime },
   ) {
-    this.lookedAtMs = parts.time.clock.monotonicMs();
-    this.lookLater();
+    this.lastTickMs = parts.time.clock.monotonicMs();
+    this.scheduleTick();
   }
 
   /** Waits until all members have joined. @throws (rejects) `not-leader` · as ConsumerGroup.join */
   join(group: string, request: JoinRequest): Promise<Joined> {
-    return this.on(group, (live) => waitFor<Joined>(live, live.machine.join(request, this.nowMs)));
+    return this.withGroup(group, (live) => waitFor<Joined>(live, live.machine.join(request, this.nowMs)));
   }
 
   /** Waits until the leader has sent the assignments. @throws (rejects) `not-leader` · as ConsumerGroup.sync */
   sync(group: string, request: SyncRequest): Promise<Synced> {
-    return this.on(group, (live) => {
+    return this.withGroup(group, (live) => {
       live.machine.sync(request, this.nowMs);
       return waitFor<Synced>(live, request.memberId);
     });
   }
 
-  heartbeat(group: string, speaker: MemberAt): Promise<void> {
-    return this.on(group, async ({ machine }) => machine.heartbeat(speaker, this.nowMs));
+  heartbeat(group: string, caller: MemberAt): Promise<void> {
+    return this.withGroup(group, async ({ machine }) => machine.heartbeat(caller, this.nowMs));
   }
 
-  leave(group: string, speaker: MemberName): Promise<void> {
-    return this.on(group, async ({ machine }) => machine.leave(speaker, this.nowMs));
+  leave(group: string, caller: MemberName): Promise<void> {
+    return this.withGroup(group, async ({ machine }) => machine.leave(caller, this.nowMs));
   }
 
   /** @throws (rejects) `stale-generation` · `rebalancing` · `unknown-member` · `not-leader` … */
-  async commit(group: string, speaker: MemberAt, commits: readonly CommittedOffset[]): Promise<void> {
+  async commit(group: string, caller: MemberAt, commits: readonly CommittedOffset[]): Promise<void> {
     for (;;) {
-      const live = await this.on(group, async (found) => found);
-      live.machine.checkCommit(speaker, this.nowMs);
+      const live = await this.withGroup(group, async (found) => found);
+      live.machine.checkCommit(caller, this.nowMs);
       if (commits.length === 0) return;
       const { version, stored } = live;
       try {
@@ -104,9 +105,9 @@ export class GroupCoordinator {
         // If the group was being stored meanwhile, the member's right to commit is checked again.
         const isOvertaken = live.version !== version || live.stored !== stored;
         if (error.code !== 'condition-failed') throw error;
-        if (isOvertaken || live.isGone) continue;
+        if (isOvertaken || live.isDropped) continue;
         this.forget(live, error);
-        throw elsewhere();
+        throw notCoordinator();
       }
     }
   }
@@ -122,26 +123,26 @@ export class GroupCoordinator {
 
   close(): void {
     this.isClosed = true;
-    this.cancelLook();
+    this.cancelTick();
     this.forgetAll(new TidelineError('shutting-down', 'the node is stopping'));
   }
 
   /** Runs `act` on the group, and resolves when the resulting changes are stored. */
-  private async on<T>(name: string, act: (group: LiveGroup) => Promise<T>): Promise<T> {
+  private async withGroup<T>(name: string, act: (group: LiveGroup) => Promise<T>): Promise<T> {
     const { leadership } = this.parts;
     // Members may learn of a new leader before this node does.
     if (!leadership.isHere && !(await leadership.confirm())) {
-      this.forgetAll(elsewhere());
-      throw elsewhere();
+      this.forgetAll(notCoordinator());
+      throw notCoordinator();
     }
     const live = await (this.groups.get(name) ?? this.open(name));
-    if (live.isGone) return this.on(name, act);
+    if (live.isDropped) return this.withGroup(name, act);
     const answer = act(live);
     // If storing fails first, the answer is never awaited.
     answer.catch(() => undefined);
     this.applyEffects(live);
     await live.stored.catch((error: unknown) => {
-      throw isTidelineError(error, 'condition-failed') ? elsewhere() : error;
+      throw isTidelineError(error, 'condition-failed') ? notCoordinator() : error;
     });
     return answer;
   }
@@ -160,7 +161,7 @@ export class GroupCoordinator {
   /** Loads the group and rewrites it unchanged. The new version fences the previous coordinator. */
   private async takeOver(name: string): Promise<LiveGroup> {
     const { store, leadership } = this.parts;
-    if (!(await leadership.confirm())) throw elsewhere();
+    if (!(await leadership.confirm())) throw notCoordinator();
     const { record, version } = await store.read(name);
     const hasMembers = record.members.length > 0;
     return {
@@ -169,7 +170,7 @@ export class GroupCoordinator {
       version: hasMembers ? await store.change(name, version, { record }) : version,
       stored: Promise.resolve(),
       waiting: new Map(),
-      isGone: false,
+      isDropped: false,
     };
   }
 
@@ -183,7 +184,7 @@ export class GroupCoordinator {
       if (call === undefined) continue;
       live.stored.then(
         () => ('error' in answer ? call.reject(answer.error) : call.resolve(answer.answer)),
-        () => call.reject(elsewhere()),
+        () => call.reject(notCoordinator()),
       );
     }
     // An empty group is fully stored, so it can be dropped from memory.
@@ -207,14 +208,14 @@ export class GroupCoordinator {
   private forget(live: LiveGroup, thrown: unknown): void {
     this.drop(live);
     const error = toTidelineError(thrown);
-    const reason = error.code === 'condition-failed' ? elsewhere() : error;
+    const reason = error.code === 'condition-failed' ? notCoordinator() : error;
     for (const waiting of live.waiting.values()) for (const call of waiting) call.reject(reason);
     live.waiting.clear();
   }
 
   private drop(live: LiveGroup): void {
-    if (!live.isGone) this.groups.delete(live.name);
-    live.isGone = true;
+    if (!live.isDropped) this.groups.delete(live.name);
+    live.isDropped = true;
   }
 
   private forgetAll(reason: TidelineError): void {
@@ -227,23 +228,23 @@ export class GroupCoordinator {
     }
   }
 
-  private lookLater(): void {
+  private scheduleTick(): void {
     if (this.isClosed) return;
-    this.cancelLook = this.parts.time.scheduler.after(LOOK_EVERY_MS, () => {
+    this.cancelTick = this.parts.time.scheduler.after(TICK_MS, () => {
       const nowMs = this.parts.time.clock.monotonicMs();
-      this.nowMs += Math.min(nowMs - this.lookedAtMs, LOOK_MS_MAX);
-      this.lookedAtMs = nowMs;
-      this.look().then(
-        () => this.lookLater(),
-        () => this.lookLater(),
+      this.nowMs += Math.min(nowMs - this.lastTickMs, TICK_MS_MAX);
+      this.lastTickMs = nowMs;
+      this.tick().then(
+        () => this.scheduleTick(),
+        () => this.scheduleTick(),
       );
     });
   }
 
-  private async look(): Promise<void> {
+  private async tick(): Promise<void> {
     const { leadership, store } = this.parts;
     if (!leadership.isHere) {
-      if (this.groups.size > 0 || this.hasTakenOver) this.forgetAll(elsewhere());
+      if (this.groups.size > 0 || this.hasTakenOver) this.forgetAll(notCoordinator());
       return;
     }
     if (!this.hasTakenOver) {
@@ -260,7 +261,7 @@ export class GroupCoordinator {
     // A deposed coordinator must not expire its successor's members. Heartbeats that arrive during the check still count.
     if (due.length === 0 || !(await leadership.confirm())) return;
     for (const live of due) {
-      if (live.isGone) continue;
+      if (live.isDropped) continue;
       live.machine.expire(this.nowMs);
       this.applyEffects(live);
     }

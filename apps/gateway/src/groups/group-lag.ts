@@ -11,7 +11,7 @@ export interface GroupLag {
 }
 
 /** A cache of the groups' lag, refreshed when it is read. It is empty on all nodes but the coordinator. */
-export class KnownLag {
+export class GroupLagCache {
   private known: readonly GroupLag[] = [];
   private askedMs = Number.NEGATIVE_INFINITY;
 
@@ -21,7 +21,7 @@ export class KnownLag {
   ) {}
 
   /** Returns the cached lag, and starts a refresh if one is due. */
-  look(): readonly GroupLag[] {
+  read(): readonly GroupLag[] {
     const nowMs = this.time.clock.monotonicMs();
     if (!this.groups.coordinator?.leads) this.known = [];
     else if (nowMs - this.askedMs >= REFRESH_MS) {

@@ -2,7 +2,7 @@ import type { LogTopic } from '#command-log';
 import { TidelineError, isTidelineError } from '#kernel';
 import { ITSELF } from '../access/user.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
-import type { CommittedOffset, GroupStore, PartitionOfTopic } from './group-store.js';
+import { partitionName, type CommittedOffset, type GroupStore, type PartitionOfTopic } from './group-store.js';
 
 export interface TopicPartition {
   readonly topic: string;
@@ -14,8 +14,6 @@ export interface TopicOffset extends TopicPartition {
   readonly offset: number;
   readonly metadata: string;
 }
-
-const nameOf = ({ topicId, partition }: PartitionOfTopic): string => `${topicId}/${partition}`;
 
 /** The most bytes of metadata that a client may commit with an offset. */
 export const METADATA_BYTES_MAX = 4_096;
@@ -30,8 +28,8 @@ export class GroupOffsets {
   /** Returns all offsets that the group has committed for topics that still exist. */
   async of(group: string): Promise<readonly TopicOffset[]> {
     const committed = await this.store.offsets(group);
-    const isNews = committed.some(({ topicId }) => this.topics.withId(topicId) === undefined);
-    if (isNews) await this.topics.describe(ITSELF);
+    const hasUnknownTopic = committed.some(({ topicId }) => this.topics.withId(topicId) === undefined);
+    if (hasUnknownTopic) await this.topics.describe(ITSELF);
     return committed.flatMap(({ topicId, partition, offset, metadata }) => {
       const topic = this.topics.withId(topicId);
       return topic === undefined ? [] : [{ topic: topic.name, partition, offset, metadata }];
@@ -40,14 +38,14 @@ export class GroupOffsets {
 
   /** Returns each partition's committed offset, or null. Topics are looked up by name, so one that is not cached yet keeps its offsets. */
   async at(group: string, asked: readonly TopicPartition[]): Promise<readonly (TopicOffset | null)[]> {
-    const committed = new Map((await this.store.offsets(group)).map((each) => [nameOf(each), each]));
+    const committed = new Map((await this.store.offsets(group)).map((each) => [partitionName(each), each]));
     return Promise.all(
       asked.map(async (place) => {
         const known = await this.placeOf(place).catch((error: unknown) => {
           if (isTidelineError(error, 'unknown-topic') || isTidelineError(error, 'unknown-partition')) return null;
           throw error;
         });
-        const found = known === null ? undefined : committed.get(nameOf(known));
+        const found = known === null ? undefined : committed.get(partitionName(known));
         return found === undefined ? null : { ...place, offset: found.offset, metadata: found.metadata };
       }),
     );

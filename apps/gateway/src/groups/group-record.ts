@@ -1,11 +1,11 @@
 /**
- * What is stored of a consumer group, as JSON under `g/GROUP`:
+ * The stored state of a consumer group, as JSON under `g/GROUP`:
  *
  *     {"generation":3,"protocolType":"consumer","protocol":"range","leader":"app-1","assigned":true,
  *      "members":[{"id":"app-1","instanceId":null,"clientId":"app","clientHost":"10.0.0.7","sessionTimeoutMs":45000,
  *                  "rebalanceTimeoutMs":300000,"protocols":[{"name":"range","metadata":BASE64}],"assignment":BASE64}]}
  *
- * `assigned` is false from the moment at which the members of a generation are known until its leader has shared out the partitions.
+ * `assigned` is false from the moment at which the members of a generation are known until its leader has assigned the partitions.
  */
 export interface GroupRecord {
   readonly generation: number;

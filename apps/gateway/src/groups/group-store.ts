@@ -84,7 +84,7 @@ export class ViewGroupStore implements GroupStore {
     const commands: EntryCommand[] = [];
     const offsets = offsetsKey(group);
     if (commits.length > 0) commands.push(command(offsets, 'hset', ...commits.flatMap(fieldOf)));
-    if (forgotten.length > 0) commands.push(command(offsets, 'hdel', ...forgotten.map(nameOf)));
+    if (forgotten.length > 0) commands.push(command(offsets, 'hdel', ...forgotten.map(partitionName)));
     if (record) {
       const isEmpty = record.members.length === 0;
       commands.unshift({
@@ -150,9 +150,9 @@ export class ViewGroupStore implements GroupStore {
   }
 }
 
-const nameOf = ({ topicId, partition }: PartitionOfTopic): string => `${topicId}/${partition}`;
+export const partitionName = ({ topicId, partition }: PartitionOfTopic): string => `${topicId}/${partition}`;
 const fieldOf = ({ offset, metadata, ...place }: CommittedOffset): [string, string] => [
-  nameOf(place),
+  partitionName(place),
   JSON.stringify({ offset, metadata }),
 ];
 

@@ -1,20 +1,30 @@
 import { GROUP_JOIN_MS_MAX, type GroupCalls } from '#command-log';
-import { CONSUMER_PROTOCOL, readAssignment, readSubscription, writeAssignment, writeSubscription } from '#kafka';
+import {
+  CONSUMER_PROTOCOL,
+  readAssignment,
+  readSubscription,
+  writeAssignment,
+  writeSubscription,
+  type TopicPartitions,
+} from '#kafka';
 import { TidelineError } from '#kernel';
 import type { GroupAssignment, GroupJoinRequest } from '#wire';
 import type { GatewayTime } from '../service/gateway-options.js';
 import type { Joined } from './consumer-group.js';
 import type { GroupCoordinator } from './group-coordinator.js';
 import type { GroupOffsets, TopicOffset } from './group-offsets.js';
-import { RANGE, rangesOf } from './range-assignor.js';
 
-interface Speaker {
+interface GroupMember {
   readonly group: string;
   readonly member: string;
   readonly generation: number;
 }
 
-const nameOf = ({ member, generation }: Omit<Speaker, 'group'>) => ({ memberId: member, instanceId: null, generation });
+const identityOf = ({ member, generation }: Omit<GroupMember, 'group'>) => ({
+  memberId: member,
+  instanceId: null,
+  generation,
+});
 
 /**
  * Serves group members that use the native protocol. When such a member leads its group, the assignment is computed here, in the format of
@@ -38,20 +48,20 @@ export class TopicConsumers implements GroupCalls {
     });
   }
 
-  heartbeat({ group, ...speaker }: Speaker): Promise<void> {
-    return this.parts.coordinator.heartbeat(group, nameOf(speaker));
+  heartbeat({ group, ...caller }: GroupMember): Promise<void> {
+    return this.parts.coordinator.heartbeat(group, identityOf(caller));
   }
 
   async commit({
     group,
     offsets,
-    ...speaker
-  }: Speaker & { readonly offsets: readonly Omit<TopicOffset, 'metadata'>[] }): Promise<void> {
+    ...caller
+  }: GroupMember & { readonly offsets: readonly Omit<TopicOffset, 'metadata'>[] }): Promise<void> {
     const commits = await this.parts.offsets.commitsOf(offsets.map((each) => ({ ...each, metadata: '' })));
-    await this.parts.coordinator.commit(group, nameOf(speaker), commits);
+    await this.parts.coordinator.commit(group, identityOf(caller), commits);
   }
 
-  leave({ group, member }: Omit<Speaker, 'generation'>): Promise<void> {
+  leave({ group, member }: Omit<GroupMember, 'generation'>): Promise<void> {
     return this.parts.coordinator.leave(group, { memberId: member, instanceId: null });
   }
 
@@ -68,10 +78,10 @@ export class TopicConsumers implements GroupCalls {
     });
     const { generation, leader } = joined;
     const { assignment } = await coordinator.sync(group, {
-      ...nameOf({ member, generation }),
+      ...identityOf({ member, generation }),
       protocolType: null,
       protocol: null,
-      assignments: leader === member ? await this.shareOut(joined) : [],
+      assignments: leader === member ? await this.assign(joined) : [],
     });
     const places = readAssignment(assignment).flatMap(({ topic, partitions }) =>
       partitions.map((partition) => ({ topic, partition })),
@@ -80,10 +90,42 @@ export class TopicConsumers implements GroupCalls {
     return { generation, partitions: places.map((place, i) => ({ ...place, offset: committed[i]?.offset ?? null })) };
   }
 
-  private async shareOut({ members }: Joined) {
+  private async assign({ members }: Joined) {
     const subscribers = members.map(({ metadata, ...member }) => ({ ...member, topics: readSubscription(metadata) }));
     const counts = await this.parts.offsets.partitionCounts(subscribers.flatMap(({ topics }) => topics));
     const ranges = rangesOf(subscribers, (topic) => counts.get(topic) ?? 0);
     return [...ranges].map(([memberId, assigned]) => ({ memberId, assignment: writeAssignment(assigned) }));
   }
 }
+
+interface Subscriber {
+  readonly id: string;
+  /** Static members are sorted by this id, so they keep their partitions across restarts. */
+  readonly instanceId: string | null;
+  readonly topics: readonly string[];
+}
+
+/** The name of this assignment strategy in Kafka's clients. */
+const RANGE = 'range';
+
+/** Divides each topic's partitions among its subscribers in equal ranges. The first ranges take the remainder. */
+const rangesOf = (
+  subscribers: readonly Subscriber[],
+  partitionsOf: (topic: string) => number,
+): ReadonlyMap<string, readonly TopicPartitions[]> => {
+  const sortKeyOf = ({ id, instanceId }: Subscriber): string => instanceId ?? id;
+  const sorted = subscribers.toSorted((a, b) => (sortKeyOf(a) < sortKeyOf(b) ? -1 : 1));
+  const assigned = new Map<string, TopicPartitions[]>(subscribers.map(({ id }) => [id, []]));
+  for (const topic of new Set(subscribers.flatMap(({ topics }) => topics))) {
+    const wanting = sorted.filter(({ topics }) => topics.includes(topic));
+    const count = partitionsOf(topic);
+    for (const [i, { id }] of wanting.entries()) {
+      const length = Math.floor(count / wanting.length);
+      const longer = count % wanting.length;
+      const from = i * length + Math.min(i, longer);
+      const partitions = Array.from({ length: i < longer ? length + 1 : length }, (_, n) => from + n);
+      if (partitions.length > 0) assigned.get(id)!.push({ topic, partitions });
+    }
+  }
+  return assigned;
+};

@@ -38,7 +38,7 @@ const PING_EVERY_MS = 30_000;
 /** At shutdown, calls still open after this time are aborted. */
 const DRAIN_MS = 3_000;
 /** Pings hide a stalled reader from an idle timeout. So a large answer gets a fixed deadline of this many times `slowReaderMs`. */
-const PATIENCE = 4;
+const SLOW_READER_FACTOR = 4;
 
 /** A method's name, and the function that records the duration and outcome of its calls. */
 interface TimedMethod {
@@ -146,7 +146,7 @@ export class GrpcServer {
       },
       setTimeout: (ms) => {
         const cut = (): unknown => this.sockets.get(call.getPeer())?.destroy();
-        call.once('cancelled', scheduler.after(ms * PATIENCE, cut));
+        call.once('cancelled', scheduler.after(ms * SLOW_READER_FACTOR, cut));
       },
       once: (_event, listener) => call.once('cancelled', listener),
     };

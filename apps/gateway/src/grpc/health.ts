@@ -41,18 +41,18 @@ export const healthService = (
         stop();
         call.emit('error', errorAnswer(error, false));
       };
-      let told = '';
-      const look = async (): Promise<void> => {
+      let lastStatus = '';
+      const poll = async (): Promise<void> => {
         const found = await statusOf(call.request);
         if (call.cancelled) return;
-        if (found.status !== told) call.write(found);
-        told = found.status;
-        cancel = time.scheduler.after(WATCH_EVERY_MS, () => void look());
+        if (found.status !== lastStatus) call.write(found);
+        lastStatus = found.status;
+        cancel = time.scheduler.after(WATCH_EVERY_MS, () => void poll());
       };
       call.on('cancelled', stop);
       try {
         release = streams.add(end);
-        await look();
+        await poll();
       } catch (error) {
         end(error);
       }

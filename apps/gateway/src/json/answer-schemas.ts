@@ -11,7 +11,7 @@ const time = Type.String({ format: 'date-time' });
 const number = Type.Number();
 const anything = Type.Unknown();
 const members = Type.Object({});
-const orNull = (schema: TSchema) => Type.Union([schema, Type.Null()]);
+export const orNull = (schema: TSchema) => Type.Union([schema, Type.Null()]);
 export const array = (items: TSchema) => Type.Array(items);
 export const object = (needed: TProperties, optional: TProperties = {}) =>
   Type.Object({ ...needed, ...Type.Partial(Type.Object(optional)).properties });

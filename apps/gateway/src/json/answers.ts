@@ -19,7 +19,7 @@ import type { TransactionAnswer } from '../service/transaction.js';
 import type { AppendAnswer, EntryWrite } from '../service/write-path.js';
 
 /** A write with acks `none` may be answered before its offsets are known. */
-export const isSentOnly = ({ partitions }: AppendAnswer): boolean => partitions[0].lastOffset === 0;
+export const isUnacknowledged = ({ partitions }: AppendAnswer): boolean => partitions[0].lastOffset === 0;
 
 /** The answer of REST and Nest TCP to an append. */
 export const appendedOf = (answer: AppendAnswer): object => {
@@ -29,7 +29,7 @@ export const appendedOf = (answer: AppendAnswer): object => {
     firstOffset,
     lastOffset,
   }));
-  if (isSentOnly(answer)) return { partition: first.partition };
+  if (isUnacknowledged(answer)) return { partition: first.partition };
   return {
     ...first,
     ...(others.length > 0 && { partitions: [first, ...others] }),

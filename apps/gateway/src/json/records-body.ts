@@ -38,10 +38,10 @@ export const recordsOfJson = async (body: unknown, limits: GatewayLimits): Promi
       },
     );
   }
-  const stranger = Object.keys(body as object).find((name) => name !== 'records');
-  if (stranger !== undefined) {
-    throw new TidelineError('bad-request', `the body has no member ${stranger.slice(0, SHOWN_CHARS_MAX)}`, {
-      details: { member: stranger },
+  const unknownMember = Object.keys(body as object).find((name) => name !== 'records');
+  if (unknownMember !== undefined) {
+    throw new TidelineError('bad-request', `the body has no member ${unknownMember.slice(0, SHOWN_CHARS_MAX)}`, {
+      details: { member: unknownMember },
     });
   }
   return recordsOf(records, recordOfJson, limits);

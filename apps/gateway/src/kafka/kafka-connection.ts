@@ -20,7 +20,7 @@ import { ProducerPace } from './producer-pace.js';
 
 /** The socket is paused when this many requests, or this many of their bytes, are in flight. */
 const REQUESTS_MAX = 16;
-const REQUEST_BYTES_UNDER_WAY_MAX = 16 * 1024 * 1024;
+const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
 /** Bytes of a request besides its records. */
 const FRAME_SPARE_BYTES = 1024 * 1024;
 /** The socket is paused when more than this many bytes of answers are unsent. */
@@ -28,8 +28,8 @@ const UNSENT_BYTES_MAX = 1024 * 1024;
 /** A client that reads nothing for this long while an answer waits is disconnected. */
 const SLOW_READER_MS = 30_000;
 /** The largest frame of a client that still has to log in, and the time after which it is disconnected. */
-const STRANGER_FRAME_BYTES_MAX = 64 * 1024;
-const STRANGER_MS = 10_000;
+const LOGIN_FRAME_BYTES_MAX = 64 * 1024;
+const LOGIN_TIMEOUT_MS = 10_000;
 
 type Body = ReturnType<typeof readRequestHeader>['body'];
 
@@ -48,7 +48,7 @@ const mayShare = (earlier: AnyHandler, later: AnyHandler): boolean =>
   later.sharesConnection !== undefined &&
   (earlier !== later || later.sharesConnection === 'with-all');
 
-const isProducers = ({ handler }: Request): boolean => handler.sharesConnection === 'with-all';
+const isProduce = ({ handler }: Request): boolean => handler.sharesConnection === 'with-all';
 
 /** One Kafka client's connection. Requests are answered in order, although some run concurrently. */
 export class KafkaConnection implements KafkaClient {
@@ -56,13 +56,13 @@ export class KafkaConnection implements KafkaClient {
   login: SaslLogin | null = null;
   sendsBareTokens = false;
   private isAnsweringToken = false;
-  private asked: User;
+  private currentUser: User;
   private forgetUser = (): void => undefined;
   private readonly logger = new Logger('kafka');
   private readonly frames = new FrameReader();
   /** Requests that are not answered yet, oldest first. */
   private readonly requests: Request[] = [];
-  private bytesUnderWay = 0;
+  private bytesInFlight = 0;
   private lastTask: Promise<unknown> = Promise.resolve();
   private readonly pace: ProducerPace;
 
@@ -71,9 +71,9 @@ export class KafkaConnection implements KafkaClient {
     private readonly socket: Socket,
   ) {
     this.host = socket.remoteAddress ?? '';
-    this.asked = server.access.guest('kafka');
+    this.currentUser = server.access.guest('kafka');
     this.pace = new ProducerPace(server.services.time, () => this.beginNext());
-    const forgetStranger = server.services.time.scheduler.after(STRANGER_MS, () => {
+    const cancelLoginTimeout = server.services.time.scheduler.after(LOGIN_TIMEOUT_MS, () => {
       if (!this.user.isIn) this.close();
     });
     socket.on('data', (chunk: Buffer) => {
@@ -87,7 +87,7 @@ export class KafkaConnection implements KafkaClient {
       this.readFrames();
     });
     socket.on('close', () => {
-      forgetStranger();
+      cancelLoginTimeout();
       this.forgetUser();
       this.pace.stop();
     });
@@ -97,12 +97,12 @@ export class KafkaConnection implements KafkaClient {
   }
 
   get user(): User {
-    return this.asked;
+    return this.currentUser;
   }
 
   become(user: User): void {
     this.forgetUser();
-    this.asked = user;
+    this.currentUser = user;
     this.forgetUser = this.socket.destroyed ? () => undefined : user.onEnd(() => this.close());
   }
 
@@ -120,7 +120,7 @@ export class KafkaConnection implements KafkaClient {
     return (
       this.isAnsweringToken ||
       this.requests.length >= REQUESTS_MAX ||
-      this.bytesUnderWay >= REQUEST_BYTES_UNDER_WAY_MAX ||
+      this.bytesInFlight >= BYTES_IN_FLIGHT_MAX ||
       this.socket.writableLength > UNSENT_BYTES_MAX
     );
   }
@@ -130,7 +130,7 @@ export class KafkaConnection implements KafkaClient {
     try {
       while (!this.isFull && !socket.destroyed) {
         const frame = this.frames.next(
-          this.user.isIn ? server.services.limits.requestBytesMax + FRAME_SPARE_BYTES : STRANGER_FRAME_BYTES_MAX,
+          this.user.isIn ? server.services.limits.requestBytesMax + FRAME_SPARE_BYTES : LOGIN_FRAME_BYTES_MAX,
         );
         if (frame === null) break;
         if (this.sendsBareTokens) void this.answerToken(frame);
@@ -154,7 +154,7 @@ export class KafkaConnection implements KafkaClient {
       throw new RangeError(`version ${version} of API ${key} is not offered here`);
     const request: Request = { header, body, bytes: frame.length, handler, state: 'waiting', answer: null };
     this.requests.push(request);
-    this.bytesUnderWay += frame.length;
+    this.bytesInFlight += frame.length;
     if (isKnown) this.beginNext();
     else {
       const answer = versionsAnswer(KafkaError.unsupportedVersion);
@@ -185,8 +185,8 @@ export class KafkaConnection implements KafkaClient {
     if (this.socket.writableLength > UNSENT_BYTES_MAX) return;
     const waitingBytes = this.inState('waiting').map(({ bytes }) => bytes);
     if (waitingBytes.length === 0) return;
-    const areProducers = this.requests.every(isProducers);
-    if (areProducers && !this.pace.mayBegin(waitingBytes, this.inState('begun').length)) return;
+    const areAllProduce = this.requests.every(isProduce);
+    if (areAllProduce && !this.pace.mayBegin(waitingBytes, this.inState('begun').length)) return;
     for (const [index, request] of this.requests.entries()) {
       if (request.state !== 'waiting') continue;
       const mayBegin = this.requests
@@ -221,10 +221,10 @@ export class KafkaConnection implements KafkaClient {
   private end(request: Request, answer: Buffer | null): void {
     request.state = 'done';
     request.answer = answer;
-    if (isProducers(request) && this.inState('begun').length === 0) this.pace.ended(this.inState('waiting').length);
+    if (isProduce(request) && this.inState('begun').length === 0) this.pace.ended(this.inState('waiting').length);
     while (this.requests.at(0)?.state === 'done') {
       const { answer: next, bytes } = this.requests.shift()!;
-      this.bytesUnderWay -= bytes;
+      this.bytesInFlight -= bytes;
       if (next !== null && !this.socket.destroyed) this.socket.write(next);
     }
     this.beginNext();

@@ -6,15 +6,15 @@ import type { GatewayServices } from '../service/gateway-services.js';
 import { Brokers } from './brokers.js';
 import { KafkaConnection } from './kafka-connection.js';
 import { MisplacedKeys } from './misplaced-keys.js';
-import { PartitionNews } from './partition-news.js';
-import { PassedEntries } from './passed-entries.js';
+import { FetchWaiters } from './fetch-waiters.js';
+import { EmptyRanges } from './empty-ranges.js';
 import { TopicIds } from './topic-ids.js';
 
 /** The state that all Kafka clients of this node share. */
 export class KafkaServer {
   readonly topicIds: TopicIds;
-  readonly news: PartitionNews;
-  readonly passedEntries = new PassedEntries();
+  readonly fetchWaiters: FetchWaiters;
+  readonly emptyRanges = new EmptyRanges();
   readonly misplacedKeys = new MisplacedKeys();
   /** The address at which clients reach this node. */
   address: Address = { host: '', port: 0 };
@@ -25,7 +25,7 @@ export class KafkaServer {
     readonly access: Access,
   ) {
     this.topicIds = new TopicIds(services.topics);
-    this.news = new PartitionNews(services.records);
+    this.fetchWaiters = new FetchWaiters(services.records);
   }
 
   brokersOf(cluster: ClusterDescription): Brokers {

@@ -4,7 +4,7 @@ import type { KafkaRecord } from '#kafka';
 import type { LogTopic } from '#command-log';
 
 /** The most topics that get a warning. */
-const TOLD_MAX = 1_000;
+const WARNED_TOPICS_MAX = 1_000;
 
 /**
  * Warns once per topic when a client puts keys into other partitions than the view reads them from.
@@ -12,19 +12,20 @@ const TOLD_MAX = 1_000;
  */
 export class MisplacedKeys {
   private readonly logger = new Logger('kafka');
-  private readonly told = new Set<string>();
+  private readonly warned = new Set<string>();
 
   /** Checks only the first key of a batch, since all its keys come from one client. */
-  look(
+  check(
     { id, name, partitions, view }: LogTopic,
     partition: number,
     records: readonly KafkaRecord[],
     clientId: string,
   ): void {
-    if (partitions === 1 || view.kind === 'none' || this.told.has(id) || this.told.size >= TOLD_MAX) return;
+    if (partitions === 1 || view.kind === 'none' || this.warned.has(id) || this.warned.size >= WARNED_TOPICS_MAX)
+      return;
     const key = records.find((record) => record.key !== null)?.key;
     if (!key || partitionOf(key, partitions) === partition) return;
-    this.told.add(id);
+    this.warned.add(id);
     this.logger.warn(
       `client ${clientId} puts keys into partitions where view ${name} does not find them: set its partitioner to murmur2_random`,
     );

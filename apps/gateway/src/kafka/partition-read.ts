@@ -5,7 +5,7 @@ import { batchIsControl, decodeRecords, forEachBatch } from '#wire';
 import type { User } from '../access/user.js';
 import { newLogStart, type RecordReader } from '../service/record-reader.js';
 import { KafkaError, errorNumberOf } from './errors.js';
-import type { PassedEntries } from './passed-entries.js';
+import type { EmptyRanges } from './empty-ranges.js';
 import { toKafka } from './records.js';
 
 /** Reads one partition for one request, and holds the records found so far. */
@@ -23,10 +23,10 @@ export class PartitionRead {
     private readonly user: User,
     readonly target: Target,
     private readonly fetchOffset: number,
-    private readonly passed: PassedEntries,
+    private readonly emptyRanges: EmptyRanges,
   ) {
     this.partition = `${target.id ?? target.topic}/${target.partition}`;
-    this.next = passed.skipFrom(this.partition, asOffset(Math.max(1, fetchOffset)));
+    this.next = emptyRanges.skipFrom(this.partition, asOffset(Math.max(1, fetchOffset)));
   }
 
   get isDone(): boolean {
@@ -68,7 +68,7 @@ export class PartitionRead {
     else this.highWatermark = page.commitOffset + 1;
     if (last !== undefined) this.records = writeBatch({ records });
     const quietFrom = last === undefined ? from : asOffset(last.offset + 1);
-    if (this.next > quietFrom) this.passed.add(this.partition, { from: quietFrom, next: this.next });
+    if (this.next > quietFrom) this.emptyRanges.add(this.partition, { from: quietFrom, next: this.next });
     return isAtEnd;
   }
 }

@@ -11,7 +11,7 @@ const WAIT_MS_MAX = 20;
  */
 export class ProducerPace {
   /** The number of requests that the client recently had in flight at once. */
-  private together = 1;
+  private groupSize = 1;
   private beganMs = 0;
   private tookMs = 0;
   private hasWaited = false;
@@ -24,8 +24,8 @@ export class ProducerPace {
   ) {}
 
   /** Whether the waiting requests, given by their sizes, should start now. */
-  mayBegin(waitingBytes: readonly number[], underWay: number): boolean {
-    const isWhole = underWay === 0 && waitingBytes.length >= this.together;
+  mayBegin(waitingBytes: readonly number[], inFlight: number): boolean {
+    const isWhole = inFlight === 0 && waitingBytes.length >= this.groupSize;
     const bytes = waitingBytes.reduce((sum, each) => sum + each, 0);
     if (!isWhole && !this.hasWaited && bytes < WAITING_BYTES_MAX) {
       this.cancelWait ??= this.time.scheduler.after(Math.min(this.tookMs, WAIT_MS_MAX), () => {
@@ -36,14 +36,14 @@ export class ProducerPace {
     }
     this.stop();
     this.hasWaited = false;
-    this.together = underWay + waitingBytes.length;
-    if (underWay === 0) this.beganMs = this.time.clock.monotonicMs();
+    this.groupSize = inFlight + waitingBytes.length;
+    if (inFlight === 0) this.beganMs = this.time.clock.monotonicMs();
     return true;
   }
 
   /** Notes that all started requests have ended, and that `waiting` new ones arrived meanwhile. */
   ended(waiting: number): void {
-    this.together += waiting;
+    this.groupSize += waiting;
     this.tookMs = this.time.clock.monotonicMs() - this.beganMs;
   }
 

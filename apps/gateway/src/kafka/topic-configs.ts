@@ -13,7 +13,7 @@ const UNLIMITED = '-1';
 const LONGEST = String(2n ** 63n - 1n);
 
 /**
- * The configurations of a topic that mean something here, and others that clients set or show: these are taken with any value, and have no effect.
+ * The topic configurations and their defaults. Three have an effect; the others are accepted with any value and ignored.
  *
  *     cleanup.policy     with `compact` the topic has a map view
  *     retention.ms       the age up to which records stay

@@ -140,7 +140,7 @@ export class Patterns {
 
   /**
    * Items `{event: 'put', entry, position}`, `{event: 'delete' | 'expire', key, offset, position}`, once `{event: 'live', position}`, and `{event: 'restart'}`
-   * where it is not known what changed since `lastEventId`.
+   * if the view cannot tell what changed since `lastEventId`.
    */
   private async watch(
     given: Given<typeof watchParameters> & { readonly view: string },

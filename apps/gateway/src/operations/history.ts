@@ -1,12 +1,10 @@
 import { Type } from 'typebox';
 import { asNodeId } from '#kernel';
 import { seriesOf } from '#platform';
-import { array, integer, json, object, string } from '../json/answer-schemas.js';
+import { array, integer, json, object, orNull, string } from '../json/answer-schemas.js';
 import { parameters, text, wholeNumber } from '../json/request-schema.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { operation } from './operation.js';
-
-const orNull = (schema: Type.TSchema) => Type.Union([schema, Type.Null()]);
 
 /** Operations on the metrics that a node keeps of its last hour. */
 export const historyOperations = ({ administration }: GatewayServices) => [

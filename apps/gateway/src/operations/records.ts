@@ -1,6 +1,6 @@
 import { asOffset } from '#kernel';
 import { array, dataHeaders, integers, json, object, pageOf, progress, ref, sent } from '../json/answer-schemas.js';
-import { appendedOf, isSentOnly, pageToJson, searchToJson } from '../json/answers.js';
+import { appendedOf, isUnacknowledged, pageToJson, searchToJson } from '../json/answers.js';
 import { parameters } from '../json/request-schema.js';
 import { acks, fetchParameters, searchOf, searchParameters } from '../json/requests.js';
 import type { GatewayServices } from '../service/gateway-services.js';
@@ -22,7 +22,7 @@ export const recordOperations = (services: GatewayServices) => {
       run: async ({ topic, records: given, ...options }, { user }) => {
         const appended = await writes.append(user, topic, given, options);
         const answer = appendedOf(appended);
-        if (isSentOnly(appended)) return { status: 202, json: answer };
+        if (isUnacknowledged(appended)) return { status: 202, json: answer };
         const [{ lastOffset, term, node }] = appended.partitions;
         return { json: answer, reflects: { offset: lastOffset, term, node } };
       },

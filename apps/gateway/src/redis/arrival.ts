@@ -3,7 +3,7 @@ import { checkSharedRecord, type LogTopic } from '#command-log';
 import { hasLongResult, type ApplyResult } from '#views';
 import { LONG_RESULTS_MAX } from '../service/awaited-results.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { readSome, readTogether } from '../service/long-reads.js';
+import { readOnePage, readAtOnePosition } from '../service/long-reads.js';
 import { LINEARIZABLE, type Consistency } from '../service/consistency.js';
 import type { User } from '../access/user.js';
 import type { AppendedTogether } from '../service/write-path.js';
@@ -33,18 +33,18 @@ const BATCH_BYTES_MAX = REQUEST_BYTES_MAX;
 const BATCH_RESULTS_MAX = 32_768;
 
 /**
- * The commands of one connection that came together: one append a partition, then one read a partition.
+ * An arrival is the pipelined commands of one connection that came together. It runs as one append and then one read per partition.
  *
  *     SET a 1 · INCR b · GET a        append [put a, incr b] ─► results, and reads [get a] as of that append
  *     GET a · SET a 2                 the write would change what the read sees: `add` rejects it, and it begins the next arrival
  *
- * A read behind a write needs no barrier: the write was appended after the read had come, so its offset proves as much. That is true of writes of the same
- * arrival only: the offset of an earlier one says nothing of what others have written since.
+ * A read after a write needs no barrier: the write was appended after the read arrived, so its offset serves as one. This holds only within
+ * one arrival, because the offset of an earlier write says nothing about what other clients have written since.
  */
 export class Arrival {
   private readonly parts: (PartitionCommands | undefined)[] = [];
   private readonly commands: (PendingCommand | Reply)[] = [];
-  private asks = false;
+  private hasReads = false;
   /** The number of commands whose replies have been returned. */
   private replied = 0;
 
@@ -63,11 +63,11 @@ export class Arrival {
   /** Returns false without adding the command if it must wait for the replies to the earlier ones. */
   add(plan: EntryPlan): boolean {
     if (plan.does === 'read') {
-      if (plan.calls.some(({ key }) => this.part(key).asksMuch)) return false;
+      if (plan.calls.some(({ key }) => this.part(key).isFullOfReads)) return false;
       const places = plan.calls.map((call) => this.part(call.key).read(call));
       for (const { part } of places) part.endCommand();
       this.commands.push({ plan, places });
-      this.asks = true;
+      this.hasReads = true;
       return true;
     }
     if (this.database.shared !== undefined) {
@@ -81,7 +81,7 @@ export class Arrival {
     }
     for (const { key } of plan.records) {
       const part = this.part(key);
-      if (part.writesMuch || (this.asks && part.asksAbout(key))) return false;
+      if (part.isFullOfWrites || (this.hasReads && part.readsKey(key))) return false;
     }
     const places = plan.records.map((record) => {
       const place = this.part(record.key).write(record, !plan.isCertain);
@@ -175,16 +175,16 @@ class PartitionCommands {
     private readonly partition: number,
   ) {}
 
-  get asksMuch(): boolean {
+  get isFullOfReads(): boolean {
     return this.calls.length >= COMMANDS_MAX;
   }
 
-  get writesMuch(): boolean {
+  get isFullOfWrites(): boolean {
     const { records, writtenBytes, longResults } = this;
     return writtenBytes >= WRITTEN_BYTES_MAX || records.length >= RECORDS_MAX || longResults >= LONG_RESULTS_MAX;
   }
 
-  asksAbout(key: Buffer | null): boolean {
+  readsKey(key: Buffer | null): boolean {
     for (; this.keysSeen < this.calls.length; this.keysSeen++) {
       const { key: own, otherKeys } = this.calls[this.keysSeen];
       this.keys.add(own.toString('latin1'));
@@ -246,12 +246,12 @@ class PartitionCommands {
     this.answers = [];
     const asked = { reads: this.services.reads, user, view, consistency };
     try {
-      const answers = await readSome(asked, calls.slice(start));
+      const answers = await readOnePage(asked, calls.slice(start));
       const end = commandEnds.findLast((each) => each <= start + answers.length) ?? 0;
       if (end > start) this.answers = answers.slice(0, end - start);
       else {
         const firstEnd = commandEnds.find((each) => each > start);
-        this.answers = await readTogether(asked, calls.slice(start, firstEnd));
+        this.answers = await readAtOnePosition(asked, calls.slice(start, firstEnd));
       }
     } catch (error) {
       this.answersError = replyOf(error, { wrote: false });
@@ -269,7 +269,7 @@ class PartitionCommands {
       try {
         last = await this.services.writes.appendTo(user, { topic: view, partition }, batch, wantsResults);
       } catch (error) {
-        this.appendError = replyOf(start === 0 ? error : partly(error), { wrote: true });
+        this.appendError = replyOf(start === 0 ? error : partialFailure(error), { wrote: true });
         return null;
       }
       if (last.results instanceof TidelineError) this.resultsError = replyOf(last.results, { wrote: true });
@@ -299,7 +299,7 @@ const bytesOf = ({ key, value, op }: PlannedRecord): number =>
   (key?.length ?? 0) + (value?.length ?? 0) + (op?.length ?? 0) + RECORD_FRAME_BYTES;
 
 /** The error of a batch that failed after earlier batches had taken effect. */
-const partly = (thrown: unknown): TidelineError => {
+const partialFailure = (thrown: unknown): TidelineError => {
   const { code, message } = toTidelineError(thrown);
   return new TidelineError(code, `a part of it has taken effect: ${message}`, { outcome: 'unknown', cause: thrown });
 };

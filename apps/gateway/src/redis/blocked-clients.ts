@@ -3,7 +3,7 @@ import type { LogTopic } from '#command-log';
 import type { Subscription } from 'rxjs';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { errorReply } from './errors.js';
-import { lasting } from './lasting-watch.js';
+import { restartingWatch } from './restarting-watch.js';
 import type { RedisSession } from './redis-session.js';
 import type { Reply } from './resp-writer.js';
 
@@ -127,7 +127,7 @@ export class BlockedClients {
       const place = { view, partition: partitionOf(key, partitions), key: Buffer.from(key) };
       const { reads, time } = this.services;
       const waiting = new Set<Waiting>();
-      const watch = lasting(() => reads.puts(place), time.scheduler).subscribe(() => notifyFirst(waiting));
+      const watch = restartingWatch(() => reads.puts(place), time.scheduler).subscribe(() => notifyFirst(waiting));
       awaited = { id, waiting, watch };
       this.keys.set(id, awaited);
     }

@@ -9,7 +9,7 @@ export const CONDITION_FAILED = 'ERR a watched key has changed';
 export const TOO_LARGE = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
 
 /** Redis's exact error texts, which its tests and some clients compare. Any other code gets `ERR` and its own message. */
-const WORDS: Partial<Record<ErrorCode, string>> = {
+const ERROR_TEXTS: Partial<Record<ErrorCode, string>> = {
   'wrong-type': 'WRONGTYPE Operation against a key holding the wrong kind of value',
   'not-an-integer': 'ERR value is not an integer or out of range',
   'not-a-number': 'ERR value is not a valid float',
@@ -30,7 +30,7 @@ const NO_KEYS = 'ERR numkeys should be greater than 0';
 const POSITIVE = 'ERR value is out of range, must be positive';
 
 /** Error texts that Redis words differently for certain commands, by command name. */
-const OWN_WORDS: readonly (readonly [RegExp, Partial<Record<ErrorCode, string>>])[] = [
+const COMMAND_ERROR_TEXTS: readonly (readonly [RegExp, Partial<Record<ErrorCode, string>>])[] = [
   [/^getbit$/, { 'not-an-integer': 'ERR bit offset is not an integer or out of range' }],
   [/^(setbit|getbit)$/, { 'index-out-of-range': 'ERR bit offset is not an integer or out of range' }],
   [/^setbit$/, { 'not-an-integer': 'ERR bit is not an integer or out of range' }],
@@ -62,18 +62,19 @@ const PAIRS = /^(hm?set|msetnx)$/;
 
 /** The reply to a command whose arguments are wrong. */
 export const argumentErrorReply = (command: string, thrown: unknown): Reply => {
-  if (thrown instanceof TidelineError && !SAID.has(thrown.message)) {
-    if (PAIRS.test(command) && WORDS[thrown.code] === SYNTAX_ERROR) return errorReply(wrongArity(command).message);
-    for (const [names, words] of OWN_WORDS) {
-      const said = names.test(command) ? words[thrown.code] : undefined;
-      if (said !== undefined) return errorReply(said);
+  if (thrown instanceof TidelineError && !TEXTS_BY_MESSAGE.has(thrown.message)) {
+    if (PAIRS.test(command) && ERROR_TEXTS[thrown.code] === SYNTAX_ERROR)
+      return errorReply(wrongArity(command).message);
+    for (const [names, words] of COMMAND_ERROR_TEXTS) {
+      const text = names.test(command) ? words[thrown.code] : undefined;
+      if (text !== undefined) return errorReply(text);
     }
   }
   return replyOf(thrown, { wrote: false });
 };
 
 /** Prefixes by which clients recognize errors of the server's state. The message follows the prefix. */
-const STATES: Partial<Record<ErrorCode, string>> = {
+const STATE_PREFIXES: Partial<Record<ErrorCode, string>> = {
   'no-leader': 'CLUSTERDOWN',
   'not-leader': 'CLUSTERDOWN',
   'not-ready': 'LOADING',
@@ -92,7 +93,7 @@ export class RefusedCommand extends RedisError {}
 
 export const crossSlot = (): RedisError => new RefusedCommand(CROSS_SLOT);
 export const syntaxError = (): RedisError => new RedisError(SYNTAX_ERROR);
-export const notAnInteger = (): RedisError => new RedisError(WORDS['not-an-integer']);
+export const notAnInteger = (): RedisError => new RedisError(ERROR_TEXTS['not-an-integer']);
 
 /** Returns the error for an invalid `numkeys` argument. */
 export const wrongKeyCount = (name: string, numkeys: string): RedisError => {
@@ -108,7 +109,7 @@ export const wrongArity = (name: string): RedisError =>
 export const errorReply = (value: string): Reply => ({ tag: 'error', value });
 
 /** Redis's error texts by Tideline's error message, for cases that the error code does not distinguish. */
-const SAID: ReadonlyMap<string, string> = new Map([
+const TEXTS_BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   [emptyKey().message, `ERR ${emptyKey().message}`],
   ['the score would not be a number', 'ERR resulting score is not a number (NaN)'],
   ['the value of the field is not a whole number', 'ERR hash value is not an integer'],
@@ -133,7 +134,9 @@ const SAID: ReadonlyMap<string, string> = new Map([
 
 /** The reply to a command that was rejected and had no effect. */
 export const rejectionReply = ({ code, message }: { readonly code: string; readonly message: string }): Reply =>
-  errorReply(SAID.get(message) ?? WORDS[code as ErrorCode] ?? `ERR ${message === '' ? code : message}`);
+  errorReply(
+    TEXTS_BY_MESSAGE.get(message) ?? ERROR_TEXTS[code as ErrorCode] ?? `ERR ${message === '' ? code : message}`,
+  );
 
 /** Returns the reply for an error. A write with an unknown outcome is always `UNKNOWN`, because it may still take effect. */
 export const replyOf = (thrown: unknown, { wrote }: { readonly wrote: boolean }): Reply => {
@@ -142,6 +145,6 @@ export const replyOf = (thrown: unknown, { wrote }: { readonly wrote: boolean })
   if (wrote && error.outcome === 'unknown') {
     return errorReply(`UNKNOWN the write may still take effect: ${error.message}`);
   }
-  const state = STATES[error.code];
+  const state = STATE_PREFIXES[error.code];
   return state === undefined ? rejectionReply(error) : errorReply(`${state} ${error.message}`);
 };

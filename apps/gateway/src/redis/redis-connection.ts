@@ -16,16 +16,16 @@ const LIMITS: RespLimits = {
 };
 
 /** Limits for a client that has to log in and has not done so yet. */
-const STRANGER_LIMITS: RespLimits = {
+const LOGIN_LIMITS: RespLimits = {
   argumentsMax: 10,
   argumentBytesKeptMax: 16 * 1024,
   argumentBytesMax: 16 * 1024,
   commandBytesMax: 64 * 1024,
   unauthenticated: true,
 };
-const STRANGER_BYTES_MAX = 64 * 1024;
+const LOGIN_BYTES_MAX = 64 * 1024;
 /** A client that has not logged in after this time is disconnected. */
-const STRANGER_MS = 10_000;
+const LOGIN_TIMEOUT_MS = 10_000;
 
 /** No further commands run while more than this many bytes of replies are unsent. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
@@ -61,7 +61,7 @@ export class RedisConnection implements RedisClient {
     this.remoteAddress = `${socket.remoteAddress}:${socket.remotePort}`;
     this.localAddress = `${socket.localAddress}:${socket.localPort}`;
     this.session = new RedisSession(id, server, this);
-    const forgetStranger = server.services.time.scheduler.after(STRANGER_MS, () => {
+    const cancelLoginTimeout = server.services.time.scheduler.after(LOGIN_TIMEOUT_MS, () => {
       if (!this.session.user.isIn) this.close();
     });
     socket.on('data', (chunk: Buffer) => this.received(chunk));
@@ -74,7 +74,7 @@ export class RedisConnection implements RedisClient {
     });
     socket.on('drain', () => this.send());
     socket.on('close', () => {
-      forgetStranger();
+      cancelLoginTimeout();
       this.session.end();
     });
     socket.setTimeout(SLOW_READER_MS, () => {
@@ -97,7 +97,7 @@ export class RedisConnection implements RedisClient {
   private received(chunk: Buffer): void {
     if (this.session.quits) return;
     this.reader.push(chunk);
-    if (!this.session.user.isIn && this.reader.pendingBytes > STRANGER_BYTES_MAX) return this.close();
+    if (!this.session.user.isIn && this.reader.pendingBytes > LOGIN_BYTES_MAX) return this.close();
     if (!this.working) void this.work();
     else if (this.reader.pendingBytes > PENDING_BYTES_MAX) this.socket.pause();
   }
@@ -152,7 +152,7 @@ export class RedisConnection implements RedisClient {
       this.pushHeld();
     };
     while (!this.socket.destroyed && !session.quits) {
-      reader.limits = session.user.isIn ? LIMITS : STRANGER_LIMITS;
+      reader.limits = session.user.isIn ? LIMITS : LOGIN_LIMITS;
       let args: readonly Buffer[] | null;
       try {
         args = reader.next();

@@ -48,7 +48,7 @@ export class Subscriptions {
   private changed = byName<true>();
   /** The id under which the leader knows this gateway, or null if it is not registered. */
   private listener: string | null = null;
-  private telling: Promise<void> | null = null;
+  private syncing: Promise<void> | null = null;
   private receiving = false;
   private closed = false;
 
@@ -57,7 +57,7 @@ export class Subscriptions {
   /** Resolves when the gateway will receive all later messages for these names. A subscriber gets them after `add`. */
   want(kind: ChannelKind, names: readonly string[]): Promise<void> {
     for (const name of names) this.count(kind, name, 1);
-    return this.tell();
+    return this.sync();
   }
 
   add(kind: ChannelKind, name: string, subscriber: Subscriber): void {
@@ -68,7 +68,7 @@ export class Subscriptions {
   remove(kind: ChannelKind, name: string, subscriber: Subscriber): Promise<void> {
     this.channels[kind].get(name)?.subscribers.delete(subscriber);
     this.count(kind, name, -1);
-    return this.tell();
+    return this.sync();
   }
 
   close(): void {
@@ -88,12 +88,12 @@ export class Subscriptions {
   }
 
   /** Sends the changed counts to the leader. Concurrent callers share one exchange. */
-  private tell(): Promise<void> {
-    this.telling ??= Promise.resolve().then(() => this.tellChanges());
-    return this.telling;
+  private sync(): Promise<void> {
+    this.syncing ??= Promise.resolve().then(() => this.sendChanges());
+    return this.syncing;
   }
 
-  private async tellChanges(): Promise<void> {
+  private async sendChanges(): Promise<void> {
     for (let attempt = 0; !this.closed;) {
       const first = this.listener === null;
       const interests = this.interests(first ? this.channels : this.changed);
@@ -110,7 +110,7 @@ export class Subscriptions {
       }
     }
     // Clearing this first makes any later change start a new exchange.
-    this.telling = null;
+    this.syncing = null;
     if (!this.receiving && this.wanted) void this.receive();
   }
 
@@ -127,7 +127,7 @@ export class Subscriptions {
     for (let attempt = 0; this.wanted && !this.closed;) {
       const { listener } = this;
       try {
-        if (listener === null) await this.tell();
+        if (listener === null) await this.sync();
         else for (const message of (await this.services.channels.receive({ listener })).messages) this.deliver(message);
         attempt = 0;
       } catch {

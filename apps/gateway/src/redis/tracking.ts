@@ -1,6 +1,6 @@
 import { Subscription, tap, type Observable } from 'rxjs';
 import { result } from '#wire';
-import { lasting } from './lasting-watch.js';
+import { restartingWatch } from './restarting-watch.js';
 import type { RedisServer } from './redis-server.js';
 import type { RedisSession } from './redis-session.js';
 import type { Reply } from './resp-writer.js';
@@ -44,7 +44,7 @@ class TrackedDatabase {
       const watch = (): Observable<readonly Buffer[]> =>
         reads.changedKeys({ view, partition }).pipe(tap({ error: missed, complete: missed }));
       this.watches.add(
-        lasting(watch, time.scheduler).subscribe((keys) => {
+        restartingWatch(watch, time.scheduler).subscribe((keys) => {
           live();
           // An empty list marks the start of a watch. Changes before it may have been missed, so every key is invalidated.
           if (keys.length === 0) this.invalidateAll();
@@ -68,21 +68,21 @@ class TrackedDatabase {
   }
 
   private invalidate(keys: readonly Buffer[]): void {
-    const told = new Map<RedisSession, Buffer[]>();
-    const tell = (session: RedisSession, key: Buffer): void => {
-      const known = told.get(session);
+    const keysBySession = new Map<RedisSession, Buffer[]>();
+    const collect = (session: RedisSession, key: Buffer): void => {
+      const known = keysBySession.get(session);
       if (known) known.push(key);
-      else told.set(session, [key]);
+      else keysBySession.set(session, [key]);
     };
     for (const key of keys) {
       const name = key.toString('latin1');
-      for (const session of this.readers.get(name) ?? []) tell(session, key);
+      for (const session of this.readers.get(name) ?? []) collect(session, key);
       this.readers.delete(name);
       for (const session of this.tracking.listeners) {
-        if (session.tracking?.prefixes?.some((prefix) => hasPrefix(key, prefix))) tell(session, key);
+        if (session.tracking?.prefixes?.some((prefix) => hasPrefix(key, prefix))) collect(session, key);
       }
     }
-    for (const [session, changed] of told) this.tracking.tell(session, result.list(changed.map(result.bytes)));
+    for (const [session, changed] of keysBySession) this.tracking.tell(session, result.list(changed.map(result.bytes)));
   }
 
   private invalidateAll(): void {
@@ -136,12 +136,12 @@ export class Tracking {
   tell(session: RedisSession, keys: Reply): void {
     if (session.tracking === null) return;
     const { redirect } = session.tracking;
-    const told = redirect === 0 ? session : this.server.connections.get(redirect)?.session;
-    if (told === undefined) return;
+    const recipient = redirect === 0 ? session : this.server.connections.get(redirect)?.session;
+    if (recipient === undefined) return;
     // A client that received the invalidation before the value would cache the old value.
-    if (told.version === 3) told.client.pushAfterReplies({ tag: 'push', value: [text('invalidate'), keys] });
-    else if (told.subscriptions.channel.has('__redis__:invalidate')) {
-      told.push({ tag: 'push', value: [text('message'), CHANNEL, keys] });
+    if (recipient.version === 3) recipient.client.pushAfterReplies({ tag: 'push', value: [text('invalidate'), keys] });
+    else if (recipient.subscriptions.channel.has('__redis__:invalidate')) {
+      recipient.push({ tag: 'push', value: [text('message'), CHANNEL, keys] });
     }
   }
 

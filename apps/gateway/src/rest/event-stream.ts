@@ -5,17 +5,17 @@ import type { GatewayServices } from '../service/gateway-services.js';
 import type { StreamReader } from '../service/reader-stream.js';
 
 /**
- * The writing end of Server-Sent Events (HTML Living Standard §9.2). What one turn of the event loop gives goes out in one write.
+ * Writes Server-Sent Events (HTML Living Standard §9.2). The events of one turn of the event loop go out in one write.
  *
- *     retry: 1000            once, and where the stream begins: a reader that is cut off at once goes on there
+ *     retry: 1000            sent once with the start position, from which a reader that is cut off at once resumes
  *     id: 0:41
  *
  *     id: 0:42
  *     event: record
  *     data: {…}
  *
- *     : …                    when there was nothing to say for a while
- *     event: end             the server ends the stream; data is a problem (RFC 9457), absent when all is said
+ *     : …                    a heartbeat on an idle stream
+ *     event: end             the server ends the stream; data is a problem (RFC 9457), or {} after a normal end
  */
 const RETRY_MS = 1000;
 /** Time that a dropped reader has to receive the last event. */

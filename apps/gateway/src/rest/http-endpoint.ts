@@ -4,7 +4,7 @@ import { TidelineError } from '#kernel';
 import { Metrics, OPTIONS, ProblemFilter, type TidelineOptions } from '#platform';
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { Access } from '../access/access.js';
-import { KnownLag } from '../groups/group-lag.js';
+import { GroupLagCache } from '../groups/group-lag.js';
 import { GatewayServices } from '../service/gateway-services.js';
 import { requestTimes, type RequestOutcome } from '../service/request-times.js';
 import { UserAdministration } from '../access/user-administration.js';
@@ -54,13 +54,13 @@ export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
         registerStreamRoutes(scope, services);
         registerLoginRoutes(scope, this.access, this.options);
       });
-    const lag = new KnownLag(services.groups, services.time);
+    const lag = new GroupLagCache(services.groups, services.time);
     const collectors = [
       this.metrics.collect('tideline_tail_subscribers', (gauge) => {
         gauge.set({ kind: 'gateway' }, services.streams.count);
       }),
       this.metrics.collect('tideline_consumergroup_lag', (gauge) => {
-        for (const { group, partitions } of lag.look())
+        for (const { group, partitions } of lag.read())
           for (const { topic, partition, lag: offsets } of partitions)
             if (offsets !== null) gauge.set({ group, topic, partition: String(partition) }, offsets);
       }),
@@ -85,11 +85,11 @@ export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
         : (['request-too-large', requestBytesMax] as const);
     void fastify.register(async (scope: FastifyInstance) => {
       scope.setErrorHandler((error: FastifyError, request: FastifyRequest, reply: FastifyReply) => {
-        const told =
+        const reported =
           error.code === 'FST_ERR_CTP_BODY_TOO_LARGE'
             ? new TidelineError(tooLarge, `the body has more than ${limit} bytes`, { details: { limit } })
             : error;
-        this.filter.answer(told, request, reply);
+        this.filter.answer(reported, request, reply);
       });
       scope.addHook('onRoute', (route) => {
         const methods = Array.isArray(route.method) ? route.method.join('|') : route.method;

@@ -25,7 +25,13 @@ const events = (description: string) => ({
 /** An EventSource never reconnects after a status other than 200, so the start of a stream is retried for this long. */
 const START_MS_MAX = 10_000;
 const START_PAUSE_MS = 200;
-const PASSING: ReadonlySet<ErrorCode> = new Set(['no-leader', 'not-leader', 'not-ready', 'connection-lost', 'timeout']);
+const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set([
+  'no-leader',
+  'not-leader',
+  'not-ready',
+  'connection-lost',
+  'timeout',
+]);
 
 const EXPORT_TYPE = 'application/vnd.tideline.view-export';
 
@@ -46,7 +52,7 @@ export const registerStreamRoutes = (fastify: RestServer, services: GatewayServi
     const startInTime = (): ReturnType<typeof start> =>
       start().catch(async (thrown: unknown) => {
         const { code } = toTidelineError(thrown);
-        if (!PASSING.has(code) || clock.monotonicMs() >= endMs || raw.destroyed) throw thrown;
+        if (!TRANSIENT_ERRORS.has(code) || clock.monotonicMs() >= endMs || raw.destroyed) throw thrown;
         await new Promise<void>((resolve) => scheduler.after(START_PAUSE_MS, resolve));
         return startInTime();
       });

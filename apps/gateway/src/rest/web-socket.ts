@@ -136,15 +136,15 @@ const sendTail = async (services: GatewayServices, socket: WebSocket, request: F
 
 /** Pings at each heartbeat, and disconnects a client that sent nothing since the last ping. Returns a function that stops it. */
 const keepAlive = ({ limits, time }: GatewayServices, socket: WebSocket, connection: Duplex): (() => void) => {
-  let isHeard = true;
-  connection.on('data', () => (isHeard = true));
+  let hasReceived = true;
+  connection.on('data', () => (hasReceived = true));
   const beat = (): void => {
     cancel = afterRunning(time.scheduler, limits.heartbeatMs, beat);
     // A client that is behind is not pinged.
     if (connection.writableLength > 0) return;
-    if (!isHeard) socket.terminate();
+    if (!hasReceived) socket.terminate();
     else socket.ping();
-    isHeard = false;
+    hasReceived = false;
   };
   let cancel = afterRunning(time.scheduler, limits.heartbeatMs, beat);
   return () => cancel();

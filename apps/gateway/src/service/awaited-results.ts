@@ -32,7 +32,7 @@ export interface RecordsOfPartition extends Target {
   readonly records: readonly RecordInput[];
 }
 
-interface Waiting {
+interface WaitingWrite {
   readonly bytes: number;
   readonly begin: () => void;
 }
@@ -40,7 +40,7 @@ interface Waiting {
 /** The bytes reserved for results in flight in one partition, and the writes that wait for room, in FIFO order. */
 interface Queue {
   bytes: number;
-  readonly waiting: Waiting[];
+  readonly waiting: WaitingWrite[];
 }
 
 const NOTHING = (): void => undefined;
@@ -95,7 +95,7 @@ export class AwaitedResults {
     const long = records.filter(({ op }) => op !== undefined && hasLongResult(op));
     if (long.length === 0) return NOTHING;
     let bytes = 0;
-    for (const record of long) bytes += this.lengthOf(target, record);
+    for (const record of long) bytes += this.resultBytesMaxOf(target, record);
     if (bytes > bytesMax) await this.checkLength(target, records, bytesMax);
     const id = `${target.topic}/${target.partition}`;
     let queue = this.queues.get(id);
@@ -108,7 +108,7 @@ export class AwaitedResults {
    * Returns an upper bound of the result's length. An entry whose view is in another process may have any length.
    * Data added to the entry meanwhile is in flight, so the gateway's request limits bound it.
    */
-  private lengthOf({ topic, partition }: Target, { key, op }: RecordInput): number {
+  private resultBytesMaxOf({ topic, partition }: Target, { key, op }: RecordInput): number {
     const { name, args } = decodeOp(op!);
     if (!key || !ON_ONE_KEY.test(name)) return RECORD_BYTES_MAX;
     const asked = { view: topic, partition, key: Buffer.from(key), at: { offset: NO_OFFSET, time: null } };
@@ -126,7 +126,7 @@ export class AwaitedResults {
     }
     const { limits, time } = this.parts;
     return new Promise((resolve, reject) => {
-      const waiting: Waiting = {
+      const waiting: WaitingWrite = {
         bytes,
         begin: () => {
           cancel();
@@ -161,12 +161,12 @@ export class AwaitedResults {
       throw new TidelineError('request-too-large', message, { details: { limit: max } });
     };
     const taken = new Set<string>();
-    const questions: KeyCommand[] = [];
+    const readCommandsToRun: KeyCommand[] = [];
     for (const { key, value, op } of records) {
       if (!key) continue;
       const entryKey = Buffer.from(key);
       const { name, args } = op === undefined ? { name: '', args: [] } : decodeOp(op);
-      if (isReadCommand(name)) questions.push({ key: entryKey, name, args });
+      if (isReadCommand(name)) readCommandsToRun.push({ key: entryKey, name, args });
       else {
         add((value?.length ?? 0) + (op?.length ?? 0));
         if (op !== undefined && hasLongResult(op)) taken.add(entryKey.toString('latin1'));
@@ -177,8 +177,8 @@ export class AwaitedResults {
       const { entry } = views.getNow?.(asked) ?? (await views.get({ ...asked, timeoutMs }));
       add(entry === null ? 0 : Math.min(lengthOfValue(entry), RESULT_BYTES_MAX));
     }
-    for (let at = 0; at < questions.length;) {
-      const commands = questions.slice(at, at + COMMANDS_MAX);
+    for (let at = 0; at < readCommandsToRun.length;) {
+      const commands = readCommandsToRun.slice(at, at + COMMANDS_MAX);
       const { results } = await views.readCommands({ ...place, commands, timeoutMs });
       const answered = answeredOf(results);
       for (const { value } of answered) add(value === null ? 0 : resultBytes(value));

@@ -36,11 +36,11 @@ test('a command may make a collection of more than 1 MiB as soon as all nodes kn
   const record = { key: Buffer.from('k'), op: encodeOp('sadd', [Buffer.from('a')]) };
   const allowed = (level: number): boolean => {
     const cluster = { describe: () => ({ level, nodes: [] }) as unknown as ClusterDescription };
-    return decodeOp(new ClusterLevel(cluster).inForm(record).op!).allowsLarge === true;
+    return decodeOp(new ClusterLevel(cluster).withLevelFlags(record).op!).allowsLarge === true;
   };
   expect([LEVEL_OF.largeCollections - 1, LEVEL_OF.largeCollections].map(allowed)).toEqual([false, true]);
   const value = { key: Buffer.from('k'), value: Buffer.from('v') };
-  expect(new ClusterLevel(null).inForm(value)).toBe(value);
+  expect(new ClusterLevel(null).withLevelFlags(value)).toBe(value);
 });
 
 test('a command that allows large collections passes a node that has not heard of their level yet', () => {

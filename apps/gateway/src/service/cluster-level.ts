@@ -26,12 +26,12 @@ export class ClusterLevel {
   }
 
   /** Whether all nodes support every feature of this program. */
-  get isThatOfThisProgram(): boolean {
+  get supportsAllFeatures(): boolean {
     return this.has(THIS_PROGRAM.level);
   }
 
   /** Returns the record with its command flagged for large collections, if the cluster's level supports them. */
-  inForm(record: RecordInput): RecordInput {
+  withLevelFlags(record: RecordInput): RecordInput {
     return record.op !== undefined && this.has(LEVEL_OF.largeCollections)
       ? { ...record, op: allowLarge(record.op) }
       : record;
@@ -39,7 +39,7 @@ export class ClusterLevel {
 
   /** All nodes must know the commands of records that are to be appended. @throws TidelineError as `assert` */
   assertKnowsAll(records: readonly { readonly op?: Uint8Array | undefined }[]): void {
-    if (this.isThatOfThisProgram) return;
+    if (this.supportsAllFeatures) return;
     for (const { op } of records) if (op) this.assertKnows(decodeOp(op));
   }
 }

@@ -7,11 +7,11 @@ import type { StreamPosition } from './stream-position.js';
  *
  *     linearizable   sees every write acknowledged before it began: waits for a barrier of its own
  *     session        sees the writes up to `after`, the offsets the caller has got for its own writes
- *     bounded        at most `maxLagMs` old: a barrier asked for within that time will do
- *     stale          what the view has
- *     default        as the topic says: see TopicReads
+ *     bounded        at most `maxLagMs` old: reuses a barrier requested within that time
+ *     stale          the current state of the view
+ *     default        the setting of the topic: see TopicReads
  *
- * Whatever it is, the view has `after`, the highest offset that the caller has written or seen.
+ * At every consistency the view has reached `after`, the highest offset that the caller has written or seen.
  */
 export type Consistency = { readonly after?: StreamPosition | Offset } & (
   | { readonly kind: 'linearizable' | 'session' | 'stale' | 'default' }

@@ -72,19 +72,19 @@ export class EntryHistory {
           bytes >= 2 * bytesMax ||
           records.slice(limit - 1).some(isWholeWrite));
       while (!scan.done && !isEnough() && time.clock.monotonicMs() < endMs) {
-        for (const record of await scan.next(only(key), Math.min(limit, STEP_RECORDS))) {
+        for (const record of await scan.next(keyFilter(key), Math.min(limit, STEP_RECORDS))) {
           records.push(record);
           bytes += record.value?.length ?? 0;
         }
       }
       const complete = scan.done && scan.first <= 1;
       const { versions } = foldVersions(records.reverse(), { key, view: topic.view, complete });
-      const given = newestWithin(versions, { limit, bytesMax });
-      const next = given.length < versions.length ? given.at(-1)!.record.offset : scan.done ? null : scan.before;
+      const kept = newestWithin(versions, { limit, bytesMax });
+      const next = kept.length < versions.length ? kept.at(-1)!.record.offset : scan.done ? null : scan.before;
       const total = Math.max(0, lastOffset + 1 - scan.first);
       return {
         partition: target.partition,
-        versions: given,
+        versions: kept,
         before: next,
         logStartOffset: scan.first,
         searched: next === null ? total : Math.max(0, lastOffset + 1 - next),
@@ -125,7 +125,7 @@ export class EntryHistory {
             'timeout',
             `the log has been read back to offset ${scan.before}, and the entry’s last write is before that`,
           );
-        records.push(...(await scan.next(only(key), STEP_RECORDS)));
+        records.push(...(await scan.next(keyFilter(key), STEP_RECORDS)));
       }
       if (scan.first > 1 && !records.some(isWholeWrite)) {
         const message = `the log begins at offset ${scan.first}: what was written before is not known any more`;
@@ -164,7 +164,7 @@ export class EntryHistory {
   }
 }
 
-const only = (key: Buffer): RecordFilter => ({
+const keyFilter = (key: Buffer): RecordFilter => ({
   bytes: key,
   clears: true,
   wants: ({ bytes, keyStart, keyEnd }) =>
@@ -176,12 +176,12 @@ const newestWithin = (
   versions: readonly EntryVersion[],
   { limit, bytesMax }: { readonly limit: number; readonly bytesMax: number },
 ): EntryVersion[] => {
-  const given: EntryVersion[] = [];
+  const kept: EntryVersion[] = [];
   let bytes = 0;
   for (const version of [...versions].reverse()) {
     bytes += version.entry?.value.length ?? 0;
-    if (given.length >= limit || (given.length > 0 && bytes > bytesMax)) break;
-    given.push(version);
+    if (kept.length >= limit || (kept.length > 0 && bytes > bytesMax)) break;
+    kept.push(version);
   }
-  return given;
+  return kept;
 };

@@ -7,9 +7,9 @@ import type { ReadPath } from './read-path.js';
 import type { User } from '../access/user.js';
 
 /** Bytes of the results that one command reads as of one position. */
-const TOGETHER_BYTES_MAX = 256 * 1024 * 1024;
+const READ_BYTES_MAX = 256 * 1024 * 1024;
 /** The most attempts of a read during which the view advances. */
-const ROUNDS_MAX = 10;
+const ATTEMPTS_MAX = 10;
 
 export interface CommandReads {
   readonly reads: ReadPath;
@@ -19,18 +19,18 @@ export interface CommandReads {
 }
 
 /** Runs as many of the read commands as the view answers in one request. Their keys are in one partition. */
-export const readSome = async (
+export const readOnePage = async (
   { reads, user, view, consistency }: CommandReads,
   commands: readonly KeyCommand[],
 ): Promise<readonly ApplyResult[]> =>
   answeredOf((await reads.commands(user, view, commands.slice(0, COMMANDS_MAX), consistency)).results);
 
 /** Runs any number of read commands at one position of the view. @throws (rejects) TidelineError `request-too-large` · `overloaded` … */
-export const readTogether = async (
+export const readAtOnePosition = async (
   { reads, user, view, consistency }: CommandReads,
   commands: readonly KeyCommand[],
 ): Promise<readonly ApplyResult[]> => {
-  for (let round = 0; round < ROUNDS_MAX; round++) {
+  for (let round = 0; round < ATTEMPTS_MAX; round++) {
     const results: ApplyResult[] = [];
     let bytes = 0;
     let position = null;
@@ -44,8 +44,8 @@ export const readTogether = async (
         if (result.value !== null) bytes += resultBytes(result.value);
         results.push(result);
       }
-      if (bytes > TOGETHER_BYTES_MAX) {
-        throw new TidelineError('request-too-large', `one command reads at most ${TOGETHER_BYTES_MAX} bytes`);
+      if (bytes > READ_BYTES_MAX) {
+        throw new TidelineError('request-too-large', `one command reads at most ${READ_BYTES_MAX} bytes`);
       }
     }
     if (results.length === commands.length) return results;

@@ -8,7 +8,7 @@ import type { GatewayLimits, GatewayTime } from './gateway-options.js';
 /** Appends a transaction that is too large for one batch as several batches (libs/wire whole-transactions.ts). */
 export class LongTransactions {
   /** One transaction is appended at a time, because each is in memory several times meanwhile. */
-  private readonly turns = new ConcurrencyLimit(1);
+  private readonly concurrency = new ConcurrencyLimit(1);
 
   constructor(
     private readonly parts: {
@@ -42,16 +42,17 @@ export class LongTransactions {
     if (bytesOf(records) > limit) {
       throw new TidelineError('request-too-large', `a transaction has at most ${limit} bytes`, { details: { limit } });
     }
-    return this.turns.take(() => {
+    return this.concurrency.take(() => {
       const options = { createTime: time.clock.wallMs(), batchBytesMax: limits.batchBytesMax };
-      const batches = encodeTransaction(records, idempotencyKey ?? keyOfItsOwn(this.parts.rng), options);
+      const batches = encodeTransaction(records, idempotencyKey ?? randomIdempotencyKey(this.parts.rng), options);
       return log.append(target, batches, { timeoutMs: limits.writeTimeoutMs });
     });
   }
 }
 
 /** Returns 128 random bits. The batches of a transaction are tied together by their idempotency key. */
-const keyOfItsOwn = (rng: Rng): string => Array.from({ length: 4 }, () => rng.nextU32().toString(16)).join('-');
+const randomIdempotencyKey = (rng: Rng): string =>
+  Array.from({ length: 4 }, () => rng.nextU32().toString(16)).join('-');
 
 const bytesOf = (records: readonly RecordInput[]): number => {
   let bytes = 0;

@@ -7,7 +7,7 @@ import type { ClusterLevel } from './cluster-level.js';
 import type { GatewayLimits } from './gateway-options.js';
 
 /** A producer's latest unanswered batch to one partition. */
-interface BatchUnderWay {
+interface BatchInFlight {
   /** The batch is the first of its producer epoch. */
   readonly isFirst: boolean;
   /** Whether the batch was appended. */
@@ -19,7 +19,7 @@ interface BatchUnderWay {
  * sequence. A batch that arrives early waits here for its predecessor, and fails at once if that fails; the producer resends both.
  */
 export class ProducerAppends {
-  private readonly underWay = new Map<string, BatchUnderWay>();
+  private readonly inFlight = new Map<string, BatchInFlight>();
 
   constructor(
     private readonly parts: { readonly log: CommandLog; readonly level: ClusterLevel; readonly limits: GatewayLimits },
@@ -38,19 +38,25 @@ export class ProducerAppends {
     const signed = records.map((record) => user.sign(record));
     const batch = encodeBatch(signed, { createTime, session: producerSession(producer) });
     const lane = `${producer.producerId}/${target.partition}/${target.topic}`;
-    const before = this.underWay.get(lane);
+    const before = this.inFlight.get(lane);
     const append = this.appendAfter(before, target, batch);
     const isFirst = producer.firstNumber === 0;
-    const underWay = { isFirst, appended: append.then(...TOLD) };
-    this.underWay.set(lane, underWay);
+    const inFlight = {
+      isFirst,
+      appended: append.then(
+        () => true,
+        () => false,
+      ),
+    };
+    this.inFlight.set(lane, inFlight);
     try {
       return await append;
     } finally {
-      if (this.underWay.get(lane) === underWay) this.underWay.delete(lane);
+      if (this.inFlight.get(lane) === inFlight) this.inFlight.delete(lane);
     }
   }
 
-  private async appendAfter(before: BatchUnderWay | undefined, target: Target, batch: Buffer): Promise<AppendResult> {
+  private async appendAfter(before: BatchInFlight | undefined, target: Target, batch: Buffer): Promise<AppendResult> {
     const { log, limits } = this.parts;
     const options = { timeoutMs: limits.writeTimeoutMs };
     // The log accepts any sequence number from an unknown producer, so the first batch must not be overtaken.
@@ -64,5 +70,3 @@ export class ProducerAppends {
     }
   }
 }
-
-const TOLD = [() => true, () => false] as const;

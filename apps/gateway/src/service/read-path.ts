@@ -237,7 +237,7 @@ export class ReadPath {
   ): Promise<CommandsRead> {
     const { topics, views, level } = this.parts;
     checkCommandCount(commands.length);
-    if (!level.isThatOfThisProgram) for (const command of commands) level.assertKnows(command);
+    if (!level.supportsAllFeatures) for (const command of commands) level.assertKnows(command);
     const keyed = commands.flatMap(({ key, name, args }) =>
       [key, ...otherKeysOf(name, args)].map((each) => ({ key: each })),
     );

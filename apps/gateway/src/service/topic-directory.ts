@@ -36,7 +36,7 @@ import type { User } from '../access/user.js';
 /** The longest wait for a partition's extent, which is unavailable while the partition has no leader. */
 const EXTENT_TIMEOUT_MS = 500;
 
-interface GivenTopicChanges {
+interface TopicChanges {
   readonly copies?: number | null;
   readonly retention?: GivenTopicSettings['retention'] | null;
   readonly regions?: readonly string[] | null;
@@ -88,11 +88,11 @@ export class TopicDirectory {
   private readonly stopListening: () => void;
   /** The topic's name by the projection's name. */
   private projections = new Map<string, string>();
-  private asking: Promise<void> | null = null;
+  private projectionsRequest: Promise<void> | null = null;
 
   constructor(
     private readonly ports: LogPorts,
-    private readonly askProjections: () => Promise<readonly ProjectionDescription[]>,
+    private readonly fetchProjections: () => Promise<readonly ProjectionDescription[]>,
     /** Selects the topics that are treated as nonexistent. */
     private readonly isHidden: (name: string) => boolean = isReservedName,
   ) {
@@ -160,7 +160,7 @@ export class TopicDirectory {
   }
 
   /** Settings that are not given stay as they are; a retention that is given replaces the whole old one. */
-  async alter(user: User, name: string, given: GivenTopicChanges): Promise<void> {
+  async alter(user: User, name: string, given: TopicChanges): Promise<void> {
     const { copies = null, retention = null, regions = null, spread = null, reads = null } = given;
     user.allowAll('admin', name);
     const settings = topicSettingsOf({
@@ -289,7 +289,7 @@ export class TopicDirectory {
 
   /** Concurrent callers share one request. If it fails, the cached projections stay. */
   private refreshProjections(): Promise<void> {
-    this.asking ??= this.askProjections()
+    this.projectionsRequest ??= this.fetchProjections()
       .then(
         (list) => {
           this.projections = new Map(list.map(({ view, topic }) => [view, topic]));
@@ -297,9 +297,9 @@ export class TopicDirectory {
         () => undefined,
       )
       .finally(() => {
-        this.asking = null;
+        this.projectionsRequest = null;
       });
-    return this.asking;
+    return this.projectionsRequest;
   }
 
   close(): void {

@@ -32,14 +32,14 @@ export interface SearchPage {
 }
 
 /** The most concurrent searches and histories. The limit leaves most of the disk and CPU to writes and other reads. */
-const AT_ONCE = 2;
+const CONCURRENT_SEARCHES_MAX = 2;
 /** Partitions whose newest records are read at a time. */
 const PARTITIONS_AT_ONCE = 16;
 
 /** Searches a topic's records by content, newest first across all partitions. */
 export class TopicSearch {
   /** Limits all backward scans of searches and entry histories. */
-  readonly turns = new ConcurrencyLimit(AT_ONCE);
+  readonly turns = new ConcurrencyLimit(CONCURRENT_SEARCHES_MAX);
 
   constructor(
     private readonly parts: {

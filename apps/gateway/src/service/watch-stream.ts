@@ -30,7 +30,7 @@ export type WatchItem =
  * stalls. A reader without a position then starts over with the current entries.
  */
 export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
-  private readonly lives = new Map<number, Offset>();
+  private readonly liveOffsets = new Map<number, Offset>();
   private partitions: readonly number[] = [];
   private isRestart = false;
 
@@ -82,19 +82,19 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
   protected override *itemsOf(partition: number, { events, position }: WatchChunk): Generator<WatchItem> {
     if (this.isRestart) {
       this.isRestart = false;
-      yield { type: 'restart', error: this.notKnown() };
+      yield { type: 'restart', error: this.restartError() };
     }
     for (const [i, event] of events.entries()) {
       // The position is that of the whole chunk.
       if (position !== undefined && i === events.length - 1) this.reached.set(partition, position);
       if (event.type !== 'live') yield event;
-      else if (this.lives.set(event.partition, event.offset).size === this.partitions.length)
-        yield { type: 'live', positions: this.lives };
+      else if (this.liveOffsets.set(event.partition, event.offset).size === this.partitions.length)
+        yield { type: 'live', positions: this.liveOffsets };
     }
     if (position !== undefined) this.reached.set(partition, position);
   }
 
-  private notKnown(): TidelineError {
+  private restartError(): TidelineError {
     const { after, current = true } = this.request;
     const next = current ? 'they follow' : 'read them, or watch with current=true';
     return new TidelineError(

@@ -155,7 +155,7 @@ export class WritePath {
     allowRecords(user, topicName, given);
     for (const { op } of given) if (op) checkUnguarded(op);
     this.parts.level.assertKnowsAll(given);
-    const records = given.map((record) => this.parts.level.inForm(user.sign(record)));
+    const records = given.map((record) => this.parts.level.withLevelFlags(user.sign(record)));
     const { acks, idempotencyKey } = options;
     const deadlineMs = this.deadlineMs();
     const topic =
@@ -251,7 +251,7 @@ export class WritePath {
     }
     const topic = await topics.view(viewName);
     const partition = partitionOfKeys(keyed, topic.partitions);
-    const signed = records.map((record) => level.inForm(user.sign(record)));
+    const signed = records.map((record) => level.withLevelFlags(user.sign(record)));
     const target = { topic: topic.name, partition };
     const [appended, results] = await this.awaited.withRoom([{ ...target, records }], async () => {
       const written = await this.appendStep(target, signed, { acks: 'applied', idempotencyKey });
@@ -289,7 +289,7 @@ export class WritePath {
     const { limits, log, topics, level } = this.parts;
     user.allowSome('write', target.topic);
     checkRecords(batch, limits, user);
-    if (!level.isThatOfThisProgram) level.assertKnowsAll(decodeRecords(batch));
+    if (!level.supportsAllFeatures) level.assertKnowsAll(decodeRecords(batch));
     if (!mayWriteAnything(user, target.topic)) allowRecords(user, target.topic, decodeRecords(batch));
     if (isIdempotencyKey(batchSessionHigh(batch))) this.assertRepeatable();
     const applied = options.acks === 'applied';
@@ -334,7 +334,7 @@ export class WritePath {
   ): Promise<AppendedTogether> {
     allowRecords(user, target.topic, records);
     this.parts.level.assertKnowsAll(records);
-    const signed = records.map((record) => this.parts.level.inForm(user.sign(record)));
+    const signed = records.map((record) => this.parts.level.withLevelFlags(user.sign(record)));
     const append = (): Promise<ProducedRecords> =>
       this.appendStep(target, signed, { acks: 'quorum', idempotencyKey: null });
     if (!wantsResults) {
@@ -364,7 +364,7 @@ export class WritePath {
   ): Promise<EntryWrite> {
     allowRecord(user, viewName, given);
     this.parts.level.assertKnowsAll([given]);
-    const record = this.parts.level.inForm(user.sign(given));
+    const record = this.parts.level.withLevelFlags(user.sign(given));
     const { topics, producer } = this.parts;
     const deadlineMs = this.deadlineMs();
     const known = topics.known(viewName);

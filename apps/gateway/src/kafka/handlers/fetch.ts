@@ -30,7 +30,7 @@ export const fetchHandler = handler({
       const isAnswer = await readAll(all, request, call);
       const leftMs = deadlineMs - clock.monotonicMs();
       if (isAnswer || leftMs <= 0) break;
-      await news(all, leftMs, call);
+      await waitForRecords(all, leftMs, call);
     }
     return {
       topics: topics.map(({ asked, partitions }) => ({
@@ -62,7 +62,7 @@ const wantedOf = async (asked: FetchTopic, { server, client, version }: KafkaCal
   };
   const named = byId ? await server.topicIds.find(asked.topicId) : { topic: asked.name, ...idOf(asked.name) };
   const partitions = asked.partitions.map(({ partition, fetchOffset, partitionMaxBytes }) => {
-    const read = new PartitionRead(client.user, { topic: '', ...named, partition }, fetchOffset, server.passedEntries);
+    const read = new PartitionRead(client.user, { topic: '', ...named, partition }, fetchOffset, server.emptyRanges);
     if (named === undefined) read.errorCode = KafkaError.unknownTopicId;
     return { read, maxBytes: partitionMaxBytes };
   });
@@ -88,12 +88,13 @@ const readAll = async (
 };
 
 /** Resolves when one of the partitions has grown, or after `ms`. */
-const news = (all: readonly Wanted[], ms: number, { server }: KafkaCall): Promise<void> =>
+const waitForRecords = (all: readonly Wanted[], ms: number, { server }: KafkaCall): Promise<void> =>
   new Promise((resolve) => {
     const done = (): void => {
       for (const cancel of cancels) cancel();
       resolve();
     };
     const cancels = [server.services.time.scheduler.after(ms, done)];
-    for (const { read } of all) if (!read.isDone) cancels.push(server.news.listen(read.target, read.next, done));
+    for (const { read } of all)
+      if (!read.isDone) cancels.push(server.fetchWaiters.listen(read.target, read.next, done));
   });

@@ -22,12 +22,12 @@ const storedState = ({ members, assigned }: GroupRecord): GroupState =>
   members.length === 0 ? 'empty' : assigned ? 'stable' : 'assigning';
 
 const describeGroup = async (groups: Groups, user: User, groupId: string) => {
-  const nobody = { groupId, groupState: NO_GROUP, protocolType: '', protocolData: '', members: [] };
+  const absentGroup = { groupId, groupState: NO_GROUP, protocolType: '', protocolData: '', members: [] };
   try {
     groups.allow(user, groupId);
     const live = (await groups.coordinator?.live(groupId)) ?? null;
     const stored = live === null ? await groups.store.read(groupId) : null;
-    if (stored?.version === 0) return { ...nobody, errorCode: KafkaError.none };
+    if (stored?.version === 0) return { ...absentGroup, errorCode: KafkaError.none };
     const record = live?.record ?? stored!.record;
     const { protocol, protocolType, members } = record;
     return {
@@ -46,7 +46,7 @@ const describeGroup = async (groups: Groups, user: User, groupId: string) => {
       })),
     };
   } catch (error) {
-    return { ...nobody, groupState: '', errorCode: groupErrorNumberOf(error) };
+    return { ...absentGroup, groupState: '', errorCode: groupErrorNumberOf(error) };
   }
 };
 

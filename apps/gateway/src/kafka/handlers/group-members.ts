@@ -86,7 +86,7 @@ export const syncGroupHandler = handler({
 });
 
 /** Runs the task and returns its Kafka error number. */
-const tried = (task: () => Promise<void>): Promise<number> =>
+const errorNumberOfTask = (task: () => Promise<void>): Promise<number> =>
   Promise.resolve()
     .then(task)
     .then(() => KafkaError.none, groupErrorNumberOf);
@@ -94,8 +94,8 @@ const tried = (task: () => Promise<void>): Promise<number> =>
 export const heartbeatHandler = handler({
   api: heartbeat,
   async answer({ groupId, generationId: generation, memberId, groupInstanceId: instanceId }, call) {
-    const speaker = { memberId, instanceId, generation };
-    return { errorCode: await tried(() => coordinatorFor(groupId, call).heartbeat(groupId, speaker)) };
+    const caller = { memberId, instanceId, generation };
+    return { errorCode: await errorNumberOfTask(() => coordinatorFor(groupId, call).heartbeat(groupId, caller)) };
   },
 });
 
@@ -103,15 +103,19 @@ export const leaveGroupHandler = handler({
   api: leaveGroup,
   async answer({ groupId, memberId, members }, call) {
     const leave = (id: string, instanceId: string | null): Promise<number> =>
-      tried(() => coordinatorFor(groupId, call).leave(groupId, { memberId: id, instanceId }));
+      errorNumberOfTask(() => coordinatorFor(groupId, call).leave(groupId, { memberId: id, instanceId }));
     if (members.length === 0) return { errorCode: await leave(memberId, null) };
     const left = [];
     for (const { memberId: id, groupInstanceId } of members)
       left.push({ memberId: id, groupInstanceId, errorCode: await leave(id, groupInstanceId) });
     // A coordinator error applies to the whole request, not to a single member.
-    const elsewhere = left.find(({ errorCode }) => ELSEWHERE.has(errorCode))?.errorCode ?? KafkaError.none;
-    return { errorCode: elsewhere, members: left };
+    const coordinatorError =
+      left.find(({ errorCode }) => COORDINATOR_ERRORS.has(errorCode))?.errorCode ?? KafkaError.none;
+    return { errorCode: coordinatorError, members: left };
   },
 });
 
-const ELSEWHERE: ReadonlySet<number> = new Set([KafkaError.notCoordinator, KafkaError.coordinatorNotAvailable]);
+const COORDINATOR_ERRORS: ReadonlySet<number> = new Set([
+  KafkaError.notCoordinator,
+  KafkaError.coordinatorNotAvailable,
+]);

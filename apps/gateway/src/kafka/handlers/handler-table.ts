@@ -2,11 +2,19 @@ import { apiVersions, type ResponseOf } from '#kafka';
 import { KafkaError } from '../errors.js';
 import { CLUSTER_HANDLERS } from './cluster.js';
 import { CONFIG_HANDLERS } from './configs.js';
-import { DATA_HANDLERS } from './data.js';
-import { GROUP_HANDLERS } from './groups.js';
+import { createTopicsHandler } from './create-topics.js';
+import { deleteTopicsHandler } from './delete-topics.js';
+import { fetchHandler } from './fetch.js';
+import { findCoordinatorHandler } from './find-coordinator.js';
+import { deleteGroupsHandler, describeGroupsHandler, listGroupsHandler } from './group-administration.js';
+import { heartbeatHandler, joinGroupHandler, leaveGroupHandler, syncGroupHandler } from './group-members.js';
+import { offsetCommitHandler, offsetDeleteHandler, offsetFetchHandler } from './group-offsets.js';
 import { handler, type AnyHandler } from './handler.js';
+import { listOffsetsHandler } from './list-offsets.js';
+import { metadataHandler } from './metadata.js';
+import { produceHandler } from './produce.js';
+import { producerIdHandler } from './producer-id.js';
 import { SASL_HANDLERS } from './sasl.js';
-import { TOPIC_HANDLERS } from './topics.js';
 
 const versionsHandler = handler({ api: apiVersions, answer: () => versionsAnswer(KafkaError.none) });
 
@@ -14,12 +22,27 @@ const versionsHandler = handler({ api: apiVersions, answer: () => versionsAnswer
 export const HANDLER_TABLE: ReadonlyMap<number, AnyHandler> = new Map(
   [
     versionsHandler,
-    ...DATA_HANDLERS,
-    ...TOPIC_HANDLERS,
+    produceHandler,
+    producerIdHandler,
+    fetchHandler,
+    listOffsetsHandler,
+    metadataHandler,
+    createTopicsHandler,
+    deleteTopicsHandler,
     ...CONFIG_HANDLERS,
     ...CLUSTER_HANDLERS,
     ...SASL_HANDLERS,
-    ...GROUP_HANDLERS,
+    findCoordinatorHandler,
+    joinGroupHandler,
+    syncGroupHandler,
+    heartbeatHandler,
+    leaveGroupHandler,
+    offsetCommitHandler,
+    offsetFetchHandler,
+    offsetDeleteHandler,
+    describeGroupsHandler,
+    listGroupsHandler,
+    deleteGroupsHandler,
   ].map((each: AnyHandler) => [each.api.key, each]),
 );
 

@@ -66,7 +66,7 @@ const beginAppends = async (
   for (const batch of batches) {
     assertPlain(batch);
     const given = await recordsOf(batch);
-    server.misplacedKeys.look(topic, partition, given, clientId);
+    server.misplacedKeys.check(topic, partition, given, clientId);
     decoded.push({ batch, records: given.map((record) => fromKafka(record, limits)) });
   }
   const target = { topic: name, partition };

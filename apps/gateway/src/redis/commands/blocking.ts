@@ -91,7 +91,7 @@ const leavesOf = (value: Reply): readonly Reply[] => {
 };
 
 /** Plans putting back the elements of a reply, which has a key, then elements or members with their scores. */
-const backTo =
+const planPutBack =
   (name: 'lmpop' | 'zmpop', end: string) =>
   (reply: Reply): EntryPlan => {
     const [key, ...taken] = reply.tag === 'list' ? leavesOf(reply) : [];
@@ -111,7 +111,7 @@ const popFrom = (name: 'lmpop' | 'zmpop', end: string, keys: readonly Buffer[], 
   take,
   keys,
   sizeOf: name === 'lmpop' ? 'llen' : 'zcard',
-  giveBack: backTo(name, end),
+  giveBack: planPutBack(name, end),
 });
 
 const blockingPop = (name: 'lmpop' | 'zmpop', end: string) =>

@@ -56,15 +56,15 @@ const unsubscribe = (kind: ChannelKind, word: string) =>
   command('pubsub', kind === 'pattern' ? '[pattern…]' : '[channel…]', (args, session) =>
     wait(async () => {
       const names = args.length > 0 ? args.map(nameOf) : [...session.subscriptions[kind]];
-      const told: Promise<void>[] = [];
+      const removals: Promise<void>[] = [];
       const confirmations = names.map((name) => {
         if (session.subscriptions[kind].delete(name))
-          told.push(session.server.subscriptions.remove(kind, name, session));
+          removals.push(session.server.subscriptions.remove(kind, name, session));
         return confirmation(session, kind, word, name);
       });
       if (names.length === 0) confirmations.push(confirmation(session, kind, word, null));
       const reply = confirm(session, confirmations);
-      await Promise.all(told);
+      await Promise.all(removals);
       return reply;
     }),
   );

@@ -10,13 +10,13 @@ const TRANSACTION_COMMANDS_MAX = 32_768;
 const UNKNOWN_SHOWN_MAX = 128;
 
 /** Commands that MULTI does not queue. Their errors do not abort the transaction. */
-const AT_ONCE: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
+const NOT_QUEUED: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
 
 /** Commands that a client may send before it has authenticated. */
 const BEFORE_AUTH: ReadonlySet<string> = new Set(['auth', 'hello', 'quit', 'reset']);
 
 /** The first words of an HTTP request, from a browser that was tricked into connecting to this port. */
-const OF_BROWSERS = /^(post|host:)$/i;
+const HTTP_WORDS = /^(post|host:)$/i;
 
 /** The only commands that a RESP2 subscriber may send, because other replies could be mistaken for messages. */
 const WHILE_SUBSCRIBED = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
@@ -28,7 +28,7 @@ export const planCommand = (command: readonly Buffer[], oversized: boolean, sess
   let atOnce = transaction === null;
   try {
     const known = session.server.commands.get(given.toString('latin1').toLowerCase());
-    if (known === undefined && OF_BROWSERS.test(given.toString('latin1'))) {
+    if (known === undefined && HTTP_WORDS.test(given.toString('latin1'))) {
       session.client.close();
       return answer({ tag: 'nothing' });
     }
@@ -47,7 +47,7 @@ export const planCommand = (command: readonly Buffer[], oversized: boolean, sess
       );
     }
     if (oversized) throw new RedisError(TOO_LARGE);
-    atOnce ||= AT_ONCE.has(name);
+    atOnce ||= NOT_QUEUED.has(name);
     if (!atOnce) return queue(known, args, session);
     const plan = checked(known.plan(args, session), session);
     if (session.tracking !== null) track(name, plan, session);

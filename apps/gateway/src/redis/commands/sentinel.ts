@@ -20,7 +20,7 @@ const describeMaster = (name: string, session: RedisSession): Reply => {
 };
 
 /** Other nodes are not listed, because a client that used them as replicas or sentinels would need to learn when they fail. */
-const nobody: PlanOf = ([name], { server }) => {
+const noOtherNodes: PlanOf = ([name], { server }) => {
   server.sentinel.remember(name.toString());
   return answer(result.list([]));
 };
@@ -42,8 +42,8 @@ export const sentinel: CommandRows = {
       '',
       (_args, session) => answer(list([...session.server.sentinel.names].map((name) => describeMaster(name, session)))),
     ],
-    replicas: ['name', nobody],
-    slaves: ['name', nobody],
-    sentinels: ['name', nobody],
+    replicas: ['name', noOtherNodes],
+    slaves: ['name', noOtherNodes],
+    sentinels: ['name', noOtherNodes],
   }),
 };

@@ -28,7 +28,7 @@ const sizeOf = (plan: EntryPlan): number => (plan.does === 'read' ? plan.calls :
  * Merges the commands into one plan: a single read if none writes, else consecutive records of one batch, which a view applies atomically.
  * With watched keys, a guard record in front holds their versions, and the view skips the other records if one differs.
  */
-const together = (plans: readonly EntryPlan[], watched: readonly WatchedKey[]): EntryPlan => {
+const mergePlans = (plans: readonly EntryPlan[], watched: readonly WatchedKey[]): EntryPlan => {
   const combine: Combine = (replies) => {
     let at = 0;
     return list(plans.map((plan) => plan.combine(replies.slice(at, (at += sizeOf(plan))))));
@@ -82,7 +82,7 @@ const execute = async (
           areAll ? { commands, watched, isTransaction: true } : null,
           session,
         )
-      : session.server.execute(together(ofEntries, watched), session));
+      : session.server.execute(mergePlans(ofEntries, watched), session));
     if (reply.tag !== 'list') return reply;
     replies = reply.value;
   }

@@ -23,14 +23,14 @@ const planCounted = (name: string, [numkeys, key, ...args]: readonly Buffer[]): 
 };
 
 /** The names of arguments that are positions or counts. */
-const PLACES = new Set(['start', 'stop', 'end', 'index', 'count', 'offset', 'rank', 'matches', 'length']);
+const POSITION_ARGUMENTS = new Set(['start', 'stop', 'end', 'index', 'count', 'offset', 'rank', 'matches', 'length']);
 /** Numbers with fewer digits are below 2^53. */
 const LONG_DIGITS = 16;
 
 /** Clamps positions and counts from Redis's 64 bits to the views' 53. No collection is that large, so the results are the same. */
-const withinViews = (usage: string): ((args: readonly Buffer[]) => readonly Buffer[]) => {
+const clampPositions = (usage: string): ((args: readonly Buffer[]) => readonly Buffer[]) => {
   const names = usage.replaceAll(/[[\]]/g, '').split(' ');
-  if (!names.some((name) => PLACES.has(name))) return (args) => args;
+  if (!names.some((name) => POSITION_ARGUMENTS.has(name))) return (args) => args;
   const options = names.findIndex((name) => name === name.toUpperCase());
   const nameOf = (args: readonly Buffer[], at: number): string => {
     if (options < 0 || at < options) return args.some((arg) => wordOf(arg) === 'BYSCORE') ? 'score' : names[at];
@@ -42,7 +42,7 @@ const withinViews = (usage: string): ((args: readonly Buffer[]) => readonly Buff
   };
   return (args) =>
     args.map((arg, at) => {
-      if (arg.length < LONG_DIGITS || !PLACES.has(nameOf(args, at))) return arg;
+      if (arg.length < LONG_DIGITS || !POSITION_ARGUMENTS.has(nameOf(args, at))) return arg;
       const number = integerOf(arg);
       return Number.isSafeInteger(number) ? arg : Buffer.from(String(Math.sign(number) * Number.MAX_SAFE_INTEGER));
     });
@@ -58,9 +58,9 @@ const planOfUsage = (usage: string, name: string, type: string): TypeCommand['pl
   // All replicas must pick the same elements, so the random number is drawn here.
   const isRandom = usage.startsWith('key random');
   // The positions of a stream are ids, which are not clamped.
-  const within = withinViews(type === 'stream' ? '' : usage.replace(' random', ''));
+  const clamp = clampPositions(type === 'stream' ? '' : usage.replace(' random', ''));
   return (given) => {
-    const [key, ...args] = within(given);
+    const [key, ...args] = clamp(given);
     return planOne(key, name, isRandom ? [Buffer.from(String(systemRng.nextU32())), ...args] : args);
   };
 };

@@ -7,7 +7,7 @@ import { stringBudget } from './string-budget.js';
 export let fengari: Fengari;
 
 /** Bytes appended one at a time between two checks of the clock. */
-const LOOK_EVERY_BYTES = 0x4000;
+const CHECK_EVERY_BYTES = 0x4000;
 
 let isCompiling = false;
 
@@ -122,7 +122,7 @@ const limitBuffers = async (): Promise<void> => {
     luaL_addstring(buffer, bytes);
   };
   lauxlib.luaL_addchar = (buffer, byte) => {
-    if (buffer.n % LOOK_EVERY_BYTES === 0) stringBudget.look(buffer.L, buffer.n);
+    if (buffer.n % CHECK_EVERY_BYTES === 0) stringBudget.checkGrowth(buffer.L, buffer.n);
     if (buffer.n < buffer.b.length) buffer.b[buffer.n++] = byte;
     else luaL_addchar(buffer, byte);
   };

@@ -12,7 +12,7 @@ export type NativeLibrary = Readonly<Record<string, NativeFunction | LuaValue>>;
 /** A script that runs longer is stopped and has no effect. */
 const SCRIPT_MS_MAX = 100;
 /** Instructions between two checks of the clock. */
-const LOOK_EVERY = 1000;
+const CHECK_EVERY = 1000;
 /** Compiled scripts that are kept. */
 const COMPILED_MAX = 1000;
 /** Stack slots that are kept for the next script. */
@@ -58,7 +58,7 @@ export class LuaState {
     }
     compileText(L, Buffer.from(PRELUDE), '=prelude');
     fengari.lua.lua_createtable(L, 0, 3);
-    this.pushFunction(([seed]) => drawn(Number(seed)));
+    this.pushFunction(([seed]) => nextRandom(Number(seed)));
     fengari.lua.lua_setfield(L, -2, Buffer.from('random'));
     fengari.lua.lua_pushcfunction(L, (thread) => this.search(thread));
     fengari.lua.lua_setfield(L, -2, Buffer.from('search'));
@@ -88,7 +88,8 @@ export class LuaState {
       const args: LuaValue[] = [];
       let results: readonly LuaValue[];
       try {
-        for (let at = 1, count = fengari.lua.lua_gettop(L); at <= count; at++) args.push(readValue(L, at, this.look));
+        for (let at = 1, count = fengari.lua.lua_gettop(L); at <= count; at++)
+          args.push(readValue(L, at, this.countVisit));
         results = run(args);
       } catch (error) {
         if (!(error instanceof LuaError)) return this.stop(error as Error);
@@ -125,8 +126,8 @@ export class LuaState {
 
   private visits = 0;
   /** Checks the time during native work, which runs no Lua instructions. */
-  private readonly look = (): void => {
-    if (++this.visits % LOOK_EVERY === 0) this.checkTime();
+  private readonly countVisit = (): void => {
+    if (++this.visits % CHECK_EVERY === 0) this.checkTime();
   };
 
   /** The limit must be exceeded in both wall time and CPU time, so that a busy machine does not stop a script. */
@@ -178,7 +179,7 @@ export class LuaState {
       this.stop(new ScriptStopped(this.isOver() ? TOO_LONG : TOO_LARGE));
     });
     const hook = (): number => (this.isOver() ? this.stop(new ScriptStopped(TOO_LONG)) : 0);
-    fengari.lua.lua_sethook(L, hook, fengari.lua.LUA_MASKCOUNT, LOOK_EVERY);
+    fengari.lua.lua_sethook(L, hook, fengari.lua.LUA_MASKCOUNT, CHECK_EVERY);
     fengari.lua.lua_rawgeti(L, fengari.lua.LUA_REGISTRYINDEX, this.compiled.get(digest)!);
     const status = fengari.lua.lua_pcall(L, 0, 1, 0);
     fengari.lua.lua_sethook(L, null, 0, 0);
@@ -197,7 +198,7 @@ export class LuaState {
       throw new ScriptStopped('ERR the script needs more memory than it may have');
     }
     try {
-      const value = readValue(L, -1, this.look);
+      const value = readValue(L, -1, this.countVisit);
       return status === fengari.lua.LUA_OK ? value : { error: value };
     } catch (error) {
       if (error instanceof LuaError) return { error: Buffer.from(error.message) };
@@ -269,7 +270,7 @@ const watchdog = { run: (): void => undefined };
 const WATCHED = { script: new vm.Script('watchdog.run()'), context: vm.createContext({ watchdog }) };
 
 /** Returns a random number in [0, 1), and the next seed. */
-const drawn = (seed: number): readonly number[] => {
+const nextRandom = (seed: number): readonly number[] => {
   let state = (Math.trunc(seed) + 0x6d2b79f5) >>> 0;
   const next = state;
   state = Math.imul(state ^ (state >>> 15), state | 1);

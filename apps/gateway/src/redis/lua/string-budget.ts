@@ -28,7 +28,7 @@ class StringBudget {
   }
 
   /** Checks the size and the time limit while a string grows byte by byte. */
-  look(L: LuaThread, bytes: number): void {
+  checkGrowth(L: LuaThread, bytes: number): void {
     if (bytes > this.bytesLeft || this.isOver()) this.exceeded(L);
   }
 

@@ -6,11 +6,11 @@ import type { Interpreter } from '../lua/script-interpreter.js';
 import { ScriptStopped } from '../lua/lua-state.js';
 import type { RedisServer } from '../redis-server.js';
 import type { Reply } from '../resp-writer.js';
-import { AskedOutside, ScriptedCommands, type ScriptPlace } from './scripted-commands.js';
+import { NeedsViewAnswer, ScriptedCommands, type ScriptPlace } from './scripted-commands.js';
 
 /** A script with its arguments, or a transaction that has scripts. */
 export interface ScriptJob {
-  /** The steps run in order, and restart from the first whenever data was missing. @throws ScriptStopped · MissingCopy · AskedOutside */
+  /** The steps run in order, and restart from the first whenever data was missing. @throws ScriptStopped · MissingCopy · NeedsViewAnswer */
   readonly steps: readonly ((commands: ScriptedCommands) => Reply)[];
   /** Builds the job's reply from the replies of its steps. */
   readonly combine: (replies: readonly Reply[]) => Reply;
@@ -27,9 +27,9 @@ interface Waiting extends ScriptPlace {
  * The most scripts in one group, and the time within which they must start. Appending a group takes the same time whatever its size, about
  * 50 ms on a busy machine. But the longer a group runs, the more likely other clients change its entries.
  */
-const TOGETHER_MAX = 256;
-const TOGETHER_MS = 100;
-const TOGETHER_MS_AFTER_CONFLICT = 10;
+const GROUP_SCRIPTS_MAX = 256;
+const GROUP_MS = 100;
+const GROUP_MS_AFTER_CONFLICT = 10;
 /** Scripts yield to the event loop after this time. */
 const TURN_MS = 10;
 const WAITING_MAX = 100_000;
@@ -42,8 +42,8 @@ const RESTARTS_MAX = 10_000;
 const BUSY = 'BUSY the entries of the script were changed by others again and again; it has had no effect';
 
 /**
- * The scripts on one partition of a view. Those that come while others are being appended run together, each on what the ones before have left, and are one
- * batch in the log: a guard with the versions of all entries that were read, and for each entry that was changed a record with the steps that changed it.
+ * Queues the scripts of one partition. Scripts that arrive during an append run as a group, each on the state that the earlier ones left.
+ * A group is one batch in the log: a guard with the versions of all entries read, then a record with the steps of each changed entry.
  *
  *     copies at a barrier ─► scripts, one after the other ─► [guard · steps of a · steps of b] ─► replies
  *              ▲                                                        │ an entry has another version
@@ -78,10 +78,10 @@ export class ScriptQueue {
     while (this.waiting.length > 0) {
       const [{ user, database }] = this.waiting;
       const others = this.waiting.findIndex((each) => each.user !== user || each.database !== database);
-      const group = this.waiting.splice(0, Math.min(TOGETHER_MAX, others < 0 ? Infinity : others));
+      const group = this.waiting.splice(0, Math.min(GROUP_SCRIPTS_MAX, others < 0 ? Infinity : others));
       let answered: readonly Reply[];
       try {
-        answered = await this.runTogether(group);
+        answered = await this.runGroup(group);
       } catch (error) {
         const reply = replyOf(error, { wrote: true });
         answered = group.map(() => reply);
@@ -93,7 +93,7 @@ export class ScriptQueue {
   }
 
   /** Returns the replies to a prefix of the group, which may be all of it. @throws (rejects) TidelineError */
-  private async runTogether(group: readonly Waiting[]): Promise<readonly Reply[]> {
+  private async runGroup(group: readonly Waiting[]): Promise<readonly Reply[]> {
     const { reads } = this.server.services;
     for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
       if (conflicts > 1) await this.pause();
@@ -103,9 +103,9 @@ export class ScriptQueue {
       const copies = new EntryCopies(BUILT_IN_COMMANDS, at.time ?? asLogTime(0), source, allowsLarge);
       const commands = new ScriptedCommands(this.server, group[0], copies, this.interpreter);
       try {
-        const togetherMs = conflicts === 0 ? TOGETHER_MS : TOGETHER_MS_AFTER_CONFLICT;
-        const replies = await this.runOn(group, togetherMs, { commands, copies, at });
-        if (!(await this.takesEffect(group[0], copies))) continue;
+        const groupMs = conflicts === 0 ? GROUP_MS : GROUP_MS_AFTER_CONFLICT;
+        const replies = await this.runOn(group, groupMs, { commands, copies, at });
+        if (!(await this.tryCommit(group[0], copies))) continue;
         commands.publish();
         return replies;
       } finally {
@@ -115,10 +115,10 @@ export class ScriptQueue {
     return group.map(() => errorReply(BUSY));
   }
 
-  private async runOn(group: readonly Waiting[], togetherMs: number, run: Run): Promise<readonly Reply[]> {
+  private async runOn(group: readonly Waiting[], groupMs: number, run: Run): Promise<readonly Reply[]> {
     const replies: Reply[] = [];
     const { clock } = this.server.services.time;
-    const endsMs = clock.monotonicMs() + togetherMs;
+    const endsMs = clock.monotonicMs() + groupMs;
     this.turnEndsMs = clock.monotonicMs() + TURN_MS;
     for (const { job } of group) {
       replies.push(await this.runOne(job, run));
@@ -135,7 +135,7 @@ export class ScriptQueue {
       } catch (error) {
         takeBack();
         if (error instanceof MissingCopy) await this.copy(error.keys, copies, at);
-        else if (error instanceof AskedOutside) commands.remember(error, await error.run());
+        else if (error instanceof NeedsViewAnswer) commands.remember(error, await error.run());
         else if (error instanceof ScriptStopped) return errorReply(error.message);
         else throw error;
       }
@@ -177,7 +177,7 @@ export class ScriptQueue {
   }
 
   /** Whether there was a moment at which all entries were as they were copied. */
-  private async areOfOneMoment(copies: EntryCopies): Promise<boolean> {
+  private async isConsistentSnapshot(copies: EntryCopies): Promise<boolean> {
     if (copies.isOfOneOffset) return true;
     const now = new EntryCopies(BUILT_IN_COMMANDS, copies.time);
     await this.copy(copies.keys, now, await this.server.services.reads.copyPoint(this));
@@ -185,10 +185,10 @@ export class ScriptQueue {
   }
 
   /** Appends the changes. Returns false, with no effect, if an entry has changed since it was copied. @throws (rejects) TidelineError */
-  private async takesEffect({ user }: Waiting, copies: EntryCopies): Promise<boolean> {
+  private async tryCommit({ user }: Waiting, copies: EntryCopies): Promise<boolean> {
     const { services } = this.server;
     const records = copies.records();
-    if (records.length === 0) return this.areOfOneMoment(copies);
+    if (records.length === 0) return this.isConsistentSnapshot(copies);
     const guard = { key: records[0].key, op: encodeGuard(copies.conditions(), records.length) };
     const target = { topic: this.view, partition: this.partition };
     const { results } = await services.writes.appendTo(user, target, [guard, ...records], true);

@@ -11,7 +11,7 @@ import type { Reply } from '../resp-writer.js';
 import type { ScriptJob } from './script-queue.js';
 
 /** Thrown for a command that needs the whole view. The command runs outside the script, which then restarts with the answer. */
-export class AskedOutside extends Error {
+export class NeedsViewAnswer extends Error {
   constructor(
     readonly question: string,
     readonly run: () => Promise<Reply> | Reply,
@@ -79,7 +79,7 @@ export class ScriptedCommands {
     };
   }
 
-  remember({ question }: AskedOutside, answer: Reply): void {
+  remember({ question }: NeedsViewAnswer, answer: Reply): void {
     this.answers.set(question, answer);
   }
 
@@ -87,7 +87,7 @@ export class ScriptedCommands {
     for (const send of this.published) send();
   }
 
-  /** Carries out a command for `redis.call` and returns the reply. @throws MissingCopy · AskedOutside */
+  /** Carries out a command for `redis.call` and returns the reply. @throws MissingCopy · NeedsViewAnswer */
   call(command: readonly Buffer[], isReadOnly: boolean): Reply {
     const name = command[0].toString('latin1').toLowerCase();
     const known = this.server.commands.get(name);
@@ -106,7 +106,7 @@ export class ScriptedCommands {
       const plan = checked(known.plan(args, this.session), this.session);
       return this.runPlan(name, args, plan);
     } catch (error) {
-      if (error instanceof MissingCopy || error instanceof AskedOutside) throw error;
+      if (error instanceof MissingCopy || error instanceof NeedsViewAnswer) throw error;
       return argumentErrorReply(name, error);
     }
   }
@@ -122,7 +122,7 @@ export class ScriptedCommands {
     if (!ALLOWED.has(name)) return errorReply('ERR This Redis command is not allowed from script');
     const question = [name, ...args.map((arg) => arg.toString('latin1'))].join('\0');
     const answer = this.answers.get(question);
-    if (answer === undefined) throw new AskedOutside(question, plan.run);
+    if (answer === undefined) throw new NeedsViewAnswer(question, plan.run);
     return answer;
   }
 

@@ -4,7 +4,7 @@ import { ITSELF } from '../access/user.js';
 import type { RecordReader } from '../service/record-reader.js';
 
 /** The duration of one long poll of a log. A poll runs to its end even if its listeners have left. */
-const QUESTION_MS = 5_000;
+const POLL_MS = 5_000;
 
 interface Listener {
   readonly from: Offset;
@@ -12,24 +12,24 @@ interface Listener {
 }
 
 /** Notifies waiting fetches when a partition grows. All listeners of a partition share one long poll of its log. */
-export class PartitionNews {
-  private readonly questions = new Map<string, Question>();
+export class FetchWaiters {
+  private readonly polls = new Map<string, LongPoll>();
 
   constructor(private readonly records: Pick<RecordReader, 'fetch'>) {}
 
   /** Calls `notify` once, when an entry exists at `from` or the log cannot be read. Returns a function that unsubscribes. */
   listen(target: Target, from: Offset, notify: () => void): () => void {
     const name = `${target.topic}/${target.partition}/${target.id ?? ''}`;
-    let question = this.questions.get(name);
-    if (question === undefined) {
-      question = new Question(this.records, target, asOffset(from - 1), () => this.questions.delete(name));
-      this.questions.set(name, question);
+    let poll = this.polls.get(name);
+    if (poll === undefined) {
+      poll = new LongPoll(this.records, target, asOffset(from - 1), () => this.polls.delete(name));
+      this.polls.set(name, poll);
     }
-    return question.add({ from, notify });
+    return poll.add({ from, notify });
   }
 }
 
-class Question {
+class LongPoll {
   private readonly listeners = new Set<Listener>();
 
   constructor(
@@ -38,7 +38,7 @@ class Question {
     private commitOffset: Offset,
     private readonly ended: () => void,
   ) {
-    void this.ask();
+    void this.run();
   }
 
   add(listener: Listener): () => void {
@@ -47,11 +47,11 @@ class Question {
     return () => this.listeners.delete(listener);
   }
 
-  private async ask(): Promise<void> {
+  private async run(): Promise<void> {
     try {
       do {
         const next = asOffset(this.commitOffset + 1);
-        const options = { maxBytes: 1, maxWaitMs: QUESTION_MS };
+        const options = { maxBytes: 1, maxWaitMs: POLL_MS };
         const { commitOffset } = await this.records.fetch(ITSELF, this.target, next, options);
         this.commitOffset = asOffset(Math.max(commitOffset, this.commitOffset));
         this.notify();

@@ -2,7 +2,7 @@ import { retryDelayMs, systemRng, type Scheduler } from '#kernel';
 import { Observable, concat, defer, retry, throwError } from 'rxjs';
 
 /** Restarts a watch whenever it ends, with a backoff that resets once the watch emits again. */
-export const lasting = <T>(watch: () => Observable<T>, scheduler: Scheduler): Observable<T> =>
+export const restartingWatch = <T>(watch: () => Observable<T>, scheduler: Scheduler): Observable<T> =>
   concat(
     defer(watch),
     throwError(() => new Error('the watch has ended')),
