@@ -80,7 +80,8 @@ const fetchOffsets = async (group: string, asked: Asked, call: KafkaCall) => {
       const errorCode = isRefused ? KafkaError.topicAuthorizationFailed : KafkaError.none;
       const partitions = topics.get(topic) ?? [];
       topics.set(topic, partitions);
-      partitions.push({ partition, committedOffset: isRefused ? NO_OFFSET : offset, metadata, errorCode });
+      const shown = isRefused ? { committedOffset: NO_OFFSET, metadata: '' } : { committedOffset: offset, metadata };
+      partitions.push({ partition, ...shown, errorCode });
     }
     return { errorCode: KafkaError.none, topics: listOf(topics) };
   } catch (error) {
