@@ -6,7 +6,7 @@ const quiet = (): RaftCluster => {
   const cluster = new RaftCluster({ core: { announcesOnOrder: true } });
   cluster.elect(1);
   cluster.settle();
-  // One that was still being probed when the noop was committed.
+  // This serves a follower that was still being probed when the noop was committed.
   cluster.node(1).step({ type: 'announce-commit' });
   cluster.settle();
   return cluster;

@@ -19,7 +19,7 @@ import type { Configuration, ConfigurationTarget } from './types.js';
  */
 const CONFIGURATION_VERSION = 1;
 
-/** Members of one group, all kinds together. */
+/** The most members of one group, voters and learners together. */
 export const MEMBERS_MAX = 64;
 const NODE_ID_MAX = 0x7fff_ffff;
 
@@ -56,7 +56,7 @@ export const decodeConfiguration = (bytes: Uint8Array): Configuration => {
 const areDistinctIds = (ids: readonly NodeId[]): boolean =>
   ids.every((id, i) => Number.isInteger(id) && id >= 1 && id <= NODE_ID_MAX && ids.indexOf(id) === i);
 
-/** Whether this may be asked for at all: somebody votes, nobody is named twice, not too many. */
+/** Whether a target has at least one voter, no id twice, and at most MEMBERS_MAX members. */
 export const isValidTarget = (target: ConfigurationTarget): boolean =>
   target.voters.length > 0 &&
   target.voters.length + target.learners.length <= MEMBERS_MAX &&
@@ -70,7 +70,7 @@ export const isJoint = (configuration: Configuration): boolean => configuration.
 export const isVoter = (configuration: Configuration, id: NodeId): boolean =>
   configuration.voters.includes(id) || configuration.outgoing.includes(id);
 
-/** Everybody the log is sent to, each once. */
+/** All members that the log is replicated to, each once. */
 export const membersOf = (configuration: Configuration): NodeId[] => [
   ...new Set([...configuration.voters, ...configuration.outgoing, ...configuration.learners]),
 ];
@@ -100,8 +100,8 @@ interface ConfigurationAt {
 }
 
 /**
- * The configurations of the log, newest last, back to the newest one that is committed: what a truncation can bring back.
- * Since a change starts only after the one before it is committed, these are two at most on a leader.
+ * The configurations in the log, from the newest committed one on; a truncation can bring any of them back into force. A leader has at most
+ * two, since a change starts only after the previous one is committed.
  */
 export class ConfigurationHistory {
   private readonly items: ConfigurationAt[] = [];
@@ -113,8 +113,8 @@ export class ConfigurationHistory {
   }
 
   /**
-   * Whether a node may campaign: a voter, or one that stops being a voter by a change that is not known to be committed. The change may
-   * depend on it: the voters that stay may all be behind those that go (dissertation, section 4.2.2).
+   * Whether a node may campaign: it is a voter, or the change that removes it is not known to be committed. That change may need it as
+   * leader, since all remaining voters may lag behind the outgoing ones (dissertation, section 4.2.2).
    */
   mayCampaign(id: NodeId): boolean {
     return this.items.some(({ configuration }) => isVoter(configuration, id));
@@ -124,7 +124,7 @@ export class ConfigurationHistory {
     return this.items[this.items.length - 1].configuration;
   }
 
-  /** The newest that is known to be committed. */
+  /** The newest configuration that is known to be committed. */
   get committed(): Configuration {
     return this.items[0].configuration;
   }
@@ -145,12 +145,12 @@ export class ConfigurationHistory {
     }
   }
 
-  /** Forgets what no truncation can bring back. */
+  /** Drops the configurations that no truncation can bring back. */
   commitTo(commit: Offset): void {
     while (this.items.length > 1 && this.items[1].offset <= commit) this.items.shift();
   }
 
-  /** A snapshot replaced the log. */
+  /** Restarts the history after a snapshot has replaced the log. */
   replace(configuration: Configuration, offset: Offset): void {
     this.items.length = 0;
     this.items.push({ configuration, offset });

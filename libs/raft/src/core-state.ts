@@ -24,7 +24,7 @@ const NO_BYTES = new Uint8Array(0);
 
 type Countable = 'match' | 'roundAcked' | 'promisedUntilMs';
 
-/** Reads that got the same heartbeat round, and the commit offset when it began. */
+/** The reads that share one heartbeat round, and the commit offset at the start of that round. */
 export interface ReadRound {
   readonly round: number;
   readonly offset: Offset;
@@ -50,13 +50,13 @@ export class CoreState {
   /** The log up to here has been given to the driver to persist. */
   handedOver: Offset;
 
-  /** Ticks since the start: the only time there is, but for leases. */
+  /** Ticks since the start. Apart from leases, the core knows no other time. */
   now = 0;
-  /** With leases: what the driver's monotonic clock said last. */
+  /** With leases: the latest reading of the driver's monotonic clock. */
   nowMs: number;
-  /** With leases: before then this node gives no vote and does not campaign, unless a leader hands over. Outlives terms. */
+  /** With leases: until this time the node neither votes nor campaigns, except in a leadership transfer. It outlives terms. */
   promisedUntilMs: number;
-  /** Follower: ticks since the leader was heard or a vote was given. Candidate: since the campaign began. */
+  /** Ticks since a follower's last message from its leader or its last vote, or since a candidate's campaign began. */
   elapsed = 0;
   /** Ticks of `elapsed` at which a campaign begins. */
   timeout = 0;
@@ -80,26 +80,26 @@ export class CoreState {
   /** Offset of the noop that opened this leader's term. */
   termFirstOffset: Offset = NO_OFFSET;
   ticksSinceHeartbeat = 0;
-  /** Ends of the log at the latest heartbeats, oldest first: see membership.ts. */
+  /** The log's last offset at each recent heartbeat, oldest first: see membership.ts. */
   logEnds: Offset[] = [];
   /** Something may have to be sent to a follower. */
   replicationDue = false;
-  /** Followers are to be told of the commit offset even if there is nothing else to send. */
+  /** Whether followers are to be sent the commit offset even if there is nothing else to send. */
   announcementDue = false;
   transferTo: NodeId = NO_NODE;
   transferSince = 0;
-  /** Tick of the last order to take over. */
+  /** Tick at which the last TimeoutNow was sent. */
   transferOrderedAt = 0;
   /** The configuration that removed this leader is committed: the next ready is its last as leader. */
   retiring = false;
-  /** Number of the last heartbeat round; never goes back, not even over terms. */
+  /** Number of the last heartbeat round. It never decreases, not even across terms. */
   round = 0;
   /** Reads without a round yet, and rounds not yet confirmed, oldest first. */
   waitingReads: number[] = [];
   readonly readRounds: ReadRound[] = [];
   /** With leases: when each of the last rounds was sent. */
   readonly roundSentMs: number[] = [];
-  /** With leases: somebody was told to take over in this term. */
+  /** With leases: whether a TimeoutNow has been sent in this term. */
   leaseGivenUp = false;
   /** Peers with a log read outstanding. Outlives leadership: the driver answers each read once. */
   readonly readsOutstanding = new Set<NodeId>();
@@ -148,14 +148,14 @@ export class CoreState {
     return this.role === 'leader' && this.commit >= this.termFirstOffset;
   }
 
-  /** Starts the election timer anew, with another length: uniform in [electionTicks, 2 × electionTicks). */
+  /** Restarts the election timer with a new random length, uniform in [electionTicks, 2 × electionTicks). */
   drawTimeout(): void {
     const { electionTicks } = this.options;
     this.elapsed = 0;
     this.timeout = electionTicks + randomBelow(this.rng, electionTicks);
   }
 
-  /** Appends to the own log as leader. */
+  /** Appends a new entry to the leader's log. */
   appendOwn(kind: EntryKind, count: number, bytes: Uint8Array, configuration?: Configuration): Offset {
     assert(this.role === 'leader', 'only a leader appends entries of its own');
     const firstOffset = asOffset(this.log.lastOffset + 1);
@@ -170,7 +170,7 @@ export class CoreState {
     return firstOffset;
   }
 
-  /** An entry without records: the driver encodes it. It takes one offset, or as many as are passed over. */
+  /** Appends an entry without records, which the driver encodes. It takes one offset, or more in order to skip offsets. */
   appendControl(kind: 'noop' | 'configuration', configuration?: Configuration, offsets = 1): Offset {
     const offset = this.appendOwn(kind, offsets, NO_BYTES, configuration);
     if (configuration !== undefined) {
@@ -192,7 +192,7 @@ export class CoreState {
     this.replicationDue = true;
   }
 
-  /** Lets the log keep less in memory: entries that are committed and durable can be read again. */
+  /** Shrinks the entry cache: entries that are committed and durable can be read back from storage. */
   dropCached(): void {
     const { commit } = this;
     const { offset } = this.durability;
@@ -205,7 +205,7 @@ export class CoreState {
     return undefined;
   }
 
-  /** Brings the progress list in line with the configuration in force; afresh at the start of a term. */
+  /** Aligns the progress list with the configuration in force. `afresh` discards all known progress, as at the start of a term. */
   followConfiguration(afresh: boolean): void {
     const known = afresh ? [] : [...this.peers, this.self];
     const next = asOffset(this.log.lastOffset + 1);
@@ -230,7 +230,7 @@ export class CoreState {
     this.replicationDue = true;
   }
 
-  /** The value that a quorum has reached: a durable offset, an answered heartbeat round or the end of a promise. Both majorities count while joint. */
+  /** The value that a quorum has reached: a durable offset, a heartbeat round or a promise's end. While joint, both majorities count. */
   quorumOf(what: Countable): number {
     const incoming = this.majorityOf(this.voters, what);
     if (this.outgoing.length === 0) return incoming;
@@ -244,7 +244,7 @@ export class CoreState {
     return majorityValue(scratch);
   }
 
-  /** Whether a quorum was heard within the last election timeout. */
+  /** Whether a quorum has sent messages within the last election timeout. */
   get quorumActive(): boolean {
     const since = this.now - this.options.electionTicks;
     const active = (members: readonly Progress[]): boolean => {
@@ -264,16 +264,16 @@ const countOf = ({ match, roundAcked, promisedUntilMs }: Progress, what: Countab
 const isPassed = (milestone: Offset, before: Offset, now: Offset): boolean => before < milestone && milestone <= now;
 
 /**
- * Tells how far the log is durable here, from the numbers of the persist units that the driver has reported done. Where the log is cut before a unit is done, the
- * unit counts up to the cut alone.
+ * Tracks how far the local log is durable, from the numbers of the persist units that the driver reports done. If the log is truncated
+ * before a unit is done, the unit counts only up to the truncation.
  */
 class Durability {
   /** Everything up to here is durable and still part of the log. */
   offset: Offset;
-  /** Number of the last unit given out, and of the last one reported done. */
+  /** Numbers of the last unit handed to the driver and of the last unit reported done. */
   given = 0;
   done = 0;
-  /** End of the log as of each unit done + 1 … given. */
+  /** The log's last offset as of each pending unit (done + 1 … given). */
   private readonly ends: Offset[] = [];
 
   constructor(offset: Offset) {
@@ -286,7 +286,7 @@ class Durability {
     return this.given;
   }
 
-  /** Units up to this number are durable. */
+  /** Records that all units up to this number are durable. */
   complete(unit: number): void {
     assert(unit <= this.given, 'only a unit that was given out is reported durable');
     while (this.done < unit) {
@@ -296,7 +296,7 @@ class Durability {
     }
   }
 
-  /** The log was cut after `offset`. */
+  /** Records that the log was truncated after `offset`. */
   cut(offset: Offset): void {
     if (this.offset > offset) this.offset = offset;
     for (let i = 0; i < this.ends.length; i++) this.ends[i] = asOffset(Math.min(this.ends[i], offset));

@@ -14,8 +14,8 @@ import type { Role, TimeoutNow, VoteRequest, VoteResponse } from './types.js';
  */
 
 /**
- * Followers that lost the connection to their leader campaign one after another, in the order of their ids, this many ticks apart: all of them
- * notice at the same moment, and two that campaign together split the vote, which costs an election timeout.
+ * Followers that lost the connection to their leader campaign one after another, in the order of their ids, this many ticks apart: all of
+ * them notice at the same moment, and two that campaign together split the vote, which costs an election timeout.
  */
 export const LOST_LEADER_STAGGER_TICKS = 3;
 
@@ -24,7 +24,7 @@ export const campaign = (state: CoreState): void => {
   ask(state, 'pre-candidate', false);
 };
 
-/** The leader's order to take over: no PreVote, and the others do not protect the leader. */
+/** Starts an election on the leader's order: without PreVote, and the voters waive leader stickiness. */
 export const takeOver = (state: CoreState, message: TimeoutNow): void => {
   if (state.role === 'leader' || !state.promotable) return;
   assert(message.term === state.term, 'an order of another term was dropped');
@@ -43,7 +43,7 @@ const ask = (state: CoreState, role: 'pre-candidate' | 'candidate', transfer: bo
     state.term = nextTerm(state);
     state.vote = state.id;
     state.hardStateChanged = true;
-    // The vote for itself counts, and leaves as a request, once it is durable.
+    // The node counts its own vote, and sends its requests, only once the vote is durable.
     state.ownVoteUnit = state.durability.given + 1;
   }
   for (const to of membersOf(state.configuration)) {
@@ -73,7 +73,7 @@ const count = (state: CoreState): void => {
   else if (result === 'won' && state.role === 'candidate') becomeLeader(state);
 };
 
-/** A persist unit is done. */
+/** Counts a candidate's vote for itself once the persist unit that holds the vote is done. */
 export const ownVoteDurable = (state: CoreState): void => {
   if (state.role !== 'candidate' || state.durability.done < state.ownVoteUnit || state.votes.has(state.id)) return;
   state.votes.set(state.id, true);
@@ -88,9 +88,9 @@ const becomeLeader = (state: CoreState): void => {
 };
 
 /**
- * The other voters are lost for good, and nobody asks them: this copy leads as the only voter. Whoever calls makes sure that no message of a lost voter is
- * taken any more, and that one copy of the group alone is revived. `term` is beyond those that the lost voters may come to by themselves, and the first entry takes
- * `offsets` of them, so no record that was lost, or is still written there, names a record of this log.
+ * Makes this copy the leader and only voter without an election, because the other voters are lost for good. The caller ensures that no
+ * message of a lost voter is accepted any more, and that only one copy of the group is revived. `term` exceeds any term that the lost
+ * voters can reach, and the first entry skips `offsets` offsets, so no record of theirs shares a position with this log.
  */
 export const revive = (
   state: CoreState,
@@ -117,15 +117,15 @@ const lead = (state: CoreState): void => {
   state.followConfiguration(true);
 };
 
-/** Whether a vote request is ignored because this node has a leader that it heard from lately, or has promised to one. */
+/** Whether a vote request is ignored, because this node leads, has had a recent message from its leader, or has promised not to vote. */
 export const isLoyal = (state: CoreState, request: VoteRequest): boolean =>
   isVotePromised(state, request) ||
   (!request.transfer &&
     (state.role === 'leader' || (state.leader !== NO_NODE && state.elapsed < state.options.electionTicks)));
 
-/** Takes a vote of this term, or a pre-vote for a later one. */
+/** Handles a vote request of the current term, or a pre-vote request for a later one. */
 export const answerVoteRequest = (state: CoreState, request: VoteRequest): void => {
-  // A promise not to vote holds in a term that came otherwise, too.
+  // A promise not to vote also holds in a term that another message has started.
   if (isVotePromised(state, request)) return;
   const { log } = state;
   const { from, preVote, lastTerm, lastOffset } = request;
@@ -136,7 +136,7 @@ export const answerVoteRequest = (state: CoreState, request: VoteRequest): void 
   const isUpToDate = lastTerm > log.lastTerm || (lastTerm === log.lastTerm && lastOffset >= log.lastOffset);
   const granted = isFree && isUpToDate;
   if (!preVote && granted) {
-    // A pre-candidate that votes for another waits for that one first.
+    // A pre-candidate that votes for another node abandons its own campaign.
     if (state.role !== 'follower') becomeFollower(state, state.term, NO_NODE);
     if (state.vote !== from) {
       state.vote = from;
@@ -165,7 +165,7 @@ export const voteAnswered = (state: CoreState, response: VoteResponse): void => 
   count(state);
 };
 
-/** The connection to the leader ended: do not wait for the whole election timeout. PreVote keeps a mistake harmless. */
+/** Shortens the election timeout after the connection to the leader has ended. PreVote makes a false alarm harmless. */
 export const leaderLost = (state: CoreState): void => {
   const { leader, id, options } = state;
   let before = 0;
@@ -173,6 +173,6 @@ export const leaderLost = (state: CoreState): void => {
   becomeFollower(state, state.term, NO_NODE);
   state.elapsed = 0;
   const delay = 1 + before * LOST_LEADER_STAGGER_TICKS + randomBelow(state.rng, LOST_LEADER_STAGGER_TICKS - 1);
-  // A leader that looks lost from here may still lead, and read by its lease.
+  // A leader that this node cannot reach may still lead, and serve reads under its lease.
   state.timeout = promisedTicks(state) + Math.min(delay, options.electionTicks);
 };

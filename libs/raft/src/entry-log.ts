@@ -5,18 +5,18 @@ import type { Entry, LogSummary } from './types.js';
  * The log as the core knows it: where it begins and ends, which term each offset has, and the newest entries themselves.
  *
  *      base            cachedFrom        settled              last
- *       │ terms known        │ entries in memory │ may not be let go │
+ *       │ terms known        │ entries in memory │ never evicted     │
  *     ──┴────────────────────┴───────────────────┴──────────────────┘
  *
  * Settled = committed and durable here. Settled entries stay in memory up to a number of bytes, for followers that are a little behind;
  * older ones are read back from storage. An entry is never split: every position that is sent from is the start of an entry.
  */
 
-/** Entries that the core makes are encoded by the driver later; this is what they count for in limits. */
+/** The size that limits assume for an entry made by the core, which the driver encodes only later. */
 const OWN_ENTRY_BYTES = 128;
 /** Memory that an entry takes besides its bytes: its objects and their allocation. */
 export const ENTRY_OVERHEAD_BYTES = 512;
-/** Evicted places at the front of the arrays before they are shifted out. */
+/** The number of evicted slots at the front of the arrays from which the arrays are compacted. */
 const COMPACT_AT = 4096;
 
 export const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
@@ -27,7 +27,7 @@ export class EntryLog {
   lastOffset: Offset;
   lastTerm: Term;
 
-  /** Starts of the terms after base, ascending in both. */
+  /** The terms after the base and their first offsets, both ascending. */
   private readonly terms: Term[] = [];
   private readonly starts: Offset[] = [];
 
@@ -35,9 +35,9 @@ export class EntryLog {
   private readonly entries: Entry[] = [];
   private readonly totals: number[] = [];
   private head = 0;
-  /** First entry that is not settled. */
+  /** Index of the first entry that is not settled. */
   private settled = 0;
-  /** totals before entries[head], and before entries[settled]. */
+  /** The running totals before entries[head] and before entries[settled]. */
   private headTotal = 0;
   private settledTotal = 0;
   private total = 0;
@@ -84,7 +84,7 @@ export class EntryLog {
     return this.settledTotal - this.headTotal + (this.settled - this.head) * ENTRY_OVERHEAD_BYTES;
   }
 
-  /** Index of the last term start at or below offset, −1 if it lies at or below the first. */
+  /** Index of the last term start at or below `offset`; −1 if there is none. */
   private runOf(offset: Offset): number {
     const { starts } = this;
     let low = 0;
@@ -99,7 +99,7 @@ export class EntryLog {
     return low - 1;
   }
 
-  /** base ≤ offset ≤ last. */
+  /** Requires baseOffset ≤ offset ≤ lastOffset. */
   termAt(offset: Offset): Term {
     assert(offset >= this.baseOffset && offset <= this.lastOffset, 'the term of an offset within the log is asked');
     const run = this.runOf(offset);
@@ -167,14 +167,14 @@ export class EntryLog {
     this.shared = NO_ENTRIES;
   }
 
-  /** Everything up to `offset` left the log; it ends an entry. */
+  /** Removes everything up to `offset`, which must be the end of an entry. */
   trimTo(offset: Offset, term: Term): void {
     assert(offset <= this.lastOffset, 'the log is not trimmed beyond its end');
     assert(this.termAt(offset) === term, 'the base has the term the log knows');
     const next = asOffset(offset + 1);
     let run = this.runOf(offset);
     if (run >= 0) {
-      // The term of the base goes on behind it, unless its last entry is the base or the next term starts right there.
+      // The base's term continues after the base, unless the log ends there or the next term starts there.
       if (offset < this.lastOffset && this.starts[run + 1] !== next) {
         this.starts[run] = next;
         run--;
@@ -191,7 +191,7 @@ export class EntryLog {
     while (this.head < this.entries.length && this.entries[this.head].lastOffset <= offset) this.evictOne();
   }
 
-  /** A snapshot replaced the whole log. */
+  /** Empties the log after a snapshot has replaced it. */
   reset(offset: Offset, term: Term): void {
     this.terms.length = 0;
     this.starts.length = 0;
@@ -208,7 +208,7 @@ export class EntryLog {
     this.shared = NO_ENTRIES;
   }
 
-  /** Everything up to `offset` is committed and durable; lets go of the oldest such entries beyond `bytesMax` bytes of memory, not of the newest. */
+  /** Marks entries up to `offset` as settled, and evicts the oldest settled ones beyond `bytesMax` bytes. The newest one stays. */
   dropCached(offset: Offset, bytesMax: number): void {
     const { entries, totals } = this;
     while (this.settled < entries.length && entries[this.settled].lastOffset <= offset) {
@@ -220,7 +220,7 @@ export class EntryLog {
 
   private evictOne(): void {
     this.headTotal = this.totals[this.head];
-    // Makes the entry collectable at once; the place itself is shifted out later, with many others.
+    // The entry can be garbage-collected at once; its slot is removed later, together with many others.
     this.entries[this.head] = EVICTED;
     this.head++;
     if (this.settled < this.head) {
@@ -250,7 +250,7 @@ export class EntryLog {
 
   /**
    * Entries from the one that contains `from` on, at most `bytesMax` bytes but at least one. cachedFrom ≤ from ≤ last.
-   * The result is shared: nobody changes it.
+   * The result is shared and must not be modified.
    */
   slice(from: Offset, bytesMax: number): readonly Entry[] {
     assert(from >= this.cachedFrom && from <= this.lastOffset, 'the entries asked for are in memory');

@@ -4,7 +4,7 @@ import { hearLeader } from './roles.js';
 import type { CoreState } from './core-state.js';
 import type { AppendRequest, Entry, Heartbeat, SnapshotRequest } from './types.js';
 
-/** A follower handles its leader's messages here. All are of its own term, which raft-core.ts has checked. */
+/** A follower's handlers for its leader's messages. raft-core.ts has checked that each message is of the current term. */
 
 export const append = (state: CoreState, request: AppendRequest): void => {
   hearLeader(state, request.from);
@@ -31,7 +31,7 @@ export const append = (state: CoreState, request: AppendRequest): void => {
   const commit = request.commit < end ? request.commit : end;
   const news = commit > state.commit;
   if (news) state.commitUpTo(commit);
-  // Nothing but a new commit offset, for entries acknowledged before: no need to say so again.
+  // A request that only raises the commit offset of acknowledged entries needs no response.
   if (entries.length === 0 && news && state.acknowledged >= prevOffset) return;
   acknowledge(state, end > state.commit ? end : state.commit);
 };
@@ -59,7 +59,7 @@ const acceptEntries = (state: CoreState, entries: readonly Entry[], from: number
   }
 };
 
-/** Cuts what differs from the leader's log. */
+/** Truncates the suffix that conflicts with the leader's log. */
 const cutAfter = (state: CoreState, offset: Offset): void => {
   assert(state.role === 'follower', 'a leader never overwrites its log');
   assert(offset >= state.commit, 'nothing committed is cut');
@@ -68,7 +68,7 @@ const cutAfter = (state: CoreState, offset: Offset): void => {
   state.configurations.truncateAfter(offset);
   state.outbox.forgetAcknowledgements(offset);
   if (state.acknowledged > offset) state.acknowledged = offset;
-  // Entries the driver has not seen need no cutting.
+  // Storage need not truncate entries that the driver has never been given.
   if (offset >= state.handedOver) return;
   state.handedOver = offset;
   state.outbox.truncateAfter = offset;
@@ -88,7 +88,7 @@ const acknowledge = (state: CoreState, offset: Offset): void => {
   });
 };
 
-/** Says which term this log has at prevOffset, or at its end if that comes first, and from where on it can be wrong. */
+/** Rejects an append with a hint: this log's term at prevOffset (or at its end, if earlier), and the first offset that may conflict. */
 const reject = (state: CoreState, request: AppendRequest): void => {
   const { log, commit } = state;
   const offset = request.prevOffset < log.lastOffset ? request.prevOffset : log.lastOffset;
@@ -108,7 +108,7 @@ const reject = (state: CoreState, request: AppendRequest): void => {
 
 export const heartbeat = (state: CoreState, { from, commit, round }: Heartbeat): void => {
   hearLeader(state, from);
-  // The leader knows this log to reach that far; a log that does not is not the one it knows.
+  // The leader sends no commit offset beyond this follower's match, so a shorter log is not the log that the leader knows.
   if (commit > state.commit && commit <= state.log.lastOffset) state.commitUpTo(commit);
   const promiseMs = promise(state);
   state.outbox.send(
@@ -118,7 +118,7 @@ export const heartbeat = (state: CoreState, { from, commit, round }: Heartbeat):
   );
 };
 
-/** State in place of the log up to an offset, from a leader whose log no longer goes back to where this one ends. */
+/** Installs the snapshot that a leader sends when its log begins after the end of this follower's log. */
 export const installSnapshot = (state: CoreState, { from, snapshot }: SnapshotRequest): void => {
   hearLeader(state, from);
   assert(state.role === 'follower', 'a leader never installs a snapshot');
@@ -126,7 +126,7 @@ export const installSnapshot = (state: CoreState, { from, snapshot }: SnapshotRe
     const isPrefix = state.log.matches(snapshot.offset, snapshot.term);
     if (!isPrefix) replaceLog(state, snapshot);
     else {
-      // While a cut is due the storage may hold other entries behind this offset than the log does; then the log's own prefix serves.
+      // While a truncation is pending, storage may hold other entries after this offset than the log does. The log then keeps its prefix.
       if (state.outbox.truncateAfter === null) replacePrefix(state, snapshot);
       if (snapshot.offset > state.commit) state.commitUpTo(snapshot.offset);
     }
@@ -143,7 +143,7 @@ export const installSnapshot = (state: CoreState, { from, snapshot }: SnapshotRe
 
 const replaceLog = (state: CoreState, snapshot: SnapshotRequest['snapshot']): void => {
   const { log, configurations, outbox } = state;
-  // The discarded suffix counts for nothing; what is committed is part of the snapshot.
+  // The discarded suffix no longer counts as durable. The committed entries are part of the snapshot.
   state.durability.cut(state.commit);
   outbox.forgetAcknowledgements(state.commit);
   log.reset(snapshot.offset, snapshot.term);

@@ -123,7 +123,7 @@ describe('membership (chapter 4)', () => {
     const leader = cluster.elect(1);
     const target = { voters: ids(1, 2), learners: [] };
     const late: Message[][] = [];
-    /** Under load all the time; what goes to the learner arrives so many ticks later. */
+    /** Keeps the leader under load, and delays messages to the learner by the given ticks. */
     const load = (times: number, delayTicks: number): void => {
       for (let i = 0; i < times; i++) {
         leader.core.propose(10_000, textBytes('many'));

@@ -4,19 +4,19 @@ import type { CoreState } from './core-state.js';
 import type { ChangeResult, ConfigurationTarget } from './types.js';
 
 /**
- * Membership changes (Raft dissertation, chapter 4; joint consensus with learners). One at a time, the first of a leader only after it has
- * committed in its term: otherwise two leaders could each count on a majority that the other does not know of.
+ * Membership changes (Raft dissertation, chapter 4; joint consensus with learners). Changes happen one at a time. A leader starts its first
+ * only after it has committed in its term: otherwise two leaders could each rely on a majority that the other does not know of.
  */
 
-/** With each heartbeat. The oldest log end kept is the one of an election timeout ago, or that of the election if the leader is newer. */
+/** Records the log's end at each heartbeat. The oldest end kept dates from an election timeout ago, or from the election if later. */
 export const noteLogEnd = ({ logEnds, log, options }: CoreState): void => {
   logEnds.push(log.lastOffset);
   if (logEnds.length * options.heartbeatTicks > options.electionTicks) logEnds.shift();
 };
 
 /**
- * A node may vote when its log holds what the leader's held an election timeout ago: commits then wait for it no longer than that. It has been heard in this
- * term, since the oldest log end includes the first entry of the term.
+ * A node may become a voter when its log holds what the leader's held an election timeout ago: commits then wait for it no longer than
+ * that. Such a node has responded in this term, since the oldest log end includes the first entry of the term.
  */
 const isCaughtUp = (state: CoreState, id: NodeId): boolean => {
   const peer = state.peer(id);
@@ -43,14 +43,14 @@ export const proposeConfiguration = (state: CoreState, target: ConfigurationTarg
 };
 
 /**
- * Takes the next step once the configuration in force is committed: out of the joint one, or out of office when this leader is no longer a
- * voter. Called whenever that may have become so.
+ * Takes the next step once the configuration in force is committed: leaves the joint configuration, or retires a leader that is no longer a
+ * voter. It is called whenever the configuration may have been committed.
  */
 export const continueChange = (state: CoreState): void => {
   const { configuration, configurations } = state;
   if (state.role !== 'leader' || configurations.currentOffset > state.commit || !state.committedInTerm) return;
   if (isJoint(configuration)) {
-    // An entry now would leave the target of a transfer behind; whoever leads afterwards does it.
+    // During a transfer, a new entry would put the target behind again, so the next leader appends it.
     if (state.transferTo === NO_NODE) state.appendControl('configuration', leaveJoint(configuration));
   } else if (!isVoter(configuration, state.id) && state.transferTo === NO_NODE) {
     state.retiring = true;

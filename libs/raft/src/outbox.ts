@@ -10,19 +10,19 @@ export class Outbox {
   private readResults: ReadResult[] = [];
   private reads: LogRead[] = [];
   private wanted: NodeId[] = [];
-  /** At most one append response per leader and ready: a later one says all that an earlier one said. */
+  /** At most one append response per leader and ready: a later response supersedes an earlier one. */
   private appendResponse: AppendResponse | null = null;
 
   snapshot: SnapshotInfo | null = null;
   keepSuffix = false;
   truncateAfter: Offset | null = null;
 
-  /** The message goes at once. */
+  /** Queues a message that may be sent at once. */
   send(message: Message): void {
     this.now.push(message);
   }
 
-  /** The message goes when what this ready persists is durable. */
+  /** Queues a message that must wait until this ready's persist unit is durable. */
   sendAfterPersist(message: Message): void {
     this.afterPersist.push(message);
   }
@@ -34,7 +34,7 @@ export class Outbox {
     this.appendResponse = response;
   }
 
-  /** The log has been cut after `offset`: what was acknowledged beyond it in this turn will not be durable. */
+  /** Drops this turn's acknowledgements beyond `offset`: the log has been truncated there, so those entries will not become durable. */
   forgetAcknowledgements(offset: Offset): void {
     const reaches = (message: Message): boolean =>
       message.type === 'append-response' && message.success && message.offset > offset;
@@ -43,7 +43,7 @@ export class Outbox {
   }
 
   private postAppendResponse(response: AppendResponse): void {
-    // A refusal promises nothing that must be durable.
+    // A rejection promises nothing that must be durable.
     if (response.success) this.afterPersist.push(response);
     else this.now.push(response);
   }
@@ -73,7 +73,7 @@ export class Outbox {
     );
   }
 
-  /** Hands everything out and is empty again. Empty lists are one shared array. */
+  /** Returns everything gathered and empties the outbox. Empty lists are one shared array. */
   take(): {
     messages: readonly Message[];
     messagesAfterPersist: readonly Message[];

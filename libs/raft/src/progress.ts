@@ -12,7 +12,7 @@ import { NO_OFFSET, asOffset, assert, type NodeId, type Offset } from '#kernel';
  *        │                              └───────────────── installed ────────────────┤
  *        └───────────────────────────── no answer ───────────────────────────────────┘
  *
- *  - probe: where the logs part is not known; one append at a time.
+ *  - probe: the offset at which the logs diverge is unknown; one append is sent at a time.
  *  - replicate: `next` runs ahead of what is acknowledged, as far as the bytes in flight allow.
  *  - snapshot: nothing is sent until the follower's log begins where the leader's does.
  *
@@ -27,29 +27,29 @@ export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 export class Progress {
   readonly id: NodeId;
   state: ProgressState = 'probe';
-  /** Everything up to here is durable there and equal to the leader's log. On the leader itself: what is durable. */
+  /** The member's log is durable and equal to the leader's up to this offset. For the leader itself, its durable offset. */
   match: Offset = NO_OFFSET;
   /** The next offset to send. */
   next: Offset;
-  /** The highest commit offset the follower has been told with a message it can act on. */
+  /** The highest commit offset sent to the follower in a message that it can act on. */
   commitSent: Offset = NO_OFFSET;
-  /** Tick of the last message from it. */
+  /** Tick of the member's last message. */
   heardAt: number;
-  /** The latest heartbeat round it answered. */
+  /** The latest heartbeat round that the member has answered. */
   roundAcked = 0;
-  /** With leases: until then, by the leader's clock, it gives nobody else its vote. */
+  /** With leases: the time, by the leader's clock, until which the member votes for no other node. */
   promisedUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** Probe: the one append is under way, since this tick. */
+  /** Probe: whether the one append is in flight, and since which tick. */
   probeSent = false;
   probeSentAt = 0;
-  /** Replicate: tick of the last append response, or of the last look whether one was missing. */
+  /** Replicate: tick of the last append response, or of the last check for a missing one. */
   answeredAt = 0;
   /** An empty append is due, to learn whether what was sent has arrived. */
   checkDue = false;
-  /** Storage had nothing for the last log read; wait for a heartbeat response before asking again. */
+  /** Whether the last log read returned nothing. The next read then waits for a heartbeat response. */
   readStalled = false;
-  /** Snapshot: the driver has been asked for one; tick since which the state lasts or the snapshot is on its way. */
+  /** Snapshot: whether the driver has been asked for one, and the tick at which the state began or the snapshot was sent. */
   snapshotAsked = false;
   snapshotSince = 0;
 
@@ -66,7 +66,7 @@ export class Progress {
     this.answeredAt = now;
   }
 
-  /** Where the logs part is unknown again; goes on from `next`, or from what is known to match. */
+  /** Probes again from `next`, or from just after `match` if that is later. */
   becomeProbe(next: Offset): void {
     this.state = 'probe';
     this.next = asOffset(Math.max(next, this.match + 1));
@@ -98,7 +98,7 @@ export class Progress {
     );
   }
 
-  /** Replicate: an append up to `end` has been sent. */
+  /** Replicate: records that an append up to `end` has been sent. */
   sent(end: Offset, bytes: number): void {
     assert(end >= this.next, 'an append carries something new');
     this.next = asOffset(end + 1);
@@ -107,7 +107,7 @@ export class Progress {
     this.inflightBytes += bytes;
   }
 
-  /** Whether this is news. */
+  /** Records an acknowledgement, and returns whether `match` has advanced. */
   acknowledge(offset: Offset): boolean {
     while (this.inflightHead < this.inflightEnds.length && this.inflightEnds[this.inflightHead] <= offset) {
       this.inflightBytes -= this.inflightSizes[this.inflightHead];

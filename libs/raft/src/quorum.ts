@@ -3,7 +3,7 @@ import type { Configuration } from './types.js';
 
 /** Majorities, of one set of voters or of both while a configuration is joint. */
 
-/** The largest number that a majority of `values` reaches; sorts `values`. At least one value. */
+/** The largest number that a majority of `values` reaches. Sorts `values`, which must not be empty. */
 export const majorityValue = (values: number[]): number => {
   // Insertion sort: a handful of voters, no comparator call.
   for (let i = 1; i < values.length; i++) {
@@ -30,7 +30,7 @@ const tallyOf = (voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean>)
   return voters.length - refused < needed ? 'lost' : 'open';
 };
 
-/** Where an election stands. Votes of nodes that are no voters do not count. */
+/** The state of an election. Only the votes of voters count. */
 export const tally = (configuration: Configuration, votes: ReadonlyMap<NodeId, boolean>): Tally => {
   const incoming = tallyOf(configuration.voters, votes);
   if (configuration.outgoing.length === 0 || incoming === 'lost') return incoming;

@@ -48,7 +48,7 @@ import type {
 } from './types.js';
 
 /**
- * The consensus core of one partition on one node: the object, and which handler gets which input.
+ * The consensus core of one partition on one node. This class dispatches each input to its handler.
  *
  *      tick, message, persisted, …        propose, requestRead, proposeConfiguration
  *                 │                                        │
@@ -74,7 +74,7 @@ import type {
 export class RaftCore {
   private readonly state: CoreState;
 
-  /* What the last ready reported, to report changes only. */
+  /* The values that the last ready reported, so that the next reports only changes. */
   private reportedCommit: Offset;
   private reportedRole: Role = 'follower';
   private reportedTerm: Term;
@@ -108,7 +108,7 @@ export class RaftCore {
     return this.state.log.lastOffset;
   }
 
-  /** Durable on this node and still part of the log. */
+  /** The last offset that is durable on this node and still part of the log. */
   get durableOffset(): Offset {
     return this.state.durability.offset;
   }
@@ -118,7 +118,7 @@ export class RaftCore {
     return this.state.configuration;
   }
 
-  /** The newest that is known to be committed: no truncation brings an older one back. */
+  /** The newest configuration that is known to be committed: no truncation brings an older one back. */
   get committedConfiguration(): Configuration {
     return this.state.configurations.committed;
   }
@@ -128,13 +128,13 @@ export class RaftCore {
     return this.state.configurations.currentOffset;
   }
 
-  /** The term of an entry up to the end of the log; NO_TERM when the log begins behind it. */
+  /** The term at an offset up to the end of the log; NO_TERM for an offset below the log's base. */
   termAt(offset: Offset): Term {
     const { log } = this.state;
     return offset < log.baseOffset ? NO_TERM : log.termAt(offset);
   }
 
-  /** Entries in memory from the one that contains `from`, at most `bytesMax` bytes but at least one; null when that one is not in memory. */
+  /** Cached entries from the one that contains `from`, up to `bytesMax` bytes but at least one; null if that entry is not cached. */
   recentEntries(from: Offset, bytesMax: number): readonly Entry[] | null {
     const { log } = this.state;
     return from < log.cachedFrom || from > log.lastOffset ? null : log.slice(from, bytesMax);
@@ -150,7 +150,7 @@ export class RaftCore {
     return this.state.committedInTerm;
   }
 
-  /** Whether a leader has followers that could be told of a later commit offset than they have been. */
+  /** Whether this node leads and could send some follower a higher commit offset than it has sent so far. */
   get unannounced(): boolean {
     return this.state.role === 'leader' && hasUnannouncedCommit(this.state);
   }
@@ -178,7 +178,7 @@ export class RaftCore {
         return;
       case 'transfer-leadership':
         transferLeadership(state, event.to);
-        // One that was taken back may have held up a change.
+        // A transfer that was cancelled may have delayed a membership change.
         return continueChange(state);
       case 'announce-commit':
         return announceCommit(state);
@@ -212,7 +212,7 @@ export class RaftCore {
     if (state.ticksSinceHeartbeat < state.options.heartbeatTicks) return;
     state.ticksSinceHeartbeat = 0;
     if (!state.quorumActive) {
-      // CheckQuorum: a leader that cannot commit makes room, and stops its clients from waiting.
+      // CheckQuorum: a leader that cannot commit steps down, so that its clients stop waiting.
       becomeFollower(state, state.term, NO_NODE);
       return;
     }
@@ -271,7 +271,7 @@ export class RaftCore {
     }
   }
 
-  /** A message of a later term. Whether it is to be handled. */
+  /** Reacts to a message of a later term, and returns whether the message is still to be handled. */
   private enterTerm(message: Message): boolean {
     const { state } = this;
     switch (message.type) {
@@ -290,14 +290,14 @@ export class RaftCore {
         return true;
       default:
         becomeFollower(state, message.term, NO_NODE);
-        // An order to take over holds within the term of the leader that gave it, known here or not.
+        // A TimeoutNow is valid in its sender's term, even if this node learns of that term only now.
         return message.type === 'timeout-now';
     }
   }
 
   /**
-   * A message of an earlier term is void, but its sender is told of the later one: a leader so that it steps down (this node may be stuck in
-   * a term that nobody else is in, and ignored by followers that are loyal), a candidate so that it catches up.
+   * A message of an earlier term is ignored, but its sender gets the current term. A candidate then catches up. A leader steps down, which
+   * matters when this node is alone in a later term and the other followers ignore it out of leader stickiness.
    */
   private answerFromThePast(message: Message): void {
     const { state } = this;
@@ -331,14 +331,14 @@ export class RaftCore {
   }
 
   /**
-   * Leader only. Reserves `recordCount` offsets for one batch. The driver stamps `bytes` with the returned offset and term, in place, before it
-   * calls `ready()`.
+   * Leader only. Reserves `recordCount` offsets for one batch. The driver stamps `bytes` with the returned offset and term, in place,
+   * before it calls `ready()`.
    */
   propose(recordCount: number, bytes: Uint8Array): ProposeResult {
     return this.proposeTogether([{ recordCount, bytes }]);
   }
 
-  /** Batches between which nothing else comes: all of them are taken, or none. */
+  /** Proposes consecutive batches: either all of them are accepted, or none. */
   proposeTogether(batches: readonly ProposedBatch[]): ProposeResult {
     const { state } = this;
     const { log, options } = state;
@@ -352,7 +352,7 @@ export class RaftCore {
     assert(Number.isSafeInteger(log.lastOffset + recordCount), 'offsets are whole numbers');
     if (state.role !== 'leader') return { ok: false, reason: 'not-leader', leader: state.leader };
     if (state.transferTo !== NO_NODE) return { ok: false, reason: 'transferring', leader: state.leader };
-    // An idle log takes all, so that no batch or transaction is too large for it.
+    // An idle log accepts any size, so that no batch or transaction is too large for it.
     const waiting = log.unsettledBytes;
     if (waiting > 0 && waiting + length > options.uncommittedBytesMax) {
       return { ok: false, reason: 'overloaded', leader: state.leader };
@@ -367,7 +367,7 @@ export class RaftCore {
     return requestRead(this.state, id);
   }
 
-  /** One change at a time; goes through a joint configuration when voters change. */
+  /** Starts a membership change, one at a time. A change of voters passes through a joint configuration. */
   proposeConfiguration(target: ConfigurationTarget): ChangeResult {
     return proposeConfiguration(this.state, target);
   }
@@ -437,8 +437,8 @@ export class RaftCore {
   }
 
   /**
-   * This leader is no longer a voter. Its followers have just been told; the one that has most takes over: at once if it has everything. Under load none far away has,
-   * and to wait for an election would take longer than to stop and let it catch up.
+   * Steps down a leader that is no longer a voter. The voter with the longest log takes over, at once if it has every entry. Otherwise, as
+   * with distant voters under load, a leadership transfer lets it catch up, which is faster than waiting for an election.
    */
   private retire(): void {
     const { state } = this;

@@ -3,7 +3,7 @@ import { asNodeId, asOffset, asTerm } from '#kernel';
 import { RaftCluster, textBytes, type ClusterNode } from './testing/index.js';
 import type { AppendRequest, AppendResponse, Entry, Message, VoteResponse } from './types.js';
 
-/** One test a clause of figure 2 of "In Search of an Understandable Consensus Algorithm" (Ongaro, Ousterhout 2014), then its other figures. */
+/** One test per clause of figure 2 of "In Search of an Understandable Consensus Algorithm" (Ongaro, Ousterhout 2014), then the rest. */
 
 const ofType =
   <T extends Message['type']>(type: T) =>
@@ -35,7 +35,7 @@ const appendTo2 = (
   commit: asOffset(commit),
 });
 
-/** Node 2 alone: what it is sent comes from the test, what it sends is looked at. */
+/** Node 2 alone: the test supplies its incoming messages and inspects its outgoing ones. */
 const follower = (terms: number[], more: { term?: number; commit?: number } = {}) => {
   const cluster = new RaftCluster({ isChecked: false });
   cluster.give(2, { terms, ...more });
@@ -455,7 +455,7 @@ describe('section 5.4', () => {
     for (const id of [1, 2]) cluster.give(id, { terms: [1, 2], term: 3 });
     for (const id of [3, 4]) cluster.give(id, { terms: [1], term: 3 });
     cluster.give(5, { terms: [1, 3], term: 3 });
-    // S3 hears of the noop once, and refuses it since it lacks the entry before. S2 has the entry, and does not get the noop.
+    // S3 receives the noop once, and rejects it since it lacks the entry before. S2 has that entry, and does not get the noop.
     let rejections = 0;
     cluster.isLost = (message) => {
       if (message.to > 3) return message.type === 'append-request';

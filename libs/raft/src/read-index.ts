@@ -15,9 +15,9 @@ import type { Heartbeat } from './types.js';
  * there are leases (read-lease.ts).
  */
 
-/** Rounds under way that carry reads. With more reads coming, they wait for one of these and share the next. */
+/** The most rounds in flight that carry reads. Further reads wait until one is confirmed, and share the next round. */
 export const READ_ROUNDS_MAX = 8;
-/** Reads without a round. Beyond it they are answered "ask again". */
+/** The most reads that wait for a round. Further reads are answered with null, which means "ask again". */
 export const READS_WAITING_MAX = 65_536;
 
 export const requestRead = (state: CoreState, id: number): boolean => {
@@ -28,7 +28,7 @@ export const requestRead = (state: CoreState, id: number): boolean => {
   return true;
 };
 
-/** A heartbeat to everybody, in a new round that takes all waiting reads with it. */
+/** Starts a new round, which carries all waiting reads, by sending a heartbeat to every peer. */
 export const beginRound = (state: CoreState): void => {
   state.round++;
   state.self.roundAcked = state.round;
@@ -53,7 +53,7 @@ export const beginRound = (state: CoreState): void => {
 export const hasReadsToServe = (state: CoreState): boolean =>
   state.waitingReads.length > 0 && state.committedInTerm && state.readRounds.length < READ_ROUNDS_MAX;
 
-/** Once per ready: all reads that came since the last one start together. */
+/** Starts one round for all reads that have arrived since the last ready. */
 export const serveReads = (state: CoreState): void => {
   if (!hasReadsToServe(state)) return;
   beginRound(state);
@@ -76,7 +76,7 @@ const confirmReads = (state: CoreState): void => {
   }
 };
 
-/** Leadership is lost: whoever leads now must be asked. */
+/** Fails all pending reads after leadership is lost; their callers must ask the new leader. */
 export const failReads = (state: CoreState): void => {
   for (const { ids } of state.readRounds) for (const id of ids) state.outbox.answerRead(id, null);
   for (const id of state.waitingReads) state.outbox.answerRead(id, null);

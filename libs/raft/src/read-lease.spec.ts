@@ -14,7 +14,7 @@ const isType =
   (message: Message): boolean =>
     types.includes(message.type);
 
-/** Nodes that have been up for longer than they are silent after a start, the first of them elected. */
+/** A cluster whose nodes' start-up promises have expired, with the first node elected. */
 const leased = (options: ClusterOptions = {}): { cluster: RaftCluster; leader: ClusterNode } => {
   const cluster = new RaftCluster({ ...options, core: { leaseMs: PROMISE_MS, ...options.core } });
   cluster.nowMs = PROMISE_MS;
@@ -126,7 +126,7 @@ describe('a lease (section 6.4.1)', () => {
     cluster.isLost = isType('timeout-now');
     leader.step({ type: 'transfer-leadership', to: asNodeId(2) });
     expect(readsAtOnce(cluster, leader)).toBe(false);
-    // Also when nothing comes of it: the order may still be on its way.
+    // This holds even if the transfer fails, since the TimeoutNow may still be in flight.
     for (let i = 0; i < 15; i++) renew(cluster, leader);
     expect(leader.core.status().transferTo).toBe(0);
     expect(readsAtOnce(cluster, leader)).toBe(false);

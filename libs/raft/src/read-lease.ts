@@ -14,19 +14,19 @@ import type { HeartbeatResponse, VoteRequest } from './types.js';
  *        ▼
  *      while a quorum stands by its promises, what is committed here is the newest there is: a read is answered at once
  *
- * **Assumption:** while one clock counts `promiseMs`, no other one of the group counts more than `promiseMs / (1 − CLOCK_DRIFT_MAX)`, and none
- * stands still (that of a virtual machine that is suspended or moved may). Without the option nothing depends on clocks.
+ * **Assumption:** while one clock counts `promiseMs`, no other clock of the group counts more than `promiseMs / (1 − CLOCK_DRIFT_MAX)`, and
+ * none stands still (as that of a suspended or migrated virtual machine may). Without the option nothing depends on clocks.
  *
  * What keeps it sound:
- *  - The time counts from the sending of the round, not from its answer; and a lease is looked at with the clock read for that read: a leader that
- *    stood still finds it gone.
- *  - A promise is kept whatever term or leader comes meanwhile, when the connection to the leader ends, and over a restart: a node that starts
- *    promises to everybody, since it does not know what it had promised.
- *  - Only answers that carry a promise count: a follower without the option lends none.
- *  - The order to take over (transfer) allows votes at once. The leader that gives it has no lease any more in its term, since the order, and
- *    the requests for votes that follow from it, may arrive whenever they like.
- *  - Configurations: the one in force at the leader decides whose promises count, both majorities while it is joint. The quorum of any other
- *    leader's election has a voter in common with them, as for commits.
+ *  - A lease counts from the sending of the round, not from the response. Each read checks the lease against a fresh clock reading, so a
+ *    leader that was paused finds its lease expired.
+ *  - A promise outlasts new terms, new leaders, the loss of the connection to the leader, and restarts: a starting node does not know what
+ *    it had promised, so it behaves as if it had just promised.
+ *  - Only responses that carry a promise count. A follower without the option sends none.
+ *  - A TimeoutNow (leadership transfer) allows votes at once. Its sender has no lease for the rest of its term, since that message and the
+ *    resulting vote requests may be delayed for any time.
+ *  - The configuration in force at the leader decides whose promises count, with both majorities while it is joint. The quorum that elects
+ *    any other leader shares a voter with them, as for commits.
  */
 
 /** How much faster than the leader's a follower's clock may run, as a share of its time. */
@@ -34,14 +34,14 @@ export const CLOCK_DRIFT_MAX = 0.1;
 /** Rounds whose sending times are remembered; an answer to an older one extends no lease. */
 export const LEASE_ROUNDS_MAX = 64;
 
-/** The driver has looked at its clock. */
+/** Records a reading of the driver's monotonic clock. */
 export const timePassed = (state: CoreState, monotonicMs: number): void => {
   if (monotonicMs > state.nowMs) state.nowMs = monotonicMs;
 };
 
 /* ---- follower ---- */
 
-/** Until when this node starts out silent. A node that has always been alone has promised nothing to anybody. */
+/** The time until which a starting node neither votes nor campaigns. A node that has always been the only voter has made no promise. */
 export const firstPromise = ({ id, options }: Pick<CoreState, 'id' | 'options'>): number => {
   const { readLease, log } = options;
   const { voters, outgoing } = log.configuration;
@@ -50,7 +50,7 @@ export const firstPromise = ({ id, options }: Pick<CoreState, 'id' | 'options'>)
   return readLease === undefined || wasAlwaysAlone ? 0 : readLease.startMs + readLease.promiseMs;
 };
 
-/** With the answer to a heartbeat; what is promised goes with it. 0: nothing. */
+/** Promises not to vote, as part of a heartbeat response. Returns the promise's length in ms, or 0 without leases. */
 export const promise = (state: CoreState): number => {
   const { readLease } = state.options;
   if (readLease === undefined) return 0;
@@ -77,7 +77,7 @@ export const leaseRoundSent = (state: CoreState): void => {
   state.roundSentMs[state.round % LEASE_ROUNDS_MAX] = state.nowMs;
 };
 
-/** A follower stands by this leader for a while after the round it answers was sent. */
+/** Records a follower's promise, which counts from the sending of the round that it answers. */
 export const promised = (state: CoreState, peer: Progress, { round, promiseMs }: HeartbeatResponse): void => {
   if (state.options.readLease === undefined || promiseMs === undefined) return;
   if (round > state.round || state.round - round >= LEASE_ROUNDS_MAX) return;
@@ -85,7 +85,7 @@ export const promised = (state: CoreState, peer: Progress, { round, promiseMs }:
   if (untilMs > peer.promisedUntilMs) peer.promisedUntilMs = untilMs;
 };
 
-/** Whether nobody else can lead now. */
+/** Whether a quorum's promises rule out any other leader at this moment. */
 export const holdsLease = (state: CoreState): boolean => {
   if (state.options.readLease === undefined || !state.committedInTerm || state.leaseGivenUp) return false;
   return state.nowMs < state.quorumOf('promisedUntilMs');

@@ -25,7 +25,7 @@ export const replicate = (state: CoreState): void => {
   state.announcementDue = false;
 };
 
-/** The highest commit offset that says something about entries which the follower has been sent. */
+/** The commit offset, capped at the last entry that the follower has been sent. */
 const sendableCommit = ({ commit }: CoreState, peer: Progress): Offset =>
   commit < peer.next ? commit : asOffset(peer.next - 1);
 
@@ -61,7 +61,7 @@ const replicateTo = (state: CoreState, peer: Progress): void => {
     if (peer.state === 'probe') return;
   }
   if (peer.state === 'probe') {
-    // With a log read under way the probe goes out with its answer.
+    // While a log read is in flight, the probe is sent when that read returns.
     if (peer.next > log.lastOffset) {
       peer.probeSent = true;
       peer.probeSentAt = state.now;
@@ -81,10 +81,10 @@ const requestLogRead = (state: CoreState, peer: Progress): void => {
   state.outbox.readLog({ peer: peer.id, from: peer.next, bytesMax: state.options.messageBytesMax });
 };
 
-/** Entries that begin at or contain `peer.next`. */
+/** Sends entries, the first of which contains `peer.next`. */
 const sendEntries = (state: CoreState, peer: Progress, entries: readonly Entry[], bytes: number): void => {
   const end = entries[entries.length - 1].lastOffset;
-  // The place found by a conflict hint may lie within one of this log's entries: go from its start.
+  // A conflict hint may point into the middle of an entry, so the request begins at that entry's start.
   sendAppend(state, peer, asOffset(entries[0].firstOffset - 1), entries);
   if (peer.state === 'probe') {
     peer.probeSent = true;
@@ -110,7 +110,7 @@ const sendAppend = (state: CoreState, peer: Progress, prevOffset: Offset, entrie
   state.outbox.send(append);
 };
 
-/** Entries that were no longer in memory have come from storage. */
+/** Handles entries that were read from storage because they were no longer cached. */
 export const logRead = (state: CoreState, peerId: NodeId, from: Offset, entries: readonly Entry[]): void => {
   state.readsOutstanding.delete(peerId);
   const peer = state.role === 'leader' ? state.peer(peerId) : undefined;
@@ -127,7 +127,7 @@ export const logRead = (state: CoreState, peerId: NodeId, from: Offset, entries:
   sendEntries(state, peer, entries, bytes);
 };
 
-/** The log may have been cut or trimmed since the read was asked for. */
+/** Whether the entries are still in the log, which may have been truncated or trimmed since the read was requested. */
 const isPartOfLog = ({ log }: CoreState, entries: readonly Entry[]): boolean => {
   let next = entries[0].firstOffset;
   if (next <= log.baseOffset) return false;
@@ -161,7 +161,7 @@ const accepted = (state: CoreState, peer: Progress, offset: Offset): void => {
 };
 
 const rejected = (state: CoreState, peer: Progress, response: AppendResponse): void => {
-  // Entries that matched stay matched: an older answer has been overtaken.
+  // A rejection below `match` is stale: entries that matched stay matched.
   if (peer.state === 'snapshot' || response.offset < peer.match) return;
   const next = nextAfterRejection(state, response);
   if (peer.state === 'probe' && next >= peer.next) return;
@@ -179,7 +179,7 @@ const nextAfterRejection = ({ log }: CoreState, { offset, hintTerm, hintOffset }
   return asOffset(Math.max(0, Math.min(last, hintOffset - 1)) + 1);
 };
 
-/** After news of what is durable somewhere. Only entries of this term are committed by counting; older ones follow them. */
+/** Advances the commit offset to what a quorum has durable. Only entries of this term are committed by counting; older ones follow. */
 export const commitByCounting = (state: CoreState): void => {
   const offset = asOffset(state.quorumOf('match'));
   if (offset <= state.commit) return;
@@ -196,7 +196,7 @@ export const heartbeatAnswered = (state: CoreState, response: HeartbeatResponse)
   promised(state, peer, response);
   roundAnswered(state, peer, response.round);
   peer.readStalled = false;
-  // Reads make heartbeats frequent; what was sent is given a heartbeat interval before it counts as lost.
+  // Reads make heartbeats frequent, so an append counts as lost only after a whole heartbeat interval.
   const before = state.now - state.options.heartbeatTicks;
   if (peer.state === 'probe') {
     if (peer.probeSentAt <= before) peer.probeSent = false;
@@ -227,7 +227,7 @@ export const snapshotReady = (state: CoreState, peerId: NodeId, snapshot: Snapsh
   if (peer.state !== 'snapshot') return;
   assert(snapshot.offset <= state.commit, 'a snapshot holds committed entries only');
   if (snapshot.offset < state.log.baseOffset) {
-    // Trimmed again while it was made.
+    // The log was trimmed again while the snapshot was being made.
     awaitSnapshot(state, peer);
     return;
   }
@@ -243,7 +243,7 @@ export const snapshotAnswered = (state: CoreState, response: SnapshotResponse): 
   accepted(state, peer, response.offset);
 };
 
-/** A snapshot that was sent and not answered for an election timeout may be lost: look again at what the follower has. */
+/** Probes followers whose snapshot has gone unanswered for an election timeout and may be lost. */
 export const retrySnapshots = (state: CoreState): void => {
   for (const peer of state.peers) {
     if (peer.state !== 'snapshot' || peer.snapshotAsked) continue;
@@ -251,7 +251,7 @@ export const retrySnapshots = (state: CoreState): void => {
   }
 };
 
-/** Probes a follower again, as messages that were sent to it may be lost. Goes back no further than needed: a follower that has less says so. */
+/** Probes a follower whose messages may be lost. It goes back no further than needed: a follower with less rejects the probe. */
 const lookAgain = (state: CoreState, peer: Progress): void => {
   if (peer.state === 'replicate') peer.becomeProbe(asOffset(peer.match + 1));
   else if (peer.state === 'probe') peer.becomeProbe(peer.next);

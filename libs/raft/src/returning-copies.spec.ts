@@ -4,8 +4,9 @@ import { RaftCluster } from './testing/index.js';
 import type { Configuration } from './types.js';
 
 /**
- * A node that lost its copy of a partition gets one again, empty. Under the name of the first copy (its node id) it breaks what that one promised; under a name
- * of its own (node + 65,536 for the second copy) it does not: messages to another name are void, and configurations name copies.
+ * A node that lost its copy of a partition gets one again, empty. Under the name of the first copy (its node id) it breaks what that one
+ * promised; under a name of its own (node + 65,536 for the second copy) it does not: messages to another name are void, and configurations
+ * name copies.
  */
 const SECOND_COPY = 65_536;
 
@@ -14,7 +15,7 @@ const voters = (...ids: number[]): Pick<Configuration, 'voters' | 'learners'> =>
   learners: [],
 });
 
-/** Its folder is deleted; an empty copy with the configuration that the partition began with takes its place. */
+/** Replaces a node's copy by an empty one with the partition's first configuration. */
 const replaceCopy = (cluster: RaftCluster, id: number, name: number, first: readonly NodeId[]): void => {
   cluster.node(id).crash();
   const copy = cluster.node(name);

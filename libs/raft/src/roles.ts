@@ -2,9 +2,9 @@ import { NO_NODE, NO_OFFSET, assert, type NodeId, type Term } from '#kernel';
 import { failReads } from './read-index.js';
 import type { CoreState } from './core-state.js';
 
-/** The way back to follower, which every role can take. The ways up are in election.ts. */
+/** The transition to follower, which every role can make. The other transitions are in election.ts. */
 
-/** `leader` may be NO_NODE. The election timer starts anew unless a follower merely learns of a term. */
+/** `leader` may be NO_NODE. The election timer restarts unless a follower merely learns of a term. */
 export const becomeFollower = (state: CoreState, term: Term, leader: NodeId): void => {
   assert(term >= state.term, 'the term does not go back');
   if (term > state.term) {
@@ -25,7 +25,7 @@ export const becomeFollower = (state: CoreState, term: Term, leader: NodeId): vo
   state.votes.clear();
 };
 
-/** A message that only a leader sends has come from `from`, in this term. */
+/** Accepts `from` as this term's leader, after a message that only a leader sends, and resets the election timer. */
 export const hearLeader = (state: CoreState, from: NodeId): void => {
   if (state.role === 'follower' && state.leader === from) {
     state.elapsed = 0;

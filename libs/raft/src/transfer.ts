@@ -4,12 +4,12 @@ import type { CoreState } from './core-state.js';
 
 /**
  * Leadership transfer (Raft dissertation, section 3.10): stop taking proposals, bring the target up to date, tell it to campaign at once.
- * If it has not taken over after an election timeout, this leader goes on.
+ * If the target has not taken over after an election timeout, the leader accepts proposals again.
  */
 export const transferLeadership = (state: CoreState, to: NodeId): void => {
   if (state.role !== 'leader' || to === state.transferTo) return;
   const target = state.peer(to);
-  // Asking for the present leader takes back a transfer; a learner cannot lead.
+  // A transfer to the present leader cancels the pending one. A learner cannot lead.
   state.transferTo = NO_NODE;
   if (target === undefined || !state.configuration.voters.includes(to)) return;
   state.transferTo = to;
@@ -18,7 +18,7 @@ export const transferLeadership = (state: CoreState, to: NodeId): void => {
   handOver(state, target);
 };
 
-/** Once the target of a transfer has everything. Sent again when it is heard and has still not taken over. */
+/** Sends TimeoutNow once the transfer's target has every entry. Later responses of the target make the leader send it again. */
 export const handOver = (state: CoreState, peer: Progress): void => {
   if (peer.id !== state.transferTo || peer.match !== state.log.lastOffset) return;
   state.transferOrderedAt = state.now;
@@ -26,7 +26,7 @@ export const handOver = (state: CoreState, peer: Progress): void => {
   state.outbox.send({ type: 'timeout-now', from: state.id, to: peer.id, term: state.term });
 };
 
-/** Whether a transfer ended just now. */
+/** Cancels a transfer that has lasted an election timeout, and returns whether it did. */
 export const abortLateTransfer = (state: CoreState): boolean => {
   if (state.transferTo === NO_NODE || state.now - state.transferSince < state.options.electionTicks) return false;
   state.transferTo = NO_NODE;

@@ -4,9 +4,9 @@ import type { NodeId, Offset, Rng, Term, TermStart } from '#kernel';
 export type EntryKind = 'data' | 'noop' | 'configuration';
 
 /**
- * One replicated unit: a whole record batch. Takes offsets firstOffset … lastOffset.
- * `bytes` of an entry that the core itself creates (noop, configuration) is empty until the driver has encoded it, which it
- * does before it persists or sends what `ready()` returned; from then on nobody changes it.
+ * One replicated unit: a whole record batch, which takes the offsets firstOffset … lastOffset. An entry that the core creates (noop,
+ * configuration) has empty `bytes` until the driver encodes it. The driver does so before it persists or sends what `ready()` returned;
+ * from then on the entry does not change.
  */
 export interface Entry {
   readonly firstOffset: Offset;
@@ -18,7 +18,7 @@ export interface Entry {
   readonly configuration?: Configuration;
 }
 
-/** Durable as one record, before any reply that depends on it. */
+/** Term and vote. They are made durable as one record, before any reply that depends on them. */
 export interface HardState {
   readonly term: Term;
   /** The candidate that got this node's vote in `term`; NO_NODE: none. */
@@ -51,9 +51,9 @@ export interface LogSummary {
   readonly previousConfiguration?: { readonly configuration: Configuration; readonly offset: Offset };
 }
 
-/** Reads by lease: see read-lease.ts, and the assumption there. The driver then steps `time` before ticks, messages and reads. */
+/** Options of reads by lease; read-lease.ts states their assumption. The driver steps `time` before ticks, messages and reads. */
 export interface ReadLeaseOptions {
-  /** How long a follower that answered a heartbeat gives nobody else its vote: the election timeout, in ms of its own monotonic clock. */
+  /** How long a follower withholds its vote after answering a heartbeat: the election timeout, in ms of its own monotonic clock. */
   readonly promiseMs: number;
   /** The time on that clock at the start. */
   readonly startMs: number;
@@ -71,16 +71,16 @@ export interface RaftOptions {
   /** Bytes of entries not yet committed; beyond it proposals answer `overloaded`. */
   readonly uncommittedBytesMax: number;
   /**
-   * Memory for committed entries, kept for followers that are a little behind and for readers at the end of the log. This and the limit before may change:
-   * a driver of many logs shares out what there is.
+   * Bytes of memory for committed entries, kept for lagging followers and for readers at the end of the log. This limit and
+   * `uncommittedBytesMax` may change at run time, because a driver of many logs divides one budget among them.
    */
   readonly cacheBytesMax: number;
   /**
-   * Followers hear of a new commit offset with the next entries or heartbeat, and in a message of its own only after `announce-commit`; the
-   * driver gives that order soon, see `unannounced`. Otherwise every commit is announced at once.
+   * If set, a new commit offset travels with the next entries or heartbeat, and in its own message only after `announce-commit`, which the
+   * driver steps soon (see `unannounced`). Otherwise every commit is announced at once.
    */
   readonly announcesOnOrder?: boolean;
-  /** Linearizable reads are answered at once while a quorum has promised not to elect another leader. Without it, each waits for a round. */
+  /** If set, linearizable reads are answered at once while the leader holds a lease. Otherwise each read waits for a round. */
   readonly readLease?: ReadLeaseOptions;
   readonly rng: Rng;
   readonly hardState: HardState;
@@ -131,7 +131,7 @@ export interface AppendResponse extends MessageBase {
 
 export interface Heartbeat extends MessageBase {
   readonly type: 'heartbeat';
-  /** ≤ what the receiver is known to match. */
+  /** The leader's commit offset, capped at the receiver's match. */
   readonly commit: Offset;
   /** Number of the leader's heartbeat round, rising; echoed. Reads wait for a round begun after them. */
   readonly round: number;
@@ -140,7 +140,7 @@ export interface Heartbeat extends MessageBase {
 export interface HeartbeatResponse extends MessageBase {
   readonly type: 'heartbeat-response';
   readonly round: number;
-  /** Time in ms of the sender's clock during which it gives nobody its vote. Only with the option `readLease`. */
+  /** Milliseconds, by the sender's clock, for which it withholds its vote. Only with the option `readLease`. */
   readonly promiseMs?: number;
 }
 
@@ -184,10 +184,10 @@ export type Message =
 
 export type RaftEvent =
   | { readonly type: 'tick' }
-  /** With `readLease`: what the driver's monotonic clock says. */
+  /** With `readLease`: a reading of the driver's monotonic clock. */
   | { readonly type: 'time'; readonly monotonicMs: number }
   | { readonly type: 'message'; readonly message: Message }
-  /** All that the ready with this number, and those before it, asked to persist is durable. */
+  /** The persist unit with this number, and all earlier ones, are durable. */
   | { readonly type: 'persisted'; readonly persist: number }
   /** Answer to a LogRead: entries from `from` on, whole batches, at least one unless the log has been trimmed above it. */
   | { readonly type: 'log-read'; readonly peer: NodeId; readonly from: Offset; readonly entries: readonly Entry[] }
@@ -196,12 +196,12 @@ export type RaftEvent =
   /** Answer to `snapshotsWanted`. */
   | { readonly type: 'snapshot-ready'; readonly peer: NodeId; readonly snapshot: SnapshotInfo }
   /**
-   * The connection to a peer ended. A hint: if it was the leader, stop waiting for it and campaign soon (PreVote keeps this safe); a
-   * leader goes back to probing.
+   * The connection to a peer has ended. This is a hint: a follower that has lost its leader campaigns soon (PreVote keeps this safe), and a
+   * leader probes the peer again.
    */
   | { readonly type: 'peer-lost'; readonly peer: NodeId }
   | { readonly type: 'transfer-leadership'; readonly to: NodeId }
-  /** Followers that have not been told the commit offset are told now. */
+  /** The leader sends the commit offset to the followers that lack it. */
   | { readonly type: 'announce-commit' }
   /** Campaign now (tests, first start of a single node). */
   | { readonly type: 'campaign' }
@@ -243,11 +243,11 @@ export interface ReadResult {
 }
 
 /**
- * Everything that the driver must do now. Order: persist {snapshot, hardState, truncateAfter, entries}, in this order and as one unit per ready, readies in
- * sequence; `messages` may go before; `messagesAfterPersist` only once this ready's unit is durable.
+ * Everything that the driver must do now. Order: persist {snapshot, hardState, truncateAfter, entries}, in this order and as one unit per
+ * ready, readies in sequence; `messages` may go before; `messagesAfterPersist` only once this ready's unit is durable.
  */
 export interface Ready {
-  /** Rising number of this ready's persist unit; null when there is nothing to persist. Then messagesAfterPersist wait for the last number given. */
+  /** Rising number of this ready's persist unit. Null if there is nothing to persist; messagesAfterPersist then wait for the last unit. */
   readonly persist: number | null;
   readonly hardState: HardState | null;
   /** Install: the log up to snapshot.offset is replaced; a suffix is kept only if the core says so by `keepSuffix`. */

@@ -20,8 +20,8 @@ const isQuorum = ({ voters, outgoing }: Configuration, holds: (id: NodeId) => bo
   isMajority(voters, holds) && (outgoing.length === 0 || isMajority(outgoing, holds));
 
 /**
- * Checks the invariants of a cluster (the numbers are those of the list of invariants in the documentation), checked from outside: from
- * messages, readies and disks, not from what a core says of itself. Throws AssertionFailure.
+ * Checks a cluster's invariants from outside: from messages, readies and disks, not from what a core reports of itself. The numbers are
+ * those of the list of invariants in the documentation. Throws AssertionFailure.
  */
 export class ClusterInvariants {
   private readonly nodes: ReadonlyMap<NodeId, ClusterNode>;
@@ -106,10 +106,10 @@ export class ClusterInvariants {
       return;
     }
     this.leaderOf.set(term, node.id);
-    // The ready that tells of it has not been carried out: the log is what it was at the election.
+    // The ready that reports the election has not been processed, so the log is as it was at the election.
     for (let i = 0; i < this.committed.length; i++) {
       const entry = this.committed[i];
-      // The leader of an earlier term may come to know of its election late.
+      // The leader of an earlier term may learn of its election late.
       if (this.committedIn[i] >= term || entry.lastOffset <= node.volatile.baseOffset) continue;
       const own = node.volatile.entryAt(entry.firstOffset);
       assert(own !== undefined && sameEntry(own, entry), '6: a leader has everything committed before');
@@ -157,7 +157,7 @@ export class ClusterInvariants {
     assert(isQuorum(configuration, holds), '5: what is committed is on the disks of a quorum');
   }
 
-  /** 3: same offset and term, same log up to there. */
+  /** Invariant 3: logs with the same term at an offset are equal up to there. */
   checkLogs(): void {
     const nodes = [...this.nodes.values()];
     for (let i = 0; i < nodes.length; i++) {

@@ -23,7 +23,7 @@ export type CoreOptions = Pick<
   | 'cacheBytesMax'
   | 'announcesOnOrder'
 > & {
-  /** Reads by lease: what followers promise, in ms of their clocks. */
+  /** With reads by lease: the time that followers promise, in ms of their clocks. */
   readonly leaseMs?: number;
 };
 
@@ -46,13 +46,13 @@ export interface NodeHost {
   logReadDue(node: ClusterNode, read: LogRead): void;
   /** Answer with `node.answerSnapshotWanted(peer)` some time later. */
   snapshotDue(node: ClusterNode, peer: NodeId): void;
-  /** Everything a ready says, before it is carried out. */
+  /** Called with every ready before it is processed. */
   observe(node: ClusterNode, ready: Ready): void;
   /** The node's clock; asked with leases only. */
   monotonicMs(id: NodeId): number;
 }
 
-/** One node: a core, its disk, and as small a driver as can be. A turn is one event (or several proposals) and what it led to. */
+/** One node: a core, its disk, and a minimal driver. A turn is one event (or several proposals) and its consequences. */
 export class ClusterNode {
   readonly id: NodeId;
   readonly disk: DiskImage;
@@ -158,14 +158,14 @@ export class ClusterNode {
     for (const peer of ready.snapshotsWanted) this.host.snapshotDue(this, peer);
   }
 
-  /** The driver's part of an entry that the core made; its text tells who wrote it. */
+  /** Encodes an entry that the core has made, with a text that names its author. */
   private encode(entry: Entry): void {
     if (entry.bytes.length > 0) return;
     assert(entry.kind !== 'data', 'proposals carry their bytes');
     entry.bytes = textBytes(`${entry.kind} of ${this.id} in ${entry.term}`);
   }
 
-  /** Writes the oldest unit, sends what waited for it, and tells the core. */
+  /** Writes the oldest unit, sends the messages that waited for it, and notifies the core. */
   persistNext(): void {
     const next = this.pending.shift();
     if (next === undefined) return;
@@ -195,7 +195,7 @@ export class ClusterNode {
     this.step({ type: 'log-read', peer: read.peer, from: read.from, entries });
   }
 
-  /** With a snapshot at `offset`, which ends a committed entry; at the base of the log by default. */
+  /** Answers with a snapshot at `offset`, which ends a committed entry; by default at the base of the log. */
   answerSnapshotWanted(peer: NodeId, offset: Offset = this.volatile.baseOffset): void {
     const { volatile } = this;
     const term = volatile.termAt(offset);
@@ -205,7 +205,7 @@ export class ClusterNode {
     this.step({ type: 'snapshot-ready', peer, snapshot });
   }
 
-  /** Lets go of the log up to `offset`, which ends an entry that is committed and on disk. */
+  /** Trims the log up to `offset`, which ends an entry that is committed and on disk. */
   trim(offset: Offset): void {
     const { disk, volatile } = this;
     assert(
@@ -232,7 +232,7 @@ export class ClusterNode {
     this.drain();
   }
 
-  /** Texts of the log's entries; empty places for what is no longer in it. */
+  /** Texts of the log's entries after the base. */
   get texts(): string[] {
     return this.volatile.entries.map((entry) => bytesText(entry.bytes));
   }

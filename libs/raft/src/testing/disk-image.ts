@@ -8,7 +8,7 @@ export class DiskImage {
   hardState: HardState = { term: NO_TERM, vote: NO_NODE };
   baseOffset: Offset = NO_OFFSET;
   baseTerm: Term = NO_TERM;
-  /** The configuration in force at base, and the offset since which it is. */
+  /** The configuration in force at the base, and the offset at which it took effect. */
   baseConfiguration: Configuration = EMPTY_CONFIGURATION;
   baseConfigurationOffset: Offset = NO_OFFSET;
   entries: Entry[] = [];
@@ -103,7 +103,7 @@ export class DiskImage {
       if (found.length > 0 && bytes > bytesMax) break;
       found.push(entry);
     }
-    // Trimmed above `from`: nothing that begins where it was asked to.
+    // The result is empty if `from` has been trimmed.
     return found.length > 0 && found[0].firstOffset <= from ? found : [];
   }
 

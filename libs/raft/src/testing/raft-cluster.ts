@@ -12,13 +12,13 @@ export interface ClusterOptions {
   /** Nodes that exist and are no members. Their configuration is empty. */
   readonly others?: readonly number[];
   readonly core?: Partial<CoreOptions>;
-  /** False for tests that make up messages of nodes which do not stand behind them. */
+  /** False for tests that forge messages, which would violate the invariants. */
   readonly isChecked?: boolean;
 }
 
 /**
- * Several cores in one process, moved by hand: nothing is delivered, written or ticked unless it is asked for. `settle` does all of it
- * until nothing is left, so a test that cares about one step takes that one by hand and settles the rest.
+ * Several cores in one process, driven by hand: nothing is delivered, written or ticked unless a test asks for it. `settle` delivers and
+ * writes until nothing is left, so a test performs the step that it cares about and settles the rest.
  */
 export class RaftCluster implements NodeHost {
   readonly nodes = new Map<NodeId, ClusterNode>();
@@ -28,11 +28,11 @@ export class RaftCluster implements NodeHost {
   readonly mail: Message[] = [];
   readonly logReads: { readonly node: ClusterNode; readonly read: LogRead }[] = [];
   readonly snapshotsWanted: { readonly node: ClusterNode; readonly peer: NodeId }[] = [];
-  /** Every ready, for tests that look closely. */
+  /** Every ready so far. */
   readonly readies: { readonly id: NodeId; readonly ready: Ready }[] = [];
   /** Messages for which this is true are lost when they are sent. */
   isLost: (message: Message) => boolean = () => false;
-  /** Whether `settle` writes and delivers to this node. */
+  /** Nodes for which this is true get no writes and no deliveries from `settle`. */
   isHeld: (id: NodeId) => boolean = () => false;
   private readonly isChecked: boolean;
   private readonly coreOptions: CoreOptions;
@@ -61,8 +61,8 @@ export class RaftCluster implements NodeHost {
   }
 
   /**
-   * Starts a node over with a log of these terms, one offset each: `[1, 1, 2]`. Its term is `term`, its vote nobody's; the first `commit`
-   * offsets are known to be committed. Entries of the same offset and term are the same on every node.
+   * Restarts a node with a log of these terms, one offset each: `[1, 1, 2]`. It is in `term` and has not voted; the first `commit` offsets
+   * are known to be committed. Entries of the same offset and term are the same on every node.
    */
   give(id: number, log: { terms: readonly number[]; term?: number; commit?: number }): void {
     const node = this.node(id);
@@ -114,7 +114,7 @@ export class RaftCluster implements NodeHost {
     if (node?.isUp === true) node.step({ type: 'message', message });
   }
 
-  /** Delivers the oldest messages that match, those they lead to not included. Returns them. */
+  /** Delivers and returns the pending messages that match, but not the messages that they cause. */
   deliverWhere(matches: (message: Message) => boolean): Message[] {
     const found = this.mail.filter(matches);
     for (const message of found) {
@@ -124,7 +124,7 @@ export class RaftCluster implements NodeHost {
     return found;
   }
 
-  /** Takes messages off the way. Returns them. */
+  /** Drops and returns the pending messages that match. */
   dropWhere(matches: (message: Message) => boolean): Message[] {
     const found = this.mail.filter(matches);
     for (const message of found) this.mail.splice(this.mail.indexOf(message), 1);
