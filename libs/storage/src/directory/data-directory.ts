@@ -30,34 +30,35 @@ import { DirectoryRuns } from './directory-runs.js';
 /**
  * A node's data directory:
  *
- *     node.meta            who the directory belongs to
- *     lock, lock.sqlite    who uses it at the moment (see directory-lock.ts)
+ *     node.meta            the identity of the node
+ *     lock, lock.sqlite    the process that uses the directory (see directory-lock.ts)
  *     runs                 tells the directory from an older copy of it (see directory-runs.ts)
  *     group-%010d/         this node's first copy of a partition's log, by Raft group
  *     group-%010d-%d/      a copy that was added later, by group and name (copy-name.ts of the kernel)
  *
- * node.meta, written aside, synced, renamed, the folder synced:
+ * node.meta is written to a temporary file, synced and renamed, and then the folder is synced:
  *
  *     u32 magic "TLND" · u32 version (5) · u32 node id (0: it has no cluster yet) · string cluster id
  *     varint count, count × u32 voter: the first voters of the cluster's metadata
  *     string directory id: drawn when the directory was made
  *     varint count, count × (u32 node id, string directory id): the directories of the nodes that founded the cluster
- *     u64 created up to: the partitions that the metadata name up to this offset have had a log here
+ *     u64 created up to: every partition that the metadata assigns up to this offset has had a log here
  *     u32 level of the cluster, from version 6 on
- *     varint count, count × u32 node id, in version 7: nodes that this one takes nothing from until they are gone (apps/raft-log region-recovery.ts)
+ *     varint count, count × u32 node id, in version 7: nodes that this node ignores until they are gone (see region-recovery.ts)
  *     u32 CRC-32 of all before
  *
- * The version is that of the whole directory: a program that does not know it leaves it alone. Version 6 is written when the cluster has level 2 (libs/kernel level.ts), so
- * that programs of 0.1.0 do not read what later ones have written; until then they may come back, and it is 5. It is 7 only while there is a list of such nodes.
+ * The version applies to the whole directory: a program that does not know it changes nothing there. The version is 5 until the cluster has
+ * level 2 (libs/kernel level.ts), so that a node may return to release 0.1.0. From then on it is 6, so that 0.1.0 does not read later
+ * formats. It is 7 only while the node is isolated from other nodes.
  *
- * A node is its directory: what it has acknowledged and how it voted is there and nowhere else. The cluster gives a new directory an id that no other had,
- * and it keeps that for good.
+ * A node is its directory: its acknowledgements and votes are stored nowhere else. The cluster gives each new directory a node id that was
+ * never used, and the directory keeps it for good.
  */
 export const META_FILE = 'node.meta';
 export const DIRECTORY_VERSION = 7;
-/** The directory says which level the cluster has. */
+/** The first version in which node.meta records the cluster's level. */
 const LEVEL_VERSION = 6;
-/** The whole directory may be read by 0.1.0. */
+/** The version of a directory that release 0.1.0 can read. */
 const FIRST_DIRECTORY_VERSION = 5;
 const META_MAGIC = 0x444e4c54;
 const META_BYTES_MAX = 64 * 1024;
@@ -77,7 +78,7 @@ export interface NodeMeta {
   readonly membership: Membership | null;
   readonly directoryId: string;
   readonly createdUpTo: Offset;
-  /** The level of the cluster, as this node has heard. */
+  /** The cluster's level, as far as this node knows. */
   readonly level: number;
   readonly isolatedFrom: readonly NodeId[];
 }
@@ -93,31 +94,31 @@ export interface DataDirectory {
   readonly path: string;
   /** A random id that no other directory has. */
   readonly directoryId: string;
-  /** null: it has no cluster yet. */
+  /** Null until the node has founded or joined a cluster. */
   readonly membership: Membership | null;
-  /** Once. Durable when it returns. */
+  /** Records the membership durably. It may be called only once. */
   enter(membership: Membership): void;
   /** The folder of this node's copy of that name. */
   groupDirectory(group: GroupId, name?: NodeId): string;
   /** Copies that have a folder, by group. */
   copies(): CopyFolder[];
-  /** Deletes the folder of a copy that is closed. When it is interrupted, a second call does the rest. */
+  /** Deletes the folder of a closed copy. If the deletion is interrupted, a second call completes it. */
   removeCopy(copy: CopyFolder): void;
   /** Whether this copy has a log. */
   hasCopy(copy: CopyFolder): boolean;
-  /** The partitions that the metadata name up to this offset have had a log here: one that has none now has lost it. */
+  /** Every partition that the metadata assigns up to this offset has had a log here, so a missing log has been lost. */
   readonly createdUpTo: Offset;
-  /** Durable when it returns. */
+  /** Raises `createdUpTo` durably. */
   noteCreated(upTo: Offset): void;
-  /** The cluster has this level: a program of a lower one does not open the directory any more. Durable when it returns. */
+  /** Records the cluster's level durably. A program of a lower level then no longer opens the directory. */
   noteLevel(level: number): void;
-  /** Nodes that this one takes nothing from, since it is about to go on without them. */
+  /** Nodes whose messages this node ignores, because it is about to continue without them. */
   readonly isolatedFrom: readonly NodeId[];
-  /** Durable when it returns. */
+  /** Sets `isolatedFrom` durably. */
   isolateFrom(nodes: readonly NodeId[]): void;
   /** Tells this directory from an older copy of it. */
   readonly runs: DirectoryRuns;
-  /** Gives the lock back. */
+  /** Releases the lock. */
   close(): void;
 }
 
@@ -132,14 +133,14 @@ export const groupDirectoryName = (group: GroupId, name: NodeId): string => {
   const first = `group-${String(group).padStart(10, '0')}`;
   return additionOfCopy(name) === 0 ? first : `${first}-${name}`;
 };
-/** `nodeId`: whose directory it is. */
+/** `nodeId` is the owner of the data directory, and so the name of a first copy. */
 export const parseGroupDirectoryName = (directory: string, nodeId: NodeId): CopyFolder | null => {
   const [, group, name = nodeId] = GROUP_DIRECTORY.exec(directory) ?? [];
   return group === undefined ? null : { group: asGroupId(Number(group)), name: asNodeId(Number(name)) };
 };
 
 /**
- * Takes a data directory for this process; creates it when missing.
+ * Opens and locks a data directory for this process, and creates it if it is missing.
  * @throws TidelineError `directory-locked` | `unsupported-version` | `storage-damaged`
  */
 export const openDataDirectory = (request: OpenDataDirectory): DataDirectory => {
@@ -178,7 +179,7 @@ const openLocked = (
         isolatedFrom: [],
       }
     : readNodeMeta(fs, directory);
-  // Only now is it known that this program may change anything here.
+  // Nothing may be changed earlier: the directory's version has only now been checked.
   if (fs.existsSync(`${path}.tmp`)) fs.unlinkSync(`${path}.tmp`);
   const write = (next: NodeMeta): void => {
     writeNodeMeta(fs, directory, next);

@@ -101,7 +101,7 @@ test('a write that a crash cut short takes nothing back', () => {
   const before = bytesOf('b');
   b.advance();
   const torn = bytesOf('b');
-  // Half of the new slot is that of before.
+  // Half of the new slot still has its old bytes.
   const slot = torn.subarray(0, 4096).equals(before.subarray(0, 4096)) ? 4096 : 0;
   before.copy(torn, slot + 14, slot + 14, slot + 4096);
   putBack('b', torn);

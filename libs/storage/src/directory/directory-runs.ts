@@ -6,17 +6,18 @@ import { isNoSpace } from '../disk/disk-reserve.js';
 import type { DiskFile, FileSystem } from '../disk/file-system.js';
 
 /**
- * Tells a data directory from an older copy of itself, such as a restored snapshot of a disk. The copy lacks votes and acknowledgements that its node has given since.
+ * Detects an older copy of a data directory, such as a restored disk snapshot. Such a copy lacks votes and acknowledgements that its node
+ * has given since.
  *
- * The directory has a count, which rises when a process starts on it and every ten seconds while that process runs. Each process draws an id for its run. The other
- * nodes remember the count and the run that a node has told them, on their own disks and before they take anything else from it. A directory whose history does not
- * contain what they remember is an older copy, however far it has counted since.
+ * The directory has a count, which rises when a process starts on it and every ten seconds after that. Each process draws an id for its
+ * run. The other nodes save the count and the run that a node reports, before they accept anything else from it. A directory whose history
+ * lacks what they have saved is an older copy, however far it has counted since.
  *
- * The file `runs` has two slots of 4 KiB, which are written in turn, synced. The newer one that is whole counts:
+ * The file `runs` has two slots of 4 KiB, which are written in turn and synced. The newer intact slot is valid:
  *
- *     u32 magic "TLRN" · u32 version (1) · u32 sequence · u32 length · DirectoryNews (libs/wire peer-service-v1.ts) · u32 CRC-32 of all before
+ *     u32 magic "TLRN" · u32 version (1) · u32 sequence · u32 length · DirectoryNews (peer-service-v1.ts) · u32 CRC-32 of all before
  *
- * Without the file the directory begins to count, as those of 0.1.0 do.
+ * A directory without the file, such as one of release 0.1.0, starts a new count.
  */
 export class DirectoryRuns {
   private constructor(
@@ -37,13 +38,13 @@ export class DirectoryRuns {
     const count = own.count + 1;
     const history = [...own.runs, { id: rng.nextU32(), from: count }].slice(-RUNS_MAX);
     runs.write({ own: { count, runs: history }, seen });
-    // Both slots get their room on the disk now: a disk that is full later does not matter.
+    // Both slots are allocated now, so that a full disk does not matter later.
     if (isNew) runs.write(runs.current);
     if (isNew) fs.syncDirectorySync(directory);
     return runs;
   }
 
-  /** The news for the other nodes. */
+  /** The history and the sightings that this node sends to other nodes. */
   get news(): DirectoryNews {
     return this.current;
   }
@@ -53,13 +54,13 @@ export class DirectoryRuns {
     return new Set(this.current.seen.filter(({ refused }) => refused).map(({ node }) => node));
   }
 
-  /** Every COUNT_EVERY_MS. */
+  /** Raises the count. It is called every COUNT_EVERY_MS. */
   advance(): void {
     const { own, seen } = this.current;
     this.write({ own: { ...own, count: own.count + 1 }, seen });
   }
 
-  /** A node says this of its own directory. Returns false when that is an older copy; otherwise it is remembered when this returns. */
+  /** Checks the history that a node reports of its own directory, and saves the result. Returns false for an older copy. */
   hear(node: NodeId, history: RunHistory): boolean {
     const { own, seen } = this.current;
     const known = seen.filter((sighting) => sighting.node === node);
@@ -72,7 +73,7 @@ export class DirectoryRuns {
     return isNewest;
   }
 
-  /** Another node remembers this of nodes other than `self`, whose directory this is. */
+  /** Merges another node's sightings. Those of `self`, the owner of this directory, are skipped. */
   learn(self: NodeId, sightings: readonly Sighting[]): void {
     const { own, seen } = this.current;
     let next = seen;
@@ -105,7 +106,7 @@ export class DirectoryRuns {
       this.current = news;
     } catch (error) {
       if (!isNoSpace(error)) throw error;
-      // A full disk stops no node. Nobody is told of a count that is not on it.
+      // A full disk must not stop the node. The count stays, so that no other node learns a count that is not on disk.
       this.current = { own: this.current.own, seen: news.seen };
     }
   }
@@ -113,7 +114,7 @@ export class DirectoryRuns {
 
 export const COUNT_EVERY_MS = 10_000;
 
-/** A node must stop when it hears this of its own directory. */
+/** The error with which a node stops when its own directory turns out to be an older copy. */
 export const outdatedDirectory = (node: NodeId): TidelineError =>
   new TidelineError(
     'directory-foreign',
@@ -127,14 +128,14 @@ const RUNS_MAGIC = 0x4e524c54;
 const RUNS_VERSION = 1;
 const SLOT_BYTES = 4096;
 const HEAD_BYTES = 16;
-/** A node that was away for more starts of another one takes its word for what was before them. */
+/** Runs kept in the history. A sighting that is older than all of them is accepted unchecked. */
 const RUNS_MAX = 32;
-/** Nodes that are remembered, the ones heard of last; a cluster has fewer with logs. */
+/** Sightings kept, the most recent ones. A cluster has fewer nodes with logs. */
 const SEEN_MAX = 250;
 
 const lastRunOf = ({ runs }: RunHistory): number => runs.at(-1)?.id ?? 0;
 
-/** Whether the directory was what somebody saw of it. What is seen in the run that goes on may be newer than the history. */
+/** Whether the history contains the sighting. A sighting of the current run may be newer than the history. */
 const contains = (history: RunHistory, { count, run }: Sighting): boolean => {
   if (run === lastRunOf(history)) return true;
   if (history.count < count) return false;

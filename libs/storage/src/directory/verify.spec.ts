@@ -14,8 +14,8 @@ const STATE = `${GROUP_DIRECTORY}/state`;
 const BATCHES = 60;
 
 /**
- * A data directory with several segments, two checkpoints and everything closed in order; then one thing is damaged, in every way that the simulated
- * disk knows, and `verify` must find it, name file and place, and say what to do.
+ * A data directory with several segments, two checkpoints and everything closed in order; then one thing is damaged, in every way that the
+ * simulated disk knows, and `verify` must find it, name file and place, and say what to do.
  */
 describe('verify', () => {
   let disk: SimulatedDisk;
@@ -64,7 +64,7 @@ describe('verify', () => {
     expect(paths('.checkpoint')).toHaveLength(2);
   });
 
-  /** The file in question is named, with a place in it if there is one, and what to do is said. */
+  /** Expects a problem that names the file, the position if there is one, and advice. */
   const expectFound = (path: string, place: { readonly from: number; readonly to: number } | null = null): void => {
     const found = problems().filter(({ file }) => file === path);
     expect(found).not.toEqual([]);

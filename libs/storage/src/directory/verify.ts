@@ -15,9 +15,7 @@ import { OffsetIndex, indexPath } from '../segment/offset-index.js';
 import type { Segment } from '../segment/segment.js';
 import { META_FILE, parseGroupDirectoryName, readNodeMeta, type NodeMeta } from './data-directory.js';
 
-/**
- * `damage`: data is not what it was; the node must not be trusted with it as it is. `warning`: the next start deals with it by itself.
- */
+/** `damage`: data has changed, and the node must not be trusted with it. `warning`: the next start resolves the problem. */
 export type ProblemSeverity = 'damage' | 'warning';
 
 export interface DirectoryProblem {
@@ -64,11 +62,11 @@ export interface DirectoryReport {
 const FROM_PEERS = `start the node: it fetches the range from its peers; if there are none, ${IMPORT_EXPORTED}`;
 const BY_ITSELF = 'nothing; the next start takes care of it';
 const OTHER_PROGRAM = 'use the program that wrote it';
-/** The indexes made here are thrown away: few entries are enough. */
+/** The indexes built here are discarded, so they can be sparse. */
 const INDEX_INTERVAL_BYTES = 1024 ** 2;
 
 /**
- * Reads everything in a data directory and says what is wrong with it. Changes nothing but, for as long as it runs, the lock.
+ * Reads everything in a data directory and reports its problems. It changes nothing, but holds the lock while it runs.
  * @throws TidelineError `bad-option` when there is no such directory
  */
 export const verifyDataDirectory = (fs: FileSystem, directory: string): DirectoryReport => {
@@ -125,7 +123,7 @@ interface Details {
   readonly to?: Offset;
 }
 
-/** Looks at one log as its next start would. */
+/** Checks one log by running its recovery without changing the disk. */
 class GroupVerifier {
   private state: StateRecord | null = null;
   private readonly trial: FileSystem;
@@ -189,7 +187,7 @@ class GroupVerifier {
     if (cut !== null) warn(`cutting the log after offset ${cut} was begun and not finished`);
   }
 
-  /** The rest is looked at as if the log had never been trimmed. */
+  /** Reports a lost hard state. The other checks then treat the log as never trimmed. */
   private lostState(what: string): void {
     this.report('damage', STATE_FILE, what, { position: 0, advice: adviceOnLost(this.group) });
     StateFile.createSync(this.trial, this.directory, this.group).closeSync();
@@ -203,7 +201,7 @@ class GroupVerifier {
       recoverPartition(place, found).stateFile.closeSync();
     } catch (error) {
       if (!(error instanceof TidelineError)) throw error;
-      // Lost data are among the findings already.
+      // Lost data is already among the findings.
       if (error.code !== 'storage-damaged') this.report('damage', '', error.message, { advice: OTHER_PROGRAM });
     }
     for (const finding of found.findings) this.reportFinding(finding);
@@ -254,7 +252,7 @@ class GroupVerifier {
     return good;
   }
 
-  /** Files that recovery removes. */
+  /** Reports torn tails that were set aside, and files that recovery would remove. */
   private verifyLeftovers(): void {
     const tornAdvice = 'delete it when it is of no interest';
     for (const name of this.fs.readdirSync(this.directory)) {

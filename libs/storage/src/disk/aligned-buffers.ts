@@ -1,6 +1,6 @@
 import { assert } from '#kernel';
 
-/** Direct writes are whole blocks of this size at multiples of it, from memory at multiples of it: what every disk and file system that takes them accepts. */
+/** The alignment of a direct write's length, position and memory. Every disk and file system with direct I/O accepts it. */
 export const DIRECT_BLOCK_BYTES = 4096;
 
 export interface StagingSizes {
@@ -11,7 +11,7 @@ export interface StagingSizes {
   readonly zeroBytes: number;
 }
 
-/** No more than libuv's pool has threads are written from at once; memory that was never needed takes none. */
+/** Concurrent writes are bounded by the threads of libuv's pool. Pages that are never touched take no memory. */
 const SIZES: StagingSizes = {
   smallBytes: 64 * 1024,
   small: 32,
@@ -20,7 +20,7 @@ const SIZES: StagingSizes = {
   zeroBytes: 256 * 1024,
 };
 
-/** One size of pieces; who finds none waits for the next that comes back. */
+/** The buffers of one size. A caller that finds none free waits for the next one that is returned. */
 interface Shelf {
   readonly bytes: number;
   readonly free: Buffer[];
@@ -28,8 +28,8 @@ interface Shelf {
 }
 
 /**
- * Memory that direct writes are made from, shared by all logs of a process. At most one write per log is in flight, so the waiting are bounded by
- * the number of logs.
+ * Aligned memory for direct writes, shared by all logs of a process. Each log has at most one write in flight, so the number of logs bounds
+ * the number of waiters.
  */
 export class StagingMemory {
   /** Zeros to be written to disks. They are never changed. */
@@ -59,7 +59,7 @@ export class StagingMemory {
     this.large = shelf(largeBytes, large);
   }
 
-  /** Lends memory for `bytes`, or the largest piece there is; calls back at once when there is some, else when some was given back. */
+  /** Lends a buffer for `bytes`, or one of the largest size. Calls back at once if one is free, otherwise when one is returned. */
   take(bytes: number, use: (memory: Buffer) => void): void {
     const { free, waiting } = bytes <= this.small.bytes ? this.small : this.large;
     const memory = free.pop();
@@ -82,8 +82,8 @@ interface PageAlignedMemory {
 const WASM_PAGE_BYTES = 64 * 1024;
 
 /**
- * Memory at the start of a page, without native code: that of a WebAssembly instance. It is backed when it is touched; V8 reserves some gigabytes of
- * addresses behind it, once.
+ * Allocates page-aligned memory without native code, as WebAssembly memory. A page is backed when it is first touched. V8 reserves some
+ * gigabytes of address space after it, once.
  * @throws RangeError when there are no addresses for it (`ulimit -v`)
  */
 export const pageAlignedMemory = (bytes: number): ArrayBuffer => {

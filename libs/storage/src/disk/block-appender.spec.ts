@@ -9,7 +9,7 @@ import { MemoryFileSystem } from '../testing/memory-file-system.js';
 import { SimulatedDisk, type DiskFaults } from '../testing/simulated-disk.js';
 import { VirtualTime } from '../../../kernel/src/testing/index.js';
 
-/** No two places of it are alike for long, and none is zero. */
+/** Test bytes without long repetitions and without zeros. */
 const randomBytes = (rng: Rng, length: number): Buffer => {
   const bytes = Buffer.alloc(length);
   const start = randomBelow(rng, 255);

@@ -2,24 +2,24 @@ import type { DiskCallback, DiskFile, FileSystem, OpenOptions } from './file-sys
 import { DIRECT_BLOCK_BYTES, type StagingMemory } from './aligned-buffers.js';
 
 /**
- * Writes, synced unless told, at the end of a file, past the page cache (O_DIRECT) where that is to be had. What is written once and hardly ever read again needs no
- * pages: to find memory for one costs the kernel more than the write itself (measured: 2 to 15 µs for 4 KiB on a virtual machine, where the host
- * has to find it, too; the write 0.8 to 1.1).
+ * Appends to a file, synced by default, and bypasses the page cache (O_DIRECT) where possible. Data that is written once and rarely read
+ * needs no cached pages, and allocating one costs the kernel more than the write (measured on a virtual machine, whose host must allocate
+ * it too: 2 to 15 µs for 4 KiB, against 0.8 to 1.1 for the write).
  *
- * A direct write is whole blocks from aligned memory. So the bytes of the last block that is not full are kept, and written again in front of
- * what follows; what is behind the data in its last block becomes zero. A crash in the middle leaves of any sector what was there or what was to be
- * there, and of bytes that were durable both are the same.
+ * A direct write consists of whole blocks from aligned memory. So the bytes of the last, partial block are kept and written again in front
+ * of the next data, and the rest of that block is filled with zeros. A crash leaves each sector old or new, and the two agree in all bytes
+ * that were durable.
  *
  *     file     │ block        │ block   data ends ▼    │ zeros …
  *     write                   │ kept ++++++++++ new ++++ zeros │
  *
- * The file must not have anything but zeros behind the data. Reads go through `plain`, a handle of its own: the kernel keeps both the same.
- * A file system that refuses (tmpfs when the file is opened, some with EINVAL when it is written) is written through `plain` as ever.
+ * The file must hold only zeros after the data. Reads use the separate handle `plain`; the kernel keeps both handles coherent. Writes use
+ * `plain`, too, if the file system rejects direct I/O (tmpfs on open, some others with EINVAL on write).
  */
 export class BlockAppender {
   /** The last block up to `end`, when it is not full. */
   private readonly kept = Buffer.alloc(DIRECT_BLOCK_BYTES);
-  /** Where `kept` ends; −1: to be read. */
+  /** The file position at which `kept` ends; −1 if the block must be read from the file. */
   private end = -1;
 
   private constructor(
@@ -28,7 +28,7 @@ export class BlockAppender {
     private readonly staging: StagingMemory | null,
   ) {}
 
-  /** `plain`: the same file, opened in the same way; it stays the caller's. Not `synced`, writes are durable when that one is synced. */
+  /** `plain` is the same file, opened alike, and stays the caller's. Without `synced`, writes are durable once `plain` is synced. */
   static openSync(
     fs: FileSystem,
     plain: DiskFile,
@@ -39,12 +39,12 @@ export class BlockAppender {
     return new BlockAppender(plain, direct, staging);
   }
 
-  /** Room is laid out ahead in multiples of this. */
+  /** The granularity of preallocation, in bytes. */
   get blockBytes(): number {
     return this.direct ? DIRECT_BLOCK_BYTES : 1;
   }
 
-  /** Durable when done, if synced. One at a time; the buffers may be let go of only then. */
+  /** Writes the buffers, durably if synced. Only one write may be in flight, and its buffers must not change until it is done. */
   write(buffers: readonly Uint8Array[], position: number, done: DiskCallback): void {
     if (!this.direct) return this.plain.write(buffers, position, done);
     const kept = position % DIRECT_BLOCK_BYTES;
@@ -58,7 +58,7 @@ export class BlockAppender {
     this.put({ buffers, position, next: 0, within: 0, left: length, at: position - kept, kept }, done);
   }
 
-  /** Forgets the last block, since other bytes may be before the next write now. */
+  /** Forgets the kept block, because the bytes before the next write may have changed. */
   forget(): void {
     this.end = -1;
   }
@@ -78,7 +78,7 @@ export class BlockAppender {
     }
   }
 
-  /** Writes as much of the rest as fits into a piece of memory, until nothing is left. */
+  /** Writes the rest, one staging buffer at a time. */
   private put(rest: Rest, done: DiskCallback): void {
     const staging = this.staging!;
     staging.take(rest.left, (memory) => {
@@ -96,7 +96,7 @@ export class BlockAppender {
         staging.give(memory);
         if (error && isRejection(error)) {
           this.closeSync();
-          // Nothing of it was written.
+          // A rejected write has written nothing.
           this.plain.write(rest.buffers, rest.position, done);
         } else if (error) done(error);
         else if (rest.left > 0) this.put(rest, done);
@@ -129,16 +129,16 @@ export class BlockAppender {
   }
 }
 
-/** The part of a write that is still to be put. */
+/** The part of a write that is still to be written. */
 interface Rest {
   readonly buffers: readonly Uint8Array[];
   readonly position: number;
-  /** The first buffer that is not all there yet, and how much of it is. */
+  /** Index of the first buffer that is not fully copied, and the bytes of it that are. */
   next: number;
   within: number;
-  /** Bytes to go, with what was kept. */
+  /** Bytes left to write, including the kept ones. */
   left: number;
-  /** Where the next block goes. */
+  /** File position of the next block. */
   at: number;
   /** Bytes of the last block to be put in front. */
   kept: number;
@@ -146,7 +146,7 @@ interface Rest {
 
 const failed = (message: string): Error => Object.assign(new Error(message), { code: 'EIO' });
 
-/** null where the file system does not take direct writes. */
+/** Opens a file for direct I/O. Returns null if the file system does not support it. */
 export const openDirectSync = (
   fs: FileSystem,
   path: string,
@@ -160,7 +160,7 @@ export const openDirectSync = (
   }
 };
 
-/** Tells whether a kernel refused a direct write. It has written nothing then. */
+/** Whether the kernel rejected a direct write, in which case it has written nothing. */
 export const isRejection = (error: Error): boolean => (error as NodeJS.ErrnoException).code === 'EINVAL';
 
 export const roundUp = (position: number, step: number): number => Math.ceil(position / step) * step;

@@ -7,8 +7,8 @@ import { TidelineError, missingSqliteDriver } from '#kernel';
 /**
  * Exclusive use of a folder, until it is released or the process ends, however it ends. The kernel keeps two locks:
  *
- * - An exclusive transaction of SQLite on the empty file `lock.sqlite`. It is a lock of the file system, so it reaches every container that has the
- *   folder mounted on this machine. Node itself offers no such lock. POSIX drops it as soon as this process closes any handle of that file: nothing
+ * - An exclusive transaction of SQLite on the empty file `lock.sqlite`. This file lock reaches every container on this machine that has
+ *   the folder mounted. Node itself offers no such lock. POSIX drops it as soon as this process closes any handle of that file, so nothing
  *   but SQLite may open `lock.sqlite`.
  * - On Linux a listening socket in the abstract namespace whose name is the folder's device and inode. Release 0.1.0 has only this one.
  *
@@ -29,7 +29,7 @@ export const lockDirectorySync = (path: string): { release(): void } => {
       try {
         unlinkSync(info);
       } catch {
-        // It only says who holds the lock.
+        // The file only names the lock's holder, so it may stay.
       }
       if (server !== 'unsupported') server.close();
       unlockFile(database);
@@ -39,7 +39,7 @@ export const lockDirectorySync = (path: string): { release(): void } => {
 
 const OWNER_FILE = 'lock';
 const LOCK_FILE = 'lock.sqlite';
-/** A database that nobody refers to is closed by the garbage collector, and its lock ends. */
+/** Keeps the databases referenced: the garbage collector would close them, which would end their locks. */
 const held = new Set<Database>();
 
 interface Owner {
@@ -47,7 +47,7 @@ interface Owner {
   readonly host: string;
 }
 
-/** null: this user may not write there, so there is nothing to keep others from. */
+/** Returns null if this user cannot write to the folder, which then needs no lock. */
 const lockFile = (path: string): Database | 'taken' | null => {
   let database: Database | null = null;
   try {
@@ -76,7 +76,7 @@ const nameOf = (path: string): string => {
   return `\0tideline-data-${dev}-${ino}`;
 };
 
-/** Binding happens within the call of listen; only the error is told later. */
+/** `listen` binds synchronously; only its error is emitted later. */
 const takeName = (name: string): Server | 'taken' | 'unsupported' => {
   const server = createServer((socket) => socket.destroy());
   server.on('error', () => undefined);
@@ -85,7 +85,7 @@ const takeName = (name: string): Server | 'taken' | 'unsupported' => {
     server.unref();
     return server;
   }
-  // Why it failed is told only after this turn; but where no name at all can be taken there are no such sockets.
+  // The error arrives only after this turn. If no name at all can be bound, the system has no abstract sockets.
   return canTakeAnyName() ? 'taken' : 'unsupported';
 };
 

@@ -6,7 +6,7 @@ const LOOK_EVERY_MS = 250;
 const PIECE_BYTES = 1024 * 1024;
 const LOW_BYTES = 20 * 1024 ** 3;
 const LOW_PART = 0.2;
-/** Room left, in sizes of the reserve. */
+/** Thresholds of free space, as multiples of the reserve. */
 const FULL_BELOW = 1.25;
 const EMPTIED_FROM = 1.5;
 
@@ -15,25 +15,25 @@ export interface DiskReserveOptions {
   /** The data directory. */
   readonly directory: string;
   readonly scheduler: Scheduler;
-  /** 0: the disk is never full. */
+  /** Size of the reserve. With 0, the disk never counts as full. */
   readonly reserveBytes?: number;
-  /** With more room than this no file is kept: nobody fills so much within a moment. */
+  /** No reserve file is written while more bytes than this are free: so much space does not fill up in a moment. */
   readonly keptBelowBytes?: number;
-  /** `isFull` or `isLow` has changed. */
+  /** Called when `isFull` or `isLow` has changed. */
   readonly onChange?: () => void;
 }
 
 /**
- * Room for what must be written so that a full disk can be emptied: the log of group 0, hard states, checkpoints, snapshots and the archive.
+ * Reserves space for the writes needed to empty a full disk: the log of group 0, hard states, checkpoints, snapshots and the archive.
  *
  *     room left          │ reserve file │ free ──────────────────►
  *     becomes full       │              │ ¼ of the reserve          the file is removed, and no log but that of group 0 takes entries
  *     has room again     │              │ 1½ times the reserve      the file is written anew
  *
- * A write that finds no room between two looks gets that of the file, too: see `fileSystem`.
+ * A write that fails for lack of space between two polls releases the reserve, too: see `fileSystem`.
  */
 export class DiskReserve {
-  /** No log but that of group 0 takes entries. */
+  /** While true, no log but that of group 0 accepts entries. */
   isFull = false;
   /** More than 80 % full, and less than 20 GiB free. */
   isLow = false;
@@ -56,7 +56,7 @@ export class DiskReserve {
     if (fs.existsSync(this.temporary)) fs.unlinkSync(this.temporary);
   }
 
-  /** Looks at once, and from then on. */
+  /** Polls the free space, now and periodically. */
   start(): void {
     if (this.reserveBytes > 0) this.look();
   }
@@ -86,19 +86,19 @@ export class DiskReserve {
     this.options.onChange?.();
   }
 
-  /** Returns whether there is more room now. */
+  /** Removes the reserve file and marks the disk as full. Returns whether that has freed space. */
   giveUp(): boolean {
     const gives = this.state === 'kept';
     if (gives) {
       this.state = 'none';
-      // Somebody who looked for room may have removed it.
+      // An operator may have removed the file to free space.
       if (this.options.fs.existsSync(this.path)) this.options.fs.unlinkSync(this.path);
     }
     if (!this.isFull && this.reserveBytes > 0) this.change(true);
     return gives;
   }
 
-  /** Writes pieces that no file system can compress. */
+  /** Writes the reserve file, with random bytes that no file system can compress. */
   private write(): void {
     const { fs, directory } = this.options;
     const rng = new SeededRng(1);
@@ -117,7 +117,7 @@ export class DiskReserve {
         }
         fs.unlinkSync(this.temporary);
       } catch {
-        // Removed at the next start.
+        // The next start removes the temporary file.
       }
       this.state = 'none';
     };
@@ -146,7 +146,7 @@ export const isNoSpace = (error: unknown): boolean => {
   return code === 'ENOSPC' || code === 'EDQUOT';
 };
 
-/** Repeats what found no room once the reserve has been given up. What only lays out room ahead gets nothing of it. */
+/** Wraps a file system so that an operation that finds no space releases the reserve and is retried. Preallocation is exempt. */
 const withReserve = (fs: FileSystem, reserve: DiskReserve): FileSystem => {
   const again = <T>(step: () => T): T => {
     try {

@@ -2,8 +2,8 @@ import type { Room } from '#kernel';
 import type { StagingMemory } from './aligned-buffers.js';
 
 /**
- * The one door to the disk. Three implementations: node (production), in-memory (tests), faulty (simulation: page cache and synced image apart).
- * What recovery and housekeeping need is synchronous; what the data plane needs takes a callback.
+ * The port to the disk. It has three implementations: Node's (production), in memory (tests) and with faults (simulation). Operations for
+ * recovery and housekeeping are synchronous; those of the data plane take a callback.
  * Errors are Node's own (`code: 'ENOENT' | 'ENOSPC' | 'EIO' | …`).
  */
 export type DiskCallback = (error: Error | null) => void;
@@ -16,7 +16,7 @@ export interface DiskFile {
    */
   write(buffers: readonly Uint8Array[], position: number, done: DiskCallback): void;
   read(length: number, position: number, done: (error: Error | null, bytes: Buffer) => void): void;
-  /** Fills the memory, less of it at the end of the file. With a file opened `direct` it is whole blocks, as for a write. */
+  /** Fills `memory`, or part of it at the end of the file. A file opened `direct` is read in whole blocks. */
   readInto(memory: Buffer, position: number, done: (error: Error | null, count: number) => void): void;
   /** Makes earlier writes durable (fdatasync). */
   sync(done: DiskCallback): void;
@@ -36,11 +36,11 @@ export interface OpenOptions {
   readonly exclusive?: boolean;
   readonly readOnly?: boolean;
   /**
-   * Writes go past the page cache (O_DIRECT): whole blocks of DIRECT_BLOCK_BYTES from memory that `staging` lends.
-   * `EINVAL`, when it is opened or written: the file system does not do it.
+   * Writes bypass the page cache (O_DIRECT): whole blocks of DIRECT_BLOCK_BYTES from memory that `staging` lends. A file system without
+   * direct I/O fails the open or the write with `EINVAL`.
    */
   readonly direct?: boolean;
-  /** Writes only lay out room ahead: they get nothing of the disk's reserve. */
+  /** Writes only preallocate space, so they never release the disk's reserve. */
   readonly laysOutRoom?: boolean;
 }
 
@@ -55,16 +55,16 @@ export interface FileSystem {
   /** Atomic; durable only after syncDirectorySync of the folder. */
   renameSync(from: string, to: string): void;
   unlinkSync(path: string): void;
-  /** Removes a large file: to give back what it took may take long. */
+  /** Removes a large file asynchronously, since freeing its blocks may take long. */
   unlink(path: string, done: DiskCallback): void;
   syncDirectorySync(path: string): void;
-  /** The bytes of the volume; `free` for this user. */
+  /** The volume's size, and the bytes free for this user. */
   roomSync(path: string): Room;
   /**
    * Exclusive use of a folder by this process, until released or the process ends (however it ends).
    * @throws TidelineError `directory-locked`
    */
   lockSync(path: string): { release(): void };
-  /** Memory for direct writes, the same at every call; absent or null where there are none. */
+  /** Memory for direct writes, the same at every call; absent or null without direct I/O. */
   staging?(): StagingMemory | null;
 }

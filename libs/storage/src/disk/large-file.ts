@@ -3,9 +3,9 @@ import type { DiskCallback, DiskFile, FileSystem } from './file-system.js';
 import { DIRECT_BLOCK_BYTES } from './aligned-buffers.js';
 
 /**
- * Large files that are written once, from front to back, made durable at their end, and read by the piece. All goes past the page cache where that is
- * to be had (block-appender.ts): the pages would push others out, to find memory for them costs the kernel several times what write or read do, and what
- * is read back from a cache says nothing about the disk.
+ * Large files that are written once from front to back, synced at the end, and read in pieces. All I/O bypasses the page cache where
+ * possible (block-appender.ts): the pages would evict others, allocating them costs the kernel several times the I/O itself, and data read
+ * back from a cache proves nothing about the disk.
  */
 export class LargeFileWriter {
   private length = 0;
@@ -25,7 +25,7 @@ export class LargeFileWriter {
     return this.length;
   }
 
-  /** One at a time. The bytes may change when it is done; they are durable after `sync`. */
+  /** Only one append may be in flight. The caller may reuse the bytes when it is done; they are durable after `sync`. */
   append(bytes: Uint8Array, done: DiskCallback): void {
     this.appender.write([bytes], this.length, (error) => {
       if (error === null) this.length += bytes.length;
@@ -33,7 +33,7 @@ export class LargeFileWriter {
     });
   }
 
-  /** Durable, and no longer than what was appended. */
+  /** Truncates the file to the appended length and makes it durable. */
   sync(done: DiskCallback): void {
     try {
       // A direct write fills the last block with zeros.
@@ -50,7 +50,7 @@ export class LargeFileWriter {
   }
 }
 
-/** Read past the page cache at once; more goes through it. */
+/** The largest direct read. Larger reads go through the page cache. */
 const DIRECT_READ_BYTES_MAX = 1024 * 1024;
 
 export class LargeFileReader {
@@ -71,7 +71,7 @@ export class LargeFileReader {
     return new LargeFileReader(fs, plain, direct);
   }
 
-  /** `use` is given what is there, fewer bytes at the end of the file. They are lent: another read may overwrite them. */
+  /** Passes the bytes to `use`, fewer at the end of the file. They are valid only during that call. */
   read(position: number, length: number, use: (bytes: Buffer) => void, done: DiskCallback): void {
     const { direct } = this;
     const staging = this.fs.staging?.() ?? null;
@@ -85,7 +85,7 @@ export class LargeFileReader {
         staging.give(memory);
         this.readPlain(position, length, use, done);
       };
-      // Lent only when another piece came back: meanwhile another read may have found that it is refused; and there may be smaller pieces only.
+      // While this read waited for memory, another may have found direct I/O rejected. The buffer may also be too small.
       if (this.direct === null || memory.length < wanted) return again();
       direct.readInto(memory.subarray(0, wanted), position - before, (error, count) => {
         if (error !== null && isRejection(error)) {

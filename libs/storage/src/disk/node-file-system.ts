@@ -26,14 +26,14 @@ import type { DiskCallback, DiskFile, FileSystem, OpenOptions } from './file-sys
 import { DIRECT_BLOCK_BYTES, StagingMemory, pageAlignedMemory } from './aligned-buffers.js';
 
 /**
- * The real disk through node:fs. Callbacks run on libuv's pool: UV_THREADPOOL_SIZE is how many files are written at once. A folder is synced
- * through a read-only handle; where the platform has no such thing (Windows) renames are as durable as they are.
+ * The real disk, through node:fs. Asynchronous calls run on libuv's pool, so UV_THREADPOOL_SIZE files are written at once. A folder is
+ * synced through a read-only handle. Windows has no such sync, so the durability of a rename is left to the system there.
  */
 class NodeFile implements DiskFile {
   constructor(
     readonly path: string,
     private readonly fd: number,
-    /** A write that came out short goes on at a multiple of this. */
+    /** A short write resumes at a multiple of this. */
     private readonly blockBytes: number,
   ) {}
 
@@ -134,7 +134,7 @@ const openNodeFileSync = (path: string, options: OpenOptions): DiskFile => {
   return new NodeFile(path, openSync(path, flagsOf(options) | flag, FILE_MODE), DIRECT_BLOCK_BYTES);
 };
 
-/** Made when it is first asked for; null when it cannot be had. */
+/** Allocated on first use; null if direct I/O or aligned memory is not available. */
 let staging: StagingMemory | null | undefined;
 
 const processStaging = (): StagingMemory | null => {
@@ -180,8 +180,8 @@ export const nodeFileSystem: FileSystem = {
 };
 
 /**
- * Wraps a file system so that it does not sync: `durability: os`. Writes survive the end of the process, not that of the machine; a power failure may
- * take back what was acknowledged.
+ * Wraps a file system so that it does not sync: `durability: os`. Writes survive a crash of the process, but a power failure may lose
+ * acknowledged ones.
  */
 export const unsyncedFileSystem = (fs: FileSystem): FileSystem => ({
   openSync: (path, options) => withoutSync(fs.openSync(path, { ...options, synced: false })),
@@ -202,7 +202,7 @@ const withoutSync = (file: DiskFile): DiskFile => ({
   write: (buffers, position, done) => file.write(buffers, position, done),
   read: (length, position, done) => file.read(length, position, done),
   readInto: (memory, position, done) => file.readInto(memory, position, done),
-  // Later, as a real one: callers may rely on not being called back before they return.
+  // The callback is asynchronous, as after a real sync: callers may rely on that.
   sync: (done) => file.read(0, 0, () => done(null)),
   readSync: (length, position) => file.readSync(length, position),
   writeSync: (bytes, position) => file.writeSync(bytes, position),

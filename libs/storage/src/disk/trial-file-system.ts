@@ -9,7 +9,7 @@ interface Written {
 class TrialFile implements DiskFile {
   private writes: Written[] = [];
   private size: number;
-  /** The length up to which the file below counts. */
+  /** The length up to which the underlying file's bytes are still valid. */
   private kept: number;
 
   constructor(
@@ -79,7 +79,7 @@ class TrialFile implements DiskFile {
   };
 }
 
-/** Shows the files of another file system, and keeps all changes in memory: what recovery would do can be tried. */
+/** An overlay that shows another file system's files and keeps all changes in memory, for a dry run of recovery. */
 export class TrialFileSystem implements FileSystem {
   /** Files that were opened for writing, by path; null: removed. */
   private readonly files = new Map<string, TrialFile | null>();
@@ -121,7 +121,7 @@ export class TrialFileSystem implements FileSystem {
     setImmediate(done, null);
   };
 
-  /** Folders are there without being made, and an empty one does no harm. */
+  /** The overlay keeps no folders: they exist implicitly, and an empty one has no effect. */
   mkdirSync(): void {}
 
   rmdirSync(): void {}

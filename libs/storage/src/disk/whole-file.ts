@@ -1,6 +1,6 @@
 import type { FileSystem } from './file-system.js';
 
-/** Writes a small file that never exists half written under its name. It is durable when this returns, and an earlier one of its name is replaced. */
+/** Writes or replaces a small file atomically. The file is durable when this returns. */
 export const writeWholeSync = (fs: FileSystem, path: string, bytes: Uint8Array): void => {
   const aside = fs.openSync(`${path}.tmp`, { create: true, synced: true });
   try {

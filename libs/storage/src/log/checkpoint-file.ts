@@ -75,7 +75,7 @@ export const readCheckpointSync = (
   }
 };
 
-/** Offsets of the checkpoint files there are, newest first, good or not. */
+/** Offsets of all checkpoint files, intact or not, newest first. */
 export const listCheckpointsSync = (fs: FileSystem, directory: string): Offset[] =>
   fs
     .readdirSync(directory)
@@ -83,7 +83,7 @@ export const listCheckpointsSync = (fs: FileSystem, directory: string): Offset[]
     .filter((offset) => offset !== null)
     .toReversed();
 
-/** Durable under its name when `done` says so; then the older ones beyond CHECKPOINTS_KEPT are let go. */
+/** Writes a checkpoint atomically and durably, then removes the older ones beyond CHECKPOINTS_KEPT. */
 export const writeCheckpoint = (
   fs: FileSystem,
   directory: string,

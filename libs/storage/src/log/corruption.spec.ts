@@ -72,7 +72,7 @@ describe('damage at rest', () => {
     expect(disk.openFiles).toBe(0);
   };
   const close = (): void => wait((done) => log.close(() => done(null)));
-  /** The process dies without a word; whether the watermark has caught up is up to the test. */
+  /** Kills the process. The test decides whether the watermark has been saved. */
   const kill = (): void => {
     disk.stop();
     scheduler.clear();
@@ -125,7 +125,7 @@ describe('damage at rest', () => {
       expect(report.problems).toContainEqual(
         expect.objectContaining({ severity: 'damage', file: segment(1), position, fromOffset: 8, toOffset: 8 }),
       );
-      // The log goes on meanwhile.
+      // The log keeps working meanwhile.
       persist({ batches: [sampleBatch({ group: GROUP, firstOffset: 21 })] });
       wait((done) => log.repair([batches[7]], done));
       expect(log.damaged).toEqual([]);
@@ -532,7 +532,7 @@ describe('damage at rest', () => {
 
   describe('when the disk fails', () => {
     test.each(['EIO', 'ENOSPC'])('a failed write (%s) ends the log for good', (code) => {
-      // The zeros under way are not what is to fail.
+      // The failure must not hit the preallocation in flight.
       scheduler.pass(10);
       disk.failNextWrite(code);
       const next = sampleBatch({ group: GROUP, firstOffset: 21 });

@@ -146,7 +146,7 @@ const open = (disk: SimulatedDisk, scheduler: VirtualTime): PartitionLog =>
     },
   });
 
-/** Opens, and is crashed while opening now and then. */
+/** Opens the log, sometimes with crashes during recovery. */
 const recover = (disk: SimulatedDisk, scheduler: VirtualTime, rng: SeededRng): PartitionLog => {
   for (;;) {
     disk.restart();
@@ -162,7 +162,7 @@ const recover = (disk: SimulatedDisk, scheduler: VirtualTime, rng: SeededRng): P
   }
 };
 
-/** One life after another; returns how many requests were cut short. */
+/** Runs and crashes the log repeatedly. Returns how many requests were cut short. */
 const runLives = (seed: number, lives: number): number => {
   const rng = new SeededRng(seed);
   const scheduler = new VirtualTime();

@@ -2,7 +2,7 @@ import { TidelineError, asOffset, type GroupId, type Offset } from '#kernel';
 import type { RecoveryFinding } from './partition-log.js';
 import type { DamagedRange } from './recovery.js';
 
-/** The damaged ranges of a log in ascending order, and everything that was ever found, for the record. */
+/** The damaged ranges of a log in ascending order, and all findings so far, for reporting. */
 export class Damage {
   constructor(
     private readonly group: GroupId,
@@ -14,7 +14,7 @@ export class Damage {
     return this.ranges.some(({ fromOffset, toOffset }) => fromOffset <= offset && offset < toOffset);
   }
 
-  /** `to`, or what lies before the first damage after `from`. */
+  /** The last offset before the first damage after `from`, or `to` if that is lower. */
   goodUntil(from: Offset, to: Offset): Offset {
     const next = this.ranges.find(({ fromOffset }) => fromOffset > from);
     return next ? asOffset(Math.min(to, next.fromOffset - 1)) : to;
@@ -27,7 +27,7 @@ export class Damage {
     this.ranges = [...this.ranges, { fromOffset, toOffset }].sort((a, b) => a.fromOffset - b.fromOffset);
   }
 
-  /** The log now starts at `first`: damage below it is none. */
+  /** Drops the damage below `first`, the new start of the log. */
   startAt(first: Offset): void {
     this.ranges = this.ranges
       .filter(({ toOffset }) => toOffset > first)
@@ -42,7 +42,7 @@ export class Damage {
     this.ranges = this.ranges.flatMap((each) => (each === range ? remaining : [each]));
   }
 
-  /** Damage that a repair came across; of what is known already there is nothing to add. */
+  /** Adds a range that a repair found missing, unless a known range covers it. */
   met(missing: DamagedRange): void {
     const { fromOffset: from, toOffset: end } = missing;
     if (this.ranges.some(({ fromOffset, toOffset }) => fromOffset <= from && end <= toOffset)) return;

@@ -13,9 +13,9 @@ import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES, frameBatchLength } from '../s
 import type { SegmentedLog } from './segmented-log.js';
 import { readSegment, type SegmentReadRequest } from '../segment/read.js';
 
-/** A read that does not check out is tried again: with a fresh index, then with an examined segment. */
+/** A read that fails validation is retried: with a reloaded index, then after a scan of the segment. */
 const READ_ATTEMPTS_MAX = 3;
-/** Bytes looked at in one step when an offset is sought by time. */
+/** Bytes read in one step of a search by time. */
 const TIME_SEARCH_BYTES = 64 * 1024;
 
 export type ReadCallback = (error: Error | null, batches: Buffer) => void;
@@ -81,7 +81,7 @@ export class LogReader {
       if (error) return finish(error, EMPTY);
       if (result && 'batches' in result) return finish(null, result.batches);
       if (attempt >= READ_ATTEMPTS_MAX) return finish(damage.errorAt(request.from), EMPTY);
-      // The log may have changed under the read, or a cursor or the index may be wrong. If that is not it, it is the segment.
+      // The log may have changed during the read, or a cursor or the index may be wrong. Otherwise the segment is damaged.
       segment.forgetCursors();
       if (segments.epoch === epoch) {
         if (attempt === 1) segment.index = segment.sealed ? null : segment.index;
@@ -147,7 +147,7 @@ export class LogReader {
             return true;
           });
           if (position >= segment.dataEnd) break;
-          // Damage: reported when the log was opened or now, and passed over.
+          // The walk stopped at damage, which is recorded (unless it is known already) and skipped.
           const { gaps } = segments.examine(segment, log.durableOffset);
           const gap = gaps.find(({ resumesAt }) => resumesAt !== null && resumesAt > position);
           if (!gap) break;

@@ -19,7 +19,7 @@ export interface PersistRequest {
     readonly state: Uint8Array;
   };
   readonly state?: DurableState;
-  /** The state's commit offset is durable when this is done, not some time later. */
+  /** If set, the state's commit offset is durable when the request is done, not at some later time. */
   readonly savesCommit?: boolean;
   /** Cut the log after this offset. */
   readonly truncateAfter?: Offset;
@@ -35,12 +35,12 @@ export interface Checkpoint {
   readonly bytes: Buffer;
 }
 
-/** A checkpoint that is to be saved. Its bytes may come in pieces, which must not change before it is. */
+/** A checkpoint to be saved. Its bytes may come in pieces, which must not change until it is saved. */
 export interface NewCheckpoint extends Omit<Checkpoint, 'bytes'> {
   readonly bytes: Uint8Array | readonly Uint8Array[];
 }
 
-/** Something that recovery found. */
+/** A problem that recovery has found. */
 export type RecoveryFinding =
   | {
       readonly kind: 'torn-tail';
@@ -62,7 +62,7 @@ export type RecoveryFinding =
       readonly toOffset: Offset;
       readonly reason: string;
     }
-  /** The log has lost something that nobody can tell from what it acknowledged: it is not opened. */
+  /** The log may have lost entries that it acknowledged, so it is not opened. */
   | {
       readonly kind: 'loss';
       readonly file: string;
@@ -92,14 +92,12 @@ export interface PartitionLog {
   readonly damaged: readonly { readonly fromOffset: Offset; readonly toOffset: Offset }[];
   readonly segmentCount: number;
   readonly byteLength: number;
-  /** Last offset of the oldest segment, which is what trimming lets go of next; null while it is the only one. */
+  /** Last offset of the oldest segment, which trimming removes next; null while it is the only segment. */
   readonly oldestSegmentEnd: Offset | null;
   /** Log time of the first batch in the newest segment; null while there is none. */
   readonly lastSegmentSince: LogTime | null;
 
-  /**
-   * `done(null)`: durable. `done(error)`: the log is unusable from now on and refuses everything; the owner ends the process.
-   */
+  /** `done(null)`: durable. `done(error)`: the log is unusable from now on and refuses everything; the owner ends the process. */
   persist(request: PersistRequest, done: (error: Error | null) => void): void;
   /**
    * Whole batches from the one that contains `from`, at most `bytesMax` bytes but at least one batch; up to and including offset `to`.
@@ -120,24 +118,24 @@ export interface PartitionLog {
   scanHeadersSync(from: Offset, visit: (header: Buffer, controlPayload: Buffer | null) => void): void;
 
   /**
-   * Where the log has to begin: at the first segment that has a batch since `time` and bytes that belong to the newest `bytes`. Null: no limit.
-   * Without limits, and at most, the log stays as it is.
+   * The first offset that retention keeps: the start of the oldest segment that has both a batch since `since` and some of the newest
+   * `bytes`. A null limit does not apply. Without limits, the log keeps its present start.
    */
   retainedFrom(limits: { readonly since: LogTime | null; readonly bytes: number | null }): Offset;
-  /** Ends the newest segment soon, so that it can be trimmed though nothing follows. An empty one stays. */
+  /** Seals the newest segment soon, unless it is empty, so that it can be trimmed without further appends. */
   closeSegment(): void;
-  /** Lets go of whole segments that end below `offset`. The base moves to the last batch let go. */
+  /** Removes whole segments that end below `offset`. The base moves to the last batch removed. */
   trimBefore(offset: Offset): void;
-  /** Keeps the last two. After an error the log stays usable, and the checkpoint can be saved again. */
+  /** Saves a checkpoint and keeps the last two. After an error the log stays usable, and the save can be retried. */
   saveCheckpoint(checkpoint: NewCheckpoint, done: (error: Error | null) => void): void;
-  /** Newest first; only such as are whole and at or below lastOffset. */
+  /** The intact checkpoints at or below lastOffset, newest first. */
   readonly checkpoints: readonly Checkpoint[];
   /**
    * Replaces a damaged range, whole, by good batches from a peer; `done` when durable.
    * Errors: `bad-request` (no range begins there, or it is not covered), `malformed-batch`; the log stays usable.
    */
   repair(batches: readonly Uint8Array[], done: (error: Error | null) => void): void;
-  /** Waits for what is in flight. */
+  /** Closes the log once the operations in flight are done. */
   close(done: () => void): void;
 }
 
@@ -145,10 +143,10 @@ export interface PartitionLog {
 export interface PartitionLogOptions {
   /** Largest size of a segment. Those of a log that is kept short are smaller: see segment-appender.ts. */
   readonly segmentBytes: number;
-  /** Zeros laid out ahead of the data: the first step of a segment, and the largest. 0 switches it off. */
+  /** Bytes of zeros preallocated ahead of the data: a segment's first step, and the largest step. 0 disables preallocation. */
   readonly preallocateFirstBytes: number;
   readonly preallocateBytes: number;
-  /** About one index entry for as many bytes of frames. */
+  /** Approximate bytes of frames between two index entries. */
   readonly indexIntervalBytes: number;
   /** After an append, commit offset and durable watermark are saved at the latest after this time. */
   readonly watermarkDelayMs: number;

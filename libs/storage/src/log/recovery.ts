@@ -25,7 +25,7 @@ import { Segment } from '../segment/segment.js';
 import { STATE_FILE, StateFile } from './state-file.js';
 import { isTornWrite } from '../segment/torn-write.js';
 
-/** Torn tails kept aside per partition; the oldest goes first. */
+/** Torn tails kept per partition. The oldest is removed first. */
 const TORN_FILES_MAX = 8;
 const FOOTER_BYTES_MAX = 1024 * 1024;
 
@@ -69,11 +69,11 @@ interface Candidate {
  *   4. the last segment is scanned: a torn write is saved aside and cut, damage is reported and left alone
  *   5. a gap between files is damage, too
  *
- * A log whose end is damaged, or that is shorter than the durable watermark, is lost: nobody knows any more what this node has acknowledged there.
+ * A log is lost if its end is damaged or it is shorter than the durable watermark: what this node acknowledged is then unknown.
  *
- * Whatever it writes can be done again: a crash in the middle is followed by the same recovery.
+ * Recovery is idempotent: after a crash in the middle, it simply runs again.
  *
- * `found` has what was found also when the log turns out to be lost.
+ * `found` is filled in even when the log turns out to be lost.
  *
  * @throws TidelineError `storage-damaged` when the hard state or the end of the log is lost, `unsupported-version`
  */
@@ -161,7 +161,7 @@ export const recoverPartition = (place: RecoveryPlace, found: Found = { segments
   }
   // The records that were found have been made durable, and may be saved as committed.
   record.durable = asOffset(lastOffset);
-  // Names, too, may be in memory only. That of a new state file is not.
+  // Directory entries, too, may not be durable yet. That of a new state file already is.
   if (!isNew) fs.syncDirectorySync(directory);
   return { stateFile, segments, findings, damaged };
 };
@@ -272,7 +272,7 @@ export const rebuildIndex = (
   try {
     index.saveSync(place.fs, segment.path, segment);
   } catch {
-    // A cache that cannot be saved is made again next time.
+    // The index is only a cache: the next start rebuilds it.
   }
 };
 
@@ -379,7 +379,7 @@ const fromScan = (place: RecoveryPlace, candidate: Candidate, context: ScanConte
       file.truncateSync(segment.dataEnd);
       file.syncSync();
     }
-    // After a write that failed, or a process that was killed, the file may be in the page cache only. From here on it counts as durable.
+    // After a failed write or a killed process, the data may be only in the page cache. From here on it counts as durable.
     file.syncSync();
     return segment;
   } finally {
@@ -387,7 +387,7 @@ const fromScan = (place: RecoveryPlace, candidate: Candidate, context: ScanConte
   }
 };
 
-/** A header is wholly known from its neighbour and its frames; the first frame's chain proves it. */
+/** Rebuilds a damaged header from the previous segment and the frames. The first frame's chain checksum verifies the result. */
 const restoreHeader = (
   place: RecoveryPlace,
   file: DiskFile,

@@ -8,9 +8,9 @@ import type { SegmentedLog } from './segmented-log.js';
 
 /** One writev takes at most 1024 buffers, two per batch: frame and batch. */
 const BATCHES_PER_WRITE_MAX = 512;
-/** A segment is sealed when it has this part of the log, so that a log that is trimmed often can let go of most of what nobody needs … */
+/** A segment is sealed when it holds this fraction (1/n) of the log, so that frequent trimming can free most of the unneeded data. */
 const SEGMENTS_OF_A_LOG = 4;
-/** … but not before it has this size, which is what a log holds at least, and not later than at `segmentBytes`. */
+/** The size below which a segment is not sealed, unless `segmentBytes` is lower. So a log takes at least this much space. */
 const SEGMENT_BYTES_MIN = 16 * 1024 * 1024;
 
 /** Writes to the last segment, seals it when it is full, and begins the next one. */
@@ -36,13 +36,13 @@ export class SegmentAppender {
     return last !== undefined && !last.sealed && this.fits(last.dataEnd, batch);
   }
 
-  /** Whether a batch may stand at `position`; the first of a segment always may. */
+  /** Whether a batch fits at `position`. The first batch of a segment always fits. */
   private fits(position: number, batch: Uint8Array): boolean {
     const isFirst = position === SEGMENT_HEADER_BYTES;
     return isFirst || position + FRAME_HEADER_BYTES + batch.length <= this.sealAtBytes;
   }
 
-  /** Writes batches from `from` on, for the first of which there is room. Returns the index of the first one that is left. */
+  /** Writes batches from index `from` on, the first of which must fit. Returns the index of the first batch not written. */
   write(batches: readonly Uint8Array[], from: number, done: DiskCallback): number {
     const last = this.log.segments.last!;
     const writer = this.writerOf(last);
@@ -71,7 +71,7 @@ export class SegmentAppender {
     return this.writer!;
   }
 
-  /** Waits while room is laid out ahead of the data. */
+  /** Calls back when no preallocation is in flight. */
   whenIdle(then: () => void): void {
     if (this.writer) this.writer.whenNotFilling(then);
     else then();
@@ -83,7 +83,7 @@ export class SegmentAppender {
     this.writer = null;
   }
 
-  /** Cuts the file of the last segment where its data end. */
+  /** Truncates the last segment's file at the end of its data. */
   cut(segment: Segment, done: DiskCallback): void {
     this.writerOf(segment).cut(segment.dataEnd, done);
   }

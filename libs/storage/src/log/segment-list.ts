@@ -14,7 +14,7 @@ const LOADED_INDEXES_MAX = 64;
 
 /** The segments of a log in order, their indexes and open files. */
 export class SegmentList {
-  /** Rises whenever bytes that were part of the log stop being so: a read begun before may have seen them go. */
+  /** Rises whenever bytes are removed from the log, so that a read in flight can tell that they may have changed under it. */
   epoch = 0;
   private uses = 0;
 
@@ -99,11 +99,11 @@ export class SegmentList {
     try {
       segment.index?.saveSync(this.place.fs, segment.path, segment);
     } catch {
-      // A cache: made again when it is missed.
+      // The index is only a cache: it is rebuilt when it is needed.
     }
   }
 
-  /** Call after a sealed segment was opened. */
+  /** Closes the least recently used file beyond OPEN_SEALED_MAX. It is called after a sealed segment has been opened. */
   limitOpen(): void {
     const open = this.all.filter((segment) => segment.sealed && segment.isOpen && !segment.isBusy);
     if (open.length > OPEN_SEALED_MAX) leastUsed(open).closeSync();
@@ -118,11 +118,11 @@ export class SegmentList {
     if (gone.length > 0) this.place.fs.syncDirectorySync(this.place.directory);
   }
 
-  /** A read met damage up to `durable`: the whole segment is looked at, so that the owner knows what to repair and readers find around it. */
+  /** Scans a segment up to `durable` after a read has failed. This records the damage for repair, and indexes the frames around it. */
   examine(segment: Segment, durable: Offset): SegmentScan {
     const { fs, group, indexIntervalBytes } = this.place;
     const index = new OffsetIndex(indexIntervalBytes);
-    // Bytes that are being written at the moment are left out. A sealed segment is written, whatever the watermark says, which is saved late.
+    // Bytes in flight are left out. A sealed segment is fully written, even if the watermark, which is saved late, is lower.
     const end = segment.sealed ? segment.lastOffset : asOffset(Math.min(segment.lastOffset, durable));
     const file = fs.openSync(segment.path, { readOnly: true });
     try {
@@ -148,7 +148,7 @@ export class SegmentList {
   }
 
   /**
-   * The segment as it is when the frames after `after` are gone; a sealed one becomes writable again. The file is not touched.
+   * Returns the segment without its frames after `after`; a sealed one becomes writable again. The file is not touched.
    * @throws TidelineError `storage-damaged` when the place of the cut cannot be found
    */
   shorten(segment: Segment, after: Offset): Segment {

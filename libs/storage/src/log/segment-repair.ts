@@ -23,9 +23,9 @@ export interface Repaired {
 }
 
 /**
- * Writes the segment that holds the damage anew: its good batches before the range, the given ones, its good batches after it. Written aside and
- * renamed over the old file, so that a crash leaves the one or the other. A range whose segment file is missing becomes a
- * segment of its own, and then may be repaired in several steps; a range within a segment must be given whole.
+ * Rewrites the damaged segment: its good batches before the range, the given batches, and its good batches after the range. The new file is
+ * renamed over the old one, so a crash leaves one or the other. A range within a segment must be given whole. A range whose segment file is
+ * missing becomes a segment of its own, and may be repaired in several steps.
  */
 export const rewriteDamaged = (log: SegmentedLog, range: DamagedRange, batches: readonly Uint8Array[]): Repaired => {
   const { fs, directory, group, options } = log;
@@ -124,7 +124,7 @@ export const rewriteDamaged = (log: SegmentedLog, range: DamagedRange, batches: 
 const isWhole = (segment: Segment, range: DamagedRange): boolean =>
   segment.sealed && segment.lastOffset + 1 === range.fromOffset;
 
-/** The batches are good, of this group, and consecutive from the range's start; returns the offset after the last. */
+/** Checks that the batches are valid, of this group, and consecutive from the range's start. Returns the offset after the last. */
 const checkGiven = (group: GroupId, range: DamagedRange, batches: readonly Uint8Array[]): Offset => {
   let next = range.fromOffset;
   for (const batch of batches) {

@@ -48,7 +48,7 @@ export interface OpenPartitionLog {
 }
 
 /**
- * Opens the log of a partition and brings it back to order if the process or machine stopped in the middle of something.
+ * Opens the log of a partition, and recovers it if the process or machine crashed.
  * @throws TidelineError `storage-damaged` (the hard state is lost, or the end of the log) | `unsupported-version`
  */
 export const openPartitionLog = (request: OpenPartitionLog): PartitionLog => new SegmentedLog(request);
@@ -67,10 +67,10 @@ interface Persisting {
  *     %020d.log                    segments, named by their first offset                  segment/format.ts
  *     %020d.index, .timeindex      caches beside sealed segments                          offset-index.ts
  *     %020d.checkpoint             the last two checkpoints                               checkpoint-file.ts
- *     %020d.POSITION.torn          tails that recovery cut, for whoever wants to look
+ *     %020d.POSITION.torn          tails that recovery cut off, kept for inspection
  *     *.tmp                        not finished; removed when the log is opened
  *
- * How things become durable, step by step, each durable before the next begins, so that recovery finds one of the states between:
+ * Each step of an operation is durable before the next begins, so that recovery always finds a state between two steps:
  *
  *     append     one write of frames and batches into the last segment
  *     roll       footer · cut to size and sync · new segment aside, renamed, folder synced
@@ -94,9 +94,9 @@ export class SegmentedLog implements PartitionLog {
   private persisting: Persisting | null = null;
   /** True within a call of `persist`. */
   private starting = false;
-  /** Segments are being repaired or closed: what is to be persisted waits. */
+  /** True while a segment is being repaired or sealed. Persists wait meanwhile. */
   private rewriting = false;
-  /** Waits for the persist, repair or end of a segment in flight. */
+  /** Tasks that wait for the persist, repair or seal in flight. */
   private readonly whenQuiet: (() => void)[] = [];
   failure: Error | null = null;
   private closing = false;
@@ -121,7 +121,7 @@ export class SegmentedLog implements PartitionLog {
     this.appender = new SegmentAppender(this);
   }
 
-  /* ---- what there is ---- */
+  /* ---- state ---- */
 
   get state(): DurableState {
     return this.current;
@@ -202,7 +202,7 @@ export class SegmentedLog implements PartitionLog {
     });
   }
 
-  /** Runs the task when no persist, repair or end of a segment is in flight. */
+  /** Runs the task when no persist, repair or seal is in flight. */
   private afterOthers(task: () => void): void {
     if (this.persisting || this.rewriting) this.whenQuiet.push(() => this.afterOthers(task));
     else task();
@@ -213,7 +213,7 @@ export class SegmentedLog implements PartitionLog {
     for (const waiting of this.whenQuiet.splice(0)) waiting();
   }
 
-  /** The caller's part of the contract, before anything is touched. */
+  /** Asserts the caller's part of the contract before anything is changed. */
   private checkRequest({ install, state, truncateAfter, batches }: PersistRequest): void {
     assert(!state || state.term >= this.current.term, 'the term does not go back');
     let end: number = this.lastOffset;
@@ -233,7 +233,7 @@ export class SegmentedLog implements PartitionLog {
     }
   }
 
-  /** Whatever goes wrong with the disk ends this log; a broken contract ends the caller. */
+  /** Runs a step. A disk error fails the log; a failed assertion is rethrown to the caller. */
   private guarded(step: () => void): void {
     try {
       step();
@@ -250,7 +250,7 @@ export class SegmentedLog implements PartitionLog {
     if (this.persisting) this.finish();
   }
 
-  /** Never calls back before `persist` has returned. */
+  /** Completes the persist in flight, but never before `persist` has returned. */
   private finish(): void {
     if (this.starting) {
       this.scheduler.defer(() => this.finish());
@@ -308,7 +308,7 @@ export class SegmentedLog implements PartitionLog {
     then();
   }
 
-  /** Takes the request's state into the record; returns whether it must be durable before what follows. */
+  /** Copies the request's state into the record. Returns whether it must be durable before the next step. */
   private adoptState(): boolean {
     const state = this.persisting!.request.state;
     if (!state) return false;
@@ -395,7 +395,7 @@ export class SegmentedLog implements PartitionLog {
     this.appender.whenIdle(() => this.next(null, then));
   }
 
-  /** Commit and watermark, some time soon. */
+  /** Saves the commit offset and the durable watermark within `watermarkDelayMs`. */
   private saveLater(): void {
     if (this.cancelWatermark || this.closing || this.failure) return;
     this.cancelWatermark = this.scheduler.after(this.options.watermarkDelayMs, () => {
@@ -512,7 +512,7 @@ export class SegmentedLog implements PartitionLog {
     }
     segments.all = rewritten.segments;
     damage.replace(range, rewritten.remaining);
-    // A file can be damaged once more between its first look and its repair.
+    // A file can suffer further damage between its scan and its repair.
     for (const missing of rewritten.missing) damage.met(missing);
   }
 

@@ -145,14 +145,14 @@ export interface StateInspection {
   readonly state: StateRecord | null;
   /** Positions of copies that fail their checksum or belong elsewhere. */
   readonly badCopies: readonly number[];
-  /** A half holds two different records: a write that a crash cut short, or a stale page. The newer one counts. */
+  /** Whether a half holds two different records, from a torn write or a stale page. The newer record is valid. */
   readonly uneven: boolean;
   /** Why the state cannot be used; null when it can. */
   readonly unusable: string | null;
   readonly version: number;
 }
 
-/** Judges the 16 KiB of a state file. */
+/** Validates the 16 KiB of a state file. */
 export const inspectState = (bytes: Buffer, group: GroupId): StateInspection => {
   const copies = [0, 1, 2, 3].map((page) => decode(bytes, page * PAGE_BYTES));
   const badCopies = copies.flatMap((copy, page) => (copy === null || copy.group !== group ? [page * PAGE_BYTES] : []));
@@ -219,10 +219,9 @@ export class StateFile {
       throw otherVersion(path, inspection.version, STATE_VERSION);
     }
     const state = new StateFile(file, group, inspection.state, inspection.sequence);
-    // After a write that failed, or a process that was killed, the file may be in the page cache only: written anew, it is durable
-    // before anybody relies on it.
+    // After a failed write or a killed process, the state may be only in the page cache. Saving it again makes it durable before use.
     state.saveSync();
-    // Twice, so that both halves hold good copies again and the damaged ones cannot be taken for a lost vote later.
+    // A second save restores both halves, so that the damaged copies cannot be mistaken for a lost vote later.
     if (inspection.badCopies.length > 0 || inspection.uneven) state.saveSync();
     return { file: state, badCopies: inspection.badCopies };
   }

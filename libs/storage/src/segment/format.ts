@@ -62,16 +62,16 @@ import type { SegmentEnd } from './segment-end.js';
  *      …  u32  crc              CRC-32 of all before
  *      …  u32  length again, so that it is found from the end of the file
  *
- * What each field is for: `position`, `segment` and `group` unmask a misdirected write (a good frame at the wrong place); `incarnation`
- * and `previous` unmask stale bytes (a good frame that was here once); `writeStart` tells a torn write from damage (see torn-write.ts): a
- * frame written by a later write proves that everything before its writeStart had been durable, so a bad frame there is damage.
+ * `position`, `segment` and `group` reveal a misdirected write (a good frame at the wrong place). `incarnation` and `previous` reveal stale
+ * bytes (a good frame that was here once). `writeStart` distinguishes a torn write from damage (see torn-write.ts): a frame proves that
+ * everything before its writeStart had been durable, so a bad frame there is damage.
  */
 export const SEGMENT_HEADER_BYTES = 64;
 export const FRAME_HEADER_BYTES = 44;
 export const SEGMENT_VERSION = 1;
 /** A segment's positions are 32-bit numbers. */
 export const SEGMENT_BYTES_MAX = 0xffff_ffff;
-/** A disk writes so many bytes whole or not at all. */
+/** The unit that a disk writes atomically. */
 export const SECTOR_BYTES = 512;
 
 const HEADER_MAGIC = 0x47534c54;
@@ -116,7 +116,7 @@ export const encodeSegmentHeader = (header: Omit<SegmentHeader, 'version' | 'crc
   return bytes;
 };
 
-/** null when the bytes are not a header that can be trusted. The version is not judged here. */
+/** Returns null unless the bytes are an intact header. The version is not checked here. */
 export const decodeSegmentHeader = (bytes: Uint8Array): SegmentHeader | null => {
   if (bytes.length < SEGMENT_HEADER_BYTES || readU32(bytes, 0) !== HEADER_MAGIC) return null;
   const crc = readU32(bytes, 60);
@@ -166,7 +166,7 @@ export const framePrevious = (bytes: Uint8Array, at: number): number => readU32(
 export const frameBatchHeaderCrc = (bytes: Uint8Array, at: number): number => readU32(bytes, at + 36);
 export const frameCrc = (bytes: Uint8Array, at: number): number => readU32(bytes, at + 40);
 
-/** Whether a frame's 44 bytes are what some log once wrote, here or elsewhere. */
+/** Whether a frame's 44 bytes have a valid magic and checksum, wherever they were meant to be written. */
 export const frameIsWhole = (bytes: Uint8Array, at: number): boolean =>
   bytes.length - at >= FRAME_HEADER_BYTES &&
   readU32(bytes, at) === FRAME_MAGIC &&
@@ -244,8 +244,8 @@ export const footerBelongs = (footer: SegmentFooter, identity: SegmentIdentity, 
   footer.incarnation === identity.incarnation;
 
 /**
- * CRC-32 (the one of zlib) of a few dozen bytes. A call into zlib costs 0.3 µs whatever the length; below some 100 bytes a table in JavaScript
- * is done sooner, and frames are checked one by one by the hundred thousand when a segment is scanned.
+ * CRC-32 (the one of zlib) of a few dozen bytes. A call into zlib costs 0.3 µs whatever the length; below some 100 bytes a table in
+ * JavaScript is done sooner, and frames are checked one by one by the hundred thousand when a segment is scanned.
  */
 const CRC_TABLE = new Int32Array(256).map((_, byte) => {
   let crc = byte;

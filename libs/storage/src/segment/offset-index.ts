@@ -4,9 +4,9 @@ import type { FileSystem } from '../disk/file-system.js';
 import type { SegmentIdentity } from './format.js';
 
 /**
- * Sparse index of a segment: one entry about every `intervalBytes` of frames. Kept in memory for the segment being written, saved when it is
- * sealed as two caches beside it, rebuilt from the segment when missing or bad, never trusted: a frame found through it is
- * checked like any other.
+ * Sparse index of a segment: one entry about every `intervalBytes` of frames. Kept in memory for the segment being written, saved when it
+ * is sealed as two caches beside it, rebuilt from the segment when missing or bad, never trusted: a frame found through it is checked like
+ * any other.
  *
  *     file = u32 magic ("TLIX" `.index`, "TLTX" `.timeindex`) · u32 version (1) · u32 group · u32 incarnation · u64 segment
  *            u32 footerPosition · u32 count · count × entry · u32 crc of all before
@@ -62,7 +62,7 @@ export class OffsetIndex {
     return this.offsets.length;
   }
 
-  /** Told of every frame in order; keeps one in a while, and the first after damage, so that no search has to cross it. */
+  /** Takes every frame in order. It indexes one per interval, and the first after damage, so that no search has to cross the damage. */
   add(offset: Offset, place: { readonly position: number; readonly end: number }, logTime: LogTime): void {
     const { position } = place;
     const count = this.positions.length;
@@ -93,7 +93,7 @@ export class OffsetIndex {
     this.times.length = keep;
   }
 
-  /** Not synced: it is a cache. Errors are the caller's to ignore. */
+  /** Saves the index without a sync, since it is a cache. The caller may ignore errors. */
   saveSync(fs: FileSystem, segmentPath: string, place: IndexedPlace): void {
     const count = this.offsets.length;
     const index = seal(INDEX_MAGIC, place, count, 8);

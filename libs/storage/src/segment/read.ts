@@ -11,12 +11,12 @@ export interface SegmentReadRequest {
   readonly bytesMax: number;
 }
 
-/** `bad`: a frame or batch there does not check out. */
+/** The batches, or why the frame or batch at `position` failed validation. */
 export type SegmentReadResult = { readonly batches: Buffer } | { readonly bad: string; readonly position: number };
 
 /**
- * Reads whole batches of one segment from the disk, checks every frame and batch it hands out, and closes up the gaps the frames leave, in place.
- * The first batch is not moved, so a read of one batch copies nothing.
+ * Reads whole batches of one segment from the disk, checks every frame and batch it hands out, and closes up the gaps the frames leave, in
+ * place. The first batch is not moved, so a read of one batch copies nothing.
  */
 export const readSegment = (
   file: DiskFile,

@@ -107,12 +107,12 @@ export interface ScannedFrame {
   readonly batchAt: number;
 }
 
-/** `dataEnd` is where the scan was told to stop, or behind the last good frame. `chain` is −1 when no frame and no header is good. */
+/** `dataEnd` is the end of the last good frame, or where `stopAfter` ended the scan. `chain` is −1 without a good frame or header. */
 export interface SegmentScan extends SegmentEnd {
   readonly header: SegmentHeader | null;
   readonly incarnation: number;
   readonly gaps: readonly SegmentGap[];
-  /** Everything before this position was durable once: a frame written later says so (even one whose batch is bad). */
+  /** Everything before this position was once durable, as the writeStart of a later frame proves (even if its batch is bad). */
   readonly durableBefore: number;
   readonly footer: SegmentFooter | null;
 }
@@ -123,14 +123,14 @@ export interface ScanOptions {
   /** The header that follows from the neighbour, for a file whose own header is damaged. */
   readonly expectedHeader?: SegmentHeader | null;
   readonly previousTerm?: Term;
-  /** Frames after this offset are not looked at, since a cut was begun. */
+  /** The scan ends after this offset, because a truncation was begun there. */
   readonly stopAfter?: Offset | null;
   readonly visit?: (frame: ScannedFrame) => void;
 }
 
 /**
  * Reads a whole segment and checks everything in it: header, every frame and its place in the chain, every batch's header and payload, the
- * footer. Where something is wrong it looks for the next frame that is good and belongs here, and goes on from there.
+ * footer. After damage it continues at the next intact frame that belongs here.
  */
 export const scanSegment = (file: DiskFile, options: ScanOptions): SegmentScan => {
   const { group, base } = options;
@@ -165,7 +165,7 @@ export const scanSegment = (file: DiskFile, options: ScanOptions): SegmentScan =
     let at = window.at(position, FRAME_HEADER_BYTES);
     const whole = at >= 0 && frameIsWhole(window.bytes, at);
     if (whole) witness(window.bytes, at, evidence, position);
-    /** Batches are missing before a good one: in a segment written anew around damage that is still to be repaired. */
+    /** Whether batches are missing before a good one, as in a segment that was rewritten around unrepaired damage. */
     let isHole = false;
     let problem =
       at < 0
@@ -224,7 +224,7 @@ export const scanSegment = (file: DiskFile, options: ScanOptions): SegmentScan =
   return { ...end, header, incarnation: evidence.incarnation, gaps, durableBefore: evidence.durableBefore, footer };
 };
 
-/** Says what is wrong with the frame's 44 bytes; null: nothing is. `chain` −1: not known. */
+/** Describes what is wrong with the frame's 44 bytes, or returns null. A `chain` of −1 is not checked. */
 export const frameProblem = (
   bytes: Buffer,
   at: number,
@@ -258,7 +258,7 @@ const framePlaceProblem = (
   return null;
 };
 
-/** Says what is wrong with the batch behind a good frame; null: nothing is. */
+/** Describes what is wrong with the batch of a good frame, or returns null. */
 export const batchProblem = (bytes: Buffer, at: number, length: number): string | null => {
   const batchAt = at + FRAME_HEADER_BYTES;
   if (batchLength(bytes, batchAt) !== length) return 'the batch has another length than its frame says';
@@ -304,14 +304,14 @@ interface NextGood {
   readonly footer: SegmentFooter | null;
 }
 
-/** Facts that the frames themselves tell, also those whose batch is bad. */
+/** Facts gathered from intact frames, including those whose batch is bad. */
 interface Evidence extends SegmentIdentity {
-  /** 0 until known: the header is damaged, and the first frame that says it belongs here tells. */
+  /** With a damaged header, 0 until the first frame that belongs here supplies it. */
   incarnation: number;
   durableBefore: number;
 }
 
-/** Takes note of a whole frame that belongs at `position`; returns whether it does. */
+/** Adds an intact frame to the evidence if it belongs at `position`, and returns whether it does. */
 const witness = (bytes: Buffer, at: number, evidence: Evidence, position: number): boolean => {
   if (evidence.incarnation === 0) {
     const incarnation = frameIncarnation(bytes, at);
@@ -322,7 +322,7 @@ const witness = (bytes: Buffer, at: number, evidence: Evidence, position: number
   return true;
 };
 
-/** The next frame that says of itself that it belongs here, or the footer. Its batch's payload is judged when the scan gets there. */
+/** Finds the next intact frame that belongs here, or the footer. The scan checks the batch's payload when it gets there. */
 const nextGood = (window: ScanWindow, evidence: Evidence, from: number, after: Offset): NextGood | null => {
   const enough = FRAME_HEADER_BYTES + BATCH_HEADER_BYTES;
   for (let position = from; position + FRAME_HEADER_BYTES <= window.size;) {
@@ -365,18 +365,18 @@ const MAGIC_PREFIX = FRAME_MAGIC_BYTES.subarray(0, 2);
 
 /** Frame and batch header. */
 const HEADERS_BYTES = FRAME_HEADER_BYTES + BATCH_HEADER_BYTES;
-/** Read-ahead when batches are small and many share a read … */
+/** Bytes of read-ahead when batches are small and many share a read. */
 const WINDOW_SMALL_BATCHES = 256 * 1024;
-/** … and when they are large and only their headers are wanted. */
+/** Bytes of read-ahead when batches are large and only their headers are needed. */
 const WINDOW_LARGE_BATCHES = 4096;
 const LARGE_BATCH_BYTES = 32 * 1024;
 
-/** Told of each frame; returns false to stop. `at` is where the frame begins in `bytes`; a control batch is there as a whole. */
+/** Called for each frame; returns false to stop. The frame begins at `at` in `bytes`, which hold the whole of a control batch. */
 export type FrameVisitor = (bytes: Buffer, at: number, position: number) => boolean;
 
 /**
  * Goes from frame to frame by their headers, without reading the payload of large batches. Checks the headers, not the payloads.
- * Returns the position where it stopped: `end`, the frame that the visitor refused, or one that is bad.
+ * Returns the position where it stopped: `range.to`, a frame that the visitor refused, or a bad frame.
  */
 export const walkFrames = (
   file: DiskFile,

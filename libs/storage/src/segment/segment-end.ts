@@ -1,7 +1,7 @@
 import type { LogTime, Offset, Term, TermStart } from '#kernel';
 import { batchFirstOffset, batchLastOffset, batchLogTime, batchTerm } from '#wire';
 
-/** What the frames of a segment add up to: what its footer says, a scan finds and an append goes on from. */
+/** The summary of a segment's frames. The footer stores it, a scan computes it, and an append continues from it. */
 export interface SegmentEnd {
   /** End of the last frame. */
   dataEnd: number;
@@ -16,7 +16,7 @@ export interface SegmentEnd {
   termStarts: TermStart[];
 }
 
-/** Takes in the batch at `at`, whose frame follows the last one, ends at `frameEnd` and has this crc. */
+/** Advances the summary over the batch at `at`, whose frame follows the last one. */
 export const passBatch = (
   end: SegmentEnd,
   bytes: Uint8Array,

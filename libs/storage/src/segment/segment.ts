@@ -23,7 +23,7 @@ import {
 } from './format.js';
 import { passBatch, type SegmentEnd } from './segment-end.js';
 
-/** Positions a sequential reader goes on from, remembered per segment. */
+/** Resume positions of sequential readers that are remembered per segment. */
 const CURSORS_MAX = 32;
 
 /** A segment file as it is known in memory. */
@@ -64,7 +64,7 @@ export class Segment implements SegmentIdentity, SegmentEnd {
     this.lastLogTime = header.previousLogTime;
   }
 
-  /** A new file, whole under its name when this returns. Its handle is open for synced writing. */
+  /** Creates a segment file atomically, and opens it for synced writing. */
   static createSync(
     fs: FileSystem,
     directory: string,
@@ -80,14 +80,13 @@ export class Segment implements SegmentIdentity, SegmentEnd {
     return segment;
   }
 
-  /** Goes on from there. */
   goOnFrom(end: SegmentEnd): void {
     const { dataEnd, chain, batches, lastOffset, lastTerm, firstLogTime, lastLogTime, termStarts } = end;
     const own = { dataEnd, chain, batches, lastOffset, lastTerm, firstLogTime, lastLogTime };
     Object.assign(this, own, { termStarts: [...termStarts] });
   }
 
-  /** Puts batches behind the last one. Returns what is to be written there: a frame header before each batch. */
+  /** Adds batches after the last one. Returns the buffers to write there: a frame header before each batch. */
   append(batches: readonly Uint8Array[]): Uint8Array[] {
     const { group, base, incarnation, dataEnd: writeStart } = this;
     const place = { group, base, incarnation, position: writeStart, writeStart, previous: this.chain };
@@ -104,7 +103,7 @@ export class Segment implements SegmentIdentity, SegmentEnd {
     return buffers;
   }
 
-  /** The batch was put behind the last one; its frame has this crc. */
+  /** Records a batch that was added after the last one, and the crc of its frame. */
   appended(batch: Uint8Array, crc: number): void {
     const end = this.dataEnd + FRAME_HEADER_BYTES + batch.length;
     this.index?.add(batchFirstOffset(batch), { position: this.dataEnd, end }, batchLogTime(batch));
@@ -134,7 +133,7 @@ export class Segment implements SegmentIdentity, SegmentEnd {
     this.cursors.clear();
   }
 
-  /* ---- the handle: opened when needed, closed when nobody reads ---- */
+  /* ---- the file handle, opened on demand ---- */
 
   get isOpen(): boolean {
     return this.file !== null;
@@ -160,7 +159,7 @@ export class Segment implements SegmentIdentity, SegmentEnd {
     if (this.retired && this.readers === 0) this.closeSync();
   }
 
-  /** The file goes away or is replaced: closes when the last reader is done. */
+  /** Closes the handle once its last reader is done, because the file is being removed or replaced. */
   retire(): void {
     this.retired = true;
     if (this.readers === 0) this.closeSync();

@@ -11,8 +11,8 @@ import {
 import { isZero, type SegmentGap, type SegmentScan } from './scan.js';
 
 /**
- * Torn or damaged? A crash may leave of the one write that was in flight any sectors new and any old, and old means zero, for every place
- * is written once after it was filled with zeros or cut. So the first bad place of the last segment is a torn write only if
+ * Distinguishes a torn write from damage. A crash may leave each sector of the write in flight new or old. Old means zero, since every
+ * position is written once after it was zeroed or truncated. So the first bad place of the last segment is a torn write only if
  *
  *   1. nothing up to the durable watermark is missing,
  *   2. no frame found anywhere after it was written by a later write (such a frame's writeStart lies beyond it),
@@ -34,7 +34,7 @@ export const isTornWrite = (
 
 type SegmentIdentityGroup = Parameters<typeof frameBelongs>[2]['group'];
 
-/** How many bytes the thing that was being written at `position` has, as far as it still says. */
+/** The length of the frame or footer that was being written at `position`, as far as its first bytes still show. */
 const badLength = (
   file: DiskFile,
   scan: SegmentScan,
@@ -50,7 +50,7 @@ const badLength = (
   return isFooter ? Math.max(FRAME_HEADER_BYTES, Math.min(head.readUInt32LE(4), 64 * 1024)) : FRAME_HEADER_BYTES;
 };
 
-/** Whether some sector that [position, position + length) touches is zero from `position` on; what lies beyond the file's end is. */
+/** Whether a sector that [position, position + length) touches is zero from `position` on. Bytes beyond the file's end count as zero. */
 const hasZeroSector = (file: DiskFile, position: number, length: number): boolean => {
   const firstSector = position - (position % SECTOR_BYTES);
   const end = Math.ceil((position + length) / SECTOR_BYTES) * SECTOR_BYTES;

@@ -12,17 +12,17 @@ const PREALLOCATED_WRITE_BYTES_MAX = 256 * 1024;
 
 export interface PreallocationOptions {
   readonly segmentBytes: number;
-  /** First step of a segment; steps double with what is written … */
+  /** Bytes of a segment's first step. Later steps grow with the data written. */
   readonly preallocateFirstBytes: number;
-  /** … up to this. */
+  /** Bytes of the largest step. */
   readonly preallocateBytes: number;
 }
 
 /**
  * Writes the last segment. Writing into blocks that are allocated and zero costs one disk write; growing a file costs a journal commit more
- * (measured: 0.17 ms against 0.33 ms). So zeros are laid out ahead, through a handle of their own, while data goes on being written
- * below them; data never enters a range that is being zeroed. Both go past the page cache where they can (block-appender.ts). A writer that catches
- * up, or writes a lot at a time, grows the file itself. A full disk stops the zeros, not the data.
+ * (measured: 0.17 ms against 0.33 ms). So a separate handle preallocates zeros ahead while data is written below them; data never enters a
+ * range that is being zeroed. Both bypass the page cache where possible (block-appender.ts). A write that overtakes the zeros, or is large,
+ * grows the file itself. A full disk stops the preallocation, not the data.
  */
 export class SegmentWriter {
   private readonly file: DiskFile;
@@ -34,7 +34,7 @@ export class SegmentWriter {
   private zeros: Buffer = ZEROS;
   private fillStopped = false;
   private closed = false;
-  /** A write or a wait for the zeros to end; at most one. */
+  /** The one operation that waits for the preallocation in flight. */
   private blocked: (() => void) | null = null;
 
   constructor(
@@ -48,7 +48,7 @@ export class SegmentWriter {
     this.filledTo = this.wholeBlocks(Math.max(this.file.sizeSync(), segment.dataEnd));
   }
 
-  /** Durable at `position` when done. */
+  /** Writes the buffers durably at `position`. */
   write(buffers: readonly Uint8Array[], position: number, length: number, done: DiskCallback): void {
     const end = position + length;
     if (this.fillingFrom >= 0 && end > this.fillingFrom) {
@@ -60,7 +60,7 @@ export class SegmentWriter {
     if (length <= PREALLOCATED_WRITE_BYTES_MAX) this.fillAhead(end);
   }
 
-  /** Cuts the file at `position`, durably: what was there reads as zeros ever after. */
+  /** Truncates the file at `position`, durably: the removed bytes read as zeros from then on. */
   cut(position: number, done: DiskCallback): void {
     this.whenNotFilling(() => {
       try {
@@ -74,7 +74,7 @@ export class SegmentWriter {
     });
   }
 
-  /** Ends the segment with its footer and gives back the room behind it. */
+  /** Writes the footer and frees the preallocated space after it. */
   seal(done: DiskCallback): void {
     this.whenNotFilling(() => {
       const footer = encodeSegmentFooter(this.segment);
@@ -90,7 +90,7 @@ export class SegmentWriter {
     else this.block(then);
   }
 
-  /** Call when nothing is being filled. The data handle belongs to the segment. */
+  /** Requires that no preallocation is in flight. The data handle belongs to the segment and stays open. */
   closeSync(): void {
     this.closed = true;
     this.data.closeSync();
@@ -98,7 +98,7 @@ export class SegmentWriter {
     this.fillFile = null;
   }
 
-  /** Zeros begin and end with a block, and so behind the one that the data ends in. */
+  /** Rounds up to a block boundary. Preallocation covers whole blocks, so it starts after the block in which the data ends. */
   private wholeBlocks(position: number): number {
     return roundUp(position, this.data.blockBytes);
   }
@@ -146,7 +146,7 @@ export class SegmentWriter {
   private filled(to: number, error: Error | null): void {
     this.fillingFrom = -1;
     if (error && isRejection(error) && this.zeros !== ZEROS) {
-      // No direct writes here after all; the data will find that, too, and the zeros go the other way from then on.
+      // The file system rejects direct writes after all. Data writes will fall back to the page cache, and later zeros with them.
       this.fillFile?.closeSync();
       this.fillFile = null;
     } else if (error) {

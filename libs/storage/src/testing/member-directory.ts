@@ -2,7 +2,7 @@ import { asNodeId, type NodeId, type Rng } from '#kernel';
 import { openDataDirectory, type DataDirectory } from '../directory/data-directory.js';
 import type { FileSystem } from '../disk/file-system.js';
 
-/** The data directory of a node of a cluster that nobody had to found. */
+/** Opens a data directory that already has a membership, so that no cluster has to be founded. */
 export const openMemberDirectory = ({
   nodeId,
   firstVoters = [nodeId],

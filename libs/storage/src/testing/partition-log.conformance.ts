@@ -85,7 +85,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
         });
       }
     };
-    /** Jest takes a second to compare what this compares in no time. */
+    /** Compares with `Buffer.equals`, since Jest takes a second to compare such buffers. */
     const expectSame = (actual: Buffer, expected: Buffer): void => {
       expect(offsetsOf(actual)).toEqual(offsetsOf(expected));
       expect(actual.equals(expected)).toBe(true);

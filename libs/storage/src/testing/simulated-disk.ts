@@ -5,13 +5,14 @@ import { diskError, folderOf } from './memory-file-system.js';
 import { Inode, PAGE, ZERO_PAGE, type Write } from './simulated-inode.js';
 
 /**
- * A disk with a page cache, for simulation. Every file has two images: what programs see, and what survives a crash. A write changes the first;
- * a sync (or a write through a `synced` handle) brings the second up to date. Names have two images, too: creating, renaming and unlinking survive
- * a crash only after the folder was synced.
+ * A disk with a page cache, for simulation. Every file has two images: what programs see, and what survives a crash. A write changes the
+ * first; a sync (or a write through a `synced` handle) brings the second up to date. Names have two images, too: creating, renaming and
+ * unlinking survive a crash only after the folder was synced.
  *
- * `crash()` is a power failure: what was not synced, including writes in flight, survives by chance, sector by sector; unsynced changes of names
- * survive up to some point in their order, as a journal would have it; a truncation that was not synced may or may not have happened. All
- * handles are dead, callbacks of what was in flight never come, locks are gone. `stop()` is the end of the process alone: nothing is lost.
+ * `crash()` is a power failure: what was not synced, including writes in flight, survives by chance, sector by sector; unsynced changes of
+ * names survive up to some point in their order, as a journal would have it; a truncation that was not synced may or may not have happened.
+ * All handles are dead, callbacks of what was in flight never come, locks are gone. `stop()` is the end of the process alone: nothing is
+ * lost.
  *
  * Errors, latencies and stalls come from `faults`, at rates drawn from the rng; what corrupts bytes at rest (`flipBit`, `restoreStalePage`,
  * `misdirect`, `cutShort`, `zero`) is called by the test. Deterministic: same rng, same scheduler, same calls, same disk.
@@ -33,7 +34,7 @@ export interface DiskFaults {
   directWrites: 'done' | 'refused-at-open' | 'refused-at-write';
 }
 
-/** So little that writes go in pieces and logs wait for each other. */
+/** The buffers are so small that writes are split and logs wait for each other. */
 const STAGING = { smallBytes: 4096, small: 1, largeBytes: 8192, large: 1, zeroBytes: 8192 };
 
 export const NO_FAULTS: DiskFaults = {
@@ -49,7 +50,7 @@ export const NO_FAULTS: DiskFaults = {
   directWrites: 'done',
 };
 
-/** Thrown by what is called on a disk that is down, and at the moment it goes down. */
+/** Thrown by any operation on a disk that is down, and by the operation during which it goes down. */
 export class DiskDown extends Error {
   constructor() {
     super('the simulated machine is down');
@@ -69,7 +70,7 @@ type NameChange = { readonly folder: string; readonly apply: (names: Map<string,
 
 export class SimulatedDisk implements FileSystem {
   readonly faults: DiskFaults;
-  /** Handles that this life has open. */
+  /** Handles opened since the last start and not yet closed. */
   openFiles = 0;
   /** Operations that changed something so far. */
   operations = 0;
@@ -81,7 +82,7 @@ export class SimulatedDisk implements FileSystem {
   private changes: NameChange[] = [];
   private readonly directories = new Set<string>(['', '/']);
   private readonly locks = new Set<string>();
-  /** Handles and callbacks of an earlier life are dead. */
+  /** Rises with every crash or stop, which invalidates all earlier handles and callbacks. */
   private life = 1;
   /** Buffers lent since the last start; those from before a crash never come back. */
   private lent = new StagingMemory((bytes) => new ArrayBuffer(bytes), STAGING);
@@ -105,7 +106,7 @@ export class SimulatedDisk implements FileSystem {
   /** Power failure; the disk is down until `restart()`. */
   crash(): void {
     this.halt();
-    // A journal keeps the order of what happened to names: some first part of it survived.
+    // A journal keeps changes of names in order, so some prefix of them survives.
     const survived = randomBelow(this.rng, this.changes.length + 1);
     for (const change of this.changes.slice(0, survived)) change.apply(this.durableNames);
     this.changes = [];
@@ -113,7 +114,7 @@ export class SimulatedDisk implements FileSystem {
     for (const inode of new Set(this.names.values())) inode.crash(this.rng, this.faults.tearBytes);
   }
 
-  /** The process ends, the machine does not: what was written is there, what was in flight may be. */
+  /** Ends the process but not the machine: completed writes survive, and writes in flight may. */
   stop(): void {
     this.halt();
     for (const inode of this.names.values()) {
@@ -136,7 +137,7 @@ export class SimulatedDisk implements FileSystem {
     this.down = false;
   }
 
-  /** Everything is gone: a new disk. */
+  /** Replaces the disk with an empty one. */
   replace(): void {
     this.halt();
     this.names.clear();
@@ -145,13 +146,13 @@ export class SimulatedDisk implements FileSystem {
     for (const path of this.directories) if (path !== '' && path !== '/') this.directories.delete(path);
   }
 
-  /** Everything on it; taken while the machine is without power. */
+  /** Copies the disk's durable contents. The machine must be down. */
   snapshot(): DiskSnapshot {
     assert(this.down, 'what was not synced is not settled before a crash');
     return { names: copiesOf(this.durableNames), directories: new Set(this.directories) };
   }
 
-  /** The disk is as it was. */
+  /** Restores a snapshot. */
   putBack({ names, directories }: DiskSnapshot): void {
     this.replace();
     this.durableNames = copiesOf(names);
@@ -173,7 +174,7 @@ export class SimulatedDisk implements FileSystem {
     this.failNext.read.push(code);
   }
 
-  /** Takes back all failures that are still to come. */
+  /** Cancels the failures that `failNext…` has scheduled. */
   forgetFailures(): void {
     for (const codes of Object.values(this.failNext)) codes.length = 0;
   }
@@ -188,7 +189,7 @@ export class SimulatedDisk implements FileSystem {
     this.alter(path, position, length, (bytes) => bytes.fill(0));
   }
 
-  /** The bytes of one place turn up at another, as after a write to the wrong address. */
+  /** Copies bytes from one place to another, like a write to the wrong address. */
   misdirect(from: { path: string; position: number }, to: { path: string; position: number }, length: number): void {
     const bytes = this.inode(from.path).read(length, from.position);
     this.alter(to.path, to.position, bytes.length, (target) => target.set(bytes));
@@ -204,14 +205,14 @@ export class SimulatedDisk implements FileSystem {
     return true;
   }
 
-  /** The file loses its end. */
+  /** Truncates the file durably. */
   cutShort(path: string, length: number): void {
     const inode = this.inode(path);
     inode.truncate(length);
     inode.sync();
   }
 
-  /** The file is gone. */
+  /** Removes the file durably. */
   lose(path: string): void {
     this.inode(path);
     this.names.delete(path);
@@ -254,12 +255,12 @@ export class SimulatedDisk implements FileSystem {
     return inode.read(inode.size, 0);
   }
 
-  /** A file of the same length takes its place, on both images. */
+  /** Overwrites the file with bytes of the same length, on both images. */
   overwrite(path: string, bytes: Buffer): void {
     this.alter(path, 0, bytes.length, (target) => target.set(bytes));
   }
 
-  /** Paths of all files that end so, sorted. */
+  /** Paths of all files with this suffix, sorted. */
   files(suffix = ''): string[] {
     return [...this.names.keys()].filter((path) => path.endsWith(suffix)).sort();
   }

@@ -100,7 +100,7 @@ export class Inode {
     return copy;
   }
 
-  /** The durable image after a power failure. */
+  /** Turns the file into what a power failure would leave of it. */
   crash(rng: Rng, tearBytes: number): void {
     for (const write of this.inFlight) this.write(write);
     this.inFlight.clear();
