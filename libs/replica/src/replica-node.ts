@@ -29,8 +29,8 @@ export const ELECTION_TIMEOUT_MS = 1000;
 export const HEARTBEAT_MS = 100;
 export const TICK_MS = 50;
 /**
- * Followers hear of a commit with the next entries. When none follow they are told after this long: it is what a tail on a follower may be
- * behind, and it spares a message to, and a wake-up of, each follower for each batch.
+ * Followers learn of a commit with the next entries. If none follow, the leader announces it after this delay. The delay bounds the lag of
+ * a tail on a follower, and saves one message and one wake-up per follower and batch.
  */
 export const ANNOUNCE_AFTER_MS = 2;
 /** Groups of one node. */
@@ -44,37 +44,37 @@ export interface ReplicaNodeOptions {
   readonly network: PeerNetwork;
   /** Opens or creates the log of a group in its folder; throws what the storage throws. */
   readonly openLog: (group: GroupId, directory: string) => PartitionLog;
-  /** A log cannot be written any more. The process must end: nothing of the group may be trusted to work again. */
+  /** Called when a log cannot be written any more. The process must end, since the group's state can no longer be trusted. */
   readonly onFatal: (group: GroupId, error: Error) => void;
   /** Without it no disk is ever full. */
   readonly disk?: LogDisk;
-  /** One durable write took so long. */
+  /** Called with the duration of each durable write. */
   readonly onSync?: (group: GroupId, elapsedMs: number) => void;
-  /** A group of this node has another leader, or its leader another term. */
+  /** Called when a group of this node has a new leader, or its leader a new term. */
   readonly onLeaderChange?: () => void;
-  /** Damage of a log was found and is being repaired from the peers; or that is done. */
+  /** Called when the repair of a damaged log begins, and when it ends. */
   readonly onDamage?: (group: GroupId, state: DamageState) => void;
   readonly tickMs?: number;
   readonly electionTimeoutMs?: number;
   readonly heartbeatMs?: number;
   /**
-   * Linearizable reads are answered without asking a quorum, as long as followers stand by a promise. Assumes clocks that keep step: see
-   * `read-lease.ts` of the Raft core. Off unless said; a follower that is to lend a lease needs it, too.
+   * Whether linearizable reads are answered under a lease, without a quorum round; off by default. It assumes bounded clock drift (see
+   * `read-lease.ts` of the Raft core). Followers need the option, too, in order to grant a lease.
    */
   readonly readLease?: boolean;
   readonly limits?: Partial<ReplicaLimits>;
-  /** How fast logs are looked through for damage; without it they are not. */
+  /** The pace at which logs are scrubbed for damage. Without it they are not scrubbed. */
   readonly scrub?: ScrubPace;
 }
 
 export interface OpenGroup {
   readonly group: GroupId;
-  /** The name of this node's copy; the first copy's unless given. */
+  /** The name of this node's copy; by default that of a first copy, which is the node id. */
   readonly name?: NodeId;
   readonly directory: string;
   /** The voters of a group that has no configuration in its log yet. Every node must name the same ones. */
   readonly bootstrapVoters: readonly NodeId[];
-  /** Its log cannot be repaired, and is closed. Without it that is fatal. */
+  /** Called after a log that cannot be repaired has been closed. Without this callback, such a log is fatal. */
   readonly onLost?: (error: TidelineError) => void;
 }
 
@@ -88,7 +88,7 @@ export interface NodeCounters {
   bytesReceived: number;
   messagesSent: number;
   messagesReceived: number;
-  /** Messages of groups that this node does not have (yet), and to copies that it has no more. */
+  /** Messages for groups that this node does not have (yet), or for copies that it no longer has. */
   messagesUnknown: number;
   messagesCorrupt: number;
   framesMalformed: number;
@@ -105,22 +105,22 @@ interface DamagedCopy {
 interface Peer {
   readonly id: NodeId;
   readonly writer: PeerFrameWriter;
-  /** True while the peer is on the list of those with something to send. */
+  /** True while the peer is on the list of peers with messages to send. */
   waiting: boolean;
-  /** The heartbeat whose answer tells the round trip time; one at a time. */
+  /** The heartbeat whose response measures the round trip time; one at a time. */
   probeGroup: GroupId | null;
   probeRound: number;
   probeSentAt: number;
   rttMs: number | null;
 }
 
-/** A probe that was not answered after this long is given up. */
+/** An unanswered probe is abandoned after this time. */
 const PROBE_TIMEOUT_MS = 5000;
 
 /**
  * The Raft groups of one node. Work is done in turns: whatever happens in a turn of the event loop (frames, appends, ticks, finished
  * writes) marks its group; at the end of the turn every marked group carries out what its core has decided, and each peer gets all
- * messages of all groups in one frame. It leaves at once, before this node begins to write and to answer: the others have the longer way.
+ * messages of all groups in one frame. Frames are sent before this node writes and answers, because replication takes longest.
  */
 export class ReplicaNode {
   readonly nodeId: NodeId;
@@ -147,7 +147,7 @@ export class ReplicaNode {
   readonly memory: GroupMemory;
   readonly wallClocks: WallClocks;
   readonly fullDisks: FullDisks;
-  /** The rates at which copies that learn are filled, by the node that they are on. */
+  /** Rate limits for filling learners, per receiving node. */
   readonly moveRates: MoveRates;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
@@ -158,10 +158,10 @@ export class ReplicaNode {
   private announcing: Group[] = [];
   private cancelAnnouncing: (() => void) | null = null;
   private flushScheduled = false;
-  /** True within the end of a turn. */
+  /** True while `endTurn` runs. */
   private ending = false;
   private cancelTick: (() => void) | null = null;
-  /** null: logs are not looked through. */
+  /** Null if logs are not scrubbed. */
   readonly scrub: LogScrub | null;
   private closed = false;
   private readonly flush = (): void => this.endTurn();
@@ -183,12 +183,12 @@ export class ReplicaNode {
     this.scrub = scrub ? new LogScrub(this.groups, scheduler, scrub) : null;
   }
 
-  /** The rate at which copies that learn are filled on each other node; 0: as fast as it goes. */
+  /** The rate at which learners on each other node are filled; 0 means unlimited. */
   set moveBytesPerSecond(bytes: number) {
     this.moveRates.bytesPerSecond = bytes;
   }
 
-  /** Bytes under way to all copies that learn on the node of this one, apart from those of the metadata. */
+  /** Bytes in flight to all learners on this copy's node, except those of the metadata. */
   inflightToLearners(copy: NodeId): number {
     const node = nodeOfCopy(copy);
     let bytes = 0;
@@ -199,7 +199,7 @@ export class ReplicaNode {
     return bytes;
   }
 
-  /** Lets time pass by itself, through the scheduler. Without it somebody calls `tick`. */
+  /** Starts the tick timer and the scrub. Without this call, the owner must call `tick` itself. */
   start(): void {
     assert(this.cancelTick === null, 'a node is started once');
     const tickMs = this.options.tickMs ?? TICK_MS;
@@ -213,9 +213,8 @@ export class ReplicaNode {
   }
 
   /**
-   * Opens a group. null: its log is damaged; it takes no part in anything until it has been repaired from its peers, then it is opened and
-   * `onOpened` tells.
-   * @throws TidelineError of the storage; `storage-damaged` also when there is nobody to repair from; `bad-option` beyond GROUPS_MAX
+   * Opens a group. Returns null if its log is damaged: the group is then opened, and passed to `onOpened`, once its peers have repaired it.
+   * @throws TidelineError of the storage; `storage-damaged` also when there is no peer to repair from; `bad-option` beyond GROUPS_MAX
    */
   openGroup({ group, name = this.nodeId, directory, ...start }: OpenGroup): Group | null {
     assert(!this.closed, 'a closed node opens no group');
@@ -232,7 +231,7 @@ export class ReplicaNode {
     try {
       if (log.damaged.length === 0) return this.opened(log, start);
     } catch (error) {
-      // Older parts of the log are read only now, and only by their headers.
+      // Opening the group scans the headers of older segments, which may reveal damage that recovery has not seen.
       if (log.damaged.length === 0) throw error;
     }
     this.repair(log, start);
@@ -246,7 +245,7 @@ export class ReplicaNode {
     return group;
   }
 
-  /** Called with each group that is opened from now on, at once or after its repair. Returns a function that ends it. */
+  /** Calls the listener with each group that is opened from now on, at once or after its repair. Returns a function that unsubscribes. */
   onOpened(listener: (group: Group) => void): () => void {
     this.openedListeners.add(listener);
     return () => this.openedListeners.delete(listener);
@@ -301,7 +300,7 @@ export class ReplicaNode {
     return [...this.repairs].map(([group, { name }]) => ({ group, name }));
   }
 
-  /** Its callers end as `shutting-down`; the files stay. */
+  /** Closes a group and keeps its files. Its waiting callers fail with `shutting-down`. */
   closeGroup(group: GroupId, done: () => void): void {
     const open = this.groups.get(group);
     const damaged = this.repairs.get(group);
@@ -326,7 +325,7 @@ export class ReplicaNode {
     for (const { repair } of this.repairs.values()) repair.tick();
   }
 
-  /** A frame of a peer. The bytes are kept for as long as the entries in them are needed. */
+  /** Handles a peer's frame. Its bytes stay referenced for as long as the entries in them are needed. */
   receive(from: NodeId, payload: Buffer): void {
     if (this.closed || from === this.nodeId) return;
     const { counters } = this;
@@ -356,7 +355,7 @@ export class ReplicaNode {
     counters.framesMalformed += rest.malformed;
   }
 
-  /** The connection to a peer ended: a hint that lets its followers campaign sooner. */
+  /** Handles the end of the connection to a peer, which lets the followers of that peer campaign sooner. */
   peerLost(peer: NodeId): void {
     if (this.closed) return;
     for (const group of this.groups.values()) group.peerLost(peer);
@@ -373,7 +372,7 @@ export class ReplicaNode {
     return fullDisks.ownState === 'open' ? null : storageFull([this.nodeId], fullDisks.advice);
   }
 
-  /** Before a stop: others take over what this node leads, all at once. Done when they have, or cannot. */
+  /** Transfers all of this node's leaderships at once, before a stop. Calls back when every transfer has succeeded or failed. */
   handOver(done: () => void): void {
     let left = this.groups.size;
     if (left === 0) done();
@@ -398,7 +397,7 @@ export class ReplicaNode {
 
   /* ---- the turn ---- */
 
-  /** Gives the group its turn at the end of this one of the event loop. */
+  /** Schedules the group's work for the end of this turn of the event loop. */
   wake(group: Group): void {
     if (!group.awake) {
       group.awake = true;
@@ -407,7 +406,7 @@ export class ReplicaNode {
     this.scheduleFlush();
   }
 
-  /** Calls `announceCommit()` soon, unless followers hear of the commit offset by other messages before. */
+  /** Calls the group's `announceCommit()` soon. That sends nothing if other messages have carried the commit offset by then. */
   announceSoon(group: Group): void {
     group.announcing = true;
     this.announcing.push(group);
@@ -442,7 +441,7 @@ export class ReplicaNode {
       peer.waiting = true;
       this.sending.push(peer);
     }
-    // Messages that are sent within the end of a turn leave with it.
+    // `endTurn` itself posts the messages that are sent while it runs.
     if (!this.ending) this.scheduleFlush();
   }
 
@@ -520,7 +519,7 @@ export class ReplicaNode {
   }
 }
 
-/** Every copy there may be of the group: its first voters, and the members its checkpoints know. */
+/** All copies that the group may have: its first voters, and the members in its checkpoints. */
 const membersOf = (log: PartitionLog, bootstrapVoters: readonly NodeId[]): NodeId[] => {
   const members = new Set(bootstrapVoters);
   for (const { bytes } of log.checkpoints) {

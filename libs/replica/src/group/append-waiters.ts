@@ -1,13 +1,13 @@
 import type { Offset, TidelineError } from '#kernel';
 import type { Appended } from '#wire';
 
-/** Exactly one of the two is null. May be called before `append` returns. */
+/** Exactly one argument is null. The callback may be called before `append` returns. */
 export type AppendCallback = (error: TidelineError | null, appended: Appended | null) => void;
 
 export interface AppendWaiter {
   readonly appended: Appended;
   readonly done: AppendCallback;
-  /** Tick of the group at which a waiter whose leader lost its office gives up. */
+  /** The group's tick at which the waiter times out, once its leader has stepped down. */
   deadline: number;
 }
 
@@ -22,7 +22,7 @@ export class AppendWaiters {
     return this.waiters.length - this.head;
   }
 
-  /** Nearly always the newest; a retry of a batch in flight goes to its place before others. */
+  /** Inserts a waiter in order: nearly always at the end, but further ahead for the retry of a batch in flight. */
   add(waiter: AppendWaiter): void {
     const { waiters } = this;
     const { lastOffset } = waiter.appended;
@@ -48,7 +48,6 @@ export class AppendWaiters {
     return waiter;
   }
 
-  /** All of them; none are left. */
   takeAll(): AppendWaiter[] {
     const taken = this.waiters.slice(this.head);
     this.waiters = [];
@@ -56,7 +55,7 @@ export class AppendWaiters {
     return taken;
   }
 
-  /** All that a predicate picks. */
+  /** Removes and returns the waiters that match the predicate. */
   take(picked: (waiter: AppendWaiter) => boolean): AppendWaiter[] {
     const all = this.takeAll();
     const taken: AppendWaiter[] = [];

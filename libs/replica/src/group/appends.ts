@@ -13,18 +13,18 @@ import { AppendWaiters, type AppendCallback, type AppendWaiter } from './append-
 import { leadershipLost, notLeader, overloaded, storageFull } from './group-errors.js';
 import type { Group } from './group.js';
 
-/** A former leader waits so long to see what became of its entries while nobody else is elected, in election timeouts. */
+/** Election timeouts for which a former leader waits to learn whether its entries were committed. */
 const LOST_TERM_TIMEOUTS = 2;
 
 export interface AppendOptions {
-  /** Somebody on another node waits until the records can be read there: followers hear of the commit at once. */
+  /** Whether followers get the new commit offset at once, because a caller waits to read the records on another node. */
   readonly notifyFollowers?: boolean;
 }
 
 /** Appends to a group, from the check of a batch to its answer. */
 export class Appends {
   private readonly waiters = new AppendWaiters();
-  /** This leader lost its term: they wait to see what becomes of their entries. */
+  /** Appends whose leader has lost its term. They wait to learn whether their entries are committed or replaced. */
   private readonly appendsOfLostTerm = new AppendWaiters();
   private announcementDue = false;
 
@@ -35,7 +35,8 @@ export class Appends {
   }
 
   /**
-   * Appends one encoded batch, or those of a transaction (whole-transactions.ts). The bytes belong to the log from now on: offset, term and log time are written into them.
+   * Appends one encoded batch, or the batches of a transaction (whole-transactions.ts). The log takes over the bytes, and writes offset,
+   * term and log time into them.
    * Errors: `malformed-batch`, `unsupported-version`, `request-too-large`, `bad-request`, `not-leader` (details.leader), `overloaded`,
    * `storage-full`, `shutting-down`, the session errors, `leadership-lost` (outcome `rejected` when the entry was seen to be replaced).
    */
@@ -49,7 +50,7 @@ export class Appends {
     else this.propose(batches, notifyFollowers === true ? this.announcingAfter(done) : done);
   }
 
-  /** Opens a session; its id is the offset it is called with. */
+  /** Opens a session. Its id is the offset that the callback receives. */
   openSession(done: AppendCallback): void {
     const error = this.rejection();
     if (error !== null) this.reject(error, done);
@@ -63,7 +64,7 @@ export class Appends {
     };
   }
 
-  /** Whether somebody was answered since the last call who waits on another node. */
+  /** Whether an append with `notifyFollowers` has succeeded since the last call. */
   takeAnnouncementDue(): boolean {
     const isDue = this.announcementDue;
     this.announcementDue = false;
@@ -87,7 +88,7 @@ export class Appends {
     return null;
   }
 
-  /** Why no proposal is taken at all right now. */
+  /** The error with which every proposal is rejected at present, or null. */
   private rejection(): TidelineError | null {
     const { failure, core, id, host } = this.group;
     if (failure !== null) return failure;
@@ -99,14 +100,14 @@ export class Appends {
     return this.pending >= host.limits.pendingAppendsMax ? overloaded() : null;
   }
 
-  /** `storage-full` when the disks of a majority are, also for group 0, which is written nevertheless: what needs room is not to be begun. */
+  /** `storage-full` if a majority's disks are full. Group 0 is still written then, but callers must not begin work that needs space. */
   storageFull(): TidelineError | null {
     const { host, configuration } = this.group;
     const full = host.fullDisks.among(configuration.voters);
     return this.canCommitWithout(full) ? null : storageFull(full, host.fullDisks.advice);
   }
 
-  /** Voters for whose full disks nothing is proposed: too many, or this one's. Group 0 is written on full disks, too. */
+  /** The voters with full disks, if they block proposals: they are too many, or include this copy. Group 0 is never blocked. */
   fullVoters(): readonly NodeId[] {
     const { id, name, host, configuration } = this.group;
     if (id === META_GROUP) return [];
@@ -177,7 +178,7 @@ export class Appends {
     for (let next = lost.takeUpTo(commit); next !== null; next = lost.takeUpTo(commit)) this.answerOfLostTerm(next);
   }
 
-  /** The log is committed beyond the entry's place: it stands there, or another does. */
+  /** Answers once the log is committed past the entry's offset: the term there shows whether the entry survived or was replaced. */
   private answerOfLostTerm(waiter: AppendWaiter): void {
     const term = this.group.core.termAt(waiter.appended.lastOffset);
     if (term === waiter.appended.term) this.answer(waiter);

@@ -29,7 +29,7 @@ const batchAt = (offset: number): Buffer => {
   return batch;
 };
 
-/** A group whose log has so many batches, all committed, and whose checkpoints are on disk when the test says so. */
+/** A group whose log has this many committed batches, and whose checkpoints become durable when the test says so. */
 const start = (lastOffset: number, limits: Partial<ReplicaLimits> = {}) => {
   const disk = { hasFailed: false };
   const saves: ((error?: Error) => void)[] = [];
@@ -139,7 +139,7 @@ test('no more of the log is let go than a snapshot can hold the idempotency keys
   checkpoints.saveWhenDue();
   saves[0]();
   expect([trims, checkpoints.base.offset]).toEqual([[11], 10]);
-  // Those that are forgotten by now need not go with it.
+  // Keys that have expired by now need not be part of the base.
   const later = start(40, { snapshotKeysMax: 8, sessions: { ...SESSION_LIMITS, idempotencyKeyMsMax: 10 } });
   later.trim(31);
   for (const save of [0, 1, 2]) {

@@ -25,8 +25,8 @@ export const RETRY_TICKS = 100;
  *         │ what a follower gets     │ where opening    │
  *         │ that is behind           │ begins to scan   │
  *
- * A checkpoint carries the state at the base along. To trim a segment, the base moves to its end (by folding the segment), and is made durable with a
- * checkpoint; then the log lets go of the segment, and the next one has its turn.
+ * A checkpoint also carries the state at the base. To trim a segment, the base is advanced to the segment's end (by folding its batches)
+ * and made durable with a checkpoint. Then the log removes the segment, and the next one follows.
  */
 export class Checkpoints {
   private nextBase: NextBase | null = null;
@@ -35,7 +35,7 @@ export class Checkpoints {
   /** Why the last checkpoint could not be saved; null when it was. */
   saveError: Error | null = null;
   private moving = false;
-  /** Log appended since the last checkpoint was taken. */
+  /** Bytes appended to the log since the last checkpoint. */
   private bytesSince = 0;
   /** Size of the last checkpoint taken. */
   private bytesLast = 0;
@@ -49,7 +49,7 @@ export class Checkpoints {
     return this.current;
   }
 
-  /** The voters a group began with are an option of the process; from the first start on they are part of its data. */
+  /** Saves a first checkpoint, so that the first voters, which come from an option of the process, become part of the group's data. */
   rememberFirstVoters(): void {
     const { log } = this.group;
     if (log.checkpoints.length === 0 && log.lastOffset === 0) this.saveWith({ base: this.current, ended: ignore });
@@ -65,7 +65,7 @@ export class Checkpoints {
     this.bytesSince += bytes;
   }
 
-  /** A snapshot of this state has taken the place of the log up to there. */
+  /** Moves the base to the state of a snapshot that has replaced the log up to there. */
   replaced(state: LogState): void {
     this.current = baseOf(state);
     this.bytesSince = 0;
@@ -78,11 +78,11 @@ export class Checkpoints {
 
   saveWhenDue(): void {
     const { group, nextBase } = this;
-    // With a million idempotency keys a checkpoint is larger than the log it saves reading.
+    // With a million idempotency keys a checkpoint is larger than `checkpointBytes`, so its size stretches the interval.
     const due = Math.max(group.host.limits.checkpointBytes, this.bytesLast);
     if (this.saving || this.ticksToRetry > 0 || (nextBase === null && this.bytesSince < due)) return;
     const { state } = group;
-    // A snapshot is being installed: the state is that of the snapshot, which is not on disk yet, or still comes before it.
+    // While a snapshot is being installed, the state is either the snapshot's, which is not durable yet, or older than the base.
     if (state.lastOffset > group.readableOffset || state.lastOffset < this.current.offset) return;
     const bytes = encodeCheckpoint(state.encode(), (nextBase?.base ?? this.current).bytes);
     this.nextBase = null;
@@ -103,15 +103,13 @@ export class Checkpoints {
     });
   }
 
-  /**
-   * Where the log has to begin so that it keeps records that are younger than `ageMs`, as far as they are within the newest `bytes`; null: no limit.
-   */
+  /** The first offset that retention keeps: records younger than `ageMs` and within the newest `bytes`. A null limit does not apply. */
   retainedFrom({ ageMs, bytes }: { readonly ageMs: number | null; readonly bytes: number | null }): Offset {
     const { log, currentLogTime: now } = this.group;
     return log.retainedFrom({ since: ageMs === null ? null : asLogTime(Math.max(0, now - ageMs)), bytes });
   }
 
-  /** Ends the newest segment when its first batch is that old: it can be trimmed then, whatever comes after. False: it is not. */
+  /** Seals the newest segment if its first batch is at least `ageMs` old, so that it can be trimmed. Returns whether it is that old. */
   closeSegmentAfter(ageMs: number): boolean {
     const { log, failure, currentLogTime } = this.group;
     const since = log.lastSegmentSince;
@@ -121,8 +119,8 @@ export class Checkpoints {
   }
 
   /**
-   * Lets go of batches below `offset`, by whole segments, as far as they are committed. What followers need in their place is made durable
-   * first. Done when the log has been trimmed, or at once when there is nothing to trim or a trim is under way.
+   * Removes committed batches below `offset`, by whole segments. The state that followers need in their place is made durable first. Calls
+   * back when the log has been trimmed, or at once if there is nothing to trim or a trim is in progress.
    */
   trimBefore(offset: Offset, done: (error: TidelineError | null) => void): void {
     const { group } = this;
@@ -135,11 +133,11 @@ export class Checkpoints {
     const letGo = (): void => {
       group.log.trimBefore(asOffset(this.current.offset + 1));
       this.tellTrimmed();
-      // A log whose disk has just failed lets nothing go.
+      // A log whose disk has just failed trims nothing.
       if (group.log.oldestSegmentEnd === to) done(group.failure);
       else this.trimBefore(offset, done);
     };
-    // The process ended before the log could let go.
+    // The base is far enough already: an earlier process saved it and ended before the segment was removed.
     if (to <= base.offset) {
       letGo();
       return;
@@ -147,7 +145,7 @@ export class Checkpoints {
     this.moving = true;
     const { limits } = group.host;
     advanceBase(group.log, base, { to, now: group.state.logTime, limits }, (error, advanced) => {
-      // Closed, failed, unreadable, replaced by a snapshot meanwhile, or held by idempotency keys.
+      // The group has stopped, the log is unreadable, a snapshot has replaced the base, or idempotency keys hold the base back.
       if (error !== null || group.failure !== null || this.current !== base || advanced.offset === base.offset) {
         this.moving = false;
         done(group.failure ?? (error === null || error instanceof TidelineError ? error : unreadable(error)));
@@ -168,7 +166,7 @@ export class Checkpoints {
     });
   }
 
-  /** Records that are damaged here have been trimmed elsewhere: they are let go here, too, once they are committed here. */
+  /** Trims the log to a peer's snapshot, once its offset is committed here. The peer has trimmed the records that are damaged here. */
   adopt(snapshot: RepairSnapshot): void {
     const { group } = this;
     const { offset, term, state } = snapshot;

@@ -45,7 +45,7 @@ describe('followers hear of a commit', () => {
     const { cluster, leader, followers } = idleCluster();
     const posted = cluster.network.framesPosted;
     cluster.finish(cluster.append(leader, textBatch('one'), { notifyFollowers: true }));
-    // Entries to both, an answer or two, and the word to both, which left in the turn of the commit.
+    // The frames: entries to both followers, one or two responses, and the announcement to both, sent in the turn of the commit.
     expect(cluster.network.framesPosted - posted).toBeGreaterThanOrEqual(5);
     cluster.time.runUntil(() => behind(followers, leader) === 0);
   });

@@ -9,16 +9,16 @@ export interface LogDisk {
   readonly advice: string;
 }
 
-/** `closed`: it has taken `fullDiskBytesMax` since it became full, and takes no more. */
+/** `closed`: the disk has accepted `fullDiskBytesMax` since it became full, and accepts no more. */
 export type DiskState = 'open' | 'full' | 'closed';
 
 /**
- * Which nodes have no room for entries: this node knows of itself, and the others say so in every frame. A leader rejects writes while its own disk or those of
- * a majority are full. Group 0 is written nevertheless.
+ * Tracks which nodes have no room for entries. Every frame reports the state of its sender's disk. A leader rejects writes while its own
+ * disk or those of a majority are full. Group 0 is written nevertheless.
  */
 export class FullDisks {
   private readonly peers = new Map<NodeId, DiskState>();
-  /** Taken since this node's disk became full. */
+  /** Bytes of entries accepted since this node's disk became full. */
   private entryBytes = 0;
   private closed = false;
 

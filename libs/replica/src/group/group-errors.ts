@@ -3,7 +3,7 @@ import type { ChangeResult } from '#raft';
 
 /** The errors that a group rejects calls with. */
 
-/** Its details name nodes, not copies. */
+/** The error's details name the leader's node, not its copy. */
 export const notLeader = (group: GroupId, leader: NodeId): TidelineError =>
   new TidelineError('not-leader', `this node does not lead group ${group}`, {
     details: { leader: nodeOfCopy(leader) },

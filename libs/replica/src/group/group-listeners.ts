@@ -1,27 +1,27 @@
 import type { Offset, TidelineError } from '#kernel';
 
-/** Tells its listeners when more of a group can be read, when its leader changes and when it closes. */
+/** Notifies listeners when more of a group can be read, when its leader changes and when it closes. */
 export class GroupListeners {
   private readonly commitListeners = new Set<(readableOffset: Offset) => void>();
   private readonly closeListeners = new Set<(why: TidelineError) => void>();
   private readonly roleListeners = new Set<() => void>();
   private roleChanged = false;
-  /** The readable offset that they have heard last. */
+  /** The readable offset that the listeners received last. */
   protected announced: Offset = 0 as Offset;
 
-  /** Called with the readable offset whenever it has risen, at most once a turn. Returns a function that ends it. */
+  /** Calls the listener with the readable offset whenever it has risen, at most once a turn. Returns a function that unsubscribes. */
   onCommit(listener: (readableOffset: Offset) => void): () => void {
     this.commitListeners.add(listener);
     return () => this.commitListeners.delete(listener);
   }
 
-  /** Called once when the group closes: its node has no copy any more, or stops. Returns a function that takes the listener back. */
+  /** Calls the listener once when the group closes, because its copy is removed or its node stops. Returns a function that unsubscribes. */
   onClose(listener: (why: TidelineError) => void): () => void {
     this.closeListeners.add(listener);
     return () => this.closeListeners.delete(listener);
   }
 
-  /** Called when role, term or leader changed, at the end of the turn's work. Returns a function that ends it. */
+  /** Calls the listener at the end of a turn in which role, term or leader changed. Returns a function that unsubscribes. */
   onRoleChange(listener: () => void): () => void {
     this.roleListeners.add(listener);
     return () => this.roleListeners.delete(listener);

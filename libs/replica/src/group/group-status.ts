@@ -9,7 +9,7 @@ export interface GroupStatus {
   /** The node that leads. */
   readonly leader: NodeId;
   readonly commitOffset: Offset;
-  /** Committed and durable on this node: what it serves to readers. */
+  /** The last offset that is committed and durable on this node, and so served to readers. */
   readonly readableOffset: Offset;
   readonly durableOffset: Offset;
   readonly lastOffset: Offset;

@@ -196,7 +196,7 @@ describe('when the leader goes', () => {
     const cluster = new ReplicaCluster();
     const old = cluster.elect();
     const [survivor, other] = cluster.others(old);
-    // The entry reaches the others, their answers do not come back.
+    // The entry reaches the followers, but their responses are lost.
     cluster.network.block(survivor.id, old.id);
     cluster.network.block(other.id, old.id);
     const pending = cluster.append(old, textBatch('survives'));

@@ -48,18 +48,18 @@ import { Reads } from './reads.js';
 /** The commit offset is saved this often while nothing is written, in election timeouts. */
 const COMMIT_SAVE_TIMEOUTS = 1;
 /**
- * Offsets that the first entry of a revived group passes over, see `revive` in libs/raft. Those who lost the group may go on writing for as long: at 100,000 records a
- * second and partition for nearly three hours.
+ * Offsets that the first entry of a revived group skips (see `revive` in libs/raft). The lost voters can write that many records before
+ * their offsets collide with new ones: nearly three hours at 100,000 records a second and partition.
  */
 export const REVIVAL_OFFSETS = 1_000_000_000;
-/** A revived group begins so many terms after the last one that its copies know. */
+/** Terms that a revived group skips after the last term that its copies know. */
 export const REVIVAL_TERMS = 1000;
-/** Readies in one turn; the core has nothing new to say to itself after one or two. */
+/** The most readies in one turn. The core normally comes to rest after one or two. */
 const READIES_MAX = 16;
 const NO_BYTES = Buffer.alloc(0);
 
 /**
- * One Raft group on one node: the core, its log, and those who wait for it.
+ * One Raft group on one node: the core, its log, and the callers that wait for them.
  *
  *     appends.ts   append ──► check, session ──► core.propose ──► stamp ─┐
  *                  messages, ticks ────────────► core.step ──────────────┤ any number of times in a turn
@@ -71,19 +71,19 @@ const NO_BYTES = Buffer.alloc(0);
  *                                                    │                           └─► appends, reads, members.ts, listeners
  *                                                    └─ durable ─► core.step(persisted), messagesAfterPersist
  *
- * In this order: followers have the longest way to go, and those who are answered here may take long over it. Then `checkpoints.ts` saves what the committed
- * log adds up to, and `peer-repair.ts` looks after damage.
+ * The order matters: replication takes longest, and the callbacks of step 3 may be slow. After that, `checkpoints.ts` saves the state of
+ * the committed log, and `peer-repair.ts` repairs damage.
  *
- * All callbacks run on the event loop; those of `append` and `barrier` may run before the call returns. The parts of a group are given the group itself.
+ * All callbacks run on the event loop; those of `append` and `barrier` may run before the call returns.
  */
 export class Group extends GroupListeners {
   readonly id: GroupId;
-  /** The name of this copy; see copy-name.ts of the kernel. Raft knows copies, those who ask the group know nodes. */
+  /** The name of this copy (copy-name.ts of the kernel). Raft works with names of copies, the group's callers with node ids. */
   readonly name: NodeId;
   readonly counters = new GroupCounters();
   /** True while the group is on the node's list for the end of this turn. */
   awake = false;
-  /** True while the group is on the node's list of those that tell their followers of the commit offset soon. */
+  /** True while the group is on the node's list of groups that soon send their commit offset to their followers. */
   announcing = false;
 
   /** Why the group has stopped; null while it works. */
@@ -159,17 +159,17 @@ export class Group extends GroupListeners {
     });
     this.checkpoints.rememberFirstVoters();
     const { voters, outgoing } = this.configuration;
-    // A group of one need not wait for anybody.
+    // A sole voter need not wait for an election timeout.
     if (voters.length === 1 && outgoing.length === 0 && voters[0] === name) this.campaign();
   }
 
-  /* ---- what it is ---- */
+  /* ---- state ---- */
 
   get isLeader(): boolean {
     return this.core.role === 'leader';
   }
 
-  /** Leads, and has committed an entry of its own term: what it has applied up to the commit offset is the newest there is. */
+  /** Whether this copy leads and has committed an entry of its own term, so that its commit offset is up to date. */
   get isEstablishedLeader(): boolean {
     return this.isLeader && this.core.committedInTerm;
   }
@@ -210,8 +210,8 @@ export class Group extends GroupListeners {
   }
 
   /**
-   * Nodes create and delete copies of partitions as the metadata say. A node must know after a power failure that these records are committed, or it would
-   * create a copy again that it has deleted: so they are read only when the disk says that they are committed.
+   * Whether records become readable only once their commit offset is on disk. Nodes create and delete copies as the metadata says, so a
+   * node that forgot a commit in a power failure would recreate a copy that it had deleted.
    */
   get savesCommits(): boolean {
     return this.id === META_GROUP;
@@ -226,7 +226,7 @@ export class Group extends GroupListeners {
     return this.core.configuration;
   }
 
-  /** The members as no change of leaders can undo them. */
+  /** The newest configuration that no change of leader can undo. */
   get committedConfiguration(): Configuration {
     return this.core.committedConfiguration;
   }
@@ -241,7 +241,7 @@ export class Group extends GroupListeners {
     return asLogTime(Math.max(median, this.logClock.since(this.uncommitted.logTime)));
   }
 
-  /* ---- what others ask; each part says more ---- */
+  /* ---- requests; the part that handles each one documents it ---- */
 
   append(batch: Buffer, options: AppendOptions, done: AppendCallback): void {
     this.appends.append(batch, options, done);
@@ -332,13 +332,13 @@ export class Group extends GroupListeners {
     this.wake();
   }
 
-  /** Leases are a matter of time, and promises of the time at which they are made. */
+  /** Passes the current time to the core, which needs it for leases and promises. */
   lookAtClock(): void {
     const { leaseMs, clock } = this.host;
     if (leaseMs !== null) this.core.step({ type: 'time', monotonicMs: clock.monotonicMs() });
   }
 
-  /** The connection to a node ended. */
+  /** Handles the end of the connection to a node. */
   peerLost(node: NodeId): void {
     if (this.failure !== null) return;
     this.lookAtClock();
@@ -350,14 +350,14 @@ export class Group extends GroupListeners {
     if (this.core.hasReady()) this.wake();
   }
 
-  /** Campaigns at once, for tests and for nodes that know better. */
+  /** Campaigns at once, without waiting for the election timeout. */
   campaign(): void {
     if (this.failure !== null) return;
     this.core.step({ type: 'campaign' });
     this.wake();
   }
 
-  /** Makes this copy the only voter, in `term` or a later one: the others are lost for good. See `revive` in libs/raft for what must hold. */
+  /** Makes this copy the only voter, in `term` or later, because the other voters are lost. `revive` in libs/raft has the conditions. */
   revive(term: Term): void {
     if (this.failure !== null) return;
     this.lookAtClock();
@@ -365,18 +365,18 @@ export class Group extends GroupListeners {
     this.wake();
   }
 
-  /** Ends the waiting of all callers and closes the log. Appends under way end as `shutting-down` with outcome `unknown`. */
+  /** Fails all waiting callers and closes the log. Pending appends end as `shutting-down` with outcome `unknown`. */
   close(done: () => void): void {
     if (this.failure === null) this.stop(new TidelineError('shutting-down', 'the node is stopping'));
     this.log.close(done);
   }
 
-  /** A read met damage in the log. */
+  /** Starts a repair after a read has found damage in the log. */
   damageMet(): void {
     this.repair.damageMet();
   }
 
-  /** The log cannot be written any more. */
+  /** Stops the group because its log cannot be written any more. */
   fail(error: Error): void {
     if (this.failure !== null) return;
     this.stop(new TidelineError('internal', `the log of group ${this.id} cannot be written`, { cause: error }));
@@ -398,24 +398,24 @@ export class Group extends GroupListeners {
 
   /* ---- the end of a turn ---- */
 
-  /** Asks for a turn at the end of this one of the event loop. */
+  /** Schedules the group's work for the end of this turn of the event loop. */
   wake(): void {
     this.host.wake(this);
   }
 
-  /** Decides, and says what is to be sent. The node calls this for all groups that are awake, then `startPersisting` for all, then `finishTurn`. */
+  /** Processes the core's readies. The node calls this for all groups that are awake, then `startPersisting`, then `finishTurn`. */
   decide(): void {
     if (this.failure !== null) return;
     this.reads.beginBarrier();
     this.drain();
   }
 
-  /** Begins to write what was decided; what was to be sent is on its way by then. */
+  /** Begins to write this turn's persist units. The turn's messages have been sent by then. */
   startPersisting(): void {
     this.queue.begin();
   }
 
-  /** Answers whoever waits. */
+  /** Answers the waiting callers, and announces the commit offset if that is due. */
   finishTurn(): void {
     if (this.failure !== null) return;
     this.answerAll();
@@ -434,8 +434,8 @@ export class Group extends GroupListeners {
   }
 
   /**
-   * Called before something is proposed: the core may have entries of its own (the noop of a new term, the second half of a membership change) that come first
-   * and have to be stamped first.
+   * Drains the core before a proposal. The core may have entries of its own (the noop of a new term, the second half of a membership
+   * change), which precede the proposal and must be stamped first.
    */
   catchUpWithCore(): void {
     const { core } = this;
@@ -445,7 +445,7 @@ export class Group extends GroupListeners {
     this.wake();
   }
 
-  /** Gives a batch its place at the end of the leader's log. */
+  /** Proposes batches and stamps them with their offsets, term and log time. */
   propose(batches: readonly Buffer[], logTime: LogTime): ProposeResult {
     const proposed = this.core.proposeTogether(
       batches.map((bytes) => ({ recordCount: batchRecordCount(bytes), bytes })),
@@ -505,7 +505,7 @@ export class Group extends GroupListeners {
     const { uncommitted } = this;
     const batches: Uint8Array[] = [];
     for (const entry of entries) {
-      // Proposed in this turn, and replaced by another leader's entries before anybody saw it.
+      // Batches proposed in this turn may have been replaced by another leader's entries before a ready reported them.
       if (entry.term !== uncommitted.lastTerm) uncommitted.cutAfter(asOffset(entry.firstOffset - 1));
       if (entry.bytes.length === 0) entry.bytes = this.encodeOwn(entry);
       const { bytes } = entry;
@@ -520,7 +520,7 @@ export class Group extends GroupListeners {
     return batches;
   }
 
-  /** The noop of a new term, or a configuration. */
+  /** Encodes and stamps an entry that the core has made: the noop of a new term, or a configuration. */
   private encodeOwn({ kind, configuration, firstOffset, lastOffset, term }: Entry): Buffer {
     const { logClock } = this;
     const offsets = lastOffset - firstOffset + 1;
@@ -540,7 +540,7 @@ export class Group extends GroupListeners {
     this.counters.snapshotsInstalled++;
     const state = LogState.decode(decodeCheckpoint(snapshot.state).state, this.host.limits.sessions);
     this.checkpoints.replaced(state);
-    // Records up to the snapshot may not all have been seen here yet, even where the log behind it is kept.
+    // Where the suffix is kept, batches up to the snapshot may not have been applied yet. They stay, and are applied as usual.
     if (keepSuffix && this.uncommitted.lastOffset >= snapshot.offset) return;
     this.state = state;
     this.uncommitted.restart(state);
@@ -585,7 +585,7 @@ export class Group extends GroupListeners {
     this.appends.loseTerm();
   }
 
-  /** Answers everybody whose answer is known by now. They may call back into the group. */
+  /** Answers all callers whose result is known by now. They may call back into the group. */
   private answerAll(): void {
     const { commit } = this;
     this.appends.answerUpTo(commit);

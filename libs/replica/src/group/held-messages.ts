@@ -6,7 +6,7 @@ interface Held {
   readonly messages: readonly Message[];
 }
 
-/** Messages of a group that leave when what they promise is durable. */
+/** Holds a group's messages until the state that they promise is durable. */
 export class HeldMessages {
   private held: Held[] = [];
 
@@ -18,7 +18,7 @@ export class HeldMessages {
     else this.held.push({ persist: number, messages });
   }
 
-  /** Everything up to this number is durable. */
+  /** Sends the messages that waited for persist units up to this number. */
   release(number: number): void {
     let sent = 0;
     while (sent < this.held.length && this.held[sent].persist <= number) {

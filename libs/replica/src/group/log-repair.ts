@@ -8,26 +8,26 @@ import type { SessionLimits } from '../log-state/session-table.js';
 export interface LogRepairOptions {
   /** The name of this copy. */
   readonly name: NodeId;
-  /** Everybody who may have the group. */
+  /** All copies that may have the group's log. */
   readonly peers: readonly NodeId[];
-  /** Ticks between two questions when no answer leads to the next. */
+  /** Ticks after which a request that has brought no progress is sent to the next peer. */
   readonly askEveryTicks: number;
-  /** Set while a core works on the log: it is not cut then, and a state in place of what the peers have trimmed goes through here. */
+  /** Set while a Raft core runs on the log. The repair then never truncates the log, and passes a peer's snapshot to this function. */
   readonly adopt: ((snapshot: RepairSnapshot) => void) | null;
   readonly sessions: SessionLimits;
   readonly send: (request: RepairRequest) => void;
-  /** Nothing is damaged any more. */
+  /** Called when no damage is left. */
   readonly done: () => void;
-  /** `storage-damaged`: the log is as good as one whose end is damaged. */
+  /** Called when the repair fails. `storage-damaged` means that the log is lost, like one whose end is damaged. */
   readonly failed: (error: Error) => void;
 }
 
 /**
  * Replaces the damaged ranges of a log by committed batches of its peers, one range after the other, each peer asked in turn.
  *
- * Any replica's committed batches will do. They are fetched up to and including the first good batch behind the range; if that is of the same term in
- * both logs they agree up to there, and the range is repaired. If it is not, what follows the damage was never committed: so the end of all that counts is
- * damaged, and the copy is lost.
+ * Any replica's committed batches will do. They are fetched up to and including the first good batch after the range. If that batch has the
+ * same term in both logs, the logs agree up to there and the range is repaired. Otherwise the batches after the damage were never
+ * committed, so the damage is at the end of the valid log, and the copy is lost.
  */
 export class LogRepair {
   private gathered: Uint8Array[] = [];
@@ -61,7 +61,7 @@ export class LogRepair {
     }
     if (this.ticks++ % this.options.askEveryTicks !== 0) return;
     const { peers } = this.options;
-    // Whoever answers next begins the range anew: peers may differ in what they have.
+    // Each peer is asked from the start of the range, since peers may differ in what they have.
     this.begin();
     this.ask(peers[this.turn++ % peers.length]);
   }
@@ -91,8 +91,8 @@ export class LogRepair {
   }
 
   /**
-   * The damaged batches have been trimmed from the peer's log: its state stands for them here, too. What comes behind is kept if it follows
-   * from that state, and was never committed if it does not.
+   * Installs a peer's snapshot in place of damaged batches that the peer has trimmed. The suffix is kept if it continues the snapshot;
+   * otherwise it was never committed.
    */
   private replacePrefix(snapshot: RepairSnapshot, toOffset: Offset): void {
     const { offset, term } = snapshot;
@@ -139,20 +139,20 @@ export class LogRepair {
     this.ask(from);
   }
 
-  /** The peer's batch behind the range, against this log's. */
+  /** Compares the peer's first batch after the range with this log's. */
   private compare(theirs: Uint8Array, offset: Offset): void {
     this.writing = true;
     this.log.read({ from: offset, to: this.log.lastOffset, bytesMax: 1 }, (error, ours) => {
       if (this.ended) return;
       this.writing = false;
-      // Another damage right behind this one: then this range has nothing to be compared with but what the peers have.
+      // If the next batch here is damaged too, there is nothing to compare, and the peer's batches are trusted.
       if (error !== null) this.repair();
       else if (batchFirstOffset(ours) === offset && (batchTerm(ours) as Term) === batchTerm(theirs)) this.repair();
       else this.lose(offset);
     });
   }
 
-  /** A log may hold no entry of a later term than the hard state: a term this node was not part of, so it has no vote in it. */
+  /** The hard state, raised to the term of the new entries if that is later. This node took no part in such a term, so it has no vote. */
   private stateFor(installed: Term): DurableState {
     const { state } = this.log;
     const last = this.gathered[this.gathered.length - 1];

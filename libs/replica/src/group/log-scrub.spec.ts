@@ -46,7 +46,7 @@ describe('logs that are looked through', () => {
 
 describe('the scrub', () => {
   const batches = Buffer.alloc(10);
-  /** A log of 100 offsets, ten a read, that does as it is told at some of them. */
+  /** A log of 100 offsets, read ten at a time, with scripted results at some offsets. */
   const logOf = (at: (from: number) => TidelineError | null, start = () => 1): ScrubbedGroup & { reads: number[] } => {
     const reads: number[] = [];
     return {

@@ -1,11 +1,11 @@
 import { asGroupId, asOffset, type GroupId, type Scheduler, type TidelineError } from '#kernel';
 import type { Group } from './group.js';
 
-/** A group, as far as its log is looked through. */
+/** The part of a group that the scrub uses. */
 export type ScrubbedGroup = Pick<Group, 'logStartOffset' | 'readableOffset' | 'read'>;
 
 export interface ScrubPace {
-  /** From the start to the first round: a leader is to say first how far the logs are committed. */
+  /** Delay before the first round, in which the node learns from the leaders how far its logs are committed. */
   readonly delayMs: number;
   readonly bytesAtOnce: number;
   readonly pauseMs: number;
@@ -13,22 +13,22 @@ export interface ScrubPace {
   readonly intervalMs: number;
 }
 
-/** The pace of some 10 MiB a second at most, whatever the disk could do. */
+/** About 10 MiB a second at most, however fast the disk is. */
 export const SCRUB_PACE: ScrubPace = {
   delayMs: 5000,
   bytesAtOnce: 256 * 1024,
   pauseMs: 25,
   intervalMs: 24 * 3600 * 1000,
 };
-/** A place that cannot be read is tried again after this long: it is being repaired. */
+/** Delay before a failed read is retried, which gives the repair time. */
 const RETRY_MS = 1000;
-/** Then the rest of that group has to wait for the next round. */
+/** Retries after which the rest of a group waits for the next round. */
 const RETRIES_MAX = 60;
 
 /**
- * Reads all logs of a node from their beginning to what was committed when it came to them, one after the other and slowly: soon after the start, and
- * then again and again. Opening a log checks its last segment only, and nobody may ask for old batches for months; damage there is met by this, and
- * repaired like any other that a read meets, while the peers still have what is lost.
+ * Slowly reads each log of a node up to its readable offset, soon after the start and then periodically. Opening a log checks only its last
+ * segment, and old batches may go unread for months. The scrub finds damage there, so that it is repaired while the peers still have the
+ * data.
  */
 export class LogScrub {
   /** Rounds that have ended. */
@@ -75,13 +75,13 @@ export class LogScrub {
       }
       this.retries = 0;
       this.bytes += result!.batches.length;
-      // Nothing between here and the end: it has been cut off meanwhile.
+      // An empty result means that the rest of the range has been removed meanwhile.
       this.next = result!.nextOffset > this.next ? result!.nextOffset : asOffset(this.end + 1);
       this.after(pace.pauseMs);
     });
   };
 
-  /** Turns to the group with the next id; after the last one comes a day's rest. */
+  /** Moves on to the group with the next id, or ends the round after the last group. */
   private turn(): void {
     const before: number = this.group ?? -1;
     let id = Number.POSITIVE_INFINITY;
@@ -101,7 +101,7 @@ export class LogScrub {
   }
 
   private refused(error: TidelineError, group: ScrubbedGroup): void {
-    // Trimmed in the meantime.
+    // The log may have been trimmed in the meantime.
     if (error.code === 'offset-out-of-range' && group.logStartOffset > this.next) this.next = group.logStartOffset;
     else if (++this.retries > RETRIES_MAX) this.next = asOffset(this.end + 1);
     this.after(RETRY_MS);

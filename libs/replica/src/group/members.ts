@@ -10,7 +10,7 @@ export type MembersCallback = (error: TidelineError | null) => void;
 
 /** Members by the names of their copies. */
 export interface MembersChange {
-  /** The members before the change. It is refused if they are others by now. */
+  /** The members before the change. The change is rejected if they differ by now. */
   readonly from: ConfigurationTarget;
   readonly to: ConfigurationTarget;
 }
@@ -23,12 +23,12 @@ interface Waiting {
 /** Changes the members and the leader of a group, one change and one transfer at a time. */
 export class Members {
   private transfer: { readonly to: NodeId; readonly deadline: number; readonly done: MembersCallback } | null = null;
-  /** All for the same members, unless they come and go within a turn. */
+  /** Pending changes. All have the same target, unless the members changed twice within a turn. */
   private changes: Waiting[] = [];
 
   constructor(private readonly group: Group) {}
 
-  /** Done when the copy on the other node leads. Errors: `not-leader`, `not-a-member`, `overloaded` (another transfer is under way), `timeout`. */
+  /** Calls back when `node` leads. Errors: `not-leader`, `not-a-member`, `overloaded` (another transfer is pending), `timeout`. */
   transferLeadership(node: NodeId, done: MembersCallback): void {
     const { group } = this;
     const { core, failure, ticks, host } = group;
@@ -45,20 +45,20 @@ export class Members {
     }
   }
 
-  /** Done when another voter leads, or none can; at once if this copy does not lead. */
+  /** Calls back when another voter leads or none can, and at once if this copy does not lead. */
   handOver(done: () => void): void {
     if (this.group.isLeader) this.yieldLeadership(done);
     else done();
   }
 
-  /** A leader for whose full disk nothing can be written lets another one lead while a majority has room. */
+  /** Hands over the leadership if this node's disk is full while a majority has room. */
   handOverWhenFull(): void {
     const { appends } = this.group;
     const full = appends.fullVoters();
     if (full.length > 0 && appends.canCommitWithout(full)) this.yieldLeadership(() => undefined);
   }
 
-  /** Asks another voter with room on its disk to take over, the one that has most. */
+  /** Transfers the leadership to the active voter with the longest log among those with room on their disks. */
   private yieldLeadership(done: () => void): void {
     const { core, configuration, host } = this.group;
     const [successor] = core
@@ -73,7 +73,7 @@ export class Members {
   }
 
   /**
-   * Changes who belongs to the group. Done when the final configuration is committed. Errors: `not-leader`, `membership-change-pending`,
+   * Changes the group's members. Calls back when the final configuration is committed. Errors: `not-leader`, `membership-change-pending`,
    * `not-ready` (the leader is too new), `learner-lagging`, `bad-request`, `leadership-lost`.
    */
   proposeConfiguration(target: ConfigurationTarget, done: MembersCallback): void {
@@ -89,8 +89,8 @@ export class Members {
   }
 
   /**
-   * Like proposeConfiguration, but from members that the caller knows. Asking for what is so already, or is under way, succeeds when it is committed.
-   * Errors besides: `condition-failed` (details: the members there are).
+   * Like proposeConfiguration, but only if the present members are `from`. A change that is complete or in progress succeeds once it is
+   * committed. Further error: `condition-failed` (details: the present members).
    */
   changeMembers({ from, to }: MembersChange, done: MembersCallback): void {
     const { failure, core, configuration, id } = this.group;
@@ -109,7 +109,7 @@ export class Members {
     }
   }
 
-  /** Answers what is decided by now. */
+  /** Answers the transfer and the changes whose outcome is known. */
   answerUpTo(commit: Offset): void {
     if (this.transfer !== null) this.answerTransfer(this.transfer.to);
     for (const change of this.changes.splice(0)) this.answerChange(change, commit);
@@ -144,7 +144,7 @@ export class Members {
   }
 }
 
-/** Also while a change to them is under way. */
+/** Whether the configuration has these members, or is the joint configuration that leads to them. */
 const hasMembers = (configuration: Configuration, { voters, learners }: ConfigurationTarget): boolean =>
   sameMembers(configuration.voters, voters) && sameMembers(configuration.learners, learners);
 

@@ -1,8 +1,8 @@
 import { ByteRate, nodeOfCopy, type Clock, type NodeId } from '#kernel';
 
-/** How fast this node reads its logs for copies that learn, by the nodes that they are on. */
+/** Limits how fast this node reads its logs for learners, per receiving node. */
 export class MoveRates {
-  /** 0: as fast as it goes. */
+  /** 0 means unlimited. */
   bytesPerSecond = 0;
   private readonly nodes = new Map<NodeId, ByteRate>();
 

@@ -6,10 +6,10 @@ import type { RepairRequest, RepairResponse } from '../peers/raft-messages-v1.js
 
 const NO_BYTES = Buffer.alloc(0);
 
-/** Damage of a log was found and is being repaired from the peers, or that is done. */
+/** `found`: a log's damage is being repaired from the peers. `repaired`: that repair is done. */
 export type DamageState = 'found' | 'repaired';
 
-/** The two sides of damage in a group that works: what it gives to peers whose logs are damaged, and the repair of its own. */
+/** Both sides of repair in a running group: it serves peers whose logs are damaged, and repairs its own log. */
 export class PeerRepair {
   private own: LogRepair | null = null;
   private helping = false;
@@ -29,7 +29,7 @@ export class PeerRepair {
     else this.own?.receive(message);
   }
 
-  /** Committed batches for a peer whose log is damaged. One at a time; it asks again. */
+  /** Sends committed batches to a peer whose log is damaged. A request that arrives during another is dropped; its sender retries. */
   private help(request: RepairRequest): void {
     const { group } = this;
     const { fromOffset, toOffset } = request;
@@ -63,7 +63,7 @@ export class PeerRepair {
     });
   }
 
-  /** A read met damage. Below the commit offset it is repaired from the peers while the group goes on. */
+  /** Starts to repair damage that a read has found below the commit offset. The group keeps running meanwhile. */
   damageMet(): void {
     const { group } = this;
     const [range] = group.log.damaged;

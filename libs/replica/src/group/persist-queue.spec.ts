@@ -4,7 +4,7 @@ import type { PartitionLog, PersistRequest } from '#storage';
 import type { Group } from './group.js';
 import { PersistQueue, type PersistUnit } from './persist-queue.js';
 
-/** Takes requests down and ends them when told to. */
+/** A log that records persist requests and completes them when the test says so. */
 class ManualLog {
   readonly requests: PersistRequest[] = [];
   readonly dones: ((error: Error | null) => void)[] = [];

@@ -17,16 +17,16 @@ interface Gathered {
   hardState: { readonly term: Term; readonly vote: NodeId } | null;
   readonly truncateAfter: Offset | undefined;
   readonly batches: Uint8Array[];
-  /** Called when it is durable, before anybody else hears of it. */
+  /** Called when the request is durable, before the group is notified. */
   readonly after?: () => void;
 }
 
 /**
  * Group commit: one persist is in flight, what gathers meanwhile goes out as one.
  *
- * Units are merged as long as that keeps their meaning: within a request install, state and truncation come before the batches, so a unit that
- * installs or truncates begins a request of its own. A state that comes early does no harm: a term or vote that is durable before the
- * entries gathered with it promises nothing to anybody.
+ * Units are merged as long as that keeps their meaning: within a request install, state and truncation come before the batches, so a unit
+ * that installs or truncates begins a request of its own. Writing a later unit's state early is safe: a term or vote that is durable before
+ * the entries gathered with it promises nothing.
  */
 export class PersistQueue {
   private readonly waiting: Gathered[] = [];
@@ -37,7 +37,7 @@ export class PersistQueue {
   private startedAt = 0;
   /** The commit offset that the log was last given to save. With `savesCommits` it is on disk. */
   savedCommit: Offset;
-  /** Nothing is written any more: the log failed or is being closed. */
+  /** True once the log has failed or is being closed. Nothing is written after that. */
   private stopped = false;
   private hardState: { readonly term: Term; readonly vote: NodeId };
 
@@ -53,12 +53,12 @@ export class PersistQueue {
     this.stopped = true;
   }
 
-  /** Number that messages wait for which depend on all given so far. */
+  /** Number of the last unit added. */
   get given(): number {
     return this.lastGiven;
   }
 
-  /** Nothing of it is written before `begin`. */
+  /** Queues a unit. Writing starts with `begin`, or when the write in flight ends. */
   add(unit: PersistUnit): void {
     assert(unit.number > this.lastGiven, 'persist units are numbered upwards');
     this.lastGiven = unit.number;
@@ -83,7 +83,7 @@ export class PersistQueue {
     this.pump();
   }
 
-  /** Saves how far the log is committed, when nothing else is going on and it has moved. */
+  /** Saves the commit offset if it has advanced and no write is in flight. */
   saveCommit(): void {
     if (this.inFlight !== 0 || this.stopped || this.group.durableCommit <= this.savedCommit) return;
     this.waiting.push({
@@ -96,7 +96,7 @@ export class PersistQueue {
     this.pump();
   }
 
-  /** Puts a state in place of the beginning of the log, behind all that has been asked for. Not the core's doing: it has no number. */
+  /** Queues a snapshot that replaces the log's prefix. The core has not asked for it, so it has no unit number of its own. */
   replacePrefix(install: NonNullable<PersistRequest['install']>, after: () => void): void {
     assert(install.keepSuffix, 'only what is committed is replaced');
     this.waiting.push({
@@ -115,7 +115,7 @@ export class PersistQueue {
     const next = this.waiting.shift();
     if (next === undefined) return;
     const { install, hardState, truncateAfter, batches } = next;
-    // The commit offset goes along with every write; the log saves it when it finds time.
+    // The commit offset accompanies every write; the log may save it later.
     if (hardState !== null) this.hardState = hardState;
     const commit = asOffset(Math.max(this.group.durableCommit, install?.offset ?? 0));
     const state: DurableState = { term: this.hardState.term, vote: this.hardState.vote, commit };

@@ -187,7 +187,7 @@ describe('a barrier by lease', () => {
     const [heir] = cluster.others(leader);
     cluster.cutOff(heir);
     leader.group().transferLeadership(heir.id, () => undefined);
-    // The order is lost on its way.
+    // The TimeoutNow is lost.
     const barrier = cluster.barrier(leader);
     cluster.time.pass(1);
     expect(barrier.isDone).toBe(false);

@@ -1,7 +1,7 @@
 import { asOffset, type LogTime, type Offset, type TidelineError } from '#kernel';
 import type { BarrierPoint } from '#wire';
 
-/** Exactly one of the two is null. */
+/** Exactly one argument is null. */
 export type BarrierCallback = (error: TidelineError | null, barrier: BarrierPoint | null) => void;
 
 /** Callers that share one read request. */
@@ -9,7 +9,7 @@ export interface SharedBarrier {
   /** Number of the read request. */
   readonly id: number;
   readonly time: LogTime;
-  /** Every batch with a log time before `time` ends at or below it: it must be committed before the time may be told. */
+  /** Every batch with a log time before `time` ends at or below this offset, which must be committed before `time` is handed out. */
   readonly waitOffset: Offset;
   /** Raft's answer; null until then. */
   readOffset: Offset | null;
@@ -17,8 +17,8 @@ export interface SharedBarrier {
 }
 
 /**
- * Barriers on their way. A turn's callers share one read request, and none joins a request made before it came, because the proof of
- * leadership must begin after the question.
+ * The pending barriers. The callers of one turn share one read request. No caller joins an earlier request, because the proof of leadership
+ * must begin after the call.
  *
  *     ask ──► gathering ── end of turn: requestRead ──► asked ── Raft proved the leader ──► proved ── waitOffset committed ──► answered
  */
@@ -42,7 +42,7 @@ export class ReadBarriers {
     this.gathering.push(caller);
   }
 
-  /** Makes one of all that gathered. */
+  /** Combines all gathered callers into one barrier. */
   begin(time: LogTime, waitOffset: Offset): SharedBarrier {
     const barrier = { id: this.nextId++, time, waitOffset, readOffset: null, callers: this.gathering };
     this.gathering = [];
@@ -62,7 +62,7 @@ export class ReadBarriers {
     return first;
   }
 
-  /** All callers of all stages; none are left. */
+  /** Removes and returns the callers of all stages. */
   takeAll(): BarrierCallback[] {
     const callers = this.shared.flatMap((barrier) => barrier.callers);
     callers.push(...this.gathering);
@@ -71,7 +71,7 @@ export class ReadBarriers {
     return callers;
   }
 
-  /** The offset of the answer: what was read, and what the time stands on. */
+  /** The offset of the answer, which covers both Raft's read offset and the batches before the barrier's time. */
   static offsetOf(barrier: SharedBarrier): Offset {
     return asOffset(Math.max(barrier.readOffset ?? 0, barrier.waitOffset));
   }

@@ -9,10 +9,10 @@ import { ReadBarriers, type BarrierCallback } from './read-barriers.js';
 
 const NO_BYTES = Buffer.alloc(0);
 
-/** Reads of a group's log, for clients and for followers that are behind, and the barriers that tell a linearizable read what to wait for. */
+/** Reads of a group's log for clients and lagging followers, and the barriers that linearizable reads wait for. */
 export class Reads {
   private readonly barriers = new ReadBarriers();
-  /** Leadership was lost in this turn: barriers under way cannot be answered. */
+  /** Whether leadership was lost in this turn, so that the pending barriers must fail. */
   private hasLostTerm = false;
 
   constructor(private readonly group: Group) {}
@@ -20,8 +20,9 @@ export class Reads {
   /* ---- barriers ---- */
 
   /**
-   * Answers the offset that a read which starts now must wait for, and the time it reads at, only after this node has proved, since the question, that it
-   * leads. A time further on than the log allows is logged first, in a time record. Errors: `not-leader`, `overloaded`, `shutting-down`.
+   * Answers with the offset that a read starting now must wait for, and the log time at which it reads. The answer comes only after this
+   * node has proved, since the call, that it leads. A time more than LOG_TIME_LEAD_MS ahead of the committed log is first logged in a time
+   * record. Errors: `not-leader`, `overloaded`, `shutting-down`.
    */
   barrier(done: BarrierCallback): void {
     const { failure, core, id, host, counters } = this.group;
@@ -35,7 +36,7 @@ export class Reads {
     }
   }
 
-  /** Begins one read request for all who have asked in this turn. */
+  /** Begins one read request for all callers of this turn. */
   beginBarrier(): void {
     const { group, barriers } = this;
     const { core, uncommitted, logClock } = group;
@@ -72,7 +73,7 @@ export class Reads {
     return ok;
   }
 
-  /** `offset`: what the leader had committed when it was asked; null: it does not lead any more. */
+  /** Takes Raft's answer to a read request: the commit offset that the read must see, or null if this copy no longer leads. */
   proved(id: number, offset: Offset | null): void {
     if (offset !== null) this.barriers.proved(id, offset);
     else this.hasLostTerm = true;
@@ -161,7 +162,7 @@ export class Reads {
     });
   }
 
-  /** Entries for a follower that is further behind than the core remembers. */
+  /** Reads entries from storage for a follower that needs older ones than the core has cached. */
   readForPeer({ peer, from, bytesMax }: LogRead): void {
     const { group } = this;
     const { core, log, host } = group;

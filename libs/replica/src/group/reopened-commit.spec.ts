@@ -36,7 +36,7 @@ describe('a group that is opened again', () => {
       machine.disk.stop();
       machine.start();
       if (checkpoint.offset > 0) trims++;
-      // A snapshot of the base is offered to whoever is behind: it holds committed entries only.
+      // The snapshot of the base, which lagging followers get, must hold only committed entries.
       expect(machine.group().commitOffset).toBeGreaterThanOrEqual(checkpoint.offset);
     }
     expect(trims).toBeGreaterThan(3);

@@ -7,25 +7,25 @@ export interface ReplicaLimits {
   readonly batchBytesMax: number;
   /** Entries in one append message. */
   readonly messageBytesMax: number;
-  /** Sent to one follower and not acknowledged. */
+  /** Bytes sent to one follower and not yet acknowledged. */
   readonly inflightBytesMax: number;
-  /** Sent to one node and not acknowledged, of all copies there that learn. A connection over an ocean takes no more in its round trip. */
+  /** Bytes in flight to all learners on one node. An intercontinental connection carries no more in one round trip. */
   readonly learnersInflightBytesMax: number;
-  /** Recent entries of all groups of a node, and as much again for uncommitted ones: each group has an even share of it. */
+  /** Bytes of cached entries of all groups of a node, and as many again of uncommitted ones. Each group has an equal share. */
   readonly nodeBytesMax: number;
-  /** Appended and not committed; beyond it, or beyond the group's share, `overloaded`. */
+  /** Bytes appended and not yet committed. Beyond this, or beyond the group's share, appends fail with `overloaded`. */
   readonly uncommittedBytesMax: number;
   /** Memory for committed entries, kept for followers that are a little behind and for readers at the end. */
   readonly recentBytesMax: number;
   /** A checkpoint is saved after this much log. */
   readonly checkpointBytes: number;
-  /** Entries that a full disk still takes: those that were under way when it became full. */
+  /** Bytes of entries that a full disk still accepts, meant for those in flight when it became full. */
   readonly fullDiskBytesMax: number;
   /** Appends waiting for an answer; beyond it `overloaded`. */
   readonly pendingAppendsMax: number;
   /** Barriers waiting for an answer; beyond it `overloaded`. */
   readonly pendingBarriersMax: number;
-  /** Idempotency keys that a follower may get with a snapshot, at 40 bytes: all of it is one message. Less of the log is trimmed if need be. */
+  /** Idempotency keys (40 bytes each) in a snapshot, which must fit one message. Less of the log is trimmed if necessary. */
   readonly snapshotKeysMax: number;
   readonly sessions: SessionLimits;
 }

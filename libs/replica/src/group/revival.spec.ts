@@ -50,7 +50,7 @@ describe('a copy that is left alone for good', () => {
     expect(after.firstOffset).toBeLessThan(lastOffset + REVIVAL_OFFSETS + 10);
     const records = recordsOn(cluster, machine);
     expect(records.map(([, value]) => value)).toEqual(['first', 'last', 'after']);
-    // Whoever had read further than this copy goes on within the offsets that were passed over.
+    // A reader that was ahead of this copy continues within the skipped offsets.
     expect(recordsOn(cluster, machine, lastOffset + 12_345)).toEqual([[after.firstOffset, 'after']]);
   });
 
@@ -60,7 +60,7 @@ describe('a copy that is left alone for good', () => {
       cluster.time.pass(steps * 0.1);
       machine.crash();
       machine.start();
-      // The metadata say it again where it has not come to the disk.
+      // The metadata repeats the revival if it has not reached the disk.
       if (machine.group().lastTerm < term) machine.group().revive(term);
       cluster.write('after');
       machine.crash();

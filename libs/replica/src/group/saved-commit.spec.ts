@@ -12,7 +12,7 @@ test('what a node has read of the metadata is committed by its own disk, wheneve
       const read = (): boolean => machine.group(META_GROUP).readableOffset >= lastOffset;
       cluster.time.runUntil(read, 1000, 'the commit is saved at once');
       machine.crash();
-      // Nobody tells it anything.
+      // The node receives no messages.
       cluster.cutOff(machine);
       machine.start();
       expect(machine.group(META_GROUP).readableOffset).toBeGreaterThanOrEqual(lastOffset);

@@ -7,7 +7,7 @@ const session = (id: number, sequence: number) => ({ low: id, high: 0, sequence 
 
 const open = (cluster: ReplicaCluster): number => cluster.finish(cluster.openSession(cluster.elect())).firstOffset;
 
-/** Whoever leads, once anybody does. */
+/** Appends a batch of a session through the current leader, once there is one. */
 const write = (cluster: ReplicaCluster, id: number, sequence: number, value = `${sequence}`) =>
   cluster.finish(cluster.append(cluster.elect(), textBatch(value, session(id, sequence))));
 
@@ -120,7 +120,7 @@ describe('a session', () => {
     cluster.time.runUntil(() => lost.isDone);
     expect(lost.error?.outcome).toBe('rejected');
     cluster.converge();
-    // The old leader's table followed its log back, and leads right when it leads again.
+    // The old leader's session table matches its truncated log, and is correct when it leads again.
     old.group().campaign();
     next.group().transferLeadership(old.id, () => {});
     cluster.time.runUntil(() => cluster.leader() === old);
@@ -150,7 +150,7 @@ describe('a session', () => {
     const id = open(cluster);
     write(cluster, id, 1);
     const leader = cluster.elect();
-    // The log is ahead of the clocks then, and its time goes on by nine tenths of what passes.
+    // The log is then ahead of the clocks, and log time advances at nine tenths of real time.
     for (const machine of cluster.machines) machine.wallOffsetMs = -60_000;
     cluster.time.pass(10_500);
     write(cluster, id, 2);

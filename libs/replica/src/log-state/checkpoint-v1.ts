@@ -7,8 +7,8 @@ import { ByteReader, ByteWriter, TidelineError } from '#kernel';
  *     varint  length, log state at the log's base (log-state.ts); length 0: the same
  *             log state at the checkpoint's offset
  *
- * The state at the base is what a follower gets that is behind the base. It cannot be had from the log any more, so every checkpoint
- * carries it along.
+ * The state at the base is the snapshot for followers that are behind the base. It cannot be recomputed from the trimmed log, so every
+ * checkpoint carries it.
  */
 const FORMAT_VERSION = 1;
 

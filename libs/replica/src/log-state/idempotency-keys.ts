@@ -30,8 +30,8 @@ export const batchFacts = (header: Uint8Array): BatchFacts => ({
 });
 
 /**
- * Idempotency keys in the order of the log, which is that of their log times: new ones are added at one end and expire at the other. There may be a
- * million of them, so they are no objects, and nothing is ever moved or hashed anew: they lie in blocks, each with a hash table of its own.
+ * Idempotency keys in log order, and so in order of log time: new keys are added at one end and expire at the other. There may be a
+ * million, so they are stored as bytes in blocks. Each block has its own hash table, so no key is ever moved or rehashed.
  *
  * A key, in memory and serialised (little endian):
  *
@@ -92,7 +92,7 @@ export class IdempotencyKeys {
     }
   }
 
-  /** Serialised, without copying the keys: the bytes are those of the blocks. */
+  /** Serialises the keys without copying them: the pieces are views of the blocks. */
   encode(): readonly Uint8Array[] {
     const count = Buffer.alloc(4);
     writeU32(count, 0, this.count);
@@ -167,7 +167,7 @@ class Block {
     return found;
   }
 
-  /** The next entry has been written. */
+  /** Indexes the entry that has just been written at `end`. */
   added(): void {
     this.slots[this.freeSlot()] = ++this.end;
   }

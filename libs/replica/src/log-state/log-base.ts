@@ -29,7 +29,7 @@ export const baseOf = (state: LogState): LogBase => ({
   bytes: Buffer.concat(state.encode()),
 });
 
-/** Takes a run of whole batches into a state, as far as they follow it and end at or below `to`. */
+/** Applies a run of whole batches to a state, as far as they continue it and end at or below `to`. */
 export const foldRun = (state: LogState, run: Uint8Array, to: Offset): void => {
   forEachBatch(run, (at) => {
     if (batchFirstOffset(run, at) !== state.lastOffset + 1 || batchLastOffset(run, at) > to) return;
@@ -38,8 +38,8 @@ export const foldRun = (state: LogState, run: Uint8Array, to: Offset): void => {
 };
 
 /**
- * The base a log would have if everything up to `to` (committed, durable) were trimmed. Reads the log in pieces; nothing is changed. It stops sooner where
- * more than `snapshotKeysMax` idempotency keys would have to go with it that are still remembered at log time `now`.
+ * Computes the base that the log would have if it were trimmed up to `to`, which is committed and durable. It changes nothing. It stops
+ * earlier where the base would hold more than `snapshotKeysMax` idempotency keys that are unexpired at log time `now`.
  */
 export const advanceBase = (
   log: PartitionLog,
@@ -72,17 +72,17 @@ export const advanceBase = (
 
 export interface RecoveredState {
   readonly state: LogState;
-  /** The batches behind the state. */
+  /** The batches after the state. */
   readonly uncommitted: UncommittedBatches;
   readonly base: LogBase;
-  /** Known to be committed: what the hard state says, and what a checkpoint holds, which may have been saved later. */
+  /** The highest offset known to be committed, from the hard state or from a checkpoint, which may have been saved later. */
   readonly commit: Offset;
 }
 
 /**
  * State and base of a log that is opened: from its newest usable checkpoint and the headers after it.
- * @throws TidelineError `storage-damaged` when the scan meets damage (`log.damaged` says where), or when the log does not go back to its beginning
- * and no checkpoint bridges the gap
+ * @throws TidelineError `storage-damaged` when the scan meets damage (`log.damaged` says where), or when the log has been trimmed and no
+ * checkpoint bridges the gap
  */
 export const recoverState = (
   log: PartitionLog,

@@ -31,8 +31,8 @@ export interface ConfigurationAt {
 }
 
 /**
- * The state that the headers of a log lead to, as far as it is committed and durable on this node: where that ends, its log time, the Raft configuration and the
- * session table. Nothing of it is ever taken back; what follows is in `UncommittedBatches`.
+ * The state that results from the headers of a log's committed and locally durable batches: last offset, log time, Raft configuration and
+ * session table. It is never rolled back; later batches are in `UncommittedBatches`.
  *
  * Serialised, version 1 (little endian):
  *
@@ -57,7 +57,7 @@ export class LogState {
     return new LogState(NO_OFFSET, NO_TERM, asLogTime(0), { configuration, offset: NO_OFFSET }, sessions);
   }
 
-  /** Takes in the next batch: its header, or the whole batch if it is a control batch. */
+  /** Applies the next batch, given its header or, for a control batch, the whole batch. */
   apply(header: Uint8Array): void {
     assert(batchFirstOffset(header) === this.lastOffset + 1, 'batches are folded in order');
     this.sessions.apply(header);
@@ -67,7 +67,7 @@ export class LogState {
     this.lastTerm = batchTerm(header);
   }
 
-  /** Serialised, in pieces that do not change when the state does. */
+  /** Serialises the state, in pieces that later changes of the state do not affect. */
   encode(): readonly Uint8Array[] {
     const { configuration, offset } = this.configuration;
     const writer = new ByteWriter(256);

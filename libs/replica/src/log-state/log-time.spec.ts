@@ -48,7 +48,7 @@ class Leader {
     }
   }
 
-  /** Lets time pass, in steps of 100 ms with a frame of everybody to everybody. */
+  /** Lets time pass in steps of 100 ms. In each step, every node sends every other a frame. */
   pass(ms: number): void {
     for (let passed = 0; passed < ms; passed += 100) {
       this.time.elapsedMs += 100;

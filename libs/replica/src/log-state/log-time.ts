@@ -2,25 +2,25 @@ import { asLogTime, nodeOfCopy, type Clock, type LogTime, type NodeId } from '#k
 
 /** How far a barrier's time may be ahead of the last committed log time, and how far ahead a new leader's first stamp is of its log. */
 export const LOG_TIME_LEAD_MS = 1000;
-/** Clocks are compared when they have not been for so long. */
+/** Minimum time between two comparisons of the clocks. */
 const COMPARE_EVERY_MS = 100;
-/** How much faster or slower than time passes a clock runs to make up for a difference. A time to live is wrong by no more than this part of it. */
+/** The fraction by which a clock runs fast or slow to correct a difference. A time to live is wrong by at most this fraction. */
 const CORRECTION_RATE = 0.1;
-/** The lead of a new leader is made up for at this rate: it is a second, and leaders may change often. */
+/** The rate at which a new leader's lead is corrected. It is higher because the lead is a second and leaders may change often. */
 const LEAD_CORRECTION_RATE = 0.5;
-/** A shorter suspension of the machine is made up for as any difference is. */
+/** A shorter suspension of the machine is corrected like any other difference. */
 const SUSPENSION_MS_MIN = 1000;
 
 /**
- * The clocks of this node and of the nodes it hears from: every frame says what its sender's clock shows. A clock is kept as its lead over this node's
- * monotonic clock, so it goes on when its node is not heard. A frame that was long under way makes it slow, never fast.
+ * The wall clocks of this node and its peers; every frame carries its sender's. Each clock is stored as its lead over this node's monotonic
+ * clock, so it keeps running while its node is silent. A delayed frame makes a clock seem slow, never fast.
  *
- * This node's own clock begins with the wall clock and goes on with the monotonic one. It follows a wall clock that was set by 10 % of the time that
- * passes: time to live is a promise about time that has passed, and a lock that expires at once because a clock was set has two holders. Only when
- * the machine was suspended has that time passed indeed, and counts at once.
+ * This node's own clock starts from the system's wall clock and advances with the monotonic one. When the wall clock is set, it follows by
+ * 10 % of the elapsed time: a time to live is a promise about elapsed time, and a lock that expired because a clock was set would have two
+ * holders. Only a suspension of the machine counts at once, since that time has really passed.
  *
- * The first two other clocks that are heard and this one give the median that it goes on from: a node that is started again while the others still
- * make up for a clock that was set takes over what they have got to.
+ * Once two peers' clocks are known, the own clock jumps to the median of the three. So a node that restarts while its peers are still
+ * correcting for a clock that was set continues from where they are.
  */
 export class WallClocks {
   private readonly leads = new Map<NodeId, number>();
@@ -45,7 +45,7 @@ export class WallClocks {
     this.ownLead = [this.ownLead, ...this.leads.values()].sort((a, b) => a - b)[1];
   }
 
-  /** This node's wall clock, as the others hear it. */
+  /** This node's smoothed wall clock, as it is sent to its peers. */
   wallMs(): number {
     return Math.floor(this.clock.monotonicMs() + this.followedLead());
   }
@@ -80,7 +80,7 @@ export class WallClocks {
     return leads.sort((a, b) => a - b);
   }
 
-  /** Where two clocks are in the middle the slower one counts. */
+  /** The median of the voters' clocks. Of two middle clocks, the slower one counts. */
   medianMs(voters: readonly NodeId[]): number {
     const leads = this.leadsOf(voters);
     return Math.floor(leads[(leads.length - 1) >> 1] + this.clock.monotonicMs());
@@ -98,22 +98,22 @@ export class WallClocks {
  *     first stamp of a term ≥ last log time in the log + LOG_TIME_LEAD_MS
  *     barrier time ≤ last committed log time + LOG_TIME_LEAD_MS
  *
- * A log that is ahead of the clocks, because they were set back or it was written with wrong ones, goes on with the monotonic clock, 10 % slower, until
- * they have caught up.
+ * If the log is ahead of the clocks, because they were set back or were wrong before, log time advances with the monotonic clock, 10 %
+ * slower, until they have caught up.
  *
- * Whoever is elected has just heard from a majority, so there is a median before the first stamp. Of two middle clocks neither is believed alone: log
- * time goes on between them with the monotonic clock, and begins a term with the slower.
+ * A new leader has just received votes from a majority, so a median exists before its first stamp. With two middle clocks, neither is
+ * trusted alone: log time starts a term at the slower one, and advances between them with the monotonic clock.
  *
- * A barrier time given out by an earlier leader was at most LOG_TIME_LEAD_MS beyond a committed log time, every new leader has that entry, so
- * its first stamp is not before it: a key once seen expired stays expired.
+ * A barrier time given out by an earlier leader was at most LOG_TIME_LEAD_MS beyond a committed log time, every new leader has that entry,
+ * so its first stamp is not before it: a key once seen expired stays expired.
  */
 export class LogClock {
   private floor = 0;
-  /** Log time minus the monotonic clock, in ms; null: a term begins. */
+  /** Log time minus the monotonic clock, in ms; null at the start of a term. */
   private lead: number | null = null;
   /** When the wall clocks were last compared, in ms by the monotonic clock. */
   private comparedAt = 0;
-  /** When the last batch of the log came here, by the monotonic clock. */
+  /** When the log's last batch was appended here, in ms by the monotonic clock. */
   private appendedAt: number;
 
   constructor(
@@ -123,12 +123,12 @@ export class LogClock {
     this.appendedAt = clock.monotonicMs();
   }
 
-  /** A batch came to the end of the log, on whichever replica. */
+  /** Records that a batch has been appended, on a leader or a follower. */
   appended(): void {
     this.appendedAt = this.clock.monotonicMs();
   }
 
-  /** The least that log time can be now, when the last batch has `lastLogTime`. Every replica knows it, without a leader. */
+  /** A lower bound of the current log time, given that of the last batch. Every replica can compute it without a leader. */
   since(lastLogTime: LogTime): number {
     return lastLogTime + Math.floor((1 - CORRECTION_RATE) * (this.clock.monotonicMs() - this.appendedAt));
   }
@@ -159,7 +159,7 @@ export class LogClock {
     this.comparedAt = nowMs;
   }
 
-  /** A time that has been stamped or promised: nothing is stamped below it from now on. */
+  /** Records a time that has been stamped or promised. Nothing is stamped below it from now on. */
   advance(time: LogTime): void {
     if (time > this.floor) this.floor = time;
   }

@@ -27,7 +27,7 @@ const steps = fc.array(
   { maxLength: 60 },
 );
 
-/** Plays a leader: what its table lets through becomes the log. */
+/** Acts as a leader: the batches that its table accepts become the log. */
 class Leader {
   readonly log: Buffer[] = [];
   readonly opened: number[] = [];
@@ -136,7 +136,7 @@ describe('the session table', () => {
       offset += records;
       return 'appended';
     };
-    // The log has forgotten the producer, which goes on with its next number.
+    // The log has forgotten the producer, which continues with its next sequence.
     expect(append(40)).toBe('appended');
     for (let i = 0; i < 8; i++) expect(append(42 + 2 * i)).toBe('appended');
     expect(append(56)).toBe(17);

@@ -20,15 +20,15 @@ import { IdempotencyKeys, batchFacts, type BatchFacts } from './idempotency-keys
 /** Batches of a session whose offsets are remembered; a power of two. A retry of one of them gets its offsets again. */
 export const SESSION_BATCHES_KEPT = 8;
 
-/** Part of what the log means, so every replica must use the same: constants, but for tests. */
+/** These limits affect what the log means, so every replica must use the same. Only tests change them. */
 export interface SessionLimits {
-  /** Beyond it the session unused the longest goes. */
+  /** Beyond this number, the least recently used session is dropped. */
   readonly sessionsMax: number;
-  /** A session ends when log time has passed its last batch by so much. */
+  /** Log time after its last batch at which a session expires. */
   readonly sessionIdleMsMax: number;
-  /** Beyond it a new key is rejected as `overloaded`: none is forgotten before its time. */
+  /** Beyond this number, a new key is rejected as `overloaded`; no key is dropped early. */
   readonly idempotencyKeysMax: number;
-  /** A key is forgotten when log time has passed its batch by so much. */
+  /** Log time after its batch at which a key expires. */
   readonly idempotencyKeyMsMax: number;
 }
 
@@ -55,7 +55,7 @@ export const APPEND: SessionVerdict = { kind: 'append' };
 /** A session, or a producer that numbers its records. */
 interface Session {
   readonly id: number;
-  /** The epoch of a producer + 1; 0: it is a session. */
+  /** A producer's epoch + 1, or 0 for a session. */
   high: number;
   /** The number of the last batch, or of a producer's last record. */
   lastSequence: number;
@@ -69,14 +69,14 @@ interface Session {
 const FORMAT_VERSION = { sessions: 1, producers: 2 };
 
 /**
- * Remembers the last batches of each session, so that a retried append takes effect once. It is a function of the committed log alone: the same batches in the same order give the
- * same table on every node, also what is dropped from it, because only log time counts.
+ * Remembers the last batches of each session, so that a retried append takes effect once. The table is a function of the committed log
+ * alone: expiry uses only log time, so every node has the same table after the same batches.
  *
  * Serialised (little endian):
  *
  *     u8 version (1, or 2 with producers)
  *     u32 sessions, oldest use first:  u64 id · version 2: u32 high half · u32 last sequence · u64 log time ·
- *                                      SESSION_BATCHES_KEPT × (u64 first offset · u32 records, 0: no batch · u64 log time · u32 payload CRC)
+ *         SESSION_BATCHES_KEPT × (u64 first offset · u32 records, 0: no batch · u64 log time · u32 payload CRC)
  *     idempotency keys (idempotency-keys.ts)
  */
 export class SessionTable {
@@ -96,7 +96,7 @@ export class SessionTable {
     return this.keys.size;
   }
 
-  /** Judges a batch that would be appended with this log time, unless its session or key is among the uncommitted batches (uncommitted-batches.ts). */
+  /** Checks a batch that would be appended at this log time. UncommittedBatches checks those whose session or key is uncommitted. */
   check(batch: Uint8Array, at: LogTime): SessionVerdict {
     const id = batchSessionLow(batch);
     if (isIdempotencyKey(batchSessionHigh(batch))) return this.checkKey(batch, at);
@@ -116,14 +116,14 @@ export class SessionTable {
       : repeated(facts, batch);
   }
 
-  /** A producer that is not known may begin anywhere: it may have been forgotten, and would repeat its batches for minutes if they were refused. */
+  /** An unknown producer may start at any sequence: it may have expired here, and would retry for minutes if it were rejected. */
   private checkProducer(batch: Uint8Array, at: LogTime): SessionVerdict {
     const producer = this.sessions.get(batchSessionLow(batch));
     if (producer === undefined || producer.logTime + this.limits.sessionIdleMsMax <= at) return APPEND;
     return followsProducer(batch, producer) ? APPEND : this.checkRepeated(batch);
   }
 
-  /** Judges a batch of a producer that does not come next: it is one of the last, or one before it is missing. */
+  /** Checks a producer's batch that is out of sequence: it either repeats a recent batch or follows a gap. */
   checkRepeated(batch: Uint8Array): SessionVerdict {
     const producer = this.sessions.get(batchSessionLow(batch));
     const place = producerPlace(batch);
@@ -146,7 +146,7 @@ export class SessionTable {
       : refused('overloaded', `${keys.size} idempotency keys are remembered, and none can be forgotten yet`);
   }
 
-  /** Takes in the next committed batch: its header, or the whole batch if it is a control batch. */
+  /** Applies the next committed batch, given its header or, for a control batch, the whole batch. */
   apply(header: Uint8Array): void {
     const logTime = batchLogTime(header);
     this.expireKeys(logTime);
@@ -170,7 +170,7 @@ export class SessionTable {
   }
 
   private addBatch(id: number, header: Uint8Array): void {
-    // It may have been dropped for sessions opened shortly before this batch: then it is there again, or a retry would not be recognised.
+    // Newer sessions may have evicted this one since the batch was checked. It is restored so that a retry is recognised.
     const session = this.sessions.get(id) ?? this.open(id, batchLogTime(header));
     session.logTime = batchLogTime(header);
     if (isProducer(batchSessionHigh(header))) addProducerBatch(session, header);
@@ -186,7 +186,7 @@ export class SessionTable {
     return this.sessions.values().next().value;
   }
 
-  /** Drops the idempotency keys that nobody needs any more whose log has reached this time. */
+  /** Drops the idempotency keys that have expired at this log time. */
   expireKeys(now: LogTime): void {
     this.keys.expireUpTo(now - this.limits.idempotencyKeyMsMax);
   }
@@ -200,7 +200,7 @@ export class SessionTable {
     }
   }
 
-  /** Serialised, in pieces. */
+  /** Serialises the table, in pieces. */
   encode(): readonly Uint8Array[] {
     const writer = new ByteWriter(1024);
     const hasProducers = [...this.sessions.values()].some(({ high }) => high > 0);
@@ -262,7 +262,7 @@ const addProducerBatch = (producer: Session, header: Uint8Array): void => {
 
 const NO_BATCH: BatchFacts = { firstOffset: 0, recordCount: 0, logTime: 0, payloadCrc: 0 };
 
-/** A batch whose number is higher than the last one of its session. */
+/** The verdict on a batch whose sequence is higher than the last one of its session. */
 export const nextInSession = (sequence: number, last: number): SessionVerdict =>
   sequence === last + 1
     ? APPEND
@@ -272,13 +272,13 @@ export const nextInSession = (sequence: number, last: number): SessionVerdict =>
 export const outOfOrder = (batch: Uint8Array): SessionVerdict =>
   refused('sequence-gap', `record ${batchSequence(batch) - 1} of a producer does not come next`);
 
-/** A batch of a producer with the numbers of one in the log. */
+/** The verdict on a producer's batch with the sequence of a batch in the log. */
 export const repeatedByProducer = (first: BatchFacts, batch: Uint8Array): SessionVerdict => {
   const verdict = repeated(first, batch);
   return verdict.kind === 'duplicate' ? verdict : outOfOrder(batch);
 };
 
-/** A batch under a number or an idempotency key that a batch in the log has. */
+/** The verdict on a batch with the sequence or idempotency key of a batch in the log. */
 export const repeated = (first: BatchFacts, batch: Uint8Array): SessionVerdict => {
   if (first.payloadCrc === batchPayloadCrc(batch)) {
     return {

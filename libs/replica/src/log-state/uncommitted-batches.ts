@@ -28,11 +28,11 @@ import {
 } from './session-table.js';
 
 /**
- * The batches at the end of a log that are not both committed and durable here yet: their headers, in order. The log state stops before them, so nothing
- * has to be taken back from it when they are cut off. A retry may be one of them, and a client may use a session that was opened by one of them.
+ * The headers of the batches at the end of a log that are not yet both committed and durable here. The log state stops before them, so a
+ * truncation never rolls it back. A retry may repeat one of them, and one of them may have opened a session that is in use.
  */
 export class UncommittedBatches {
-  /** Control batches are here whole. */
+  /** The headers in log order; for a control batch, the whole batch. */
   private headers: Uint8Array[] = [];
   /** Newest header of each session and idempotency key, by the low half of its id. */
   private readonly newest = new Map<number, Uint8Array>();
@@ -48,7 +48,7 @@ export class UncommittedBatches {
     this.restart(state);
   }
 
-  /** Nothing follows this state. */
+  /** Empties the list, so that the log ends where the state does. */
   restart({ lastOffset, logTime }: LogState): void {
     this.headers = [];
     this.newest.clear();
@@ -57,7 +57,7 @@ export class UncommittedBatches {
     this.logTimeSince = asOffset(lastOffset + 1);
   }
 
-  /** Configurations that may be taken back, newest last. */
+  /** Configurations that a truncation may still remove, newest last. */
   get configurations(): readonly ConfigurationAt[] {
     return this.headers.map(configurationOf).filter((configuration) => configuration !== null);
   }
@@ -67,7 +67,6 @@ export class UncommittedBatches {
     return last === undefined ? null : batchTerm(last);
   }
 
-  /** The next batch of the log. */
   add(header: Uint8Array): void {
     this.headers.push(header);
     const id = sessionOf(header);
@@ -93,7 +92,7 @@ export class UncommittedBatches {
     return taken;
   }
 
-  /** The log ends here now. */
+  /** Drops the batches after `offset`. */
   cutAfter(offset: Offset): void {
     if (offset >= this.lastOffset) return;
     this.headers = this.headers.filter((header) => batchLastOffset(header) <= offset);
@@ -103,7 +102,7 @@ export class UncommittedBatches {
     if (this.logTimeSince > offset) this.logTimeSince = asOffset(offset + 1);
   }
 
-  /** Judges a batch whose session, producer or idempotency key is among these batches; null when the session table of the batches before has to. */
+  /** Checks a batch whose session, producer or idempotency key occurs in these batches. Null: the session table must decide. */
   check(batch: Uint8Array, sessions: SessionTable): SessionVerdict | null {
     const id = sessionOf(batch);
     const newest = id === 0 ? undefined : this.newest.get(id);

@@ -6,8 +6,8 @@ import type { NodeId } from '#kernel';
  */
 export interface PeerNetwork {
   /**
-   * Sends one frame, at once. The pieces are written one after the other; nobody changes them afterwards. False: dropped (no connection, too
-   * much buffered). Never calls back into the sender.
+   * Sends one frame at once, piece after piece; the pieces must not change afterwards. Returns false if the frame was dropped (no
+   * connection, or too much buffered). It never calls back into the sender.
    */
   post(peer: NodeId, payload: Uint8Array | readonly Uint8Array[]): boolean;
 }

@@ -32,10 +32,10 @@ import type { DiskState, FullDisks } from '../group/full-disks.js';
 /**
  * Messages of many groups from one node to another: all of one turn in one frame. Version 1, little endian.
  *
- *     frame   = u8 version (1) · u64 wall clock of the sender in ms (log-time.ts) · u8 its disk (0 open · 1 full · 2 closed; full-disks.ts),
- *               then messages up to the end of the frame
- *     message = u8 type, varint group, varint term, then by type what follows. 128 is added to the type when sender or receiver is a copy that was
- *               added to the partition; after the term come then, as varints, which addition made the sender's and which the receiver's (copy-name.ts)
+ *     frame   = u8 version (1) · u64 wall clock of the sender in ms (log-time.ts) · u8 its disk (0 open · 1 full · 2 closed;
+ *               full-disks.ts), then messages up to the end of the frame
+ *     message = u8 type, varint group, varint term, then the type's fields. If sender or receiver is a copy that was added later, 128 is
+ *               added to the type, and two varints follow the term: the addition numbers of sender and receiver (copy-name.ts)
  *
  *      1 vote-request        u8 flags (1 pre-vote · 2 transfer) · varint last offset · varint last term
  *      2 vote-response       u8 flags (1 pre-vote · 2 granted)
@@ -52,15 +52,15 @@ import type { DiskState, FullDisks } from '../group/full-disks.js';
  *                            then varint offset · and unless that is 0: varint term · varint length, state: in place of what was trimmed
  *     12 heartbeat-response with a promise (see read-lease.ts)  varint round · varint promise, in ms
  *
- * The nodes of sender and receiver are those of the connection. Batches are written as pieces of the frame where copying would cost more, and read as views
- * of it. A batch whose checksum is wrong voids its message; what does not parse voids the rest of the frame.
+ * The nodes of sender and receiver are those of the connection. Batches are written as pieces of the frame where copying would cost more,
+ * and read as views of it. A batch whose checksum is wrong voids its message; what does not parse voids the rest of the frame.
  */
 export const RAFT_MESSAGES_VERSION = 1;
 /** Version, clock and disk. */
 const FRAME_HEAD_BYTES = 10;
 const DISK_STATES: readonly DiskState[] = ['open', 'full', 'closed'];
 
-/** A frame is closed when it has reached this size; with one more message, the largest batch in it, it is still within what the network takes. */
+/** A frame is closed at this size. One more message, even with the largest batch, keeps it within the network's limit. */
 export const PEER_FRAME_BYTES = 2 * 1024 * 1024;
 /** A batch from this size on becomes a piece of its own; a smaller one is copied. */
 const PIECE_BYTES_MIN = 2048;
@@ -68,14 +68,14 @@ const WRITER_BYTES = 1024;
 /** Flag of a message's type. */
 const BETWEEN_ADDED_COPIES = 128;
 
-/** Between drivers only: the core knows nothing of it. See log-repair.ts. */
+/** A message between drivers, which the Raft core never sees. See log-repair.ts. */
 export interface RepairRequest {
   readonly type: 'repair-request';
   readonly from: NodeId;
   readonly to: NodeId;
   readonly term: Term;
   readonly fromOffset: Offset;
-  /** Included. */
+  /** The last offset wanted, inclusive. */
   readonly toOffset: Offset;
 }
 
@@ -118,7 +118,7 @@ export class PeerFrameWriter {
     return this.writer === null && this.frames.length === 0;
   }
 
-  /** Frames of what has been added, each a list of pieces; the writer is empty again. */
+  /** Returns the finished frames, each a list of pieces, and empties the writer. */
   take(): readonly (readonly Uint8Array[])[] {
     this.closeFrame();
     const { frames } = this;
@@ -236,7 +236,7 @@ const head = (writer: ByteWriter, type: number, group: GroupId, { from, to, term
     .varint(receiver);
 };
 
-/** Counts the bad parts of a frame, and has its sender's clock and disk. */
+/** What a frame yields besides its messages: the sender's clock and disk state, and counts of its bad parts. */
 export interface FrameRest {
   /** The sender's wall clock; null when the frame did not parse. */
   wallMs: number | null;
@@ -393,7 +393,7 @@ const addition = (reader: ByteReader): number => {
   return added;
 };
 
-/** Consecutive batches from `firstOffset` on (null: from wherever the first begins); null when one of them cannot be trusted. */
+/** Reads consecutive batches from `firstOffset` on (null: from any offset). Returns null if one of them is invalid. */
 const readBatches = (reader: ByteReader, group: GroupId, firstOffset: number | null): Buffer[] | null => {
   const count = reader.varint();
   const batches: Buffer[] = [];
@@ -404,7 +404,7 @@ const readBatches = (reader: ByteReader, group: GroupId, firstOffset: number | n
     const length = batchLength(reader.buffer, reader.position);
     if (length < BATCH_HEADER_BYTES) throw new TidelineError('malformed-frame', `a batch of ${length} bytes`);
     const batch = reader.bytes(length);
-    // A length that is wrong shows in the header's checksum, one that is right leads to the next message.
+    // After a bad batch the remaining ones are only skipped, to reach the next message.
     if (!good) continue;
     good =
       batchHeaderIsValid(batch) &&
@@ -418,7 +418,7 @@ const readBatches = (reader: ByteReader, group: GroupId, firstOffset: number | n
   return good ? detached(batches) : null;
 };
 
-/** Copies batches out of memory that they would keep and need less than half of: that of a frame with larger ones of other groups. */
+/** Copies batches that fill less than half of their frame's buffer, so that they do not keep other groups' batches in memory. */
 const detached = (batches: Buffer[]): Buffer[] => {
   const length = batches.reduce((sum, batch) => sum + batch.length, 0);
   if (batches.length === 0 || length * 2 >= batches[0].buffer.byteLength) return batches;

@@ -18,7 +18,7 @@ export interface PeerAddress {
   readonly address: string;
 }
 
-/** Takes what comes from the network; a ReplicaNode is one. */
+/** The receiver of frames and connection losses; ReplicaNode implements it. */
 export interface PeerReceiver {
   receive(from: NodeId, payload: Buffer): void;
   peerLost(peer: NodeId): void;
@@ -30,18 +30,18 @@ export interface TcpPeerNetworkOptions {
   readonly rng: Rng;
   /** This node's hello; `service` is filled in. */
   readonly hello: Omit<Hello, 'service'>;
-  /** The others; an entry of this node itself is passed over. */
+  /** The other nodes. An entry for this node itself is ignored. */
   readonly peers: readonly PeerAddress[];
   readonly limits?: Partial<NetLimits>;
-  /** A peer said hello: its addresses by service. The last call for a peer counts. */
+  /** Called with a peer's hello, which lists its addresses by service. The last call for a peer is current. */
   readonly onHello?: (hello: Hello) => void;
-  /** Why a node that said hello is not taken for the peer it says it is; null when it is. */
+  /** Why the sender of a hello is not accepted as the peer that it claims to be; null if it is accepted. */
   readonly rejection?: (hello: Hello) => TidelineError | null;
   /** The runs of this node's data directory. Peers that come with an older copy of theirs are refused. */
   readonly runs?: DirectoryRuns;
-  /** How often it counts; COUNT_EVERY_MS unless given. */
+  /** Interval at which the count of `runs` is raised; COUNT_EVERY_MS by default. */
   readonly countEveryMs?: number;
-  /** A peer could not be reached, or refused. Dialling goes on. */
+  /** Called when a peer is unreachable or rejects this node. Dialling continues. */
   readonly onRefused?: (peer: NodeId, error: TidelineError) => void;
 }
 
@@ -50,12 +50,12 @@ const METHOD = peerServiceV1.raftMessages.method;
 const NEWS_METHOD = peerServiceV1.directoryNews.method;
 
 /**
- * Peers over a transport. Every node dials every other and sends on the connection it dialled; it receives on those it accepted. A connection
- * that ends, either way, is told as `peerLost`, and dialled again.
+ * Peers over a transport. Every node dials every other and sends on the connection that it dialled; it receives on those that it accepted.
+ * The end of either connection is reported as `peerLost`, and the dialling side reconnects.
  */
 export class TcpPeerNetwork implements PeerNetwork {
   private readonly dialled = new Map<NodeId, ReconnectingPeer>();
-  /** Accepted connections of peers that are who they say they are. */
+  /** Accepted connections whose peer has passed `rejection`. */
   private readonly admitted = new Set<Connection>();
   private receiver: PeerReceiver | null = null;
   private listener: Listener | null = null;
@@ -64,7 +64,7 @@ export class TcpPeerNetwork implements PeerNetwork {
 
   constructor(private readonly options: TcpPeerNetworkOptions) {}
 
-  /** Listens, then dials the others. Resolves with what it listens on. */
+  /** Listens, then dials the peers. Resolves with the listener. */
   async start(listen: { readonly host: string; readonly port: number }, receiver: PeerReceiver): Promise<Listener> {
     this.receiver = receiver;
     const { transport, limits } = this.options;
@@ -87,7 +87,7 @@ export class TcpPeerNetwork implements PeerNetwork {
       else if (method === NEWS_METHOD) this.hearNews(payload, connection);
     },
     opened: (connection) => {
-      // Only nodes have something to say here.
+      // Only nodes may use this service.
       if (connection.remote.nodeId === 0 || connection.remote.service !== SERVICE) connection.close();
       else if (this.admits(connection)) this.admitted.add(connection);
     },
@@ -96,7 +96,7 @@ export class TcpPeerNetwork implements PeerNetwork {
     },
   };
 
-  /** The hello of a run that has ended may arrive after that of the next one, so what the node says on connections that are still open is told again. */
+  /** Drops a connection, and reports the hellos of the peer's open ones again: an old run's hello may arrive after the new run's. */
   private dismiss(connection: Connection): boolean {
     if (!this.admitted.delete(connection)) return false;
     for (const { remote } of this.admitted)
@@ -104,7 +104,7 @@ export class TcpPeerNetwork implements PeerNetwork {
     return true;
   }
 
-  /** One who is not who it says it is hears nothing and is not heard. */
+  /** Whether the peer is accepted. A rejected peer's connection is ended, so nothing is exchanged with it. */
   private admits(connection: Connection): boolean {
     const { rejection, onHello } = this.options;
     const error = rejection?.(connection.remote) ?? null;
@@ -113,7 +113,7 @@ export class TcpPeerNetwork implements PeerNetwork {
     return error === null;
   }
 
-  /** Ends the connections of peers that are refused by now: nothing that is still on its way is taken. */
+  /** Ends the connections of peers that are rejected by now. Their frames in flight are dropped. */
   disconnectRejectedPeers(): void {
     const { rejection } = this.options;
     const dialled = [...this.dialled.values()].flatMap(({ connection }) => connection ?? []);
@@ -126,7 +126,7 @@ export class TcpPeerNetwork implements PeerNetwork {
     }
   }
 
-  /** Comes before anything else on a connection, so nothing is taken from a node whose directory is an older copy. */
+  /** Handles the first message of a connection, so that nothing is accepted from a node whose directory is an older copy. */
   private hearNews(payload: Buffer, connection: Connection): void {
     const { runs, hello } = this.options;
     if (runs === undefined) return;
@@ -163,7 +163,7 @@ export class TcpPeerNetwork implements PeerNetwork {
     if (!this.closed) this.receiver?.peerLost(peer);
   }
 
-  /** Sets the other nodes: new ones are dialled, moved ones dialled anew, missing ones let go. */
+  /** Sets the peers: new ones are dialled, moved ones are redialled, and missing ones are disconnected. */
   setPeers(peers: readonly PeerAddress[]): void {
     for (const [id, peer] of this.dialled) {
       if (peers.some((each) => each.id === id)) continue;
@@ -188,7 +188,7 @@ export class TcpPeerNetwork implements PeerNetwork {
       rng,
       limits,
       onOpen: (connection: Connection) => {
-        // Somebody else answers at that address: nothing is sent to it under the wrong name.
+        // Another node may answer at that address, and must not get this peer's frames.
         if (connection.remote.nodeId !== id) connection.close();
         else if (this.admits(connection)) this.tellNewsTo(connection);
       },
@@ -203,7 +203,7 @@ export class TcpPeerNetwork implements PeerNetwork {
   post(peer: NodeId, payload: Uint8Array | readonly Uint8Array[]): boolean {
     const dialled = this.dialled.get(peer);
     if (dialled === undefined || !dialled.post(METHOD, payload)) return false;
-    // A node posts once or twice a turn, all there is to send: there is nothing to wait for.
+    // A node posts all its messages once or twice a turn, so buffering would gain nothing.
     dialled.connection?.flush();
     return true;
   }

@@ -37,12 +37,12 @@ export class MemoryPeerNetwork {
     this.receivers.delete(node);
   }
 
-  /** Drops what goes from one to the other from now on. */
+  /** Drops all frames from one node to the other from now on. */
   block(from: NodeId, to: NodeId): void {
     this.cut.add(`${from}>${to}`);
   }
 
-  /** Both ways, with everybody else in the list. */
+  /** Blocks both directions between the node and every other node in the list. */
   isolate(node: NodeId, others: readonly NodeId[]): void {
     for (const other of others) {
       if (other === node) continue;
@@ -57,7 +57,7 @@ export class MemoryPeerNetwork {
 
   private post(from: NodeId, to: NodeId, payload: Uint8Array | readonly Uint8Array[]): boolean {
     if (!this.receivers.has(to)) return false;
-    // A copy, as over a wire: nobody shares memory.
+    // The frame is copied, as over a wire, so that nodes share no memory.
     const frame = payload instanceof Uint8Array ? Buffer.from(payload) : Buffer.concat(payload);
     this.framesPosted++;
     if (this.filter !== null && !this.filter(from, to, frame)) return true;

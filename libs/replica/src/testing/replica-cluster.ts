@@ -102,7 +102,7 @@ export class ClusterMachine {
     return group;
   }
 
-  /** How often its node said that a group has another leader. */
+  /** How often the node has reported a change of leader. */
   leaderChanges = 0;
 
   start(): void {
@@ -176,7 +176,7 @@ export class ClusterMachine {
     return openMemberDirectory({ fs: this.disk, directory: 'data', nodeId: this.id, firstVoters: this.cluster.ids });
   }
 
-  /** Power failure: unsynced writes survive by chance. The disk may have gone down before, at an operation it was told. */
+  /** Simulates a power failure: unsynced writes survive by chance. The disk may be down already, by `crashAtOperation`. */
   crash(): void {
     this.down();
     if (!this.disk.isDown) this.disk.crash();
@@ -196,9 +196,7 @@ export class ClusterMachine {
   }
 }
 
-/**
- * Several nodes in one process: real groups, real logs on simulated disks, a network in memory, virtual time. The same seed gives the same run.
- */
+/** Several nodes in one process: real groups and logs on simulated disks, a network in memory, virtual time. A seed determines the run. */
 export class ReplicaCluster {
   readonly time = new VirtualTime();
   readonly rng: SeededRng;
@@ -247,7 +245,7 @@ export class ReplicaCluster {
     this.network.isolate(machine.id, this.ids);
   }
 
-  /** Everybody who is up has the same committed log, readable to its end. */
+  /** Lets time pass until all running nodes have the same committed log, readable to its end. */
   converge(group = 1): void {
     const settled = (): boolean => {
       const leader = this.leader(group)?.group(group).status();
@@ -270,7 +268,7 @@ export class ReplicaCluster {
     return pending;
   }
 
-  /** Lets time pass until it ends; throws its error. */
+  /** Lets time pass until the call ends, and throws its error. */
   finish<T>(pending: Pending<T>, timeoutMs = 30_000): T {
     this.time.runUntil(() => pending.isDone, timeoutMs, 'the call ends');
     if (pending.error !== null) throw pending.error;
@@ -309,7 +307,7 @@ export class ReplicaCluster {
   }
 }
 
-/** Not a name that a data directory gives: these groups are opened without one. */
+/** The name differs from those in a data directory, because these groups are opened without one. */
 const folderOf = (group: number): string => `data/group-${String(group).padStart(6, '0')}`;
 
 /** A batch of one record with this value and no key. */
