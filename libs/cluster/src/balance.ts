@@ -2,17 +2,15 @@ import { copyName, nodeOfCopy, type GroupId, type NodeId } from '#kernel';
 import { copiesIn, copiesOf } from './places.js';
 import type { Place } from './records.js';
 
-/*
- * Where copies and leaders belong, and what brings them there. Pure.
- */
+/* Decides where copies and leaders belong, and which moves and transfers bring them there. Pure. */
 
-/** Bytes that a copy counts besides its log and its view. */
+/** Bytes added to the weight of every copy, on top of its log and its view. */
 const COPY_BYTES_MIN = 16 * 1024 ** 2;
-/** Bytes of the copies that move into a node at a time, and of those that move out of it. A larger copy moves alone. */
+/** Bytes of the copies that may be moving into one node at a time, and likewise out of it. A larger copy moves alone. */
 const MOVING_BYTES_MAX = 256 * 1024 ** 2;
-/** Bytes that an empty copy counts while it moves. */
+/** Bytes added to the size of every moving copy, so that empty copies count, too. */
 const MOVING_BYTES_MIN = 1024 ** 2;
-/** A copy moves only when it has less than this part of the difference between two nodes: a larger one would soon move back. */
+/** A copy moves only if it weighs less than this fraction of the difference between two nodes: a larger one would soon move back. */
 const LEVEL_GAIN = 0.9;
 
 /** A node that holds logs. */
@@ -31,7 +29,7 @@ export interface BalancedNode {
 export interface BalancedPartition {
   readonly group: GroupId;
   readonly place: Place;
-  /** Regions whose nodes may vote: for this partition those of others are leaving. null: all may. */
+  /** Regions whose nodes may vote; null means all. For this partition, nodes of other regions count as leaving. */
   readonly voting: readonly string[] | null;
   /** Copies are to be in different regions, not only in different zones. */
   readonly spread: boolean;
@@ -43,7 +41,7 @@ export interface BalancedPartition {
   readonly lost: readonly NodeId[];
 }
 
-/** Names of copies to be added, and of those to be deleted when these vote. */
+/** Names of the copies to add, and of the copies to delete once the added ones vote. */
 interface PlannedMove {
   readonly group: GroupId;
   readonly in: readonly NodeId[];
@@ -51,9 +49,10 @@ interface PlannedMove {
 }
 
 /**
- * Moves that bring copies where they belong: first those that are missing, of partitions with the fewest left; then those that share a zone while another has
- * room; then from the fullest node to the emptiest, if they differ by more than a tenth and by more than the copy weighs. Moves under way count as done. Pure,
- * the same input gives the same answer, and when its moves are done it wants no others.
+ * Plans the moves that bring copies where they belong. Missing copies come first, starting with the partitions that have the fewest left.
+ * Then copies that share a zone move to a free one. Then copies move from the fullest node to the emptiest, if the two differ by more than
+ * a tenth and by more than the copy weighs. Moves in progress count as done. The plan is deterministic and stable: once it has been carried
+ * out, no further moves are planned.
  */
 export const balance = (nodes: readonly BalancedNode[], partitions: readonly BalancedPartition[]): PlannedMove[] => {
   const loads = new Loads(nodes, partitions);
@@ -115,7 +114,7 @@ class Loads {
     });
   }
 
-  /** Brings the partition to the number of copies that it is to have: one, three or five, and never fewer than before unless it is to have fewer. */
+  /** Brings the partition to its wanted number of copies: one, three or five. It shrinks only if fewer copies are wanted. */
   complete(partition: BalancedPartition): Exchange | null {
     const { place, copies, lost } = partition;
     const alive = place.voters.filter(
@@ -141,7 +140,7 @@ class Loads {
     return { to, out: place.voters.filter((name) => !kept.includes(name)) };
   }
 
-  /** Replaces the lost copies alone, where there is no room for all that are to move. */
+  /** Replaces only the lost copies, for when there is no room for all copies that should move. */
   private replaceLost(partition: BalancedPartition): Exchange | null {
     const { place, lost } = partition;
     const out = place.voters.filter((name) => lost.includes(name));
@@ -201,7 +200,7 @@ class Loads {
     const holders = [...good, ...partition.place.voters.filter((name) => !partition.lost.includes(name))].map(
       nodeOfCopy,
     );
-    // A node with a copy that learns has the log already.
+    // A node with a learner has the log already.
     const hasCopy = ({ id }: BalancedNode): boolean => learnerOn(id, partition) !== undefined;
     const hasRoom = ({ id, roomBytes }: BalancedNode): boolean =>
       roomBytes > weight && isFree(this.coming.get(id), partition);
@@ -239,7 +238,7 @@ const mayVote = ({ isLeaving, region }: BalancedNode, { voting }: BalancedPartit
 
 const zoneFor = ({ region, zone }: BalancedNode, { spread }: BalancedPartition): string => (spread ? region : zone);
 
-/** Name of the copy on the node that only learns. */
+/** Name of the partition's learner on the node. */
 const learnerOn = (node: NodeId, { place, lost }: BalancedPartition): NodeId | undefined =>
   copiesIn(place.far).find((name) => nodeOfCopy(name) === node && !lost.includes(name));
 
@@ -256,14 +255,14 @@ const isFree = (underWay: number | undefined, partition: BalancedPartition): boo
 
 /* ---- leaders ---- */
 
-/** Transfers of leaderships at a time. */
+/** The most leadership transfers at a time. */
 const TRANSFERS_MAX = 8;
 
 /** A partition that has a leader, with the nodes of its copies. */
 export interface LedPartition {
   readonly group: GroupId;
   readonly leader: NodeId;
-  /** The nodes that are to lead it, unless none of them can. */
+  /** The nodes that should lead the partition, unless none of them can. */
   readonly voters: readonly NodeId[];
 }
 
@@ -274,8 +273,8 @@ interface LeaderTransfer {
 }
 
 /**
- * Transfers after which no node leads more than one partition above the average, as far as the copies are where that is possible. `nodes`: those that are to
- * lead, and whether one may take over more now. Pure; none when the leaders are spread.
+ * Plans transfers after which no node leads more than one partition above the average, as far as the placement of copies allows. `nodes`
+ * maps each node that should lead to whether it may take on more now. Pure.
  */
 export const spreadLeaders = (
   partitions: readonly LedPartition[],

@@ -27,7 +27,7 @@ class MixedCluster {
     return this.nodes.get(this.cluster.elect(0).id)!;
   }
 
-  /** Beats of the nodes that are up, once a second. */
+  /** Sends the beats of the running nodes, once a second. */
   async beatFor(seconds: number, up: readonly number[] = this.programs.map((_, i) => i + 1)): Promise<void> {
     for (let passed = 0; passed < seconds; passed++) {
       const { leader } = this.leading;
@@ -99,7 +99,7 @@ describe('the level of a cluster', () => {
     expect(mixed.outdated).toEqual([]);
     mixed.close();
     mixed = new MixedCluster([NEXT, NEXT, THIS_PROGRAM]);
-    // As if the last node had said that it knows the level, and was then started with the program of before.
+    // This is as if the last node had reported the level, and was then restarted with its old program.
     const { programs } = mixed;
     programs[2] = NEXT;
     await mixed.beatFor(3);

@@ -34,7 +34,7 @@ const topic: TopicEntry = {
 };
 
 describe('recent events', () => {
-  /** The events that are told after all that is noted, oldest first. */
+  /** The events that result from everything noted so far, oldest first. */
   const told = (note: (events: RecentEvents) => void): string[] => {
     const events = new RecentEvents();
     note(events);

@@ -11,9 +11,9 @@ import {
   type TopicEntry,
 } from './records.js';
 
-/** Consoles ask for all of them every two seconds. */
+/** The list stays short because consoles fetch all of it every two seconds. */
 export const EVENTS_MAX = 50;
-/** Copies that move the same way within this time, with no other event between, are one event: the copies of one drained node would push out all others. */
+/** Consecutive moves between the same nodes within this time are one event; otherwise one drain would displace all other events. */
 const TOGETHER_MS = 60_000;
 
 interface ClusterEvent {
@@ -71,7 +71,7 @@ const topicEvents = (before: TopicEntry | undefined, topic: TopicEntry | null): 
     : [{ code: 'topic-altered', detail: `topic ${name} was altered: ${changed.join(', ')}` }];
 };
 
-/** Events of a partition's new place, without the partition's name. `isLost` says whether the copies of a node are given up. */
+/** Events of a partition's new place, without the partition's name. `isLost` says whether a node's copies count as lost. */
 const placeEvents = (before: Place, place: Place, isLost: (node: NodeId) => boolean): ClusterEvent[] => {
   if (place.revived !== undefined && place.revived.copy !== before.revived?.copy)
     return [{ code: 'partition-revived', detail: `goes on from the copy of node ${nodeOfCopy(place.revived.copy)}` }];
@@ -109,7 +109,7 @@ interface KeptEvent extends ClusterEvent {
   readonly partitions: ReadonlySet<string>;
 }
 
-/** The last events of the cluster, made from the records of group 0. There are none of users. */
+/** The recent events of the cluster, derived from the records of group 0. Changes of users produce no events. */
 export class RecentEvents {
   /** The records that the next ones are compared with. */
   private readonly nodes = new Map<NodeId, NodeRecord>();

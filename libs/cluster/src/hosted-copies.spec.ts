@@ -8,7 +8,7 @@ import { MetadataNode } from './testing/index.js';
 const GROUP = asGroupId(1);
 const FOURTH = copyName(asNodeId(4), 1);
 
-/** Partition 1 on nodes 1, 2 and 3 of four; what its place is to be is logged by hand. */
+/** Partition 1 on nodes 1, 2 and 3 of four. The test writes the records of its place by hand. */
 describe('a partition that moves', () => {
   let cluster: ReplicaCluster;
   let nodes: Map<ClusterMachine, MetadataNode>;
@@ -103,7 +103,7 @@ describe('a partition that moves', () => {
     for (let added = 2; added < 30; added++) place({ added });
     crash(machine(3));
     const { disk } = machine(3);
-    // In a segment that is sealed: that is met by who reads it.
+    // Damage in a sealed segment is found only by a read.
     const path = disk.files().find((name) => name.startsWith('data/group-000000/') && name.endsWith('1.log'))!;
     disk.flipBit(path, disk.contents(path).indexOf('65540'), 0);
     restart(machine(3));

@@ -18,16 +18,16 @@ import type { ClusterMetadata } from './metadata.js';
 import { keptCopies } from './places.js';
 import type { Place } from './records.js';
 
-/** A group that has never had a leader is told again to elect one, until it has. */
+/** Interval at which a voter of a new group campaigns again until the group has its first leader. */
 const FIRST_ELECTION_RETRY_MS = 50;
 /** When a voter has not been elected within this time, the next one campaigns, too. */
 const FIRST_ELECTION_TURN_MS = 500;
-/** After so many attempts the election timeout of the group takes over. */
+/** Attempts after which the group is left to its election timeout. */
 const FIRST_ELECTION_TRIES = 20;
 /** A log that cannot be created because the disk is full is tried again after this time. */
 const NO_SPACE_RETRY_MS = 1000;
 
-/** The parts of a log node that its metadata are read from, and that do what they say. */
+/** The parts of a log node that the metadata is read from and applied to. */
 export interface MetadataParts {
   readonly node: ReplicaNode;
   /** Group 0 of the node. */
@@ -39,7 +39,7 @@ export interface MetadataParts {
   readonly program: Program;
   /** Called when the cluster has a level that the program does not understand: nothing more is opened on this node. */
   readonly onOutdated: (error: TidelineError) => void;
-  /** Called when the log of a partition cannot be opened. The other partitions go on. */
+  /** Called when the log of a partition cannot be opened. The other partitions keep running. */
   readonly onOpenFailed: (copy: CopyFolder, error: TidelineError) => void;
 }
 
@@ -50,8 +50,8 @@ interface Opening extends CopyFolder {
 }
 
 /**
- * The copies of this node: opened, closed and deleted as the committed metadata say, one of a partition at a time. One is opened a turn of the event loop,
- * since each waits for the disk.
+ * Opens, closes and deletes this node's copies as the committed metadata says. A partition has one open copy at a time. Only one copy is
+ * opened per turn of the event loop, since opening waits for the disk.
  */
 export class HostedCopies {
   /** Names of copies that are open, wait to be, or are lost. */
@@ -61,11 +61,11 @@ export class HostedCopies {
   /** Names of copies that are being closed. */
   private readonly closing = new Map<GroupId, NodeId>();
   private readonly waiting: Opening[] = [];
-  /** A new copy waits until an earlier one of its partition is closed. */
+  /** Whether a new copy is waiting for an earlier copy of its partition to close. */
   private isBehind = false;
   /** The copies that the metadata name up to this offset are open or wait to be. */
   private followedUpTo = NO_OFFSET;
-  /** Logs were created since the directory noted `createdUpTo`. */
+  /** Whether logs have been created since the directory recorded `createdUpTo`. */
   private isNoteDue = false;
   private closed = false;
   private cancelRetry: (() => void) | null = null;
@@ -81,7 +81,7 @@ export class HostedCopies {
     return this.waiting.length > 0;
   }
 
-  /** Opens and closes copies after a change of the metadata. These must not be older than what this node has done. */
+  /** Opens and closes copies after a change of the metadata, which must include every change that this node has acted on before. */
   follow(): void {
     const { places, offset } = this.metadata;
     const wasOpening = this.isOpening;
@@ -103,7 +103,7 @@ export class HostedCopies {
     if (!wasOpening) this.openNext();
   }
 
-  /** The metadata have this copy go on alone. What has happened up to its term shows whether it does. */
+  /** Revives this copy if the metadata says so, unless its log has reached the revival's term, which shows that it has been revived. */
   private revive(id: GroupId): void {
     const group = this.parts.node.group(id);
     const revived = this.metadata.places.get(id)?.revived;
@@ -162,7 +162,7 @@ export class HostedCopies {
     for (const copy of directory.copies()) if (!this.isKept(copy)) directory.removeCopy(copy);
   }
 
-  /** A folder whose record is yet to come in the log of group 0 has a number or a name that was not given so far. */
+  /** A folder is also kept if its group or name has not been assigned yet: its record is still to come in the log of group 0. */
   private isKept({ group, name }: CopyFolder): boolean {
     const { metadata } = this;
     if (group === META_GROUP || group >= metadata.nextGroup || this.closing.get(group) === name) return true;
@@ -204,8 +204,8 @@ export class HostedCopies {
   }
 
   /**
-   * Nobody has led a new group, so nobody needs to wait for an election timeout. Voters take turns, by the group's number, so that the leaders of
-   * many partitions are spread. A voter that has not opened the group yet does not answer: that is why it is asked again.
+   * A new group has had no leader, so its voters need not wait for an election timeout. They take turns in an order that depends on the
+   * group's number, which spreads the leaders. A voter that has not opened the group yet does not answer, so the campaign is repeated.
    */
   private electFirstLeader(group: Group, voters: readonly NodeId[]): void {
     const { node, scheduler } = this.parts;
@@ -214,7 +214,7 @@ export class HostedCopies {
     const campaign = (): void => {
       const isNew = group.lastOffset === NO_OFFSET && group.leader === NO_NODE;
       if (this.closed || !isNew || !this.opened.has(group.id) || tries-- === 0) return;
-      // A candidate waits for its own vote to be durable: to begin again would put that off.
+      // A candidate is waiting for its own vote to be durable; a new campaign would only delay that.
       if (group.status().role !== 'candidate') group.campaign();
       scheduler.after(FIRST_ELECTION_RETRY_MS, campaign);
     };
@@ -228,7 +228,7 @@ export class HostedCopies {
   }
 }
 
-/** An empty log in its place would vote, and acknowledge, as if nothing had been promised. */
+/** The error for a missing log. An empty log in its place would vote and acknowledge against its earlier promises. */
 const lost = (path: string): TidelineError =>
   new TidelineError(
     'storage-damaged',

@@ -124,7 +124,7 @@ describe('a log is needed', () => {
     expect(needed(hosts, { log })).toEqual({ from, heldBy });
     expect(needed(hosts, { log, nowMs: STUCK_HOLD_MS - 1 })).toEqual({ from, heldBy });
     expect(needed(hosts, { log, nowMs: STUCK_HOLD_MS })).toEqual({ from: 901, heldBy: null });
-    // It moved on meanwhile and stands still again: that is counted anew.
+    // The holder has advanced and is stuck again, so its time is counted from the start.
     const moved = { ...stuck, end: stuck.end === null ? null : 60, snapshots: [900], view: { offset: asOffset(60) } };
     if (stuck.log) expect(needed([...hosts.slice(0, 2), moved], { log, nowMs: STUCK_HOLD_MS }).from).toBe(61);
   });

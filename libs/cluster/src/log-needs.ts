@@ -7,13 +7,13 @@ import type { TopicEntry } from './records.js';
 import { regionsOf } from './regions.js';
 import { ReportedCopies, type Reports } from './reports.js';
 
-/** A copy that is full, a view that has halted or a node that is never heard keeps a log from being trimmed for so long. */
+/** The longest time for which a full disk, a halted view or a silent node keeps a log from being trimmed. */
 export const STUCK_HOLD_MS = 7 * 24 * 3_600_000;
 
 /** A member of the cluster, as the leader of group 0 knows it. */
 export interface MemberReport {
   readonly id: NodeId;
-  /** When the node was heard last, by the leader's clock; null: it is up. */
+  /** When the node's last beat arrived, by the leader's clock; null while the node is up. */
   readonly awaySinceMs: number | null;
   /** null: the node has not reported to this leader yet. */
   readonly beat: Beat | null;
@@ -32,33 +32,33 @@ interface NeededLog {
 export interface LogNeed {
   /** Everything before this offset may be trimmed, as far as the topic's retention allows. */
   readonly from: Offset;
-  /** The reason why the log is not trimmed further, when it does not go away by itself; null: there is none. */
+  /** Why the log is not trimmed further, if the cause does not resolve itself; otherwise null. */
   readonly heldBy: string | null;
 }
 
 /** A copy or a view that needs the log. */
 interface Holder {
   readonly from: number;
-  /** The reason why the holder does not move on; null: it moves on by itself. */
+  /** Why the holder is not advancing; null if it advances by itself. */
   readonly stuck: string | null;
 }
 
 /**
- * From where on the copies and views of a partition need its log:
+ * Computes from which offset on the copies and views of a partition need its log:
  *
  *     each copy that is up, or away for less than `replaceAfterMs`    the end of its log
- *     each view with several hosts                                    the newest offset that snapshots of a majority of those at home have reached
+ *     each view with several hosts                                    the offset that a majority of home hosts' snapshots have reached
  *     each view with one host                                         the older of its two snapshots
  *     either of these, while copies move                              of the hosts before and of those after
  *     each view that is being built, or has halted                    its position
  *
- * The topic's retention is each node's own matter, see `trimLogs`. After trimming, the snapshots are the only data.
+ * Each node applies the topic's retention itself, see `trimLogs`. After trimming, the snapshots are the only data.
  */
 export class LogNeeds {
   /** When each holder was first seen to be stuck, by partition and reason. */
   private stuckSinceMs = new Map<string, number>();
 
-  /** The needs by the metadata and by what the nodes have reported. */
+  /** Computes the needs from the metadata and the nodes' reports. */
   follow(metadata: ClusterMetadata, reports: Reports, nowMs: number): Map<GroupId, LogNeed> {
     const { replaceAfterMs } = metadata.members.cluster;
     return this.update(neededLogs(metadata), memberReports(metadata.members, reports), { nowMs, replaceAfterMs });
@@ -99,7 +99,7 @@ const neededLogs = ({ partitions, members }: ClusterMetadata): NeededLog[] =>
   partitions.map(({ group, topic, place }) => {
     const { home } = regionsOf(topic, members);
     const voting = [...place.voters, ...(place.move?.in ?? [])].map(nodeOfCopy);
-    // Snapshots in other regions do not count: home's log is trimmed also while these are cut off.
+    // Snapshots in other regions do not count, so that the home region can trim its log while those regions are cut off.
     const countedOf = (hosts: readonly NodeId[]): readonly NodeId[] => {
       const near = hosts.filter((id) => voting.includes(id) || members.nodes.get(id)?.region === home);
       return home === null || near.length === 0 ? hosts : near;
@@ -170,12 +170,12 @@ const snapshotsReach = (hosts: readonly (readonly Offset[])[]): number => {
 export const isTrimmed = (retention: Retention): boolean =>
   retention === 'state' || retention.ms !== null || retention.bytes !== null;
 
-/** Segments that are closed in one call. Those of topics that were created together are of one age, and closing one takes a few synced writes. */
+/** The most segments sealed in one call. Topics that were created together come due together, and a seal takes several synced writes. */
 const CLOSED_AT_ONCE_MAX = 8;
 
 /**
- * Trims the logs of this node, segment by segment, each to where it is needed from or to what the topic's retention keeps. Called once a second. `neededFrom` comes with
- * the answer to a beat; an old answer does no harm, since what is needed only moves on.
+ * Trims this node's logs by whole segments, keeping what is needed and what the topic's retention keeps. It is called once a second.
+ * `neededFrom` comes with the answer to a beat. A stale answer is safe, since these offsets only rise.
  */
 export const trimLogs = (
   node: ReplicaNode,

@@ -10,7 +10,8 @@ import { regionsOf } from './regions.js';
 import type { Reports } from './reports.js';
 
 /*
- * Which nodes the cluster has: how they come to it, who is up, who votes on the metadata, which programs may take part, and who leaves. Pure.
+ * Which nodes the cluster has: how they join, which are up, which vote on the metadata, which programs may take part, and how nodes leave.
+ * Pure.
  */
 
 /* ---- new nodes ---- */
@@ -34,8 +35,9 @@ export type Entry =
 const wait = (reason: string): Entry => ({ kind: 'wait', reason });
 
 /**
- * Decides how a new node gets into a cluster. A node that belongs to one is joined. Among new nodes that have the same list only the first founds, and only when all others have
- * answered that they are new: so there is one cluster, in whatever order they start. A node knows itself by its directory, not by the text of its address. Pure.
+ * Decides how a new node enters a cluster. It joins if any neighbour belongs to one. Among new nodes with the same list, only the first
+ * founds a cluster, and only when all others have answered that they are new; so one cluster results, whatever the order of starts. A node
+ * recognises itself by its directory id, not by its address. Pure.
  */
 export const decideEntry = (directory: string, neighbours: readonly Neighbour[]): Entry => {
   const member = neighbours.find(({ hello }) => hello !== null && hello.clusterId !== '');
@@ -78,7 +80,7 @@ export const membershipOf = ({ node, clusterId, firstVoters, founders }: Admissi
   founders: new Map(founders.map((founder) => [founder.directory, founder.node])),
 });
 
-/* ---- who is up ---- */
+/* ---- liveness ---- */
 
 export interface MembersNow {
   readonly members: Members;
@@ -87,7 +89,7 @@ export interface MembersNow {
   readonly reports: Reports;
 }
 
-/** Records of nodes that are new, have changed, have gone away or are back; none when the metadata are right. */
+/** Records of the nodes that are new, changed, away or back; none if the metadata is up to date. */
 export const decideMembers = (
   { members, configured, reports }: MembersNow,
   { newcomers, wallMs }: { readonly newcomers: readonly Newcomer[]; readonly wallMs: number },
@@ -116,7 +118,7 @@ export const decideMembers = (
   return [...decided.values()].filter((record) => !isDeepStrictEqual(record, nodes.get(record.id)));
 };
 
-/** Nodes whose copies are given up: those that were removed, and those that were away for too long. While half of a region's nodes are away, the network is at fault and not their disks. */
+/** Removed nodes and those away for too long. While half of a region is away, the network is at fault and none of them is lost. */
 export const lostNodes = ({ nodes, cluster }: Members, wallMs: number): ReadonlySet<NodeId> => {
   const left = [...nodes.values()].filter(({ state }) => state !== 'gone');
   const regions = cluster.home === null ? [null] : [...new Set(left.map(({ region }) => region))];
@@ -131,9 +133,9 @@ export const lostNodes = ({ nodes, cluster }: Members, wallMs: number): Readonly
   return new Set([...lost, ...gone].map(({ id }) => id));
 };
 
-/* ---- who votes on the metadata ---- */
+/* ---- voters of the metadata ---- */
 
-/** All nodes with logs are members of group 0, and a Raft group has at most so many. */
+/** All nodes with logs are members of group 0, so the limit on a Raft group's members applies. */
 export const LOG_NODES_MAX = 64;
 const METADATA_VOTERS = 3;
 
@@ -144,14 +146,15 @@ export const votersAmong = (nodes: readonly NodeId[]): NodeId[] =>
 interface MetadataMembersNow {
   readonly configuration: Configuration;
   readonly nodes: ReadonlyMap<NodeId, NodeRecord>;
-  /** Region whose nodes vote, as far as it has three; null: all are alike. */
+  /** The region whose nodes vote, as far as it has three; null if regions do not matter. */
   readonly home: string | null;
   readonly lost: ReadonlySet<NodeId>;
 }
 
 /**
- * The next members of group 0; null: the present ones. One or three nodes vote, and every other node with a log learns. A newcomer learns before it votes, so it
- * may take two steps. The copies of group 0 have the ids of their nodes as names, since a node gets one only once.
+ * The next members of group 0, or null for no change. One or three nodes vote, and every other node with a log is a learner. A newcomer
+ * becomes a learner first, so a change may take two steps. Copies of group 0 are named by their node ids, since a node never gets a second
+ * one.
  */
 export const decideMetadataMembers = ({
   configuration,
@@ -194,8 +197,8 @@ export const decideMetadataMembers = ({
 /* ---- programs ---- */
 
 /**
- * The highest level that all nodes understand, never one below that of the cluster. It does not rise while a node is away: that node may come back with the
- * program of before, and the level would lock it out. `own` is the node that decides.
+ * The highest level that all nodes understand, but never below the cluster's. The level does not rise while a node is away: that node may
+ * return with its old program, which the new level would lock out. `own` is the deciding node.
  */
 export const decideLevel = (
   { members, configured, reports }: MembersNow,
@@ -209,7 +212,7 @@ export const decideLevel = (
   return Math.max(members.level, nodes.length === 0 ? 0 : Math.min(...levels));
 };
 
-/** The reason why a program cannot take part in the cluster; null: it can. */
+/** Why a program cannot take part in the cluster, or null if it can. */
 export const outdatedProgram = (program: Program, members: Members, node?: NodeId): TidelineError | null => {
   const { level, nodes } = members;
   if (program.level >= level) return null;
@@ -218,7 +221,7 @@ export const outdatedProgram = (program: Program, members: Members, node?: NodeI
   const message =
     `this node runs Tideline ${program.version}, which does not understand what its cluster writes: ` +
     `start ${needed} with the same data directory; nothing in it is lost`;
-  // Nodes of 0.1.0 stop at this code and `removed`, and at nothing else.
+  // Nodes of 0.1.0 stop only on this code together with the detail `removed`.
   const details = { level, ...(node !== undefined && { removed: node }) };
   return new TidelineError('directory-foreign', message, { details });
 };
@@ -236,7 +239,7 @@ export const removedNode = ({ id, region, leaving }: Pick<NodeRecord, 'id' | 're
   return new TidelineError('directory-foreign', message, { details: { removed: id } });
 };
 
-/** A request of an operator: the node is to keep its copies, to give them away, to leave the cluster, or to be given up because its disk is lost. */
+/** An operator's request for a node: keep its copies, give them away, leave the cluster, or be replaced because its disk is lost. */
 export type NodeWish = 'stay' | 'drain' | 'remove' | 'replace';
 
 interface NodesNow {
@@ -245,7 +248,7 @@ interface NodesNow {
   readonly beats: ReadonlyMap<NodeId, Beat>;
 }
 
-/** The node's record after the request; null: it is so already. @throws TidelineError with what would help */
+/** The node's record after the request, or null if nothing would change. @throws TidelineError with advice */
 export const wishedNode = (id: NodeId, wish: NodeWish, now: NodesNow): NodeRecord | null => {
   const node = now.metadata.members.nodes.get(id);
   const isEnding = wish === 'remove' || wish === 'replace';
@@ -342,7 +345,7 @@ const bytesOf = (beat: Beat | undefined, groups: ReadonlySet<GroupId>) => {
   return { logBytes: sum(beat?.logs ?? []), viewBytes: sum(beat?.views.flatMap(({ copies }) => copies) ?? []) };
 };
 
-/** Records of nodes that were to be removed and have neither a copy nor a vote on the metadata any more: they are gone. */
+/** Records that mark nodes as gone which were to be removed and now have neither a copy nor a vote on the metadata. */
 export const emptiedNodes = ({ members, places }: ClusterMetadata, metadataVoters: readonly NodeId[]): NodeRecord[] => {
   const leaving = [...members.nodes.values()].filter(
     ({ state, leaving: wish }) => wish === 'removed' && state !== 'gone',

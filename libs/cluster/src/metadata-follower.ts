@@ -7,7 +7,7 @@ import { ClusterMetadata } from './metadata.js';
 const READ_BYTES = 1024 * 1024;
 const READ_RETRY_MS = 200;
 
-/** Applies the committed log of group 0 to the metadata, on every node, and has the copies opened and closed that it names. */
+/** Applies the committed log of group 0 to the metadata, on every node, and has the node's copies opened and closed accordingly. */
 export class MetadataFollower {
   readonly metadata = new ClusterMetadata();
   private readonly hosted: HostedCopies;
@@ -16,7 +16,7 @@ export class MetadataFollower {
   private isReading = false;
   private hasCaughtUp = false;
   private hasEnded = false;
-  /** The level of the cluster that the data directory has been told. */
+  /** The cluster's level as last passed to the data directory. */
   private level = FIRST_PROGRAM.level;
   private cancelRetry: (() => void) | null = null;
   private closed = false;
@@ -36,23 +36,23 @@ export class MetadataFollower {
     return this.hosted.lost;
   }
 
-  /** Whether the metadata hold all that was committed when this node started. Until then they may be older than what the node has done. */
+  /** Whether the metadata includes all that was committed when this node started. Until then it may lag behind the node's own actions. */
   get isUpToStart(): boolean {
     return this.hasCaughtUp;
   }
 
-  /** The program of this node does not understand the level of the cluster. */
+  /** Whether the cluster has a level that this node's program does not understand. */
   get isOutdated(): boolean {
     return this.hasEnded;
   }
 
-  /** Called whenever a topic or a place was added, changed or deleted, and the copies are open. Returns a function that ends it. */
+  /** Calls the listener when a topic or a place has changed and the copies are open. Returns a function that unsubscribes. */
   onChange(listener: (metadata: ClusterMetadata) => void): () => void {
     this.changeListeners.add(listener);
     return () => this.changeListeners.delete(listener);
   }
 
-  /** Called whenever the metadata have reached the end of the log, and whenever all copies are open. Returns a function that ends it. */
+  /** Calls the listener when the metadata has reached the log's end, and when all copies are open. Returns a function that unsubscribes. */
   onProgress(listener: () => void): () => void {
     this.progressListeners.add(listener);
     return () => this.progressListeners.delete(listener);
@@ -94,7 +94,7 @@ export class MetadataFollower {
     this.read(false);
   }
 
-  /** Reads to the end of the log. `hasChanged`: a topic or a place has changed since the copies were opened and closed last. */
+  /** Reads to the end of the log. `hasChanged`: a topic or a place has changed since the hosted copies were last updated. */
   private read(hasChanged: boolean): void {
     const { group } = this.parts;
     group.read({ from: asOffset(this.metadata.offset + 1), maxBytes: READ_BYTES }, (error, result) => {

@@ -5,7 +5,7 @@ import type { TopicEntry } from './records.js';
 import { MetadataNode, passing } from './testing/index.js';
 import type { TopicSpec } from './topics.js';
 
-/** Groups that have a folder on its disk. */
+/** The groups that have a folder on the machine's disk. */
 const foldersOf = ({ disk }: ClusterMachine): GroupId[] =>
   disk.readdirSync('data').flatMap((name) => {
     const [, group] = /^group-(\d{6,})$/.exec(name) ?? [];

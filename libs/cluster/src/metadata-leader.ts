@@ -49,7 +49,7 @@ import { alterTopic, assertDistinctName, createTopic, deleteTopic, type TopicSpe
 const COMMANDS_MAX = 1000;
 const UPKEEP_EVERY_MS = 1000;
 const UPKEEP_SOON_MS = 100;
-/** A node at home takes over the metadata when it has been up for so long. */
+/** A node in the home region takes over the leadership of group 0 once it has been up for this long. */
 const HOME_STEADY_MS = 10_000;
 /** A wanted topic that was rejected (the disk is nearly full, …) is tried again after this time. */
 const WANTED_RETRY_MS = 1000;
@@ -62,15 +62,16 @@ export interface MetadataLeaderOptions {
 }
 
 interface Command {
-  /** Returns the records to be committed together, or none when all is so already. @throws TidelineError */
+  /** Returns the records to be committed together, or none if nothing would change. @throws TidelineError */
   readonly decide: () => readonly RecordInput[];
   /** Called when the records are committed, with the offset of the last one. */
   readonly done: (error: TidelineError | null, lastOffset: Offset) => void;
 }
 
 /**
- * Decides about the cluster on the node that leads group 0; on other nodes every call is rejected with `not-leader`. A decision is a command: it is made on metadata
- * that hold all earlier ones, its records are appended to group 0, and the command is done when they are committed and applied.
+ * Makes the cluster's decisions on the node that leads group 0; other nodes reject every call with `not-leader`. Each decision is a
+ * command. It sees metadata that includes all earlier commands, appends its records to group 0, and is done when they are committed and
+ * applied.
  *
  *     call, or upkeep once a second → queue → decide → append → applied → answer
  */
@@ -187,7 +188,7 @@ export class MetadataLeader {
 
   /** Resolves when the metadata of this node hold all that was committed when this was called, and its copies are open. */
   async catchUp(): Promise<void> {
-    // The first topics of a new cluster are on their way, and clients ask for them at once.
+    // A new cluster's first topics may still be being created, and clients ask for them at once.
     while (this.createsWanted) await this.pause(UPKEEP_SOON_MS);
     const offset = await new Promise<Offset>((resolve, reject) =>
       this.parts.group.barrier((error, barrier) => (error === null ? resolve(barrier!.offset) : reject(error))),
@@ -196,7 +197,7 @@ export class MetadataLeader {
     await this.follower.opened();
   }
 
-  /** Topics to be there from the first start on: the leader creates those that never were. */
+  /** Sets the topics that exist from the first start on. The leader creates those that have never existed. */
   ensureTopics(topics: readonly TopicSpec[]): void {
     this.wanted = topics;
     this.next();
@@ -215,13 +216,13 @@ export class MetadataLeader {
     return this.commit(() => alterTopic(group, changes, this.metadata));
   }
 
-  /** Resolves when the topic is deleted and its log is closed on this node, also when it was before. */
+  /** Resolves when the topic is deleted and its log is closed on this node, also if it was deleted earlier. */
   async deleteTopic({ group }: { readonly group: GroupId }): Promise<void> {
     await this.commit(() => deleteTopic(group, this.metadata));
     await this.follower.opened();
   }
 
-  /** Errors: `bad-request`, `condition-failed`: somebody else has changed the user. */
+  /** Errors: `bad-request`, `condition-failed` (the user was changed concurrently). */
   changeUser(change: UserChange): Promise<void> {
     return this.commit(() => {
       const record = decideUser(this.metadata.users, change);
@@ -313,7 +314,7 @@ export class MetadataLeader {
     });
   }
 
-  /** Resolves when every node has reported itself to this leader, or would have if it were up. */
+  /** Resolves when every node has sent this leader a beat, or has had the time to do so. */
   private async firstBeats(): Promise<void> {
     while (this.isAwaitingBeats) await this.pause(UPKEEP_SOON_MS);
   }
@@ -366,7 +367,7 @@ export class MetadataLeader {
     const { metadata } = this;
     const askedAtMs = clock.monotonicMs();
     const directory = (): string => metadata.members.nodes.get(id)?.directory ?? '';
-    // A node whose disk was lost a moment ago still counts as up: its next beat would tell.
+    // A node whose disk was lost a moment ago still counts as up, so this waits to see whether another beat arrives.
     if (wish === 'replace' && !this.leading().reports.isAway(directory())) await this.pause(NEXT_BEAT_MS);
     await this.commit(() => {
       const { reports } = this.leading();
@@ -379,7 +380,7 @@ export class MetadataLeader {
     });
   }
 
-  /** Resolves when the node has an id; the same directory gets the same id. A founder has one before the metadata have their first leader. */
+  /** Resolves when the node has an id; the same directory gets the same id. A founder gets its id even without a leader. */
   async join(newcomer: Newcomer): Promise<Admission> {
     const { directory, holds, program } = newcomer;
     const membership = this.parts.directory.membership!;
@@ -414,7 +415,7 @@ export class MetadataLeader {
     return decideMembers(this.membersNow, { newcomers, wallMs: this.parts.clock.wallMs() }).map(recordOfNode);
   }
 
-  /** The level comes first: a cluster of one node has it before its first topic. */
+  /** Raises the cluster's level. This command runs first, so that a cluster of one node has its level before its first topic. */
   private levelCommand(): Command | null {
     const { node, program } = this.parts;
     const level = decideLevel(this.membersNow, { id: node.nodeId, program });
@@ -435,7 +436,7 @@ export class MetadataLeader {
     });
   }
 
-  /** The metadata are led at home, where most of what is decided is carried out. */
+  /** Transfers the leadership of group 0 to the home region, where most decisions are carried out. */
   private returnHome(): void {
     const { group, node } = this.parts;
     const { nodes, cluster } = this.metadata.members;
@@ -448,7 +449,7 @@ export class MetadataLeader {
     if (successor !== undefined) group.transferLeadership(successor, () => undefined);
   }
 
-  /** While copies move, each beat may bring a move further. */
+  /** Schedules an early upkeep while copies move, since each beat may allow a move's next step. */
   private upkeepSoon(): void {
     if (this.mover === null || this.cancelSoon !== null) return;
     if ([...this.metadata.places.values()].every(({ move }) => move === null)) return;
@@ -469,7 +470,7 @@ export class MetadataLeader {
     return { decide: () => this.decideUpkeep(), done: () => undefined };
   }
 
-  /** Records who is up and who is away; when that is recorded, the next steps of moves; when nothing moves, the members of group 0 follow. */
+  /** Records changes of nodes first, then revivals, then the next steps of moves. When none is due, it adjusts the members of group 0. */
   private decideUpkeep(): readonly RecordInput[] {
     const { group, clock } = this.parts;
     const { metadata } = this;

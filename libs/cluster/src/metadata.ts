@@ -44,8 +44,8 @@ export interface Partition {
 }
 
 /**
- * The state that the committed records of group 0 add up to, see records.ts. Pure: the same batches give the same metadata on every node. Group 0 is never
- * trimmed, so its log is applied from the beginning.
+ * The state that the committed records of group 0 add up to, see records.ts. Pure: the same batches give the same metadata on every node.
+ * Group 0 is never trimmed, so its log is applied from the beginning.
  */
 export class ClusterMetadata {
   private readonly entries = new Map<string, TopicEntry>();
@@ -61,7 +61,7 @@ export class ClusterMetadata {
   readonly members = new Members();
   readonly users = new Users();
 
-  /** Offset of the last record by which nodes are gone with their region. */
+  /** Offset of the last record that marked a node as lost with its region. */
   lostAt = NO_OFFSET;
 
   /** The last offset that has been applied. */

@@ -19,7 +19,7 @@ import { MetadataNode, beatOf } from './testing/index.js';
 
 const PARTITIONS = 6;
 
-/** Five nodes with all that leads group 0 on each; partitions have a log and no view. */
+/** Five nodes, each with a MetadataLeader. Partitions have a log and no view. */
 describe('a cluster that looks after itself', () => {
   let cluster: ReplicaCluster;
   let nodes: Map<ClusterMachine, MetadataNode>;
@@ -47,7 +47,7 @@ describe('a cluster that looks after itself', () => {
   /** Nodes without memory for views. */
   const crowded = new Set<NodeId>();
 
-  /** With a beat of each node a second. */
+  /** Lets time pass, with one beat per node and second. */
   const pass = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 250) {
       const leader = cluster.leader(0);

@@ -31,8 +31,8 @@ export type MoveStep =
   | { readonly kind: 'place'; readonly place: Place };
 
 /**
- * The next step of a move; null: there is something to wait for. Each step follows from what is recorded and reported, so a new leader of group 0 goes on where the
- * one before has stopped, and a step that is taken twice does no harm. Pure.
+ * The next step of a move, or null if it has to wait. Each step follows from the metadata and the beats and is idempotent, so a new leader
+ * of group 0 continues where the previous one stopped. Pure.
  *
  *     1  the new copies, and the old ones that they replace, are recorded
  *     2  the nodes of the new copies open them
@@ -41,8 +41,8 @@ export type MoveStep =
  *     5  the new copies vote, and the old ones do not
  *     6  the new voters are recorded. Only then the old copies are deleted
  *
- * Until step 5 a new copy is given up when it is lost, or when its node is to have none; after step 5 the move is finished. Copies in other regions than the
- * topic's home learn, and none of them moves: each is added and left out as the place says.
+ * Before step 5, the move is abandoned if a new copy is lost or its node is to have no copies; after step 5 it is always finished. Copies
+ * outside the topic's home region are learners and never move: each is added or removed as the place says.
  */
 export const decideMove = (partition: MovingPartition): MoveStep | null => {
   const { place, leading, isLeaving } = partition;
@@ -79,7 +79,7 @@ export const decideMove = (partition: MovingPartition): MoveStep | null => {
   if (missing.length > 0) return { kind: 'members', from, to: { voters, learners: [...learners, ...missing] } };
   if (opened.length < move.in.length || !move.in.every((name) => isReady(partition, nodeOfCopy(name)))) return null;
   if (move.out.some((name) => nodeOfCopy(name) === leading.leader)) {
-    // A copy on a node that is away takes nothing over, though it has not been given up yet.
+    // A copy on a node that is away cannot take over, even though it does not count as lost yet.
     const canLead = (name: NodeId): boolean => partition.log(nodeOfCopy(name))?.state === 'ready';
     const successor = voters.find((name) => !move.out.includes(name) && canLead(name)) ?? NO_NODE;
     // A partition with one copy is handed over as it changes its voters.
@@ -90,8 +90,8 @@ export const decideMove = (partition: MovingPartition): MoveStep | null => {
 };
 
 /**
- * Whether the copy on the node can vote: its log can be written, its view serves, and could be built again from the node's disk. The partition's leader refuses a copy
- * that is too far behind.
+ * Whether the copy on the node can vote: its log is writable, and its view serves and could be rebuilt from the node's disk. The
+ * partition's leader separately rejects a copy that is too far behind.
  */
 const isReady = ({ log, view }: MovingPartition, node: NodeId): boolean => {
   const copy = log(node);
@@ -121,12 +121,12 @@ interface MovesNow {
   readonly wallMs: number;
 }
 
-/** A node gets more leaderships only when it has been up for so long. */
+/** A node gets more leaderships only after it has been up for this long. */
 const STEADY_MS = 30_000;
-/** After a transfer it takes so long until the beats tell of the new leaders. */
+/** Time after a transfer until the beats report the new leaders. */
 const SPREAD_EVERY_MS = 2_000;
 
-/** Plans moves on the leader of group 0, and takes each a step further. It keeps no state of a move: all is in the metadata and in the beats. */
+/** Plans moves on the leader of group 0 and advances them step by step. A move's state is entirely in the metadata and the beats. */
 export class Mover {
   /** Partitions whose leaders have not answered yet. */
   private readonly asked = new Set<GroupId>();
@@ -134,7 +134,7 @@ export class Mover {
 
   constructor(private readonly nodes: LogNodes) {}
 
-  /** Returns the places to be recorded, and asks the leaders of partitions for their part. What they refuse is asked again. */
+  /** Returns the places to be recorded, and sends the partitions' leaders their steps. A rejected step is sent again later. */
   decide(now: MovesNow): ReadonlyMap<GroupId, Place> {
     const { metadata, reports, wallMs } = now;
     const beats = reports.beats(metadata.members);
@@ -171,7 +171,7 @@ export class Mover {
     return changed;
   }
 
-  /** New hosts of views among the nodes without logs. Nothing moves between them: they build views from the log, and drop them. */
+  /** Chooses hosts of views among the nodes without logs. No data moves between such hosts: each builds its views from the log. */
   private placedViews(
     metadata: ClusterMetadata,
     reported: ReportedCopies,

@@ -120,7 +120,7 @@ describe('hosts of the views of a partition', () => {
     const nodes = new Map([node(one, 'log', 'views'), node(two, 'log'), node(four, 'views'), node(five, 'views')]);
     expect(viewHostsOf(place(), nodes)).toEqual({ hosts: [one, four, five], nextHosts: [] });
     expect(viewHostsOf(place({ hosts: [five] }), nodes)).toEqual({ hosts: [one, five], nextHosts: [] });
-    // Nobody has heard of them yet.
+    // These nodes have not sent a beat yet.
     expect(viewHostsOf(place(), new Map())).toEqual({ hosts: [one, two], nextHosts: [] });
   });
 

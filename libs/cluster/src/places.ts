@@ -1,9 +1,7 @@
 import { copyName, nodeOfCopy, type NodeId } from '#kernel';
 import type { NodeRecord, Place } from './records.js';
 
-/*
- * Where the copies of partitions and the hosts of their views are, and where those of new topics go. Pure.
- */
+/* Where the copies of partitions and the hosts of their views are, and where those of new topics go. Pure. */
 
 /** Names of all copies that the partition has when its move is done. */
 export const copiesOf = ({ voters, far, move }: Place): NodeId[] => [
@@ -14,7 +12,7 @@ export const copiesOf = ({ voters, far, move }: Place): NodeId[] => [
   ]),
 ];
 
-/** Names of the copies that learn in all regions. */
+/** Names of the learners in all regions. */
 export const copiesIn = (far: Place['far']): NodeId[] => Object.values(far).flat();
 
 /** Names of all copies whose logs are kept. A copy that moves away is one of them until a later record leaves it out. */
@@ -36,8 +34,8 @@ export interface ViewHosts {
 }
 
 /**
- * Ids of the nodes that host the partition's views: those with a copy of its log, and of the nodes without logs those that the place names, or all. A node
- * that was never heard from counts as one that hosts views.
+ * Ids of the nodes that host the partition's views: those with a copy of its log, and of the nodes without logs those that the place names,
+ * or all. A node that was never heard from counts as one that hosts views.
  */
 export const viewHostsOf = (place: Place, nodes: ReadonlyMap<NodeId, NodeRecord>): ViewHosts => {
   const learning = copiesIn(place.far);
@@ -66,7 +64,7 @@ export const viewHostsAfter = (place: Place, nodes: ReadonlyMap<NodeId, NodeReco
 interface NewPartitions {
   readonly partitions: number;
   readonly copies: number;
-  /** Region that the topic is at home in; null: all are alike. */
+  /** The topic's home region; null if regions do not matter. */
   readonly home?: string | null;
   /** The other regions that get a copy. */
   readonly far?: readonly string[];
@@ -75,8 +73,9 @@ interface NewPartitions {
 }
 
 /**
- * Places for the partitions of a new topic: copies are spread evenly over the nodes that are up, no two of a partition in one zone while another has a node.
- * One, three or five copies vote: with two nodes it is one. Nodes that are away get copies only when too few are up, and never half of a partition's.
+ * Places for the partitions of a new topic: copies are spread evenly over the nodes that are up, no two of a partition in one zone while
+ * another has a node. One, three or five copies vote: with two nodes it is one. Nodes that are away get copies only when too few are up,
+ * and never half of a partition's.
  */
 export const choosePlaces = (
   { partitions, copies, home = null, far: regions = [], spread = false }: NewPartitions,
@@ -169,8 +168,8 @@ interface HostsNow {
 }
 
 /**
- * The nodes without logs that are to host a partition's view; null: the present ones. A host that is drained goes on until others serve; one that is away
- * stays a host until it is lost.
+ * The nodes without logs that are to host a partition's view, or null for no change. A drained host stays until its replacements serve. A
+ * host that is away stays until it is lost.
  */
 export const decideHosts = (
   hosts: readonly NodeId[],

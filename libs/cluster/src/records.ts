@@ -20,7 +20,7 @@ import { isDeepStrictEqual } from 'node:util';
  *     topic/<name>    TopicEntry       node/<id>   NodeRecord       level        {"level": 2}: what all nodes understand; without it 1
  *     place/<group>   Place            cluster     ClusterRecord    user/<name>  see libs/access
  *
- * Records with other keys, and values that do not parse, are passed over. Members of an object that are not known are dropped.
+ * Records with other keys, and values that do not parse, are ignored. Unknown fields of an object are dropped.
  */
 
 export const recordOf = (key: string, value: object): RecordInput => ({
@@ -45,7 +45,7 @@ const isNumberUpTo = (value: unknown, max: number): value is number => isCount(v
 
 export interface TopicEntry extends Omit<TopicSettings, 'partitions'> {
   readonly name: string;
-  /** The Raft group of each partition. No later topic gets the same groups, so the first one tells the topic from a later one of its name. */
+  /** The Raft group of each partition. Groups are never reused, so the first one distinguishes the topic from a later one of its name. */
   readonly partitions: readonly GroupId[];
 }
 
@@ -93,7 +93,7 @@ export interface Place {
   /** Number of copies that were added since: the next one is `copyName(node, added + 1)`. */
   readonly added: number;
   readonly voters: readonly NodeId[];
-  /** Copies that only learn, by region. */
+  /** The learners, by region. */
   readonly far: Readonly<Record<string, readonly NodeId[]>>;
   /** Ids of the nodes without logs that host the views. Empty: all such nodes do. */
   readonly hosts: readonly NodeId[];
@@ -101,10 +101,10 @@ export interface Place {
   readonly move: {
     readonly in: readonly NodeId[];
     readonly out: readonly NodeId[];
-    /** The copies that only learn when the move is done; without it they stay. */
+    /** The learners after the move; if absent, they stay as they are. */
     readonly far?: Place['far'];
   } | null;
-  /** Most voters were lost, and this copy goes on alone, from this term on. It stays in the record: a copy whose log has come to that term has done so. */
+  /** Set when most voters were lost: this copy becomes the only voter in this term. A log that has reached the term has been revived. */
   readonly revived?: { readonly copy: NodeId; readonly term: Term };
 }
 
@@ -128,7 +128,7 @@ const parseFar = (value: unknown): Place['far'] | null => {
   return learners.some(([, names]) => names === null) ? null : (Object.fromEntries(learners) as Place['far']);
 };
 
-/** Returns no member where there is none, and null for one that does not parse. */
+/** Returns an empty object for an absent value, and null for one that does not parse. */
 const parseRevival = (value: unknown): Pick<Place, 'revived'> | null => {
   if (value === undefined) return {};
   const { copy, term } = (value ?? {}) as Record<string, unknown>;
@@ -170,13 +170,13 @@ export interface NodeRecord {
   readonly holds: Beat['holds'];
   readonly state: NodeState;
   /**
-   * The request of an operator: the node's copies go elsewhere, and a node that is to be removed is `gone` then. A node that was given up with its region is `gone`
-   * and `lost`, and others go on without its votes. null: the node stays.
+   * The operator's request, or null if the node stays. `drained` and `removed` move the node's copies elsewhere, and a `removed` node is
+   * then `gone`. A node that was lost with its region is `gone` and `lost`, and the cluster continues without its votes.
    */
   readonly leaving: 'drained' | 'removed' | 'lost' | null;
   /** When the node came into this state, ms since 1970. */
   readonly since: number;
-  /** The program that the node ran when it was heard last. */
+  /** The program that the node ran at its last beat. */
   readonly program: Program;
 }
 
@@ -219,7 +219,7 @@ export const parseNodeRecord = (key: string, json: string): NodeRecord | null =>
 
 /** The settings of the whole cluster. */
 export interface ClusterRecord {
-  /** A node that is away for longer is lost: others get its copies, and logs are not kept for it any more. 0: no node is ever given up. */
+  /** A node that is away for longer is lost: its copies are replaced, and logs are no longer kept for it. 0: no node is ever lost. */
   readonly replaceAfterMs: number;
   /** Bytes a second that a node receives of copies that are added to it; 0: no limit. */
   readonly moveRateBytes: number;

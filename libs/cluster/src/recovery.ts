@@ -9,14 +9,14 @@ import type { ReportedCopies } from './reports.js';
 import { recordOfTopic } from './topics.js';
 
 /*
- * What is left when a region is lost, and how it goes on. Pure.
+ * Decides how the cluster continues after a region is lost. Pure.
  *
- *     1  the nodes that are left take nothing from the lost ones any more                  (apps/raft-log region-recovery.ts)
+ *     1  the surviving nodes isolate themselves from the lost ones                         (apps/raft-log region-recovery.ts)
  *     2  the newest copy of the metadata becomes their only voter, if most are lost
  *     3  its first record says that the lost nodes are gone, and where home is             givenUpRecords
- *     4  every node that is left has done what that record says, and reports its copies
+ *     4  every surviving node applies that record, and reports its copies
  *     5  the newest copy of each partition that lost its majority becomes the only voter    revivals
- *     6  moves make as many copies as there were
+ *     6  moves restore the number of copies
  */
 
 /** Whether the voters that are left can elect a leader, and commit. */
@@ -31,17 +31,17 @@ export type OrphanedCopy = LogCopy & { readonly orphaned: NonNullable<LogCopy['o
 
 export const isOrphaned = (copy: LogCopy | undefined): copy is OrphanedCopy => (copy?.orphaned ?? null) !== null;
 
-/** The copy that has all that any of these knows to be committed: by the term of its last entry, and then by its length. */
+/** The copy with the most up-to-date log, by last term and then by length. It has every entry that any of the copies has committed. */
 export const newestCopy = (copies: readonly OrphanedCopy[]): OrphanedCopy | undefined =>
   copies.toSorted(
     (a, b) => b.orphaned.lastTerm - a.orphaned.lastTerm || b.endOffset - a.endOffset || a.name - b.name,
   )[0];
 
-/** The term from which on a copy goes on alone: beyond all that the lost ones may come to. */
+/** The term in which a copy is revived: beyond any term that the lost voters can reach. */
 export const revivalTerm = (copies: readonly OrphanedCopy[]) =>
   asTerm(Math.max(...copies.map(({ orphaned }) => orphaned.term)) + REVIVAL_TERMS);
 
-/** Records by which nodes are gone and a region is home; none when it is so. Only nodes that know level 4 are left. Errors: `node-up`. */
+/** Records that mark the nodes as gone and set the home region, unless they are gone. Survivors must know level 4. Errors: `node-up`. */
 export const givenUpRecords = (
   { members, topics }: ClusterMetadata,
   {
@@ -59,7 +59,7 @@ export const givenUpRecords = (
     readonly wallMs: number;
   },
 ): RecordInput[] => {
-  // A leader of the lost region that is back would give itself up.
+  // This stops a leader in the lost region that has come back from declaring itself lost.
   if (!canElect(configuration, (id) => !nodes.includes(id)))
     throw new TidelineError('node-up', 'the metadata are led in the region that is to be given up: it is not lost');
   const lost = nodes.flatMap((id) => members.nodes.get(id) ?? []).filter(({ state }) => state !== 'gone');
@@ -71,7 +71,7 @@ export const givenUpRecords = (
   );
   const moved = [...topics.values()].flatMap((topic) => {
     const regions = topic.regions.filter((region) => left.has(region));
-    // A topic that was kept nowhere else is lost, and goes nowhere else by itself.
+    // A topic that had no other region is lost, and is not moved automatically.
     return regions.length === 0 || regions.length === topic.regions.length ? [] : [{ ...topic, regions }];
   });
   return [
@@ -82,7 +82,7 @@ export const givenUpRecords = (
   ];
 };
 
-/** Places of partitions that have lost most of their voters with a region: the newest copy goes on, and the others learn from it. */
+/** New places of partitions that lost their majority with a region: the newest copy becomes the only voter, and the rest learners. */
 export const revivals = (metadata: ClusterMetadata, reported: ReportedCopies): [GroupId, Place][] => {
   const { nodes } = metadata.members;
   const isLost = (id: NodeId): boolean => nodes.get(id)?.leaving === 'lost';
@@ -92,7 +92,7 @@ export const revivals = (metadata: ClusterMetadata, reported: ReportedCopies): [
     const names = keptCopies(place);
     if (reported.leaders.has(group) || !names.some((name) => isLost(nodeOfCopy(name)))) return [];
     const left = names.filter((name) => isLeft(nodeOfCopy(name)));
-    // A copy on a node that is away is passed over; one that may still be heard is waited for.
+    // Copies on nodes that are away are skipped. All other copies must have reported first.
     const awaited = left.filter((name) => nodes.get(nodeOfCopy(name))?.state !== 'away');
     const reports = awaited.map((name) => {
       const hasFollowed = (reported.beats.get(nodeOfCopy(name))?.metadataOffset ?? 0) >= metadata.lostAt;

@@ -7,9 +7,7 @@ import type { NodeRecord, Place, TopicEntry } from './records.js';
 import type { ReportedCopies } from './reports.js';
 import { isDiskNearlyFull, isMemoryNearlyFull } from './room.js';
 
-/*
- * Which regions have the copies of a topic. The copies of its home vote; every other region has one copy of each partition that only learns, the far copy. Pure.
- */
+/* The regions of a topic's copies. Those in its home region vote; every other region has one learner per partition, the far copy. Pure. */
 
 /** `home`: null while all nodes are in one region and no topic names another: every node may vote then. */
 export interface TopicRegions {
@@ -20,7 +18,7 @@ export interface TopicRegions {
   readonly voting: readonly string[] | null;
 }
 
-/** The copies of a topic that is spread vote in so many regions. */
+/** The number of regions in which the copies of a spread topic vote. */
 export const SPREAD_REGIONS = 3;
 
 type LogNode = Pick<NodeRecord, 'id' | 'region' | 'holds' | 'state'>;
@@ -31,7 +29,7 @@ const placedNodes = (nodes: Iterable<LogNode>): LogNode[] =>
     .filter(({ region, holds, state }) => region !== '' && holds.includes('log') && state !== 'gone')
     .sort((a, b) => a.id - b.id);
 
-/** The home that is to be recorded; null: the present one stays. It is that of the founder from the second region on, and changes by itself only when its last node was removed. */
+/** The home region to record, or null for no change. With a second region, the founder's becomes home until its last node is removed. */
 export const decideHome = ({ nodes, cluster, level }: Pick<Members, 'nodes' | 'cluster' | 'level'>): string | null => {
   const placed = placedNodes(nodes.values());
   const regions = new Set(placed.map(({ region }) => region));
@@ -58,7 +56,7 @@ export const assertRegionsKnown = (level: number): void => {
   throw new TidelineError('unsupported-version', message, { details: { level, needed } });
 };
 
-/** A name that is mistyped would have no copies. Errors: `bad-request`, `unsupported-version`. */
+/** Checks that every region has a node, since a mistyped one would get no copies. Errors: `bad-request`, `unsupported-version`. */
 export const checkRegions = (regions: readonly string[], { nodes, level }: Pick<Members, 'nodes' | 'level'>): void => {
   if (regions.length === 0) return;
   assertRegionsKnown(level);
@@ -69,7 +67,7 @@ export const checkRegions = (regions: readonly string[], { nodes, level }: Pick<
   throw new TidelineError('bad-request', message, { details: { region: unknown } });
 };
 
-/** A node that can have far copies. */
+/** The nodes, as far as the placement of far copies needs to know them. */
 export interface FarNodes {
   regionOf(node: NodeId): string;
   /** The node that is to get the region's next copy; null: no node can take one. */
@@ -81,8 +79,8 @@ export interface FarNodes {
 }
 
 /**
- * The place with its far copies as they are to be; null: it is so. A copy whose node leaves is replaced by another of its region, and goes when that one serves, or when no
- * other node can take it.
+ * The place with the far copies that it should have, or null for no change. A copy whose node is leaving is replaced within its region. It
+ * is removed once its replacement serves, or if no other node can take it.
  */
 export const decideFarCopies = (
   place: Place,
@@ -102,13 +100,13 @@ export const decideFarCopies = (
     else if (next !== null) far[region] = [...names, copyName(next, ++added)];
     else if (staying.length > 0) far[region] = names;
   }
-  // The copy that waits for its vote.
+  // While home moves, the learner in the new home region is kept, because it is to become a voter.
   if (home !== null && isHomeMoving && place.far[home] !== undefined) far[home] = place.far[home];
   const isSo = String(copiesIn(far).sort()) === String(copiesIn(place.far).sort());
   return isSo ? null : { ...place, far, added };
 };
 
-/** The far copies when a move of voters is done. A region that loses its last vote keeps one of its copies: it goes on learning, and nothing is copied. */
+/** The far copies after a move of voters. A region that loses its last voter keeps that copy as a learner, so nothing is copied. */
 export const farAfterMove = (
   place: Place,
   move: { readonly in: readonly NodeId[]; readonly out: readonly NodeId[] },
@@ -162,7 +160,7 @@ export class FarPlaces {
     return changed;
   }
 
-  /** The part of a move that says who learns when it is done. */
+  /** The field of a move that names the learners after it; empty if they do not change. */
   after(move: { readonly group: GroupId; readonly in: readonly NodeId[]; readonly out: readonly NodeId[] }) {
     const partition = this.byGroup.get(move.group)!;
     const { place, regions } = partition;
@@ -207,10 +205,10 @@ export class FarPlaces {
 
 /* ---- how far away regions are ---- */
 
-/** Ends of one log that are kept; beyond it every second one is dropped, so that a long lag is still measured. */
+/** Recent end offsets kept per log. Beyond this, every second one is dropped, so that a long lag can still be measured. */
 const ENDS_MAX = 16;
 
-/** Tells from the beats of nodes how long the copies of other regions have lacked what leaders had. */
+/** Measures from the nodes' beats how long each node's copies have lagged behind their leaders. */
 export class CopyLags {
   private readonly ends = new Map<GroupId, { readonly end: number; readonly atMs: number }[]>();
   private readonly lagMs = new Map<NodeId, number>();
@@ -235,7 +233,7 @@ export class CopyLags {
   }
 }
 
-/** The nodes as the leader of group 0 hears them. */
+/** What the leader of group 0 knows about the nodes' connections. */
 export interface HeardNodes {
   readonly lags: CopyLags;
   isUp(node: NodeId): boolean;

@@ -5,9 +5,9 @@ import type { Beat, LogCopy, ViewCopy } from '#wire';
 import type { Members } from './metadata.js';
 import { DiskTrend } from './room.js';
 
-/** A node that was silent for so long is away. */
+/** A node that has been silent for this long is away. */
 export const LEASE_MS = 10_000;
-/** A node that is started anew is silent for at least so long. */
+/** A restarted node is silent for at least this long. */
 const PAUSE_MS = 2_500;
 /** The next leader of a partition reports itself within this time. */
 const NEXT_LEADER_MS = 3_000;
@@ -30,14 +30,15 @@ interface LastBeat {
   /** null: the node was admitted, and has not reported yet. */
   readonly beat: Beat | null;
   readonly atMs: number;
-  /** The time since which no beat was missing. */
+  /** The time since which no beat has been missed. */
   readonly steadySinceMs: number;
   readonly disk: DiskTrend | null;
 }
 
 /**
- * The beats that the leader of group 0 has received in its term, and who is up by them. A node has a lease from its last beat on, and from the moment the leader
- * began: a new leader has heard nobody yet, and nobody is away for that. Nodes are told apart by their data directories.
+ * The beats that the leader of group 0 has received in its term, and which nodes are up according to them. A node's lease runs from its
+ * last beat, or else from the start of this leader, so a change of leader makes no node away. Nodes are identified by their data
+ * directories.
  */
 export class Reports {
   private readonly last = new Map<string, LastBeat>();
@@ -88,7 +89,7 @@ export class Reports {
     return beats;
   }
 
-  /** When the node was heard last, or this leader began. */
+  /** The time of the node's last beat, or of this leader's start. */
   silentSinceMs(directory: string): number {
     return this.last.get(directory)?.atMs ?? this.beganAtMs;
   }
@@ -97,7 +98,7 @@ export class Reports {
     return this.clock.monotonicMs() - this.silentSinceMs(directory) >= LEASE_MS;
   }
 
-  /** Time in ms since a beat of the node was missing. */
+  /** Milliseconds since the node last missed a beat. */
   steadyMs(directory: string): number {
     const nowMs = this.clock.monotonicMs();
     return nowMs - (this.last.get(directory)?.steadySinceMs ?? nowMs);

@@ -1,9 +1,7 @@
 import { formatByteSize, type GroupId, type Room } from '#kernel';
 import type { TopicEntry } from './records.js';
 
-/*
- * How full the disks and the memory of the nodes are, when a disk will be full, and what helps. Sizes are in bytes.
- */
+/* How full the disks and the memory of the nodes are, when a disk will be full, and what helps. Sizes are in bytes. */
 
 const MIB = 1024 ** 2;
 const DISK_USED_MAX = 0.8;
@@ -20,7 +18,7 @@ export const isMemoryNearlyFull = ({ free, size }: Room): boolean => free < size
 export const filledText = ({ free, size }: Room): string =>
   `${Math.floor((1 - free / size) * 100)} % of the memory that they may take (--memory)`;
 
-/** The memory that the views of this node may fill. Nothing is refused when they fill more; a message says when they nearly do. */
+/** The memory that this node's views may fill. The limit is not enforced; a message is logged when the views come close to it. */
 export class ViewMemory {
   private wasNearlyFull = false;
 
@@ -78,8 +76,8 @@ export class DiskTrend {
 type StoredTopic = Pick<TopicEntry, 'name' | 'partitions' | 'retention'> & { readonly view: { readonly kind: string } };
 
 /**
- * Says what helps when a disk is full: first what costs no records, then the change of a topic that frees most, with its command. `bytesOf` is the size of a
- * partition's log on that disk.
+ * Advice for a full disk: first a larger disk, which loses no records, then the change of retention that frees most, with its command.
+ * `bytesOf` is the size of a partition's log on that disk.
  */
 export const mostToFree = (topics: Iterable<StoredTopic>, bytesOf: (group: GroupId) => number): string => {
   let most = { frees: 0, topic: '', kept: '' };

@@ -4,7 +4,7 @@ import type { NodeRecord } from './records.js';
 import { CopyLags } from './regions.js';
 import { Reports } from './reports.js';
 
-/** A node that is up is heard again within this time. */
+/** A node that is up sends its next beat within this time. */
 export const NEXT_BEAT_MS = 2_500;
 
 /** State that the leader of group 0 keeps for one term. The next leader begins anew. */
@@ -22,7 +22,7 @@ export class TermState {
     this.reports = new Reports(clock);
   }
 
-  /** Whether the node has not reported itself yet, and may still do so if it is up. */
+  /** Whether the node's first beat to this leader is outstanding and may still arrive. */
   awaits({ directory, state }: NodeRecord): boolean {
     const silentMs = this.clock.monotonicMs() - this.reports.silentSinceMs(directory);
     return silentMs < NEXT_BEAT_MS && state !== 'gone' && this.reports.beatOf(directory) === null;

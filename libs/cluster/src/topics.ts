@@ -20,9 +20,7 @@ import { choosePlaces } from './places.js';
 import { differencesOf, placeKey, recordOf, settingsOf, topicKey, type TopicEntry } from './records.js';
 import { SPREAD_REGIONS, assertRegionsKnown, checkRegions, regionsOf } from './regions.js';
 
-/*
- * The records that create, alter and delete a topic; none when the topic is so already. Pure.
- */
+/* The records that create, alter and delete a topic; none if nothing would change. Pure. */
 
 /** A topic with the settings that are given for it. */
 export interface TopicSpec extends GivenTopicSettings {

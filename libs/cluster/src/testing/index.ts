@@ -63,7 +63,7 @@ export class MetadataNode {
   }
 }
 
-/** Lets the time of the cluster pass until the answer is there. */
+/** Lets the cluster's time pass until the promise settles. */
 export const passing = async <T>({ time }: ReplicaCluster, answer: Promise<T>): Promise<T> => {
   let isThere = false;
   const settled = (): void => void (isThere = true);
