@@ -1,18 +1,18 @@
 import { TOPIC_NAME_PATTERN } from '#kernel';
 
 /**
- * read: records, entries, streams · write: the same · monitor: metrics, health in detail, how the cluster is · admin: topics, snapshots, nodes, users,
- * and everything else that its topics allow
+ * `read` and `write` apply to records, entries and streams. `monitor` allows metrics, detailed health and the cluster's status. `admin`
+ * allows managing topics, snapshots, nodes and users, and includes the other actions on its topics.
  */
 export const ACTIONS = ['read', 'write', 'monitor', 'admin'] as const;
 export type Action = (typeof ACTIONS)[number];
 
 interface Rule {
   readonly actions: readonly Action[];
-  /** A name, or the beginning of names. */
+  /** A topic name, or a prefix of names. */
   readonly topic: string;
   readonly isTopicPrefix: boolean;
-  /** null: the rule is about all keys, and about records without one. */
+  /** Null if the rule covers all keys, and records without a key. */
   readonly key: Buffer | null;
   readonly isKeyPrefix: boolean;
 }
@@ -24,7 +24,7 @@ const SYNTAX = 'a rule is ACTIONS TOPIC[/KEY], such as "read,write orders*" or "
  *     read,write default/session:*  of default only the keys that begin with session:
  *     monitor                       the same as monitor *
  *
- * Returns, in words, what is wrong with a text that is no rule.
+ * Returns a message that says what is wrong if the text is not a valid rule.
  */
 const parseRule = (text: string): Rule | string => {
   const [, names, target = '*'] = /^\s*(\S+)(?:\s+(\S.*?))?\s*$/.exec(text) ?? [];
@@ -50,14 +50,14 @@ const parseRule = (text: string): Rule | string => {
 const RULES_MAX = 100;
 const RULE_CHARS_MAX = 1024;
 
-/** The rules of a user: what one of them allows is allowed. */
+/** The rules of a user. An action is allowed if any rule allows it. */
 export class AccessRules {
   private constructor(private readonly rules: readonly Rule[]) {}
 
   static readonly everything = new AccessRules([parseRule('admin') as Rule]);
   static readonly nothing = new AccessRules([]);
 
-  /** Returns a sentence that says what is wrong when a text is no rule. */
+  /** Returns a message that says what is wrong if a text is not a valid rule. */
   static parse(texts: readonly string[]): AccessRules | string {
     if (texts.length > RULES_MAX) return `there are ${texts.length} rules; at most ${RULES_MAX}`;
     const rules: Rule[] = [];
@@ -78,7 +78,7 @@ export class AccessRules {
     );
   }
 
-  /** Whether the action is allowed on all keys with this prefix. The empty prefix stands for the whole topic, records without a key included. */
+  /** Whether the action is allowed on all keys with this prefix. The empty prefix also covers records without a key. */
   allowAll(action: Action, topic: string, prefix: Uint8Array): boolean {
     return this.rules.some(
       (rule) =>

@@ -1,7 +1,7 @@
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto';
 
 /**
- * What SCRAM-SHA-256 keeps of a password (RFC 5802 §3, RFC 7677), in Base64. It is enough to check a password, and for protocols that never send one.
+ * The SCRAM-SHA-256 verifier of a password (RFC 5802 §3, RFC 7677), in Base64. It serves both plain logins and SCRAM exchanges.
  *
  *     salted    = PBKDF2-HMAC-SHA-256(password, salt, iterations)
  *     storedKey = SHA-256(HMAC(salted, "Client Key"))      serverKey = HMAC(salted, "Server Key")

@@ -33,7 +33,7 @@ export interface KnownUser {
 }
 
 export const USER_NAME_PATTERN = /^[a-zA-Z0-9._@-]{1,64}$/;
-/** Passwords, and tokens, that a user may have at a time: with two of them one can be exchanged without a gap. */
+/** Passwords, and tokens, that a user may have at a time. Two allow rotation without a gap. */
 export const CREDENTIALS_MAX = 2;
 
 const USERS_MAX = 10_000;
@@ -61,7 +61,7 @@ export class Users {
     return this.byName.get(this.nameByToken.get(tokenHash(token)) ?? '') ?? null;
   }
 
-  /** Passes over other keys, and over values that are no such record. Returns whether a user changed. */
+  /** Ignores other keys and invalid values. Returns whether a user changed. */
   applyRecord(key: string, value: Buffer | null, offset: Offset): boolean {
     if (!key.startsWith(USER_KEY_PREFIX)) return false;
     const name = key.slice(USER_KEY_PREFIX.length);
@@ -76,7 +76,7 @@ export class Users {
   }
 }
 
-/** The record that makes the change; null: the user is so already. */
+/** The record that makes the change, or null if nothing would change. */
 export const decideUser = (
   users: Users,
   { name, expected, record }: UserChange,
@@ -99,7 +99,7 @@ const isTokenRecord = (value: unknown): value is TokenRecord => {
   );
 };
 
-/** Returns null for a text that is no record of a user. */
+/** Returns null unless the text is a valid UserRecord. */
 const parseUserRecord = (json: string): UserRecord | null => {
   let value: unknown;
   try {
