@@ -3,10 +3,10 @@ import { asLogTime, type Clock } from '#kernel';
 import type { ReplicaNode } from '#replica';
 import type { Beat } from '#wire';
 
-/** A smaller difference is gone within two minutes. */
+/** The smallest difference that is reported. A smaller one is corrected within two minutes. */
 const TOLD_FROM_MS = 10_000;
 
-/** Says when log time is not what the clock of this machine shows: a clock was set, or was wrong when records were written. */
+/** Reports when log time differs from this machine's clock, because a clock was set or was wrong when records were written. */
 export class ClockWatch {
   private wasWrong = false;
 
@@ -27,13 +27,13 @@ export class ClockWatch {
     return Math.abs(furthest - clockTime) < TOLD_FROM_MS ? null : { logTime: furthest, clockTime };
   }
 
-  /** Null: they agree. */
+  /** A description of the difference; null if log time and the clock agree. */
   get difference(): string | null {
     const { wrongClock } = this;
     return wrongClock && clockDifference(wrongClock);
   }
 
-  /** Called every second or so. */
+  /** Logs when a difference appears or disappears. It is called about once a second. */
   look(): void {
     const { difference } = this;
     if (difference !== null && !this.wasWrong) this.say(difference);

@@ -21,7 +21,7 @@ describe('new nodes', () => {
     for (const close of closing) await close();
   });
 
-  /** Machine `name` with an empty disk. Resolves when it is a node, and answers as one. */
+  /** Starts machine `name` with an empty disk. Resolves when it is a node of a cluster and answers as one. */
   const start = async (name: string, join: readonly string[]): Promise<Membership> => {
     const transport = network.transport(name);
     const rng = new SeededRng(name.charCodeAt(0));

@@ -8,7 +8,7 @@ import type { Newcomer } from '#wire';
 /** Time between two rounds of asking all addresses. */
 const ROUND_MS = 100;
 const CONNECT_TIMEOUT_MS = 2_000;
-/** A new node that has waited for so long says what it waits for. */
+/** Time after which a new node logs what it is waiting for. */
 const SAY_AFTER_MS = 1_000;
 
 export interface EnterClusterOptions {
@@ -23,7 +23,7 @@ export interface EnterClusterOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
-  /** Whether a name stands for several machines, so that it is chance which one answers. */
+  /** Whether a name resolves to several machines, any of which may answer. */
   readonly isShared: (address: string) => Promise<boolean>;
   readonly say: (message: string) => void;
 }
@@ -96,14 +96,14 @@ const founded = (directories: readonly string[], { directory, rng }: EnterCluste
   };
 };
 
-/** Whoever listens there takes nobody who knows less, and cannot say so. */
+/** A node with a join secret closes the connection of a peer without it, and cannot send a reason. */
 const hintFor = ({ message }: TidelineError): string =>
   / closed by the other side$|ECONNRESET/.test(message)
     ? '; if its nodes have a join secret, copy DATA-DIR/join-secret of one of them'
     : '';
 
 interface Greeted extends Neighbour {
-  /** Why nobody has answered. */
+  /** Why the address did not answer. */
   readonly error: TidelineError | null;
 }
 
@@ -120,7 +120,7 @@ const greet = async (address: string, options: EnterClusterOptions, hello: Hello
   }
 };
 
-/** The member passes the question on to the leader of the metadata, or says where that is. */
+/** Requests admission through the member at `address`, which forwards the request to the leader of group 0 or names that leader. */
 const admitted = async (address: string, options: EnterClusterOptions, hello: Hello): Promise<Membership> => {
   const { transport, clock, rng, scheduler, newcomer } = options;
   const directory = new RemoteLogNodeDirectory({ transport, hello, seeds: [address] });

@@ -14,7 +14,7 @@ export interface KnownNodesOptions {
 type Place = Pick<NodeDescription, 'addresses' | 'program'>;
 const UNKNOWN: Place = { addresses: {}, program: FIRST_PROGRAM };
 
-/** Where the nodes of the cluster are, and what they run. What a node says of itself is newer than what others say of it, and both are newer than what is recorded. */
+/** Addresses and programs of all nodes. A node's own hello takes precedence over other nodes' reports, and both over the metadata. */
 export class KnownNodes {
   private readonly heard = new Map<NodeId, Place>();
   private readonly told = new Map<NodeId, Place>();
@@ -25,7 +25,7 @@ export class KnownNodes {
     this.heard.set(nodeId as NodeId, { addresses, program });
   }
 
-  /** Takes the nodes that another node is connected to. */
+  /** Records the nodes that another node is connected to. */
   tell(nodes: readonly NodeDescription[]): void {
     for (const { id, alive, ...place } of nodes) if (alive) this.told.set(id, place);
   }
@@ -39,7 +39,7 @@ export class KnownNodes {
     return [this.options.own, ...this.others()].sort((a, b) => a.id - b.id);
   }
 
-  /** All nodes but those that were removed: another one may have their address by now. */
+  /** All other nodes except removed ones, whose addresses may have been reused. */
   private others(): NodeDescription[] {
     const { own, members, isConnected } = this.options;
     const recorded = members()?.nodes;

@@ -45,9 +45,9 @@ import { Observable } from 'rxjs';
 
 /** Bytes of one chunk of a tail, unless a single batch is larger. */
 const TAIL_CHUNK_BYTES = 256 * 1024;
-/** A reader beyond the next record waits no longer: either this copy is behind, or there is no such offset, and the leader knows which. */
+/** The longest wait of a fetch beyond the next offset. Either this copy lags or the offset does not exist; only the leader knows. */
 const BEYOND_END_WAIT_MS = 200;
-/** Followers of a partition's commit offset: fetches that wait and tails. */
+/** The most waiting fetches and tails on this node. */
 export const FOLLOWERS_MAX = 10_000;
 
 export interface LocalLogNodeOptions {
@@ -126,7 +126,7 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
     return answered((done) => this.group(group).offsetAtTime(time, done));
   }
 
-  /** Ends in time by itself, see `Members`. */
+  /** The group times the transfer out itself, see `Members` in libs/replica. */
   transferLeadership(group: GroupId, to: NodeId): Promise<void> {
     return answered((done) => this.group(group).transferLeadership(to, done));
   }
@@ -183,7 +183,7 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
       let pumping = false;
       const atEnd = (): boolean => position > hosted.readableOffset && position >= hosted.logStartOffset;
       const pumpLater = (): void => {
-        // The next commit pumps when this has come to the end of the log.
+        // At the end of the log, the next commit resumes the tail.
         if (pumping || reading || credit <= 0 || atEnd()) return;
         pumping = true;
         this.options.scheduler.defer(pump);
@@ -215,7 +215,7 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
           pumpLater();
         });
       };
-      // Whoever reads goes on from another copy.
+      // When the group closes, the error makes the reader continue on another copy.
       const unfollow = this.follow(hosted, pump, (why) => subscriber.error(why));
       pump();
       return unfollow;
@@ -266,8 +266,8 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
   }
 
   /**
-   * Whoever asks has the group from somebody's description. A node that does not have it open has no copy of it, or not yet, or not any more, or repairs its
-   * log: another node, or this one a little later, will answer.
+   * Callers take group ids from a description of the cluster, which may be stale. A group that is not open here may be elsewhere, not
+   * opened yet, or under repair, so the error is retriable and names the leader.
    */
   private group(id: GroupId): Group {
     const group = this.options.node.group(id);
@@ -294,7 +294,7 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
   }
 }
 
-/** Resolves with what a call tells its callback. */
+/** Adapts a call with a callback to a promise. */
 const answered = <T>(call: (done: (error: TidelineError | null, value?: T | null) => void) => void): Promise<T> =>
   new Promise((resolve, reject) => {
     call((error, value) => (error === null ? resolve(value!) : reject(error)));

@@ -3,7 +3,7 @@ import type { Clock, Scheduler } from '#kernel';
 import type { ReplicaNode } from '#replica';
 import { DiskReserve, type FileSystem } from '#storage';
 
-/** Sizes of logs change slowly, and many writes may be rejected at once. */
+/** The advice is cached for this long: log sizes change slowly, and many writes may be rejected at once. */
 const ADVICE_MS = 1000;
 
 export interface LogDiskOptions {

@@ -56,12 +56,12 @@ import { RegionRecovery } from './region-recovery.js';
 
 const SOFTWARE = 'tideline';
 
-/** While the metadata have no leader. */
+/** Interval at which the `join` addresses are contacted while group 0 has no leader. */
 const GREET_EVERY_MS = 200;
-/** Looks for nodes that are new, or have other addresses, in the metadata. */
+/** Interval at which the metadata is checked for new nodes and changed addresses. */
 const DIAL_EVERY_MS = 1_000;
 const GREET_TIMEOUT_MS = 2_000;
-/** Longest wait for others to take over what this node leads. */
+/** The longest wait for other nodes to take over this node's leaderships. */
 const HAND_OVER_MS = 1_000;
 
 /** The machine that a log node runs on; simulations have one of their own. */
@@ -95,18 +95,18 @@ export interface LogProcessOptions {
   > & { readonly topics: readonly TopicSpec[] };
   /** The data directory of a node that belongs to a cluster. */
   readonly directory: DataDirectory;
-  /** Where the services of this process are, by name, for others to find. */
+  /** The advertised addresses of this process's services, by name. */
   readonly addresses: Readonly<Record<string, string>>;
   readonly holds: Beat['holds'];
   readonly say: (message: string) => void;
-  /** Nothing can be trusted any more: the process must end. */
+  /** Called when the node's state cannot be trusted any more. The process must end. */
   readonly onFatal: (error: Error) => void;
-  /** The cluster does not want this node: the process must end. */
+  /** Called when the cluster rejects this node. The process must end. */
   readonly onRefused: (error: TidelineError) => void;
   readonly onSync?: (group: GroupId, elapsedMs: number) => void;
-  /** A log was found to be damaged, has been repaired, or cannot be opened. */
+  /** Called when a log is found damaged, has been repaired, or cannot be opened. */
   readonly onDamage?: (group: GroupId, state: DamageState | 'lost', error?: TidelineError) => void;
-  /** `openPartitionLog` unless somebody looks on. */
+  /** Replaces `openPartitionLog`, so that a test can observe the logs. */
   readonly openLog?: typeof openPartitionLog;
   /** Sizes that simulations make smaller, so that more happens in less time. */
   readonly scale?: LogScale;
@@ -122,8 +122,8 @@ export interface LogScale {
 }
 
 /**
- * Everything a log node is, apart from Nest: the data directory, the Raft groups, the connections to the peers, the log service, and the
- * command log that this process and others use.
+ * A whole log node, apart from Nest: the data directory, the Raft groups, the connections to the peers, the log service, and the command
+ * log that this process and others use.
  */
 export class LogProcess implements LogCopies, LogNodes {
   readonly directory: DataDirectory;
@@ -146,7 +146,7 @@ export class LogProcess implements LogCopies, LogNodes {
   private cancelGreeting: () => void = () => undefined;
   private closed = false;
   private logListener: Listener | null = null;
-  /** Refusals, one of each: they come again with every attempt to connect. */
+  /** Rejections that have been logged. Each is logged once, though it recurs with every attempt to connect. */
   private readonly said = new Set<string>();
 
   constructor(
@@ -211,7 +211,7 @@ export class LogProcess implements LogCopies, LogNodes {
               ),
         ),
       ...(parts.onSync ? { onSync: parts.onSync } : {}),
-      // Requests that wait for a leader go on at once, not when the cluster is described the next time.
+      // Requests that wait for a leader resume at once, without waiting for the next periodic refresh.
       onLeaderChange: () => void this.commandLog.refresh(),
       onDamage: (group, state) => {
         parts.onDamage?.(group, state);
@@ -271,7 +271,7 @@ export class LogProcess implements LogCopies, LogNodes {
     this.beats.onAnswer((answer) => this.hearLeaders(answer));
   }
 
-  /** Listens, opens the groups, and takes part. */
+  /** Listens, opens the groups, and starts ticks and beats. */
   async start(): Promise<void> {
     const { options } = this.parts;
     this.logListener = await this.environment.transport.listen(
@@ -287,12 +287,12 @@ export class LogProcess implements LogCopies, LogNodes {
     await this.network.start({ host: options.bind, port: options.peerPort }, this.node);
     this.node.start();
     this.beats.start();
-    // Whatever this node knows: it may have been told to join another cluster.
+    // This runs even if the peers are known, in order to detect a `join` option that names another cluster.
     void this.greetAll();
     this.meetOthers();
   }
 
-  /** Does what the leader of group 0 says with each beat. */
+  /** Applies the answer of the leader of group 0 to a beat. */
   private hearLeaders({ logs, moveRateBytes }: BeatAnswer): void {
     this.node.moveBytesPerSecond = moveRateBytes;
     this.clocks.look();
@@ -322,12 +322,12 @@ export class LogProcess implements LogCopies, LogNodes {
     return this.follower?.lostCopies ?? new Map();
   }
 
-  /** Topics of the cluster as far as this node has heard, in order of creation. */
+  /** The cluster's topics as far as this node knows them, in order of creation. */
   get topics(): readonly TopicEntry[] {
     return this.follower ? [...this.follower.metadata.topics.values()] : [];
   }
 
-  /** Whether this node has a copy of the partition that votes, or is to have one. Every node of the home region counts as one that votes on the metadata. */
+  /** Whether the metadata names a voter of the group on this node. For group 0, every node of the home region counts as a voter. */
   isVoter(group: GroupId): boolean {
     const { places, members } = this.follower?.metadata ?? {};
     const home = members?.cluster.home ?? null;
@@ -336,7 +336,7 @@ export class LogProcess implements LogCopies, LogNodes {
     return place?.voters.some((name) => nodeOfCopy(name) === this.node.nodeId) === true;
   }
 
-  /** Group 0 first: it names the others. A damaged one is repaired from the peers, and the rest follows when that is done. */
+  /** Opens group 0, which names all other groups. If it is damaged, the other groups are opened after its repair. */
   private openMetadata(): void {
     const { nodeId, firstVoters } = this.membership;
     const path = this.directory.groupDirectory(META_GROUP);
@@ -372,7 +372,7 @@ export class LogProcess implements LogCopies, LogNodes {
       },
       onOutdated: onRefused,
     });
-    // Views are opened and closed as soon as it is decided.
+    // The refresh lets views open and close as soon as the metadata changes.
     follower.onChange(() => void this.commandLog.refresh());
     follower.onProgress(() => this.followMembers(follower));
     this.local.leader = new MetadataLeader(follower, {
@@ -384,7 +384,7 @@ export class LogProcess implements LogCopies, LogNodes {
     if (isFounder) this.local.leader.ensureTopics(options.topics);
   }
 
-  /** Reports of this node's copies count only when nodes that are gone cannot change them any more. */
+  /** Advances the metadata offset in beats only after lost nodes are disconnected, so that they cannot change the reported copies. */
   private followMembers({ metadata }: MetadataFollower): void {
     if (metadata.lostAt > this.metadataOffset) {
       this.network.disconnectRejectedPeers();
@@ -400,7 +400,7 @@ export class LogProcess implements LogCopies, LogNodes {
     return node;
   }
 
-  /** Recorded addresses may be out of date: until the metadata have a leader, the nodes that the `join` option names are asked, too. */
+  /** Recorded addresses may be stale, so the nodes of the `join` option are asked, too, until group 0 has a leader. */
   private meetOthers(): void {
     const isAlone = (this.node.group(META_GROUP)?.leader ?? NO_NODE) === NO_NODE;
     if (isAlone) void this.greetAll();
@@ -410,7 +410,7 @@ export class LogProcess implements LogCopies, LogNodes {
     this.cancelGreeting = this.environment.scheduler.after(nextMs, () => this.meetOthers());
   }
 
-  /** Greets the nodes of the `join` option. A node that is told to join another cluster does not go on silently in this one. */
+  /** Contacts the nodes of the `join` option. If all of them belong to another cluster, this node stops. */
   private async greetAll(): Promise<void> {
     const { join } = this.parts.options;
     const { clusterId } = this.membership;
@@ -432,7 +432,7 @@ export class LogProcess implements LogCopies, LogNodes {
         const { remote } = connection;
         // A new node has no id yet.
         if (remote.nodeId === NO_NODE) return 'silent';
-        // It may be the only one that knows where the others are now.
+        // This node may be the only one that knows the peers' current addresses.
         const { nodes } = await ask(connection, logServiceV1.describe, undefined, GREET_TIMEOUT_MS);
         this.known.tell(nodes);
         this.hear(remote);
@@ -451,7 +451,7 @@ export class LogProcess implements LogCopies, LogNodes {
     this.network.setPeers(this.known.peers);
   }
 
-  /** A directory gets its id once, so a node with another one is not the one that has it. */
+  /** Why a peer is rejected, or null. A node id belongs to one directory for good, so a peer with another directory is not that node. */
   private rejectionOf({ nodeId, directory = '', program = FIRST_PROGRAM }: Hello): TidelineError | null {
     const members = this.follower?.metadata.members;
     const record = members?.nodes.get(nodeId as NodeId);
@@ -474,7 +474,7 @@ export class LogProcess implements LogCopies, LogNodes {
     else this.sayOnce(`node ${peer} does not talk to this node: ${error.message}`);
   }
 
-  /** Why nodes without credentials are refused: from the first user on nobody comes without them. Nodes that are there already know each other, and stay. */
+  /** Why nodes without a join secret are rejected: a single node that has users admits none. A cluster of several nodes keeps working. */
   get rejectionOfStrangers(): TidelineError | null {
     if (this.follower === null) return null;
     const { users, members } = this.follower.metadata;
@@ -490,7 +490,7 @@ export class LogProcess implements LogCopies, LogNodes {
     this.parts.say(message);
   }
 
-  /** Before a stop: writes go on elsewhere at once, and need not wait until this node is missed. */
+  /** Transfers this node's leaderships before a stop, so that writes continue without waiting for an election timeout. */
   handOver(): Promise<void> {
     return new Promise((resolve) => {
       const cancel = this.environment.scheduler.after(HAND_OVER_MS, resolve);
@@ -501,7 +501,7 @@ export class LogProcess implements LogCopies, LogNodes {
     });
   }
 
-  /** Stops taking part; what is being written is waited for. */
+  /** Stops the node, and waits for the writes in flight. */
   async close(): Promise<void> {
     this.closed = true;
     this.cancelGreeting();

@@ -5,7 +5,7 @@ import { formatAddress, peerTlsOf, type TidelineOptions } from '#platform';
 import { nodeFileSystem, openDataDirectory, unsyncedFileSystem, type DataDirectory, type FileSystem } from '#storage';
 import { enterCluster } from './enter-cluster.js';
 
-/** Services of the process, by name. */
+/** The advertised addresses of the process's services, by name. */
 export const addressesOf = (options: TidelineOptions): Readonly<Record<string, string>> => {
   const {
     advertiseHost,
@@ -32,7 +32,7 @@ export const partsOf = ({ app }: TidelineOptions): ('log' | 'views')[] =>
   app === 'standalone' ? ['log', 'views'] : ['log'];
 
 /**
- * Takes the data directory. A new one becomes a node of a cluster before this resolves.
+ * Opens and locks the data directory. With a new directory, the node founds or joins a cluster before this resolves.
  * @throws TidelineError `directory-locked` | `directory-foreign` | `unsupported-version` | `storage-damaged`
  */
 export const openNode = async (
@@ -78,7 +78,7 @@ export const openNode = async (
   return { fs, directory };
 };
 
-/** A host may have an address of each family. */
+/** Whether a name resolves to several hosts. One host may have both an IPv4 and an IPv6 address. */
 const standsForSeveral = async (address: string): Promise<boolean> => {
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
   const found = await lookup(host, { all: true }).catch(() => []);

@@ -88,7 +88,7 @@ class LogService implements OnModuleInit, OnApplicationShutdown, BeforeApplicati
       if (diskProblem !== null) return { ok: false, detail: diskProblem.message };
       return { ok: true, detail: 'no damage found' };
     });
-    // Nothing is refused for it: expiry goes by log time alone.
+    // This check never fails, because expiry depends on log time alone.
     this.health.register('clock', () => ({ ok: true, detail: log.clocks.difference ?? 'log time agrees with it' }));
     this.report();
     log.local.metricsHistory = this.history;

@@ -22,33 +22,34 @@ import { isNoSpace } from '#storage';
 import type { LogCopy, Recovery, RecoveryRequest, Survivor } from '#wire';
 import type { LogProcess } from './log-process.js';
 
-/** A node that is up has answered by then, also one far away. */
+/** A node that is up answers within this time, even from a distant region. */
 const ANSWER_TIMEOUT_MS = 3_000;
-/** Followers miss their leader within this time. */
+/** Followers notice the loss of their leader within this time. */
 const NOTICED_WITHIN_MS = 6_000;
 const LOOK_EVERY_MS = 200;
-/** The errors that come from the address of a node that is not there, or that another cluster has by now. */
+/** Errors which mean that a node is not there, or that another cluster has its address by now. */
 const SILENCE: readonly ErrorCode[] = ['connection-lost', 'timeout', 'cluster-mismatch'];
-/** A copy of the metadata goes on alone only within this time after its node was isolated … */
+/** A copy of the metadata may be revived only within this time after its node was isolated. */
 const DECIDED_WITHIN_MS = 20_000;
-/** … and a node that has been isolated for so long asks whether any has, and listens to all again if none has. */
+/** After this time in isolation, a node asks whether any copy has been revived, and ends its isolation if none has. */
 const GIVEN_UP_AFTER_MS = 60_000;
 
 /**
- * Goes on without a region that is lost for good (libs/cluster recovery.ts has the steps). Most voters of the metadata may be lost with it, so any node that is left
- * can do it, and asks the others itself:
+ * Continues without a region that is lost for good (libs/cluster recovery.ts has the steps). Most voters of the metadata may be lost with
+ * it, so any surviving node can run the recovery, and calls the other nodes directly:
  *
  *     ask all nodes ──► one of the region answers: it is not lost
  *          │
  *          ├─ most voters of the metadata are left ─────────────────────────────┐
  *          ▼                                                                     ▼
- *     all that are left take nothing from the others ──► the newest copy ──► the others are gone, and upkeep revives the partitions
+ *     the survivors isolate themselves from the lost ──► the newest copy ──► the lost nodes are gone; upkeep revives the partitions
  *                                                         is the only voter
  *
- * Until a copy is the only voter nothing has happened, and nodes that were isolated for it listen to all again a minute later. After that the rest follows, whoever asked.
+ * Until a copy is revived, nothing is decided, and isolated nodes end their isolation a minute later. After that, the recovery completes
+ * even without the node that began it.
  */
 export class RegionRecovery implements RecoveryCalls {
-  /** When this process began to take nothing from some nodes, ms by the monotonic clock; null: it was started so. */
+  /** When this process began its isolation, in ms by the monotonic clock; null if it has begun none since it started. */
   private isolatedAtMs: number | null = null;
   private readonly startedAtMs: number;
   private isLooking = false;
@@ -71,7 +72,7 @@ export class RegionRecovery implements RecoveryCalls {
   async isolate({ from }: { readonly from: readonly NodeId[] | null }): Promise<Survivor> {
     const { log, metadata } = this;
     const { directory } = log;
-    // Once it goes on alone, it stays so.
+    // The isolation of a revived copy is final.
     if (from !== null && !this.isRevived) {
       directory.isolateFrom(from);
       this.isolatedAtMs = this.nowMs;
@@ -92,20 +93,20 @@ export class RegionRecovery implements RecoveryCalls {
     node.group(META_GROUP)?.revive(term);
   }
 
-  /** This node's copy of the metadata needs none of the nodes that it is isolated from. */
+  /** Whether this node's copy of the metadata needs none of the nodes that it is isolated from. */
   private get isRevived(): boolean {
     const { isolatedFrom } = this.log.directory;
     const { voters = [], outgoing = [] } = this.log.node.group(META_GROUP)?.configuration ?? {};
     return isolatedFrom.length > 0 && ![...voters, ...outgoing].some((name) => isolatedFrom.includes(nodeOfCopy(name)));
   }
 
-  /** Why nothing is taken from a node; null: it is. */
+  /** Why a node's connections are rejected, or null if they are accepted. */
   rejectionOf(node: NodeId): TidelineError | null {
     if (!this.log.directory.isolatedFrom.includes(node)) return null;
     return new TidelineError('not-ready', `the cluster is about to go on without node ${node}`);
   }
 
-  /** Called now and then. A recovery that nobody brings to its end is finished where it was decided, and must not keep other nodes from their leaders. */
+  /** Called periodically. It finishes an abandoned recovery that was decided, and otherwise ends the isolation in due time. */
   async look(): Promise<void> {
     const { directory, node } = this.log;
     if (directory.isolatedFrom.length === 0 || this.isLooking) return;
@@ -114,7 +115,7 @@ export class RegionRecovery implements RecoveryCalls {
       if (!this.isRevived) await this.listenAgain();
       else if (node.group(META_GROUP)!.isLeader) await this.giveUpIsolated();
     } catch (error) {
-      // It is tried again.
+      // The next call retries.
       if (!isTidelineError(error)) throw error;
     } finally {
       this.isLooking = false;
@@ -129,7 +130,7 @@ export class RegionRecovery implements RecoveryCalls {
     await log.nodeAt(log.node.nodeId).controller.giveUp({ nodes, home: homeAmong(left, members.cluster.home) });
   }
 
-  /** The cluster does not go on without the nodes that this one is isolated from: all that could have decided so say that they have not. */
+  /** Ends the isolation once every node that could have been revived confirms that it has not been. */
   private async listenAgain(): Promise<void> {
     const { directory } = this.log;
     const { isolatedFrom } = directory;
@@ -144,7 +145,7 @@ export class RegionRecovery implements RecoveryCalls {
     if (others.every(hasNone) && directory.isolatedFrom === isolatedFrom) directory.isolateFrom([]);
   }
 
-  /** The metadata have moved on: they refuse the nodes that are gone. */
+  /** Ends the isolation once the metadata marks the nodes as gone, which keeps them out from then on. */
   follow({ members }: ClusterMetadata): void {
     const { directory } = this.log;
     const { isolatedFrom } = directory;
@@ -152,7 +153,7 @@ export class RegionRecovery implements RecoveryCalls {
     try {
       directory.isolateFrom([]);
     } catch (error) {
-      // On a full disk the list stays, and does no harm.
+      // On a full disk the list stays, which is safe because it names only nodes that are gone.
       if (!isNoSpace(error)) throw error;
     }
   }
@@ -193,8 +194,8 @@ export class RegionRecovery implements RecoveryCalls {
   }
 
   /**
-   * Resolves with the node that leads the metadata, one of those that are left, if need be as their only voter. Where most voters are left they elect a leader by themselves, and where a leader of
-   * the lost region is still known, nobody has noticed the loss yet.
+   * Resolves with the surviving node that leads the metadata, and revives a copy as the only voter if necessary. If most voters survive,
+   * this waits for their election. If a node still knows a leader in the lost region, it waits until the loss is noticed.
    */
   private async leadMetadata(left: readonly NodeRecord[], without: readonly NodeId[]): Promise<NodeId> {
     const isLeft = (id: NodeId): boolean => left.some((node) => node.id === id);
@@ -231,7 +232,7 @@ export class RegionRecovery implements RecoveryCalls {
     });
   }
 
-  /** The answers of the nodes that are up, by node. A node that is up and refuses is there with its reason. */
+  /** The answers of the nodes that are up, by node. For a node that rejects the call, the answer is its error. */
   private async ask(
     nodes: readonly NodeRecord[],
     call: (node: Pick<LogNode, 'recovery'>) => Promise<Survivor>,
@@ -261,7 +262,7 @@ export class RegionRecovery implements RecoveryCalls {
   }
 }
 
-/** The answers of nodes that are to go on. Errors: that of a node that refuses. */
+/** The answers of the surviving nodes. Throws the error of a node that has rejected the call. */
 const survivorsIn = (answers: ReadonlyMap<NodeId, Survivor | TidelineError>, nodes: readonly NodeRecord[]) => {
   const survivors = new Map<NodeId, Survivor>();
   for (const { id } of nodes) {
@@ -276,7 +277,7 @@ const survivorsIn = (answers: ReadonlyMap<NodeId, Survivor | TidelineError>, nod
 const isUsableMetadata = ({ group, state }: LogCopy): boolean =>
   group === META_GROUP && state !== 'lost' && state !== 'damaged';
 
-/** Home stays where it is; when it is lost it goes where most nodes are. */
+/** The home region after the loss: the present one if it survives, otherwise the region with the most nodes. */
 const homeAmong = (left: readonly NodeRecord[], home: string | null): string => {
   if (home !== null && left.some(({ region }) => region === home)) return home;
   const count = (name: string): number => left.filter(({ region }) => region === name).length;
