@@ -8,13 +8,13 @@ test('a difference between log time and the clock is said once, and when it is o
   const group = { currentLogTime: 100_000 };
   const node = { groupIds: () => [META_GROUP], group: () => group } as unknown as ReplicaNode;
   const watch = new ClockWatch(node, { wallMs: () => 100_000 }, (message) => said.push(message));
-  watch.look();
+  watch.check();
   expect(watch.difference).toBeNull();
   group.currentLogTime += 25 * 3_600_000 + 12_345;
-  watch.look();
-  watch.look();
+  watch.check();
+  watch.check();
   group.currentLogTime = 95_000;
-  watch.look();
+  watch.check();
   expect(said).toEqual([
     expect.stringMatching(/^log time is 25h ahead of the clock of this machine/),
     'log time and the clock of this machine agree again',

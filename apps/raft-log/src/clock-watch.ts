@@ -4,7 +4,7 @@ import type { ReplicaNode } from '#replica';
 import type { Beat } from '#wire';
 
 /** The smallest difference that is reported. A smaller one is corrected within two minutes. */
-const TOLD_FROM_MS = 10_000;
+const REPORTED_FROM_MS = 10_000;
 
 /** Reports when log time differs from this machine's clock, because a clock was set or was wrong when records were written. */
 export class ClockWatch {
@@ -24,7 +24,7 @@ export class ClockWatch {
       const logTime = this.node.group(id)!.currentLogTime;
       if (Math.abs(logTime - clockTime) > Math.abs(furthest - clockTime)) furthest = logTime;
     }
-    return Math.abs(furthest - clockTime) < TOLD_FROM_MS ? null : { logTime: furthest, clockTime };
+    return Math.abs(furthest - clockTime) < REPORTED_FROM_MS ? null : { logTime: furthest, clockTime };
   }
 
   /** A description of the difference; null if log time and the clock agree. */
@@ -34,7 +34,7 @@ export class ClockWatch {
   }
 
   /** Logs when a difference appears or disappears. It is called about once a second. */
-  look(): void {
+  check(): void {
     const { difference } = this;
     if (difference !== null && !this.wasWrong) this.say(difference);
     if (difference === null && this.wasWrong) this.say('log time and the clock of this machine agree again');

@@ -17,17 +17,17 @@ const UNKNOWN: Place = { addresses: {}, program: FIRST_PROGRAM };
 /** Addresses and programs of all nodes. A node's own hello takes precedence over other nodes' reports, and both over the metadata. */
 export class KnownNodes {
   private readonly heard = new Map<NodeId, Place>();
-  private readonly told = new Map<NodeId, Place>();
+  private readonly reported = new Map<NodeId, Place>();
 
   constructor(private readonly options: KnownNodesOptions) {}
 
-  hear({ nodeId, addresses, program = FIRST_PROGRAM }: Hello): void {
+  recordHello({ nodeId, addresses, program = FIRST_PROGRAM }: Hello): void {
     this.heard.set(nodeId as NodeId, { addresses, program });
   }
 
   /** Records the nodes that another node is connected to. */
-  tell(nodes: readonly NodeDescription[]): void {
-    for (const { id, alive, ...place } of nodes) if (alive) this.told.set(id, place);
+  recordReported(nodes: readonly NodeDescription[]): void {
+    for (const { id, alive, ...place } of nodes) if (alive) this.reported.set(id, place);
   }
 
   /** Log nodes other than this one. */
@@ -43,12 +43,12 @@ export class KnownNodes {
   private others(): NodeDescription[] {
     const { own, members, isConnected } = this.options;
     const recorded = members()?.nodes;
-    const ids = new Set([...this.heard.keys(), ...this.told.keys(), ...(recorded?.keys() ?? [])]);
+    const ids = new Set([...this.heard.keys(), ...this.reported.keys(), ...(recorded?.keys() ?? [])]);
     ids.delete(own.id);
     return [...ids].flatMap((id) => {
       const record = recorded?.get(id);
       if (record?.state === 'gone') return [];
-      const { addresses, program } = this.heard.get(id) ?? this.told.get(id) ?? record ?? UNKNOWN;
+      const { addresses, program } = this.heard.get(id) ?? this.reported.get(id) ?? record ?? UNKNOWN;
       // A node that has no log is not connected to its peers.
       const alive = record?.holds.includes('log') === false ? record.state === 'up' : isConnected(id);
       return { id, addresses, region: record?.region ?? '', alive, program };

@@ -105,7 +105,7 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
   }
 
   append(group: GroupId, batch: Buffer, options: NodeAppendOptions = {}): Promise<NodeAppendResult> {
-    return answered((done) => this.group(group).append(batch, options, done));
+    return toPromise((done) => this.group(group).append(batch, options, done));
   }
 
   extent(group: GroupId): Promise<LogExtent> {
@@ -114,25 +114,25 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
   }
 
   async openSession(group: GroupId): Promise<number> {
-    const { firstOffset } = await answered<NodeAppendResult>((done) => this.group(group).openSession(done));
+    const { firstOffset } = await toPromise<NodeAppendResult>((done) => this.group(group).openSession(done));
     return firstOffset;
   }
 
   barrier(group: GroupId): Promise<NodeBarrier> {
-    return answered((done) => this.group(group).barrier(done));
+    return toPromise((done) => this.group(group).barrier(done));
   }
 
   offsetAtTime(group: GroupId, time: LogTime): Promise<Offset> {
-    return answered((done) => this.group(group).offsetAtTime(time, done));
+    return toPromise((done) => this.group(group).offsetAtTime(time, done));
   }
 
   /** The group times the transfer out itself, see `Members` in libs/replica. */
   transferLeadership(group: GroupId, to: NodeId): Promise<void> {
-    return answered((done) => this.group(group).transferLeadership(to, done));
+    return toPromise((done) => this.group(group).transferLeadership(to, done));
   }
 
   changeMembers(group: GroupId, change: MembersChange): Promise<void> {
-    return answered((done) => this.group(group).changeMembers(change, done));
+    return toPromise((done) => this.group(group).changeMembers(change, done));
   }
 
   fetch(
@@ -224,7 +224,7 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
 
   describe(): Promise<ClusterDescription> {
     const follower = this.leader?.follower;
-    const metadata = follower?.isUpToStart ? follower.metadata : null;
+    const metadata = follower?.isCaughtUp ? follower.metadata : null;
     return Promise.resolve({
       clusterId: this.options.membership.clusterId,
       node: this.id,
@@ -295,7 +295,7 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
 }
 
 /** Adapts a call with a callback to a promise. */
-const answered = <T>(call: (done: (error: TidelineError | null, value?: T | null) => void) => void): Promise<T> =>
+const toPromise = <T>(call: (done: (error: TidelineError | null, value?: T | null) => void) => void): Promise<T> =>
   new Promise((resolve, reject) => {
     call((error, value) => (error === null ? resolve(value!) : reject(error)));
   });

@@ -181,7 +181,7 @@ export class LogProcess implements LogCopies, LogNodes {
       hello,
       peers: [],
       limits: { connectionsMax: options.connectionsMax },
-      onHello: (remote) => this.hear(remote),
+      onHello: (remote) => this.handleHello(remote),
       rejection: (remote) => this.rejectionOf(remote),
       runs: this.directory.runs,
       countEveryMs: scale.countDirectoriesEveryMs,
@@ -268,7 +268,7 @@ export class LogProcess implements LogCopies, LogNodes {
       clocks: this.clocks,
       onRefused: parts.onRefused,
     });
-    this.beats.onAnswer((answer) => this.hearLeaders(answer));
+    this.beats.onAnswer((answer) => this.handleBeatAnswer(answer));
   }
 
   /** Listens, opens the groups, and starts ticks and beats. */
@@ -289,13 +289,13 @@ export class LogProcess implements LogCopies, LogNodes {
     this.beats.start();
     // This runs even if the peers are known, in order to detect a `join` option that names another cluster.
     void this.greetAll();
-    this.meetOthers();
+    this.discoverPeers();
   }
 
   /** Applies the answer of the leader of group 0 to a beat. */
-  private hearLeaders({ logs, moveRateBytes }: BeatAnswer): void {
+  private handleBeatAnswer({ logs, moveRateBytes }: BeatAnswer): void {
     this.node.moveBytesPerSecond = moveRateBytes;
-    this.clocks.look();
+    this.clocks.check();
     this.leaders = new Map(logs.map(({ group, leader, term }) => [group, { node: leader, term }]));
     trimLogs(this.node, this.topics, new Map(logs.map(({ group, neededFrom }) => [group, neededFrom])));
   }
@@ -401,13 +401,13 @@ export class LogProcess implements LogCopies, LogNodes {
   }
 
   /** Recorded addresses may be stale, so the nodes of the `join` option are asked, too, until group 0 has a leader. */
-  private meetOthers(): void {
+  private discoverPeers(): void {
     const isAlone = (this.node.group(META_GROUP)?.leader ?? NO_NODE) === NO_NODE;
     if (isAlone) void this.greetAll();
     this.network.setPeers(this.known.peers);
-    void this.recovery.look();
+    void this.recovery.upkeep();
     const nextMs = isAlone ? GREET_EVERY_MS : DIAL_EVERY_MS;
-    this.cancelGreeting = this.environment.scheduler.after(nextMs, () => this.meetOthers());
+    this.cancelGreeting = this.environment.scheduler.after(nextMs, () => this.discoverPeers());
   }
 
   /** Contacts the nodes of the `join` option. If all of them belong to another cluster, this node stops. */
@@ -434,8 +434,8 @@ export class LogProcess implements LogCopies, LogNodes {
         if (remote.nodeId === NO_NODE) return 'silent';
         // This node may be the only one that knows the peers' current addresses.
         const { nodes } = await ask(connection, logServiceV1.describe, undefined, GREET_TIMEOUT_MS);
-        this.known.tell(nodes);
-        this.hear(remote);
+        this.known.recordReported(nodes);
+        this.handleHello(remote);
       } finally {
         connection.close();
       }
@@ -445,9 +445,9 @@ export class LogProcess implements LogCopies, LogNodes {
     }
   }
 
-  private hear(hello: Hello): void {
+  private handleHello(hello: Hello): void {
     if (this.closed || hello.nodeId === this.membership.nodeId) return;
-    this.known.hear(hello);
+    this.known.recordHello(hello);
     this.network.setPeers(this.known.peers);
   }
 

@@ -61,7 +61,7 @@ export const openNode = async (
       clock: systemClock,
       scheduler: systemScheduler,
       rng: systemRng,
-      isShared: standsForSeveral,
+      isShared: resolvesToSeveralHosts,
       say,
     });
   } catch (error) {
@@ -79,7 +79,7 @@ export const openNode = async (
 };
 
 /** Whether a name resolves to several hosts. One host may have both an IPv4 and an IPv6 address. */
-const standsForSeveral = async (address: string): Promise<boolean> => {
+const resolvesToSeveralHosts = async (address: string): Promise<boolean> => {
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
   const found = await lookup(host, { all: true }).catch(() => []);
   return [4, 6].some(

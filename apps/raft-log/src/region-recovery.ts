@@ -26,9 +26,9 @@ import type { LogProcess } from './log-process.js';
 const ANSWER_TIMEOUT_MS = 3_000;
 /** Followers notice the loss of their leader within this time. */
 const NOTICED_WITHIN_MS = 6_000;
-const LOOK_EVERY_MS = 200;
+const POLL_EVERY_MS = 200;
 /** Errors which mean that a node is not there, or that another cluster has its address by now. */
-const SILENCE: readonly ErrorCode[] = ['connection-lost', 'timeout', 'cluster-mismatch'];
+const UNREACHABLE_CODES: readonly ErrorCode[] = ['connection-lost', 'timeout', 'cluster-mismatch'];
 /** A copy of the metadata may be revived only within this time after its node was isolated. */
 const DECIDED_WITHIN_MS = 20_000;
 /** After this time in isolation, a node asks whether any copy has been revived, and ends its isolation if none has. */
@@ -52,7 +52,7 @@ export class RegionRecovery implements RecoveryCalls {
   /** When this process began its isolation, in ms by the monotonic clock; null if it has begun none since it started. */
   private isolatedAtMs: number | null = null;
   private readonly startedAtMs: number;
-  private isLooking = false;
+  private isInUpkeep = false;
 
   constructor(private readonly log: LogProcess) {
     this.startedAtMs = this.nowMs;
@@ -107,18 +107,18 @@ export class RegionRecovery implements RecoveryCalls {
   }
 
   /** Called periodically. It finishes an abandoned recovery that was decided, and otherwise ends the isolation in due time. */
-  async look(): Promise<void> {
+  async upkeep(): Promise<void> {
     const { directory, node } = this.log;
-    if (directory.isolatedFrom.length === 0 || this.isLooking) return;
-    this.isLooking = true;
+    if (directory.isolatedFrom.length === 0 || this.isInUpkeep) return;
+    this.isInUpkeep = true;
     try {
-      if (!this.isRevived) await this.listenAgain();
+      if (!this.isRevived) await this.endIsolationIfAbandoned();
       else if (node.group(META_GROUP)!.isLeader) await this.giveUpIsolated();
     } catch (error) {
       // The next call retries.
       if (!isTidelineError(error)) throw error;
     } finally {
-      this.isLooking = false;
+      this.isInUpkeep = false;
     }
   }
 
@@ -131,7 +131,7 @@ export class RegionRecovery implements RecoveryCalls {
   }
 
   /** Ends the isolation once every node that could have been revived confirms that it has not been. */
-  private async listenAgain(): Promise<void> {
+  private async endIsolationIfAbandoned(): Promise<void> {
     const { directory } = this.log;
     const { isolatedFrom } = directory;
     if (this.nowMs - (this.isolatedAtMs ?? this.startedAtMs) < GIVEN_UP_AFTER_MS) return;
@@ -228,7 +228,7 @@ export class RegionRecovery implements RecoveryCalls {
 
   private pause(): Promise<void> {
     return new Promise((resolve) => {
-      this.log.environment.scheduler.after(LOOK_EVERY_MS, resolve);
+      this.log.environment.scheduler.after(POLL_EVERY_MS, resolve);
     });
   }
 
@@ -240,19 +240,19 @@ export class RegionRecovery implements RecoveryCalls {
     const answers = new Map<NodeId, Survivor | TidelineError>();
     const askOne = async ({ id }: NodeRecord): Promise<void> => {
       try {
-        const answer = await this.inTime(call(this.log.nodeAt(id)));
+        const answer = await this.withTimeout(call(this.log.nodeAt(id)));
         // Another node may have its address by now.
         if (answer.node === id) answers.set(id, answer);
       } catch (thrown) {
         const error = toTidelineError(thrown);
-        if (!SILENCE.includes(error.code)) answers.set(id, error);
+        if (!UNREACHABLE_CODES.includes(error.code)) answers.set(id, error);
       }
     };
     await Promise.all(nodes.filter(({ holds }) => holds.includes('log')).map(askOne));
     return answers;
   }
 
-  private inTime<T>(answer: Promise<T>): Promise<T> {
+  private withTimeout<T>(answer: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const cancel = this.log.environment.scheduler.after(ANSWER_TIMEOUT_MS, () =>
         reject(new TidelineError('timeout', 'the node does not answer')),

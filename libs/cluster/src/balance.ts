@@ -91,8 +91,8 @@ class Loads {
     for (const partition of partitions) {
       const { place } = partition;
       for (const name of copiesOf(place)) add(this.bytes, nodeOfCopy(name), weightOf(partition));
-      for (const name of place.move?.in ?? []) add(this.coming, nodeOfCopy(name), freightOf(partition));
-      for (const name of place.move?.out ?? []) add(this.going, nodeOfCopy(name), freightOf(partition));
+      for (const name of place.move?.in ?? []) add(this.coming, nodeOfCopy(name), movingBytesOf(partition));
+      for (const name of place.move?.out ?? []) add(this.going, nodeOfCopy(name), movingBytesOf(partition));
     }
   }
 
@@ -203,7 +203,7 @@ class Loads {
     // A node with a learner has the log already.
     const hasCopy = ({ id }: BalancedNode): boolean => learnerOn(id, partition) !== undefined;
     const hasRoom = ({ id, roomBytes }: BalancedNode): boolean =>
-      roomBytes > weight && isFree(this.coming.get(id), partition);
+      roomBytes > weight && hasMoveCapacity(this.coming.get(id), partition);
     return [...this.nodes.values()]
       .filter(
         (node) =>
@@ -213,7 +213,7 @@ class Loads {
   }
 
   private mayLeave(name: NodeId, partition: BalancedPartition): boolean {
-    return isFree(this.going.get(nodeOfCopy(name)), partition);
+    return hasMoveCapacity(this.going.get(nodeOfCopy(name)), partition);
   }
 
   plan(partition: BalancedPartition, { to, out }: Exchange): PlannedMove {
@@ -221,11 +221,11 @@ class Loads {
     for (const { id } of to) {
       if (learnerOn(id, partition) !== undefined) continue;
       add(this.bytes, id, weight);
-      add(this.coming, id, freightOf(partition));
+      add(this.coming, id, movingBytesOf(partition));
     }
     for (const name of out) {
       add(this.bytes, nodeOfCopy(name), -weight);
-      add(this.going, nodeOfCopy(name), freightOf(partition));
+      add(this.going, nodeOfCopy(name), movingBytesOf(partition));
     }
     const { group, place } = partition;
     let { added } = place;
@@ -242,7 +242,7 @@ const zoneFor = ({ region, zone }: BalancedNode, { spread }: BalancedPartition):
 const learnerOn = (node: NodeId, { place, lost }: BalancedPartition): NodeId | undefined =>
   copiesIn(place.far).find((name) => nodeOfCopy(name) === node && !lost.includes(name));
 
-const freightOf = ({ bytes }: BalancedPartition): number => bytes + MOVING_BYTES_MIN;
+const movingBytesOf = ({ bytes }: BalancedPartition): number => bytes + MOVING_BYTES_MIN;
 
 const weightOf = ({ bytes }: BalancedPartition): number => bytes + COPY_BYTES_MIN;
 
@@ -250,8 +250,8 @@ const add = (sums: Map<NodeId, number>, id: NodeId, bytes: number): void => {
   sums.set(id, (sums.get(id) ?? 0) + bytes);
 };
 
-const isFree = (underWay: number | undefined, partition: BalancedPartition): boolean =>
-  underWay === undefined || underWay + freightOf(partition) <= MOVING_BYTES_MAX;
+const hasMoveCapacity = (underWay: number | undefined, partition: BalancedPartition): boolean =>
+  underWay === undefined || underWay + movingBytesOf(partition) <= MOVING_BYTES_MAX;
 
 /* ---- leaders ---- */
 

@@ -13,13 +13,13 @@ const rounded = (ms: number): string => {
 const distanceOf = ({ logTime, clockTime }: WrongClock): string =>
   `${rounded(Math.abs(logTime - clockTime))} ${logTime > clockTime ? 'ahead of' : 'behind'}`;
 
-const sayDifference = (distance: string, clock: string): string =>
+const describeDifference = (distance: string, clock: string): string =>
   `log time is ${distance} ${clock}. Times to live are kept, but times that are shown or given are off by as much; ` +
   'the difference goes by a tenth of the time that passes, or when a wrong clock is set right';
 
 /** Says how far log time is from the clock of this machine, and what follows. */
 export const clockDifference = (wrongClock: WrongClock): string =>
-  sayDifference(distanceOf(wrongClock), 'the clock of this machine');
+  describeDifference(distanceOf(wrongClock), 'the clock of this machine');
 
 /** One problem for all nodes whose clocks differ from log time by as much. */
 export const clockProblems = (beats: ReadonlyMap<NodeId, Beat>): ClusterStatus['problems'][number][] => {
@@ -32,6 +32,6 @@ export const clockProblems = (beats: ReadonlyMap<NodeId, Beat>): ClusterStatus['
   return [...nodes].map(([distance, ids]) => {
     const last = ids.pop()!;
     const clocks = ids.length === 0 ? `the clock of node ${last}` : `the clocks of nodes ${ids.join(', ')} and ${last}`;
-    return { code: 'wrong-clock', detail: sayDifference(distance, clocks) };
+    return { code: 'wrong-clock', detail: describeDifference(distance, clocks) };
   });
 };

@@ -5,10 +5,10 @@ import {
   decideEntry,
   decideMembers,
   decideMetadataMembers,
+  decideNodeChange,
   emptiedNodes,
   foundersOf,
   votersAmong,
-  wishedNode,
   type Neighbour,
   type NodeWish,
 } from './membership.js';
@@ -294,7 +294,7 @@ describe('a node that is to leave', () => {
     stampBatch(batch, { firstOffset, term: asTerm(1), logTime: asLogTime(1), group: asGroupId(0) });
     metadata.apply(batch);
   };
-  const wish = (node: number, what: NodeWish) => wishedNode(asNodeId(node), what, { metadata, beats });
+  const wish = (node: number, what: NodeWish) => decideNodeChange(asNodeId(node), what, { metadata, beats });
   const grant = (node: number, what: NodeWish): void => record({ [nodeKey(asNodeId(node))]: wish(node, what)! });
   const rejection = (node: number, what: NodeWish): unknown => {
     try {

@@ -189,9 +189,9 @@ export const decideMetadataMembers = ({
     ...staying.filter(isLeaving),
   ]);
   const others = members.filter((id) => belongs(id) && !next.includes(id));
-  const isSo =
+  const isUnchanged =
     next.every((id) => voters.includes(id)) && next.length === voters.length && others.length === learners.length;
-  return isSo ? null : { voters: next, learners: others };
+  return isUnchanged ? null : { voters: next, learners: others };
 };
 
 /* ---- programs ---- */
@@ -249,7 +249,7 @@ interface NodesNow {
 }
 
 /** The node's record after the request, or null if nothing would change. @throws TidelineError with advice */
-export const wishedNode = (id: NodeId, wish: NodeWish, now: NodesNow): NodeRecord | null => {
+export const decideNodeChange = (id: NodeId, wish: NodeWish, now: NodesNow): NodeRecord | null => {
   const node = now.metadata.members.nodes.get(id);
   const isEnding = wish === 'remove' || wish === 'replace';
   if (node?.state === 'gone' && isEnding) return null;

@@ -15,7 +15,7 @@ export class MetadataFollower {
   private readonly progressListeners = new Set<() => void>();
   private isReading = false;
   private hasCaughtUp = false;
-  private hasEnded = false;
+  private hasOutdatedProgram = false;
   /** The cluster's level as last passed to the data directory. */
   private level = FIRST_PROGRAM.level;
   private cancelRetry: (() => void) | null = null;
@@ -37,13 +37,13 @@ export class MetadataFollower {
   }
 
   /** Whether the metadata includes all that was committed when this node started. Until then it may lag behind the node's own actions. */
-  get isUpToStart(): boolean {
+  get isCaughtUp(): boolean {
     return this.hasCaughtUp;
   }
 
   /** Whether the cluster has a level that this node's program does not understand. */
   get isOutdated(): boolean {
-    return this.hasEnded;
+    return this.hasOutdatedProgram;
   }
 
   /** Calls the listener when a topic or a place has changed and the copies are open. Returns a function that unsubscribes. */
@@ -106,7 +106,7 @@ export class MetadataFollower {
         return;
       }
       this.isReading = false;
-      if (this.hasEnded) return;
+      if (this.hasOutdatedProgram) return;
       const isFirst = error === null && !this.hasCaughtUp;
       this.hasCaughtUp ||= isFirst;
       if (this.hasCaughtUp && (hasChanged || isFirst)) this.hosted.follow();
@@ -126,10 +126,10 @@ export class MetadataFollower {
   private followLevel(): void {
     const { node, scheduler, directory, program, onOutdated } = this.parts;
     const { members } = this.metadata;
-    if (this.hasEnded) return;
+    if (this.hasOutdatedProgram) return;
     const outdated = outdatedProgram(program, members, node.nodeId);
     if (outdated !== null) {
-      this.hasEnded = true;
+      this.hasOutdatedProgram = true;
       onOutdated(outdated);
       return;
     }

@@ -19,11 +19,11 @@ import {
   decideLevel,
   decideMembers,
   decideMetadataMembers,
+  decideNodeChange,
   emptiedNodes,
   lostNodes,
   outdatedProgram,
   removedNode,
-  wishedNode,
   type MembersNow,
   type NodeWish,
 } from './membership.js';
@@ -39,7 +39,7 @@ import {
   type ClusterRecord,
   type NodeRecord,
 } from './records.js';
-import { givenUpRecords, revivals } from './recovery.js';
+import { regionLossRecords, revivals } from './recovery.js';
 import { ReportedCopies } from './reports.js';
 import { checkRegions, decideHome, regionStatuses } from './regions.js';
 import { NEXT_BEAT_MS, TermState } from './term-state.js';
@@ -350,7 +350,7 @@ export class MetadataLeader {
     return this.commit(() => {
       const { configuration } = this.parts.group;
       const now = { configuration, settings: this.settingsNow, wallMs: this.parts.clock.wallMs() };
-      return givenUpRecords(this.metadata, { ...wish, ...now });
+      return regionLossRecords(this.metadata, { ...wish, ...now });
     });
   }
 
@@ -359,7 +359,7 @@ export class MetadataLeader {
     return members.isSet ? members.cluster : (this.options.settings ?? members.cluster);
   }
 
-  /** Resolves when the request is recorded; the copies are moved then. Errors: see `wishedNode`. */
+  /** Resolves when the request is recorded; the copies are moved then. Errors: see `decideNodeChange`. */
   async changeNode({ node: id, wish }: { readonly node: NodeId; readonly wish: NodeWish }): Promise<void> {
     // Before the first beats no node seems to have room.
     await this.firstBeats();
@@ -373,7 +373,7 @@ export class MetadataLeader {
       const { reports } = this.leading();
       const beats = new Map(reports.beats(metadata.members));
       if (wish === 'replace' && reports.silentSinceMs(directory()) <= askedAtMs) beats.delete(id);
-      const node = wishedNode(id, wish, { metadata, beats });
+      const node = decideNodeChange(id, wish, { metadata, beats });
       if (node === null) return [];
       const isSameState = node.state === metadata.members.nodes.get(id)!.state;
       return [recordOfNode(isSameState ? node : { ...node, since: clock.wallMs() })];

@@ -199,7 +199,7 @@ describe('the leader of the metadata, about nodes', () => {
     await beatFor(2000, () => ({ logs: [] }));
     const outdated = cluster.others(cluster.elect(0))[0].id;
     const { directory, node } = leading().follower.parts;
-    directory.runs.learn(node.nodeId, [{ node: outdated, count: 9, run: 1, refused: true }]);
+    directory.runs.mergeSightings(node.nodeId, [{ node: outdated, count: 9, run: 1, refused: true }]);
     expect((await leading().leader.status()).problems).toEqual([
       { code: 'directory-outdated', detail: expect.stringContaining(`tideline cluster replace ${outdated}`) },
     ]);

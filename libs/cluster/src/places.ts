@@ -181,6 +181,6 @@ export const decideHosts = (
   const areReplaced = coming.length === 0 && staying.length > 0 && staying.every(serves);
   const drained = areReplaced ? [] : hosts.filter((id) => isDrained(id) && !isLost(id));
   const next = [...staying, ...drained, ...coming];
-  const isSo = next.length === hosts.length && next.every((id) => hosts.includes(id));
-  return isSo || next.length === 0 ? null : next;
+  const isUnchanged = next.length === hosts.length && next.every((id) => hosts.includes(id));
+  return isUnchanged || next.length === 0 ? null : next;
 };

@@ -4,7 +4,7 @@ import { encodeBatch, stampBatch, type LogCopy, type RecordInput } from '#wire';
 import { LogNeeds } from './log-needs.js';
 import { ClusterMetadata } from './metadata.js';
 import { CLUSTER_DEFAULTS, nodeKey, placeKey, recordOf, type Place } from './records.js';
-import { canElect, givenUpRecords, newestCopy, partitionsOnlyOn, revivals, type OrphanedCopy } from './recovery.js';
+import { canElect, newestCopy, partitionsOnlyOn, regionLossRecords, revivals, type OrphanedCopy } from './recovery.js';
 import { ReportedCopies, Reports } from './reports.js';
 import { beatOf } from './testing/index.js';
 import { createTopic } from './topics.js';
@@ -45,7 +45,7 @@ class Cluster {
 
   giveUp(...nodes: number[]): void {
     const settings = { ...CLUSTER_DEFAULTS, home: 'eu' };
-    this.write(givenUpRecords(this.metadata, { nodes: ids(...nodes), home: 'au', ...LED_ELSEWHERE, settings }));
+    this.write(regionLossRecords(this.metadata, { nodes: ids(...nodes), home: 'au', ...LED_ELSEWHERE, settings }));
   }
 
   /** The place of the partition after what these copies have reported; null: it stays. */
@@ -127,9 +127,9 @@ test('the first record without a region says who is gone and where home is, once
   expect(topics.get('orders')!.regions).toEqual(['au']);
   expect(lostAt).toBe(offset);
   const again = { nodes: ids(1, 2, 3), home: 'au', settings: CLUSTER_DEFAULTS, ...LED_ELSEWHERE };
-  expect(givenUpRecords(cluster.metadata, again)).toEqual([]);
+  expect(regionLossRecords(cluster.metadata, again)).toEqual([]);
   const configuration = { voters: ids(1, 2, 3), outgoing: [], learners: [] };
-  expect(() => givenUpRecords(cluster.metadata, { ...again, configuration })).toThrow('it is not lost');
+  expect(() => regionLossRecords(cluster.metadata, { ...again, configuration })).toThrow('it is not lost');
 });
 
 test('no log is kept for nodes that are gone, whoever leads the metadata since', () => {

@@ -13,7 +13,7 @@ import { recordOfTopic } from './topics.js';
  *
  *     1  the surviving nodes isolate themselves from the lost ones                         (apps/raft-log region-recovery.ts)
  *     2  the newest copy of the metadata becomes their only voter, if most are lost
- *     3  its first record says that the lost nodes are gone, and where home is             givenUpRecords
+ *     3  its first record says that the lost nodes are gone, and where home is             regionLossRecords
  *     4  every surviving node applies that record, and reports its copies
  *     5  the newest copy of each partition that lost its majority becomes the only voter    revivals
  *     6  moves restore the number of copies
@@ -42,7 +42,7 @@ export const revivalTerm = (copies: readonly OrphanedCopy[]) =>
   asTerm(Math.max(...copies.map(({ orphaned }) => orphaned.term)) + REVIVAL_TERMS);
 
 /** Records that mark the nodes as gone and set the home region, unless they are gone. Survivors must know level 4. Errors: `node-up`. */
-export const givenUpRecords = (
+export const regionLossRecords = (
   { members, topics }: ClusterMetadata,
   {
     nodes,

@@ -102,8 +102,8 @@ export const decideFarCopies = (
   }
   // While home moves, the learner in the new home region is kept, because it is to become a voter.
   if (home !== null && isHomeMoving && place.far[home] !== undefined) far[home] = place.far[home];
-  const isSo = String(copiesIn(far).sort()) === String(copiesIn(place.far).sort());
-  return isSo ? null : { ...place, far, added };
+  const isUnchanged = String(copiesIn(far).sort()) === String(copiesIn(place.far).sort());
+  return isUnchanged ? null : { ...place, far, added };
 };
 
 /** The far copies after a move of voters. A region that loses its last voter keeps that copy as a learner, so nothing is copied. */

@@ -3,7 +3,7 @@ import { asNodeId } from '#kernel';
 import { RaftCluster } from './testing/index.js';
 
 const quiet = (): RaftCluster => {
-  const cluster = new RaftCluster({ core: { announcesOnOrder: true } });
+  const cluster = new RaftCluster({ core: { announcesOnRequest: true } });
   cluster.elect(1);
   cluster.settle();
   // This serves a follower that was still being probed when the noop was committed.

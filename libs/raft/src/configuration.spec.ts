@@ -5,8 +5,8 @@ import {
   ConfigurationHistory,
   decodeConfiguration,
   encodeConfiguration,
+  firstStepOfChange,
   isValidTarget,
-  towards,
 } from './configuration.js';
 import type { Configuration } from './types.js';
 
@@ -60,8 +60,8 @@ describe('targets', () => {
   });
 
   test('a change of learners alone needs no joint configuration', () => {
-    expect(towards(of([1, 2], [], [3]), of([2, 1], [], [4]))).toEqual(of([2, 1], [], [4]));
-    expect(towards(of([1, 2]), of([1, 3], [], [2]))).toEqual(of([1, 3], [1, 2], [2]));
+    expect(firstStepOfChange(of([1, 2], [], [3]), of([2, 1], [], [4]))).toEqual(of([2, 1], [], [4]));
+    expect(firstStepOfChange(of([1, 2]), of([1, 3], [], [2]))).toEqual(of([1, 3], [1, 2], [2]));
   });
 });
 

@@ -81,7 +81,7 @@ export const isSameTarget = (configuration: Configuration, target: Configuration
   sameMembers(configuration.learners, target.learners);
 
 /** First entry of a change: joint if voters change, the target itself otherwise. */
-export const towards = (current: Configuration, target: ConfigurationTarget): Configuration => ({
+export const firstStepOfChange = (current: Configuration, target: ConfigurationTarget): Configuration => ({
   voters: [...target.voters],
   outgoing: sameMembers(current.voters, target.voters) ? [] : current.voters,
   learners: [...target.learners],

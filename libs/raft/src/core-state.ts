@@ -14,7 +14,7 @@ import { EntryLog } from './entry-log.js';
 import { Outbox } from './outbox.js';
 import { Progress } from './progress.js';
 import { majorityValue } from './quorum.js';
-import { firstPromise } from './read-lease.js';
+import { startupPromiseEndMs } from './read-lease.js';
 import type { Configuration, Entry, EntryKind, RaftOptions, Role } from './types.js';
 
 /** Terms are 32 bits in batches and messages. */
@@ -89,7 +89,7 @@ export class CoreState {
   transferTo: NodeId = NO_NODE;
   transferSince = 0;
   /** Tick at which the last TimeoutNow was sent. */
-  transferOrderedAt = 0;
+  timeoutNowSentAt = 0;
   /** The configuration that removed this leader is committed: the next ready is its last as leader. */
   retiring = false;
   /** Number of the last heartbeat round. It never decreases, not even across terms. */
@@ -130,8 +130,8 @@ export class CoreState {
     this.handedOver = log.lastOffset;
     this.self = new Progress(this.id, asOffset(log.lastOffset + 1), 0);
     this.nowMs = options.readLease?.startMs ?? 0;
-    this.promisedUntilMs = firstPromise(this);
-    this.drawTimeout();
+    this.promisedUntilMs = startupPromiseEndMs(this);
+    this.resetElectionTimer();
   }
 
   get configuration(): Configuration {
@@ -149,7 +149,7 @@ export class CoreState {
   }
 
   /** Restarts the election timer with a new random length, uniform in [electionTicks, 2 × electionTicks). */
-  drawTimeout(): void {
+  resetElectionTimer(): void {
     const { electionTicks } = this.options;
     this.elapsed = 0;
     this.timeout = electionTicks + randomBelow(this.rng, electionTicks);

@@ -21,21 +21,21 @@ export const LOST_LEADER_STAGGER_TICKS = 3;
 
 export const campaign = (state: CoreState): void => {
   if (state.role === 'leader' || !state.promotable || isPromised(state)) return;
-  ask(state, 'pre-candidate', false);
+  startElection(state, 'pre-candidate', false);
 };
 
 /** Starts an election on the leader's order: without PreVote, and the voters waive leader stickiness. */
-export const takeOver = (state: CoreState, message: TimeoutNow): void => {
+export const handleTimeoutNow = (state: CoreState, message: TimeoutNow): void => {
   if (state.role === 'leader' || !state.promotable) return;
   assert(message.term === state.term, 'an order of another term was dropped');
-  ask(state, 'candidate', true);
+  startElection(state, 'candidate', true);
 };
 
-const ask = (state: CoreState, role: 'pre-candidate' | 'candidate', transfer: boolean): void => {
+const startElection = (state: CoreState, role: 'pre-candidate' | 'candidate', transfer: boolean): void => {
   state.role = role;
   state.leader = NO_NODE;
   state.votes.clear();
-  state.drawTimeout();
+  state.resetElectionTimer();
   const preVote = role === 'pre-candidate';
   if (preVote) state.votes.set(state.id, true);
   else {
@@ -61,28 +61,28 @@ const ask = (state: CoreState, role: 'pre-candidate' | 'candidate', transfer: bo
     if (preVote) state.outbox.send(request);
     else state.outbox.sendAfterPersist(request);
   }
-  count(state);
+  countVotes(state);
 };
 
 const nextTerm = (state: CoreState): Term => asTerm(state.term + 1);
 
-const count = (state: CoreState): void => {
+const countVotes = (state: CoreState): void => {
   const result = tally(state.configuration, state.votes);
   if (result === 'lost') becomeFollower(state, state.term, NO_NODE);
-  else if (result === 'won' && state.role === 'pre-candidate') ask(state, 'candidate', false);
+  else if (result === 'won' && state.role === 'pre-candidate') startElection(state, 'candidate', false);
   else if (result === 'won' && state.role === 'candidate') becomeLeader(state);
 };
 
 /** Counts a candidate's vote for itself once the persist unit that holds the vote is done. */
-export const ownVoteDurable = (state: CoreState): void => {
+export const countOwnVote = (state: CoreState): void => {
   if (state.role !== 'candidate' || state.durability.done < state.ownVoteUnit || state.votes.has(state.id)) return;
   state.votes.set(state.id, true);
-  count(state);
+  countVotes(state);
 };
 
 const becomeLeader = (state: CoreState): void => {
   assert(state.role === 'candidate', 'a leader was a candidate');
-  lead(state);
+  enterLeaderRole(state);
   state.termFirstOffset = state.appendControl('noop');
   state.logEnds = [state.termFirstOffset];
 };
@@ -99,13 +99,13 @@ export const revive = (
   assert(state.term < TERM_MAX, 'terms fit 32 bits');
   becomeFollower(state, term > state.term ? term : nextTerm(state), NO_NODE);
   state.vote = state.id;
-  lead(state);
+  enterLeaderRole(state);
   const alone = { voters: [state.id], outgoing: [], learners: [] };
   state.termFirstOffset = state.appendControl('configuration', alone, offsets);
   state.logEnds = [state.termFirstOffset];
 };
 
-const lead = (state: CoreState): void => {
+const enterLeaderRole = (state: CoreState): void => {
   state.role = 'leader';
   state.leader = state.id;
   state.elapsed = 0;
@@ -118,13 +118,13 @@ const lead = (state: CoreState): void => {
 };
 
 /** Whether a vote request is ignored, because this node leads, has had a recent message from its leader, or has promised not to vote. */
-export const isLoyal = (state: CoreState, request: VoteRequest): boolean =>
+export const ignoresVoteRequest = (state: CoreState, request: VoteRequest): boolean =>
   isVotePromised(state, request) ||
   (!request.transfer &&
     (state.role === 'leader' || (state.leader !== NO_NODE && state.elapsed < state.options.electionTicks)));
 
 /** Handles a vote request of the current term, or a pre-vote request for a later one. */
-export const answerVoteRequest = (state: CoreState, request: VoteRequest): void => {
+export const handleVoteRequest = (state: CoreState, request: VoteRequest): void => {
   // A promise not to vote also holds in a term that another message has started.
   if (isVotePromised(state, request)) return;
   const { log } = state;
@@ -142,7 +142,7 @@ export const answerVoteRequest = (state: CoreState, request: VoteRequest): void 
       state.vote = from;
       state.hardStateChanged = true;
     }
-    state.drawTimeout();
+    state.resetElectionTimer();
   }
   const response: VoteResponse = {
     type: 'vote-response',
@@ -157,16 +157,16 @@ export const answerVoteRequest = (state: CoreState, request: VoteRequest): void 
   else state.outbox.sendAfterPersist(response);
 };
 
-export const voteAnswered = (state: CoreState, response: VoteResponse): void => {
+export const handleVoteResponse = (state: CoreState, response: VoteResponse): void => {
   const expected: Role = response.preVote ? 'pre-candidate' : 'candidate';
   if (state.role !== expected) return;
   if (response.preVote && response.granted && response.term !== nextTerm(state)) return;
   if (!state.votes.has(response.from)) state.votes.set(response.from, response.granted);
-  count(state);
+  countVotes(state);
 };
 
 /** Shortens the election timeout after the connection to the leader has ended. PreVote makes a false alarm harmless. */
-export const leaderLost = (state: CoreState): void => {
+export const handleLeaderLost = (state: CoreState): void => {
   const { leader, id, options } = state;
   let before = 0;
   for (const voter of state.configuration.voters) if (voter !== leader && voter < id) before++;

@@ -1,13 +1,13 @@
 import { NO_OFFSET, asOffset, assert, type Offset } from '#kernel';
-import { promise } from './read-lease.js';
-import { hearLeader } from './roles.js';
+import { makePromise } from './read-lease.js';
+import { acceptLeader } from './roles.js';
 import type { CoreState } from './core-state.js';
 import type { AppendRequest, Entry, Heartbeat, SnapshotRequest } from './types.js';
 
 /** A follower's handlers for its leader's messages. raft-core.ts has checked that each message is of the current term. */
 
-export const append = (state: CoreState, request: AppendRequest): void => {
-  hearLeader(state, request.from);
+export const handleAppendRequest = (state: CoreState, request: AppendRequest): void => {
+  acceptLeader(state, request.from);
   if (!isWellFormed(request)) return;
   const { log } = state;
   const { prevOffset, prevTerm, entries } = request;
@@ -29,10 +29,10 @@ export const append = (state: CoreState, request: AppendRequest): void => {
   }
   const end = entries.length > 0 ? entries[entries.length - 1].lastOffset : prevOffset;
   const commit = request.commit < end ? request.commit : end;
-  const news = commit > state.commit;
-  if (news) state.commitUpTo(commit);
+  const advancesCommit = commit > state.commit;
+  if (advancesCommit) state.commitUpTo(commit);
   // A request that only raises the commit offset of acknowledged entries needs no response.
-  if (entries.length === 0 && news && state.acknowledged >= prevOffset) return;
+  if (entries.length === 0 && advancesCommit && state.acknowledged >= prevOffset) return;
   acknowledge(state, end > state.commit ? end : state.commit);
 };
 
@@ -106,11 +106,11 @@ const reject = (state: CoreState, request: AppendRequest): void => {
   });
 };
 
-export const heartbeat = (state: CoreState, { from, commit, round }: Heartbeat): void => {
-  hearLeader(state, from);
+export const handleHeartbeat = (state: CoreState, { from, commit, round }: Heartbeat): void => {
+  acceptLeader(state, from);
   // The leader sends no commit offset beyond this follower's match, so a shorter log is not the log that the leader knows.
   if (commit > state.commit && commit <= state.log.lastOffset) state.commitUpTo(commit);
-  const promiseMs = promise(state);
+  const promiseMs = makePromise(state);
   state.outbox.send(
     promiseMs === 0
       ? { type: 'heartbeat-response', from: state.id, to: from, term: state.term, round }
@@ -119,8 +119,8 @@ export const heartbeat = (state: CoreState, { from, commit, round }: Heartbeat):
 };
 
 /** Installs the snapshot that a leader sends when its log begins after the end of this follower's log. */
-export const installSnapshot = (state: CoreState, { from, snapshot }: SnapshotRequest): void => {
-  hearLeader(state, from);
+export const handleSnapshotRequest = (state: CoreState, { from, snapshot }: SnapshotRequest): void => {
+  acceptLeader(state, from);
   assert(state.role === 'follower', 'a leader never installs a snapshot');
   if (snapshot.offset > state.commit) {
     const isPrefix = state.log.matches(snapshot.offset, snapshot.term);

@@ -1,5 +1,5 @@
 import { NO_NODE, type NodeId } from '#kernel';
-import { isJoint, isSameTarget, isValidTarget, isVoter, leaveJoint, towards } from './configuration.js';
+import { firstStepOfChange, isJoint, isSameTarget, isValidTarget, isVoter, leaveJoint } from './configuration.js';
 import type { CoreState } from './core-state.js';
 import type { ChangeResult, ConfigurationTarget } from './types.js';
 
@@ -9,7 +9,7 @@ import type { ChangeResult, ConfigurationTarget } from './types.js';
  */
 
 /** Records the log's end at each heartbeat. The oldest end kept dates from an election timeout ago, or from the election if later. */
-export const noteLogEnd = ({ logEnds, log, options }: CoreState): void => {
+export const recordLogEnd = ({ logEnds, log, options }: CoreState): void => {
   logEnds.push(log.lastOffset);
   if (logEnds.length * options.heartbeatTicks > options.electionTicks) logEnds.shift();
 };
@@ -39,7 +39,7 @@ export const proposeConfiguration = (state: CoreState, target: ConfigurationTarg
   if (!state.committedInTerm) return reject('no-commit-in-term');
   if (isSameTarget(configuration, target)) return { ok: true, offset: configurations.currentOffset };
   if (target.voters.some((id) => !isVoter(configuration, id) && !isCaughtUp(state, id))) return reject('lagging');
-  return { ok: true, offset: state.appendControl('configuration', towards(configuration, target)) };
+  return { ok: true, offset: state.appendControl('configuration', firstStepOfChange(configuration, target)) };
 };
 
 /**

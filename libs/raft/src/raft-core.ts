@@ -2,32 +2,32 @@ import { NO_NODE, NO_TERM, asOffset, asTerm, assert, unreachable, type NodeId, t
 import { isVoter } from './configuration.js';
 import { CoreState, TERM_MAX } from './core-state.js';
 import {
-  answerVoteRequest,
   campaign,
-  isLoyal,
-  leaderLost,
-  ownVoteDurable,
+  countOwnVote,
+  handleLeaderLost,
+  handleTimeoutNow,
+  handleVoteRequest,
+  handleVoteResponse,
+  ignoresVoteRequest,
   revive,
-  takeOver,
-  voteAnswered,
 } from './election.js';
 import { NO_ENTRIES } from './entry-log.js';
-import { append, heartbeat, installSnapshot } from './follower.js';
-import { continueChange, noteLogEnd, proposeConfiguration } from './membership.js';
+import { handleAppendRequest, handleHeartbeat, handleSnapshotRequest } from './follower.js';
+import { continueChange, proposeConfiguration, recordLogEnd } from './membership.js';
 import { beginRound, hasReadsToServe, requestRead, serveReads } from './read-index.js';
-import { timePassed } from './read-lease.js';
+import { updateClock } from './read-lease.js';
 import {
   announceCommit,
-  appendAnswered,
   commitByCounting,
+  handleAppendResponse,
+  handleHeartbeatResponse,
+  handleLogRead,
+  handlePeerLost,
+  handleSnapshotReady,
+  handleSnapshotResponse,
   hasUnannouncedCommit,
-  heartbeatAnswered,
-  logRead,
-  peerLost,
   replicate,
   retrySnapshots,
-  snapshotAnswered,
-  snapshotReady,
 } from './replication.js';
 import { becomeFollower } from './roles.js';
 import { abortLateTransfer, transferLeadership } from './transfer.js';
@@ -161,20 +161,20 @@ export class RaftCore {
       case 'tick':
         return this.tick();
       case 'time':
-        return timePassed(state, event.monotonicMs);
+        return updateClock(state, event.monotonicMs);
       case 'message':
         return this.receive(event.message);
       case 'persisted':
         return this.persisted(event.persist);
       case 'log-read':
-        return logRead(state, event.peer, event.from, event.entries);
+        return handleLogRead(state, event.peer, event.from, event.entries);
       case 'trimmed':
         return this.trimmed(event.baseOffset, event.baseTerm);
       case 'snapshot-ready':
-        return snapshotReady(state, event.peer, event.snapshot);
+        return handleSnapshotReady(state, event.peer, event.snapshot);
       case 'peer-lost':
-        if (state.role === 'leader') peerLost(state, event.peer);
-        else if (state.role === 'follower' && event.peer === state.leader) leaderLost(state);
+        if (state.role === 'leader') handlePeerLost(state, event.peer);
+        else if (state.role === 'follower' && event.peer === state.leader) handleLeaderLost(state);
         return;
       case 'transfer-leadership':
         transferLeadership(state, event.to);
@@ -216,7 +216,7 @@ export class RaftCore {
       becomeFollower(state, state.term, NO_NODE);
       return;
     }
-    noteLogEnd(state);
+    recordLogEnd(state);
     retrySnapshots(state);
     beginRound(state);
   }
@@ -228,7 +228,7 @@ export class RaftCore {
     if (state.role === 'leader') {
       state.self.acknowledge(state.durability.offset);
       commitByCounting(state);
-    } else ownVoteDurable(state);
+    } else countOwnVote(state);
   }
 
   private trimmed(baseOffset: Offset, baseTerm: Term): void {
@@ -244,28 +244,28 @@ export class RaftCore {
     if (message.term > state.term) {
       if (!this.enterTerm(message)) return;
     } else if (message.term < state.term) {
-      this.answerFromThePast(message);
+      this.rejectStaleMessage(message);
       return;
     }
     switch (message.type) {
       case 'append-request':
-        return append(state, message);
+        return handleAppendRequest(state, message);
       case 'append-response':
-        return appendAnswered(state, message);
+        return handleAppendResponse(state, message);
       case 'heartbeat':
-        return heartbeat(state, message);
+        return handleHeartbeat(state, message);
       case 'heartbeat-response':
-        return heartbeatAnswered(state, message);
+        return handleHeartbeatResponse(state, message);
       case 'vote-request':
-        return answerVoteRequest(state, message);
+        return handleVoteRequest(state, message);
       case 'vote-response':
-        return voteAnswered(state, message);
+        return handleVoteResponse(state, message);
       case 'snapshot-request':
-        return installSnapshot(state, message);
+        return handleSnapshotRequest(state, message);
       case 'snapshot-response':
-        return snapshotAnswered(state, message);
+        return handleSnapshotResponse(state, message);
       case 'timeout-now':
-        return takeOver(state, message);
+        return handleTimeoutNow(state, message);
       default:
         return unreachable(message);
     }
@@ -276,7 +276,7 @@ export class RaftCore {
     const { state } = this;
     switch (message.type) {
       case 'vote-request':
-        if (isLoyal(state, message)) return false;
+        if (ignoresVoteRequest(state, message)) return false;
         if (!message.preVote) becomeFollower(state, message.term, NO_NODE);
         return true;
       case 'vote-response':
@@ -299,7 +299,7 @@ export class RaftCore {
    * A message of an earlier term is ignored, but its sender gets the current term. A candidate then catches up. A leader steps down, which
    * matters when this node is alone in a later term and the other followers ignore it out of leader stickiness.
    */
-  private answerFromThePast(message: Message): void {
+  private rejectStaleMessage(message: Message): void {
     const { state } = this;
     switch (message.type) {
       case 'append-request':

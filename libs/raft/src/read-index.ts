@@ -1,4 +1,4 @@
-import { holdsLease, leaseRoundSent } from './read-lease.js';
+import { holdsLease, recordRoundSent } from './read-lease.js';
 import type { Progress } from './progress.js';
 import type { CoreState } from './core-state.js';
 import type { Heartbeat } from './types.js';
@@ -32,7 +32,7 @@ export const requestRead = (state: CoreState, id: number): boolean => {
 export const beginRound = (state: CoreState): void => {
   state.round++;
   state.self.roundAcked = state.round;
-  if (state.options.readLease !== undefined) leaseRoundSent(state);
+  if (state.options.readLease !== undefined) recordRoundSent(state);
   if (state.committedInTerm && state.waitingReads.length > 0) {
     state.readRounds.push({ round: state.round, offset: state.commit, ids: state.waitingReads });
     state.waitingReads = [];
@@ -60,7 +60,7 @@ export const serveReads = (state: CoreState): void => {
   confirmReads(state);
 };
 
-export const roundAnswered = (state: CoreState, peer: Progress, round: number): void => {
+export const recordRoundAck = (state: CoreState, peer: Progress, round: number): void => {
   if (round <= peer.roundAcked || round > state.round) return;
   peer.roundAcked = round;
   if (state.readRounds.length > 0) confirmReads(state);

@@ -35,14 +35,14 @@ export const CLOCK_DRIFT_MAX = 0.1;
 export const LEASE_ROUNDS_MAX = 64;
 
 /** Records a reading of the driver's monotonic clock. */
-export const timePassed = (state: CoreState, monotonicMs: number): void => {
+export const updateClock = (state: CoreState, monotonicMs: number): void => {
   if (monotonicMs > state.nowMs) state.nowMs = monotonicMs;
 };
 
 /* ---- follower ---- */
 
 /** The time until which a starting node neither votes nor campaigns. A node that has always been the only voter has made no promise. */
-export const firstPromise = ({ id, options }: Pick<CoreState, 'id' | 'options'>): number => {
+export const startupPromiseEndMs = ({ id, options }: Pick<CoreState, 'id' | 'options'>): number => {
   const { readLease, log } = options;
   const { voters, outgoing } = log.configuration;
   const wasAlwaysAlone =
@@ -51,7 +51,7 @@ export const firstPromise = ({ id, options }: Pick<CoreState, 'id' | 'options'>)
 };
 
 /** Promises not to vote, as part of a heartbeat response. Returns the promise's length in ms, or 0 without leases. */
-export const promise = (state: CoreState): number => {
+export const makePromise = (state: CoreState): number => {
   const { readLease } = state.options;
   if (readLease === undefined) return 0;
   state.promisedUntilMs = Math.max(state.promisedUntilMs, state.nowMs + readLease.promiseMs);
@@ -73,12 +73,12 @@ export const promisedTicks = (state: CoreState): number => {
 
 /* ---- leader ---- */
 
-export const leaseRoundSent = (state: CoreState): void => {
+export const recordRoundSent = (state: CoreState): void => {
   state.roundSentMs[state.round % LEASE_ROUNDS_MAX] = state.nowMs;
 };
 
 /** Records a follower's promise, which counts from the sending of the round that it answers. */
-export const promised = (state: CoreState, peer: Progress, { round, promiseMs }: HeartbeatResponse): void => {
+export const recordPromise = (state: CoreState, peer: Progress, { round, promiseMs }: HeartbeatResponse): void => {
   if (state.options.readLease === undefined || promiseMs === undefined) return;
   if (round > state.round || state.round - round >= LEASE_ROUNDS_MAX) return;
   const untilMs = state.roundSentMs[round % LEASE_ROUNDS_MAX] + promiseMs * (1 - CLOCK_DRIFT_MAX);

@@ -1,9 +1,9 @@
 import { asOffset, assert, type NodeId, type Offset } from '#kernel';
 import { NO_ENTRIES } from './entry-log.js';
 import { continueChange } from './membership.js';
-import { roundAnswered } from './read-index.js';
-import { promised } from './read-lease.js';
-import { handOver } from './transfer.js';
+import { recordRoundAck } from './read-index.js';
+import { recordPromise } from './read-lease.js';
+import { sendTimeoutNowIfCaughtUp } from './transfer.js';
 import type { CoreState } from './core-state.js';
 import type { Progress } from './progress.js';
 import type {
@@ -69,7 +69,7 @@ const replicateTo = (state: CoreState, peer: Progress): void => {
     }
     return;
   }
-  const announces = state.announcementDue || state.options.announcesOnOrder !== true;
+  const announces = state.announcementDue || state.options.announcesOnRequest !== true;
   if (peer.checkDue || (announces && sendableCommit(state, peer) > peer.commitSent)) {
     sendAppend(state, peer, asOffset(peer.next - 1), NO_ENTRIES);
   }
@@ -111,7 +111,7 @@ const sendAppend = (state: CoreState, peer: Progress, prevOffset: Offset, entrie
 };
 
 /** Handles entries that were read from storage because they were no longer cached. */
-export const logRead = (state: CoreState, peerId: NodeId, from: Offset, entries: readonly Entry[]): void => {
+export const handleLogRead = (state: CoreState, peerId: NodeId, from: Offset, entries: readonly Entry[]): void => {
   state.readsOutstanding.delete(peerId);
   const peer = state.role === 'leader' ? state.peer(peerId) : undefined;
   if (peer === undefined || peer.state === 'snapshot') return;
@@ -138,18 +138,18 @@ const isPartOfLog = ({ log }: CoreState, entries: readonly Entry[]): boolean => 
   return true;
 };
 
-export const appendAnswered = (state: CoreState, response: AppendResponse): void => {
+export const handleAppendResponse = (state: CoreState, response: AppendResponse): void => {
   const peer = state.role === 'leader' ? state.peer(response.from) : undefined;
   if (peer === undefined) return;
   peer.heardAt = state.now;
   peer.answeredAt = state.now;
   // No follower can have acknowledged entries that this leader has not written.
   if (response.offset > state.log.lastOffset) return;
-  if (response.success) accepted(state, peer, response.offset);
-  else rejected(state, peer, response);
+  if (response.success) handleAcceptance(state, peer, response.offset);
+  else handleRejection(state, peer, response);
 };
 
-const accepted = (state: CoreState, peer: Progress, offset: Offset): void => {
+const handleAcceptance = (state: CoreState, peer: Progress, offset: Offset): void => {
   const advanced = peer.acknowledge(offset);
   if (peer.state === 'probe' || (peer.state === 'snapshot' && peer.match >= state.log.baseOffset)) {
     peer.becomeReplicate(state.now);
@@ -157,10 +157,10 @@ const accepted = (state: CoreState, peer: Progress, offset: Offset): void => {
   state.replicationDue = true;
   if (!advanced) return;
   commitByCounting(state);
-  handOver(state, peer);
+  sendTimeoutNowIfCaughtUp(state, peer);
 };
 
-const rejected = (state: CoreState, peer: Progress, response: AppendResponse): void => {
+const handleRejection = (state: CoreState, peer: Progress, response: AppendResponse): void => {
   // A rejection below `match` is stale: entries that matched stay matched.
   if (peer.state === 'snapshot' || response.offset < peer.match) return;
   const next = nextAfterRejection(state, response);
@@ -189,12 +189,12 @@ export const commitByCounting = (state: CoreState): void => {
   continueChange(state);
 };
 
-export const heartbeatAnswered = (state: CoreState, response: HeartbeatResponse): void => {
+export const handleHeartbeatResponse = (state: CoreState, response: HeartbeatResponse): void => {
   const peer = state.role === 'leader' ? state.peer(response.from) : undefined;
   if (peer === undefined) return;
   peer.heardAt = state.now;
-  promised(state, peer, response);
-  roundAnswered(state, peer, response.round);
+  recordPromise(state, peer, response);
+  recordRoundAck(state, peer, response.round);
   peer.readStalled = false;
   // Reads make heartbeats frequent, so an append counts as lost only after a whole heartbeat interval.
   const before = state.now - state.options.heartbeatTicks;
@@ -208,7 +208,7 @@ export const heartbeatAnswered = (state: CoreState, response: HeartbeatResponse)
     }
     if (peer.checkDue || peer.next <= state.log.lastOffset) state.replicationDue = true;
   }
-  if (state.transferOrderedAt <= before) handOver(state, peer);
+  if (state.timeoutNowSentAt <= before) sendTimeoutNowIfCaughtUp(state, peer);
 };
 
 /* ---- snapshots ---- */
@@ -220,7 +220,7 @@ const awaitSnapshot = (state: CoreState, peer: Progress): void => {
   state.outbox.wantSnapshot(peer.id);
 };
 
-export const snapshotReady = (state: CoreState, peerId: NodeId, snapshot: SnapshotInfo): void => {
+export const handleSnapshotReady = (state: CoreState, peerId: NodeId, snapshot: SnapshotInfo): void => {
   const peer = state.role === 'leader' ? state.peer(peerId) : undefined;
   if (peer === undefined) return;
   peer.snapshotAsked = false;
@@ -235,31 +235,31 @@ export const snapshotReady = (state: CoreState, peerId: NodeId, snapshot: Snapsh
   state.outbox.send({ type: 'snapshot-request', from: state.id, to: peerId, term: state.term, snapshot });
 };
 
-export const snapshotAnswered = (state: CoreState, response: SnapshotResponse): void => {
+export const handleSnapshotResponse = (state: CoreState, response: SnapshotResponse): void => {
   const peer = state.role === 'leader' ? state.peer(response.from) : undefined;
   if (peer === undefined) return;
   peer.heardAt = state.now;
   if (response.offset > state.log.lastOffset) return;
-  accepted(state, peer, response.offset);
+  handleAcceptance(state, peer, response.offset);
 };
 
 /** Probes followers whose snapshot has gone unanswered for an election timeout and may be lost. */
 export const retrySnapshots = (state: CoreState): void => {
   for (const peer of state.peers) {
     if (peer.state !== 'snapshot' || peer.snapshotAsked) continue;
-    if (state.now - peer.snapshotSince >= state.options.electionTicks) lookAgain(state, peer);
+    if (state.now - peer.snapshotSince >= state.options.electionTicks) probeAgain(state, peer);
   }
 };
 
 /** Probes a follower whose messages may be lost. It goes back no further than needed: a follower with less rejects the probe. */
-const lookAgain = (state: CoreState, peer: Progress): void => {
+const probeAgain = (state: CoreState, peer: Progress): void => {
   if (peer.state === 'replicate') peer.becomeProbe(asOffset(peer.match + 1));
   else if (peer.state === 'probe') peer.becomeProbe(peer.next);
   else peer.becomeProbe(asOffset(state.log.baseOffset + 1));
   state.replicationDue = true;
 };
 
-export const peerLost = (state: CoreState, peerId: NodeId): void => {
+export const handlePeerLost = (state: CoreState, peerId: NodeId): void => {
   const peer = state.peer(peerId);
-  if (peer !== undefined) lookAgain(state, peer);
+  if (peer !== undefined) probeAgain(state, peer);
 };

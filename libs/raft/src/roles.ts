@@ -18,7 +18,7 @@ export const becomeFollower = (state: CoreState, term: Term, leader: NodeId): vo
     state.transferTo = NO_NODE;
     state.retiring = false;
   }
-  if (state.role !== 'follower' || leader !== NO_NODE) state.drawTimeout();
+  if (state.role !== 'follower' || leader !== NO_NODE) state.resetElectionTimer();
   state.role = 'follower';
   state.leader = leader;
   state.acknowledged = NO_OFFSET;
@@ -26,7 +26,7 @@ export const becomeFollower = (state: CoreState, term: Term, leader: NodeId): vo
 };
 
 /** Accepts `from` as this term's leader, after a message that only a leader sends, and resets the election timer. */
-export const hearLeader = (state: CoreState, from: NodeId): void => {
+export const acceptLeader = (state: CoreState, from: NodeId): void => {
   if (state.role === 'follower' && state.leader === from) {
     state.elapsed = 0;
     return;

@@ -15,13 +15,13 @@ export const transferLeadership = (state: CoreState, to: NodeId): void => {
   state.transferTo = to;
   state.transferSince = state.now;
   state.replicationDue = true;
-  handOver(state, target);
+  sendTimeoutNowIfCaughtUp(state, target);
 };
 
 /** Sends TimeoutNow once the transfer's target has every entry. Later responses of the target make the leader send it again. */
-export const handOver = (state: CoreState, peer: Progress): void => {
+export const sendTimeoutNowIfCaughtUp = (state: CoreState, peer: Progress): void => {
   if (peer.id !== state.transferTo || peer.match !== state.log.lastOffset) return;
-  state.transferOrderedAt = state.now;
+  state.timeoutNowSentAt = state.now;
   state.leaseGivenUp = true;
   state.outbox.send({ type: 'timeout-now', from: state.id, to: peer.id, term: state.term });
 };

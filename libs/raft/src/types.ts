@@ -79,7 +79,7 @@ export interface RaftOptions {
    * If set, a new commit offset travels with the next entries or heartbeat, and in its own message only after `announce-commit`, which the
    * driver steps soon (see `unannounced`). Otherwise every commit is announced at once.
    */
-  readonly announcesOnOrder?: boolean;
+  readonly announcesOnRequest?: boolean;
   /** If set, linearizable reads are answered at once while the leader holds a lease. Otherwise each read waits for a round. */
   readonly readLease?: ReadLeaseOptions;
   readonly rng: Rng;

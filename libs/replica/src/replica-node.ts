@@ -348,8 +348,8 @@ export class ReplicaNode {
       group.receive(message);
     });
     if (rest.wallMs !== null) {
-      this.wallClocks.heard(from, rest.wallMs);
-      this.fullDisks.heard(from, rest.disk);
+      this.wallClocks.recordPeer(from, rest.wallMs);
+      this.fullDisks.recordPeer(from, rest.disk);
     }
     counters.messagesCorrupt += rest.corrupt;
     counters.framesMalformed += rest.malformed;

@@ -1,4 +1,4 @@
-import { NO_OFFSET, asOffset, assert, type NodeId, type Offset, type Rng } from '#kernel';
+import { asOffset, assert, type NodeId, type Offset, type Rng } from '#kernel';
 import { RaftCore } from '../raft-core.js';
 import { DiskImage } from './disk-image.js';
 import type {
@@ -21,7 +21,7 @@ export type CoreOptions = Pick<
   | 'inflightBytesMax'
   | 'uncommittedBytesMax'
   | 'cacheBytesMax'
-  | 'announcesOnOrder'
+  | 'announcesOnRequest'
 > & {
   /** With reads by lease: the time that followers promise, in ms of their clocks. */
   readonly leaseMs?: number;
@@ -91,13 +91,13 @@ export class ClusterNode {
     });
   }
 
-  private lookAtClock(): void {
+  private updateCoreClock(): void {
     if (this.options.leaseMs === undefined) return;
     this.core.step({ type: 'time', monotonicMs: this.host.monotonicMs(this.id) });
   }
 
   step(event: RaftEvent): void {
-    this.lookAtClock();
+    this.updateCoreClock();
     this.core.step(event);
     this.drain();
   }
@@ -114,7 +114,7 @@ export class ClusterNode {
   }
 
   read(id: number): boolean {
-    this.lookAtClock();
+    this.updateCoreClock();
     const accepted = this.core.requestRead(id);
     this.drain();
     return accepted;
@@ -242,9 +242,5 @@ export class ClusterNode {
     return this.volatile.entries.flatMap((entry) =>
       Array.from({ length: entry.lastOffset - entry.firstOffset + 1 }, () => entry.term),
     );
-  }
-
-  get durableEnd(): Offset {
-    return this.isUp ? this.core.status().durableOffset : (this.disk.lastOffset ?? NO_OFFSET);
   }
 }

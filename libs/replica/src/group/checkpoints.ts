@@ -1,6 +1,7 @@
-import { TidelineError, asLogTime, asOffset, type Offset } from '#kernel';
+import { asLogTime, asOffset, type Offset, type TidelineError } from '#kernel';
 import type { SnapshotInfo } from '#raft';
 import { encodeCheckpoint } from '../log-state/checkpoint-v1.js';
+import { storageError } from './group-errors.js';
 import type { Group } from './group.js';
 import { advanceBase, baseOf, stateOfSnapshot, type LogBase } from '../log-state/log-base.js';
 import type { LogState } from '../log-state/log-state.js';
@@ -130,16 +131,16 @@ export class Checkpoints {
       done(group.failure);
       return;
     }
-    const letGo = (): void => {
+    const removeSegments = (): void => {
       group.log.trimBefore(asOffset(this.current.offset + 1));
-      this.tellTrimmed();
+      this.reportTrimmed();
       // A log whose disk has just failed trims nothing.
       if (group.log.oldestSegmentEnd === to) done(group.failure);
       else this.trimBefore(offset, done);
     };
     // The base is far enough already: an earlier process saved it and ended before the segment was removed.
     if (to <= base.offset) {
-      letGo();
+      removeSegments();
       return;
     }
     this.moving = true;
@@ -148,7 +149,7 @@ export class Checkpoints {
       // The group has stopped, the log is unreadable, a snapshot has replaced the base, or idempotency keys hold the base back.
       if (error !== null || group.failure !== null || this.current !== base || advanced.offset === base.offset) {
         this.moving = false;
-        done(group.failure ?? (error === null || error instanceof TidelineError ? error : unreadable(error)));
+        done(group.failure ?? (error === null ? null : storageError(error)));
         return;
       }
       const ended = (saved: boolean): void => {
@@ -159,7 +160,7 @@ export class Checkpoints {
           return;
         }
         this.current = advanced;
-        if (advanced.offset >= to) letGo();
+        if (advanced.offset >= to) removeSegments();
         else done(null);
       };
       this.saveWith({ base: advanced, ended });
@@ -177,11 +178,11 @@ export class Checkpoints {
     group.queue.replacePrefix({ offset, term, logTime: base.logTime, keepSuffix: true, state }, () => {
       this.moving = false;
       if (base.offset > this.current.offset) this.current = base;
-      this.tellTrimmed();
+      this.reportTrimmed();
     });
   }
 
-  private tellTrimmed(): void {
+  private reportTrimmed(): void {
     const { core, log } = this.group;
     core.step({ type: 'trimmed', baseOffset: log.baseOffset, baseTerm: log.baseTerm });
     this.group.wake();
@@ -200,5 +201,3 @@ export class Checkpoints {
     this.group.wake();
   }
 }
-
-const unreadable = (error: Error): TidelineError => new TidelineError('internal', error.message, { cause: error });

@@ -28,7 +28,7 @@ export class FullDisks {
     private readonly limits: Pick<ReplicaLimits, 'fullDiskBytesMax'>,
   ) {}
 
-  heard(peer: NodeId, state: DiskState): void {
+  recordPeer(peer: NodeId, state: DiskState): void {
     if (state === 'open') this.peers.delete(peer);
     else this.peers.set(peer, state);
   }

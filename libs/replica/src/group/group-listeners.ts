@@ -27,11 +27,11 @@ export class GroupListeners {
     return () => this.roleListeners.delete(listener);
   }
 
-  protected tellRoleChange(): void {
+  protected markRoleChanged(): void {
     this.roleChanged = true;
   }
 
-  protected tellListeners(readableOffset: Offset): void {
+  protected notifyListeners(readableOffset: Offset): void {
     if (readableOffset > this.announced) {
       this.announced = readableOffset;
       for (const listener of this.commitListeners) listener(readableOffset);
@@ -41,7 +41,7 @@ export class GroupListeners {
     for (const listener of this.roleListeners) listener();
   }
 
-  protected endListening(why: TidelineError): void {
+  protected notifyClosed(why: TidelineError): void {
     this.commitListeners.clear();
     this.roleListeners.clear();
     for (const listener of this.closeListeners) listener(why);

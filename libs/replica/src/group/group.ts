@@ -142,7 +142,7 @@ export class Group extends GroupListeners {
       get cacheBytesMax() {
         return host.memory.recentBytesMax;
       },
-      announcesOnOrder: true,
+      announcesOnRequest: true,
       ...(host.leaseMs !== null && { readLease: { promiseMs: host.leaseMs, startMs: host.clock.monotonicMs() } }),
       rng: host.rng,
       hardState: { term: log.state.term, vote: log.state.vote },
@@ -303,7 +303,7 @@ export class Group extends GroupListeners {
   tick(): void {
     if (this.failure !== null) return;
     this.ticks++;
-    this.lookAtClock();
+    this.updateCoreClock();
     this.core.step({ type: 'tick' });
     if (this.isLeader) {
       this.logClock.now(this.configuration.voters);
@@ -327,13 +327,13 @@ export class Group extends GroupListeners {
       return;
     if (message.type === 'snapshot-request' && stateOfSnapshot(message.snapshot, this.host.limits.sessions) === null)
       return;
-    this.lookAtClock();
+    this.updateCoreClock();
     this.core.step({ type: 'message', message });
     this.wake();
   }
 
   /** Passes the current time to the core, which needs it for leases and promises. */
-  lookAtClock(): void {
+  updateCoreClock(): void {
     const { leaseMs, clock } = this.host;
     if (leaseMs !== null) this.core.step({ type: 'time', monotonicMs: clock.monotonicMs() });
   }
@@ -341,7 +341,7 @@ export class Group extends GroupListeners {
   /** Handles the end of the connection to a node. */
   peerLost(node: NodeId): void {
     if (this.failure !== null) return;
-    this.lookAtClock();
+    this.updateCoreClock();
     const { voters, outgoing, learners } = this.configuration;
     // The leader may be one that this copy's log does not name yet.
     for (const peer of new Set([...voters, ...outgoing, ...learners, this.core.leader])) {
@@ -360,7 +360,7 @@ export class Group extends GroupListeners {
   /** Makes this copy the only voter, in `term` or later, because the other voters are lost. `revive` in libs/raft has the conditions. */
   revive(term: Term): void {
     if (this.failure !== null) return;
-    this.lookAtClock();
+    this.updateCoreClock();
     this.core.step({ type: 'revive', term, offsets: REVIVAL_OFFSETS });
     this.wake();
   }
@@ -372,8 +372,8 @@ export class Group extends GroupListeners {
   }
 
   /** Starts a repair after a read has found damage in the log. */
-  damageMet(): void {
-    this.repair.damageMet();
+  repairDamage(): void {
+    this.repair.repairDamage();
   }
 
   /** Stops the group because its log cannot be written any more. */
@@ -393,7 +393,7 @@ export class Group extends GroupListeners {
     this.members.stop(unknown);
     this.checkpoints.drop();
     this.held.drop();
-    this.endListening(failure);
+    this.notifyClosed(failure);
   }
 
   /* ---- the end of a turn ---- */
@@ -571,12 +571,12 @@ export class Group extends GroupListeners {
 
   private changeRole({ role, term, leader }: NonNullable<Ready['roleChange']>): void {
     const hasLostTerm = this.role === 'leader' && (role !== 'leader' || term !== this.roleTerm);
-    const isLedAnew = leader !== NO_NODE && (leader !== this.leaderId || term !== this.roleTerm);
-    this.tellRoleChange();
+    const hasNewLeader = leader !== NO_NODE && (leader !== this.leaderId || term !== this.roleTerm);
+    this.markRoleChanged();
     this.role = role;
     this.roleTerm = term;
     this.leaderId = leader;
-    if (isLedAnew) {
+    if (hasNewLeader) {
       this.counters.leaderChanges++;
       this.host.options.onLeaderChange?.();
     }
@@ -591,7 +591,7 @@ export class Group extends GroupListeners {
     this.appends.answerUpTo(commit);
     this.reads.answerUpTo(commit);
     this.members.answerUpTo(commit);
-    this.tellListeners(this.readableOffset);
+    this.notifyListeners(this.readableOffset);
     this.checkpoints.saveWhenDue();
   }
 }

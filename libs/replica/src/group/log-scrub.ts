@@ -65,12 +65,12 @@ export class LogScrub {
     const { pace } = this;
     const group = this.group === null ? undefined : this.groups.get(this.group);
     if (group === undefined || this.next > this.end) {
-      this.turn();
+      this.nextGroup();
       return;
     }
     group.read({ from: this.next, maxBytes: pace.bytesAtOnce }, (error, result) => {
       if (error !== null) {
-        this.refused(error, group);
+        this.handleReadError(error, group);
         return;
       }
       this.retries = 0;
@@ -82,7 +82,7 @@ export class LogScrub {
   };
 
   /** Moves on to the group with the next id, or ends the round after the last group. */
-  private turn(): void {
+  private nextGroup(): void {
     const before: number = this.group ?? -1;
     let id = Number.POSITIVE_INFINITY;
     for (const candidate of this.groups.keys()) if (candidate > before && candidate < id) id = candidate;
@@ -100,7 +100,7 @@ export class LogScrub {
     this.after(this.pace.pauseMs);
   }
 
-  private refused(error: TidelineError, group: ScrubbedGroup): void {
+  private handleReadError(error: TidelineError, group: ScrubbedGroup): void {
     // The log may have been trimmed in the meantime.
     if (error.code === 'offset-out-of-range' && group.logStartOffset > this.next) this.next = group.logStartOffset;
     else if (++this.retries > RETRIES_MAX) this.next = asOffset(this.end + 1);

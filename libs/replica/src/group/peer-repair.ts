@@ -12,7 +12,7 @@ export type DamageState = 'found' | 'repaired';
 /** Both sides of repair in a running group: it serves peers whose logs are damaged, and repairs its own log. */
 export class PeerRepair {
   private own: LogRepair | null = null;
-  private helping = false;
+  private serving = false;
 
   constructor(private readonly group: Group) {}
 
@@ -25,24 +25,24 @@ export class PeerRepair {
   }
 
   receive(message: RepairRequest | RepairResponse): void {
-    if (message.type === 'repair-request') this.help(message);
+    if (message.type === 'repair-request') this.serve(message);
     else this.own?.receive(message);
   }
 
   /** Sends committed batches to a peer whose log is damaged. A request that arrives during another is dropped; its sender retries. */
-  private help(request: RepairRequest): void {
+  private serve(request: RepairRequest): void {
     const { group } = this;
     const { fromOffset, toOffset } = request;
-    if (this.helping) return;
+    if (this.serving) return;
     const commit = group.readableOffset;
     if (fromOffset <= group.log.baseOffset || fromOffset > commit) {
       this.answer(request, NO_BYTES);
       return;
     }
-    this.helping = true;
+    this.serving = true;
     const to = asOffset(Math.min(toOffset, commit));
     group.log.read({ from: fromOffset, to, bytesMax: group.host.limits.messageBytesMax }, (error, batches) => {
-      this.helping = false;
+      this.serving = false;
       this.answer(request, error === null ? batches : NO_BYTES);
     });
   }
@@ -64,7 +64,7 @@ export class PeerRepair {
   }
 
   /** Starts to repair damage that a read has found below the commit offset. The group keeps running meanwhile. */
-  damageMet(): void {
+  repairDamage(): void {
     const { group } = this;
     const [range] = group.log.damaged;
     if (this.own !== null || range === undefined) return;

@@ -30,7 +30,7 @@ interface Gathered {
  */
 export class PersistQueue {
   private readonly waiting: Gathered[] = [];
-  private inFlight = 0;
+  private isWriting = false;
   private lastGiven = 0;
   /** Units up to this number are durable. */
   durable = 0;
@@ -85,7 +85,7 @@ export class PersistQueue {
 
   /** Saves the commit offset if it has advanced and no write is in flight. */
   saveCommit(): void {
-    if (this.inFlight !== 0 || this.stopped || this.group.durableCommit <= this.savedCommit) return;
+    if (this.isWriting || this.stopped || this.group.durableCommit <= this.savedCommit) return;
     this.waiting.push({
       number: this.lastGiven,
       install: undefined,
@@ -111,7 +111,7 @@ export class PersistQueue {
   }
 
   private pump(): void {
-    if (this.inFlight !== 0 || this.stopped) return;
+    if (this.isWriting || this.stopped) return;
     const next = this.waiting.shift();
     if (next === undefined) return;
     const { install, hardState, truncateAfter, batches } = next;
@@ -120,10 +120,10 @@ export class PersistQueue {
     const commit = asOffset(Math.max(this.group.durableCommit, install?.offset ?? 0));
     const state: DurableState = { term: this.hardState.term, vote: this.hardState.vote, commit };
     const savesCommit = this.group.savesCommits && commit > this.savedCommit;
-    this.inFlight = 1;
+    this.isWriting = true;
     this.startedAt = this.group.host.clock.monotonicMs();
     this.log.persist({ install, state, savesCommit, truncateAfter, batches }, (error) => {
-      this.inFlight = 0;
+      this.isWriting = false;
       if (error !== null) {
         this.stopped = true;
         this.group.fail(error);

@@ -61,7 +61,7 @@ export class Reads {
       waitOffset = uncommitted.logTimeSince;
     }
     group.counters.readRounds++;
-    group.lookAtClock();
+    group.updateCoreClock();
     const shared = barriers.begin(time, waitOffset);
     if (!core.requestRead(shared.id)) this.failBarriers();
   }
@@ -134,7 +134,7 @@ export class Reads {
     group.log.read({ from, to, bytesMax: maxBytes }, (error, batches) => {
       if (error === null) done(null, this.resultOf(batches, from));
       else {
-        group.damageMet();
+        group.repairDamage();
         done(storageError(error), null);
       }
     });
@@ -183,7 +183,7 @@ export class Reads {
     }
     log.read({ from, to, bytesMax }, (error, batches) => {
       if (error === null) rate?.passed(batches.length);
-      if (error !== null) group.damageMet();
+      if (error !== null) group.repairDamage();
       answer(error === null ? batches : NO_BYTES);
     });
   }

@@ -44,7 +44,7 @@ class Leader {
   private exchangeFrames(): void {
     for (const to of this.voters) {
       for (const [i, from] of this.voters.entries())
-        if (from !== to) to.clocks.heard(asNodeId(i + 1), from.clocks.wallMs());
+        if (from !== to) to.clocks.recordPeer(asNodeId(i + 1), from.clocks.wallMs());
     }
   }
 

@@ -38,7 +38,7 @@ export class WallClocks {
     this.suspendedMs = clock.suspendedMs?.() ?? 0;
   }
 
-  heard(peer: NodeId, wallMs: number): void {
+  recordPeer(peer: NodeId, wallMs: number): void {
     this.leads.set(peer, this.leadOf(wallMs));
     if (this.hasMedian || this.leads.size < 2) return;
     this.hasMedian = true;

@@ -116,7 +116,7 @@ describe('a node that is not who it says it is', () => {
       return DirectoryRuns.openSync(fs, directory, time.rng);
     };
     const runs = runsOf('one');
-    expect(runs.hear(asNodeId(2), { count: 5, runs: [{ id: 1, from: 1 }] })).toBe(true);
+    expect(runs.checkHistory(asNodeId(2), { count: 5, runs: [{ id: 1, from: 1 }] })).toBe(true);
     const known = await listen(1, { runs });
     const older = await listen(2, { runs: runsOf('other') });
     older.network.setPeers([known.address]);

@@ -70,7 +70,7 @@ export class TcpPeerNetwork implements PeerNetwork {
     const { transport, limits } = this.options;
     this.listener = await transport.listen(listen, this.hello, this.handler, limits);
     this.setPeers(this.options.peers);
-    this.countLater();
+    this.scheduleCount();
     return this.listener;
   }
 
@@ -84,7 +84,7 @@ export class TcpPeerNetwork implements PeerNetwork {
     post: (method, payload, connection) => {
       if (!this.admitted.has(connection)) return;
       if (method === METHOD) this.receiver?.receive(asNodeId(connection.remote.nodeId), payload);
-      else if (method === NEWS_METHOD) this.hearNews(payload, connection);
+      else if (method === NEWS_METHOD) this.receiveNews(payload, connection);
     },
     opened: (connection) => {
       // Only nodes may use this service.
@@ -127,35 +127,35 @@ export class TcpPeerNetwork implements PeerNetwork {
   }
 
   /** Handles the first message of a connection, so that nothing is accepted from a node whose directory is an older copy. */
-  private hearNews(payload: Buffer, connection: Connection): void {
+  private receiveNews(payload: Buffer, connection: Connection): void {
     const { runs, hello } = this.options;
     if (runs === undefined) return;
     const { own, seen } = decodeDirectoryNews(payload);
     const peer = asNodeId(connection.remote.nodeId);
-    if (runs.hear(peer, own)) runs.learn(asNodeId(hello.nodeId), seen);
+    if (runs.checkHistory(peer, own)) runs.mergeSightings(asNodeId(hello.nodeId), seen);
     else {
       this.dismiss(connection);
       connection.goAway(outdatedDirectory(peer));
-      this.tellNews();
+      this.broadcastNews();
     }
   }
 
-  private tellNews(): void {
-    for (const peer of this.dialled.values()) if (peer.connection !== null) this.tellNewsTo(peer.connection);
+  private broadcastNews(): void {
+    for (const peer of this.dialled.values()) if (peer.connection !== null) this.sendNews(peer.connection);
   }
 
-  private tellNewsTo(connection: Connection): void {
+  private sendNews(connection: Connection): void {
     const { runs } = this.options;
     if (runs !== undefined) connection.post(NEWS_METHOD, encodeDirectoryNews(runs.news));
   }
 
-  private countLater(): void {
+  private scheduleCount(): void {
     const { runs, scheduler, countEveryMs = COUNT_EVERY_MS } = this.options;
     if (runs === undefined) return;
     this.cancelCount = scheduler.after(countEveryMs, () => {
       runs.advance();
-      this.tellNews();
-      this.countLater();
+      this.broadcastNews();
+      this.scheduleCount();
     });
   }
 
@@ -190,7 +190,7 @@ export class TcpPeerNetwork implements PeerNetwork {
       onOpen: (connection: Connection) => {
         // Another node may answer at that address, and must not get this peer's frames.
         if (connection.remote.nodeId !== id) connection.close();
-        else if (this.admits(connection)) this.tellNewsTo(connection);
+        else if (this.admits(connection)) this.sendNews(connection);
       },
       onClose: (error) => {
         if (error !== null && error.code === 'directory-foreign') onRefused?.(id, error);

@@ -40,9 +40,9 @@ test('a directory that goes on from where it was is taken, however often and lat
   for (let i = 0; i < 100; i++) {
     const b = start('b');
     if (i % 7 === 0) {
-      expect(a.hear(B, b.news.own)).toBe(true);
+      expect(a.checkHistory(B, b.news.own)).toBe(true);
       b.advance();
-      expect(a.hear(B, b.news.own)).toBe(true);
+      expect(a.checkHistory(B, b.news.own)).toBe(true);
     }
     b.closeSync();
   }
@@ -52,52 +52,52 @@ test('a directory that goes on from where it was is taken, however often and lat
 test('an older copy is refused for good, whether it was taken while its node ran or not, and the newest is taken again', () => {
   const a = start('a');
   let b = start('b');
-  expect(a.hear(B, b.news.own)).toBe(true);
+  expect(a.checkHistory(B, b.news.own)).toBe(true);
   const whileRunning = bytesOf('b');
   b.advance();
-  expect(a.hear(B, b.news.own)).toBe(true);
+  expect(a.checkHistory(B, b.news.own)).toBe(true);
   const newest = bytesOf('b');
   putBack('b', whileRunning);
   for (let i = 0; i < 5; i++) {
     b = start('b');
     for (let j = 0; j < 5; j++) b.advance();
-    expect(a.hear(B, b.news.own)).toBe(false);
+    expect(a.checkHistory(B, b.news.own)).toBe(false);
   }
   expect([...a.refused]).toEqual([B]);
   putBack('b', newest);
-  expect(a.hear(B, start('b').news.own)).toBe(true);
+  expect(a.checkHistory(B, start('b').news.own)).toBe(true);
   expect([...a.refused]).toEqual([]);
 });
 
 test('a directory that was copied before it counted is an older copy, too', () => {
   const a = start('a');
-  expect(a.hear(B, start('b').news.own)).toBe(true);
-  expect(a.hear(B, start('copy-of-0.1.0').news.own)).toBe(false);
+  expect(a.checkHistory(B, start('b').news.own)).toBe(true);
+  expect(a.checkHistory(B, start('copy-of-0.1.0').news.own)).toBe(false);
 });
 
 test('who was away learns it from who was there, and both know it after a restart', () => {
   let [a, c] = [start('a'), start('c')];
-  a.hear(B, start('b').news.own);
+  a.checkHistory(B, start('b').news.own);
   const copy = bytesOf('b');
-  a.hear(B, start('b').news.own);
+  a.checkHistory(B, start('b').news.own);
   putBack('b', copy);
   const b = start('b');
   // C has not heard of the newer one.
-  expect(c.hear(B, b.news.own)).toBe(true);
-  expect(a.hear(B, b.news.own)).toBe(false);
+  expect(c.checkHistory(B, b.news.own)).toBe(true);
+  expect(a.checkHistory(B, b.news.own)).toBe(false);
   a = start('a');
   expect([...a.refused]).toEqual([B]);
-  c.learn(C, a.news.seen);
+  c.mergeSightings(C, a.news.seen);
   expect([...c.refused]).toEqual([B]);
   c = start('c');
-  expect(c.hear(B, b.news.own)).toBe(false);
+  expect(c.checkHistory(B, b.news.own)).toBe(false);
 });
 
 test('a write that a crash cut short takes nothing back', () => {
   const a = start('a');
   const b = start('b');
   b.advance();
-  expect(a.hear(B, b.news.own)).toBe(true);
+  expect(a.checkHistory(B, b.news.own)).toBe(true);
   const before = bytesOf('b');
   b.advance();
   const torn = bytesOf('b');
@@ -105,7 +105,7 @@ test('a write that a crash cut short takes nothing back', () => {
   const slot = torn.subarray(0, 4096).equals(before.subarray(0, 4096)) ? 4096 : 0;
   before.copy(torn, slot + 14, slot + 14, slot + 4096);
   putBack('b', torn);
-  expect(a.hear(B, start('b').news.own)).toBe(true);
+  expect(a.checkHistory(B, start('b').news.own)).toBe(true);
 });
 
 test('a full disk stops no node, and it is known again when there is room', () => {
@@ -115,11 +115,11 @@ test('a full disk stops no node, and it is known again when there is room', () =
   disk.faults.capacityBytes = disk.usedBytes;
   const full = start('b');
   full.advance();
-  expect(a.hear(B, full.news.own)).toBe(true);
+  expect(a.checkHistory(B, full.news.own)).toBe(true);
   disk.faults.capacityBytes = Number.MAX_SAFE_INTEGER;
   full.closeSync();
   const b = start('b');
-  expect(a.hear(B, b.news.own)).toBe(true);
+  expect(a.checkHistory(B, b.news.own)).toBe(true);
   b.advance();
-  expect(a.hear(B, b.news.own)).toBe(true);
+  expect(a.checkHistory(B, b.news.own)).toBe(true);
 });

@@ -61,7 +61,7 @@ export class DirectoryRuns {
   }
 
   /** Checks the history that a node reports of its own directory, and saves the result. Returns false for an older copy. */
-  hear(node: NodeId, history: RunHistory): boolean {
+  checkHistory(node: NodeId, history: RunHistory): boolean {
     const { own, seen } = this.current;
     const known = seen.filter((sighting) => sighting.node === node);
     const isNewest = known.every((sighting) => contains(history, sighting));
@@ -74,7 +74,7 @@ export class DirectoryRuns {
   }
 
   /** Merges another node's sightings. Those of `self`, the owner of this directory, are skipped. */
-  learn(self: NodeId, sightings: readonly Sighting[]): void {
+  mergeSightings(self: NodeId, sightings: readonly Sighting[]): void {
     const { own, seen } = this.current;
     let next = seen;
     for (const sighting of sightings) {

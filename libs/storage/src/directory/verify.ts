@@ -1,6 +1,6 @@
 import { NO_NODE, TidelineError, asOffset, type GroupId, type NodeId, type Offset } from '#kernel';
 import type { FileSystem } from '../disk/file-system.js';
-import { TrialFileSystem } from '../disk/trial-file-system.js';
+import { OverlayFileSystem } from '../disk/overlay-file-system.js';
 import {
   CHECKPOINTS_KEPT,
   checkpointFileName,
@@ -126,7 +126,7 @@ interface Details {
 /** Checks one log by running its recovery without changing the disk. */
 class GroupVerifier {
   private state: StateRecord | null = null;
-  private readonly trial: FileSystem;
+  private readonly overlay: FileSystem;
 
   constructor(
     private readonly fs: FileSystem,
@@ -134,7 +134,7 @@ class GroupVerifier {
     private readonly group: GroupId,
     private readonly problems: DirectoryProblem[],
   ) {
-    this.trial = new TrialFileSystem(fs);
+    this.overlay = new OverlayFileSystem(fs);
   }
 
   run(): GroupReport {
@@ -190,11 +190,11 @@ class GroupVerifier {
   /** Reports a lost hard state. The other checks then treat the log as never trimmed. */
   private lostState(what: string): void {
     this.report('damage', STATE_FILE, what, { position: 0, advice: adviceOnLost(this.group) });
-    StateFile.createSync(this.trial, this.directory, this.group).closeSync();
+    StateFile.createSync(this.overlay, this.directory, this.group).closeSync();
   }
 
   private recover(): readonly Segment[] {
-    const { trial: fs, directory, group } = this;
+    const { overlay: fs, directory, group } = this;
     const found: Found = { segments: [], findings: [] };
     try {
       const place = { fs, directory, group, indexIntervalBytes: INDEX_INTERVAL_BYTES, validate: 'all' } as const;
@@ -256,7 +256,7 @@ class GroupVerifier {
   private verifyLeftovers(): void {
     const tornAdvice = 'delete it when it is of no interest';
     for (const name of this.fs.readdirSync(this.directory)) {
-      const isLeftover = !this.trial.existsSync(`${this.directory}/${name}`);
+      const isLeftover = !this.overlay.existsSync(`${this.directory}/${name}`);
       if (name.endsWith('.torn')) {
         const what = 'the end of a write that a crash cut short, kept for inspection';
         this.report('warning', name, what, { advice: tornAdvice });

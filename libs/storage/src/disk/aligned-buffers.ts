@@ -21,7 +21,7 @@ const SIZES: StagingSizes = {
 };
 
 /** The buffers of one size. A caller that finds none free waits for the next one that is returned. */
-interface Shelf {
+interface BufferPool {
   readonly bytes: number;
   readonly free: Buffer[];
   readonly waiting: ((memory: Buffer) => void)[];
@@ -34,8 +34,8 @@ interface Shelf {
 export class StagingMemory {
   /** Zeros to be written to disks. They are never changed. */
   readonly zeros: Buffer;
-  private readonly small: Shelf;
-  private readonly large: Shelf;
+  private readonly small: BufferPool;
+  private readonly large: BufferPool;
 
   /** `allocate` gives memory at a multiple of DIRECT_BLOCK_BYTES. */
   constructor(
@@ -49,14 +49,14 @@ export class StagingMemory {
       at += bytes;
       return Buffer.from(memory, at - bytes, bytes);
     };
-    const shelf = (bytes: number, count: number): Shelf => ({
+    const pool = (bytes: number, count: number): BufferPool => ({
       bytes,
       free: Array.from({ length: count }, () => next(bytes)),
       waiting: [],
     });
     this.zeros = next(zeroBytes);
-    this.small = shelf(smallBytes, small);
-    this.large = shelf(largeBytes, large);
+    this.small = pool(smallBytes, small);
+    this.large = pool(largeBytes, large);
   }
 
   /** Lends a buffer for `bytes`, or one of the largest size. Calls back at once if one is free, otherwise when one is returned. */

@@ -150,7 +150,7 @@ const failed = (message: string): Error => Object.assign(new Error(message), { c
 export const openDirectSync = (
   fs: FileSystem,
   path: string,
-  options: Pick<OpenOptions, 'synced' | 'readOnly' | 'laysOutRoom'>,
+  options: Pick<OpenOptions, 'synced' | 'readOnly' | 'preallocates'>,
 ): DiskFile | null => {
   try {
     return fs.openSync(path, { ...options, direct: true });

@@ -18,12 +18,12 @@ export const lockDirectorySync = (path: string): { release(): void } => {
   const info = `${path}/${OWNER_FILE}`;
   const database = lockFile(`${path}/${LOCK_FILE}`);
   if (database === 'taken') throw locked(path, describeOwner(info));
-  const server = process.platform === 'linux' ? takeName(nameOf(path)) : 'unsupported';
+  const server = process.platform === 'linux' ? bindName(nameOf(path)) : 'unsupported';
   if (server === 'taken') {
     unlockFile(database);
     throw locked(path, describeOwner(info));
   }
-  note(info);
+  writeOwnerFile(info);
   return {
     release: () => {
       try {
@@ -77,7 +77,7 @@ const nameOf = (path: string): string => {
 };
 
 /** `listen` binds synchronously; only its error is emitted later. */
-const takeName = (name: string): Server | 'taken' | 'unsupported' => {
+const bindName = (name: string): Server | 'taken' | 'unsupported' => {
   const server = createServer((socket) => socket.destroy());
   server.on('error', () => undefined);
   server.listen({ path: name, exclusive: true });
@@ -86,10 +86,10 @@ const takeName = (name: string): Server | 'taken' | 'unsupported' => {
     return server;
   }
   // The error arrives only after this turn. If no name at all can be bound, the system has no abstract sockets.
-  return canTakeAnyName() ? 'taken' : 'unsupported';
+  return canBindAnyName() ? 'taken' : 'unsupported';
 };
 
-const canTakeAnyName = (): boolean => {
+const canBindAnyName = (): boolean => {
   const probe = createServer();
   probe.on('error', () => undefined);
   probe.listen({ path: `\0tideline-probe-${process.pid}-${process.hrtime.bigint()}`, exclusive: true });
@@ -99,7 +99,7 @@ const canTakeAnyName = (): boolean => {
 };
 
 /** The second line is empty: release 0.1.0 has the start time of the process there. */
-const note = (path: string): void => {
+const writeOwnerFile = (path: string): void => {
   try {
     writeFileSync(path, `${process.pid}\n\n${hostname()}\n`, { mode: 0o640 });
   } catch (error) {

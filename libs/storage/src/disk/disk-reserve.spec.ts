@@ -59,7 +59,7 @@ test('an operator who removes the file of the reserve stops nothing', () => {
 test('a write that finds no room gets that of the reserve, unless it only lays out room', () => {
   const { scheduler, disk, reserve, roomOf, isKept } = start(1_000_000);
   const bytes = Buffer.alloc(20_000, 1);
-  const write = (options: { laysOutRoom?: boolean }): Error | null => {
+  const write = (options: { preallocates?: boolean }): Error | null => {
     let result: Error | null | undefined;
     const file = reserve.fileSystem.openSync('data/log', { create: true, ...options });
     file.write([bytes], 0, (error) => {
@@ -70,7 +70,7 @@ test('a write that finds no room gets that of the reserve, unless it only lays o
     return result;
   };
   roomOf(10_000);
-  expect(write({ laysOutRoom: true })).toMatchObject({ code: 'ENOSPC' });
+  expect(write({ preallocates: true })).toMatchObject({ code: 'ENOSPC' });
   expect(isKept()).toBe(true);
   expect(write({})).toBeNull();
   expect([reserve.isFull, isKept()]).toEqual([true, false]);

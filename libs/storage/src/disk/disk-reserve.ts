@@ -2,7 +2,7 @@ import { SeededRng, type Scheduler } from '#kernel';
 import type { DiskCallback, DiskFile, FileSystem, OpenOptions } from './file-system.js';
 
 export const RESERVE_FILE = 'reserve';
-const LOOK_EVERY_MS = 250;
+const POLL_EVERY_MS = 250;
 const PIECE_BYTES = 1024 * 1024;
 const LOW_BYTES = 20 * 1024 ** 3;
 const LOW_PART = 0.2;
@@ -43,7 +43,7 @@ export class DiskReserve {
   private readonly reserveBytes: number;
   private readonly keptBelowBytes: number;
   private state: 'none' | 'written' | 'kept' = 'none';
-  private cancelLook: (() => void) | null = null;
+  private cancelPoll: (() => void) | null = null;
   private closed = false;
 
   constructor(private readonly options: DiskReserveOptions) {
@@ -58,14 +58,14 @@ export class DiskReserve {
 
   /** Polls the free space, now and periodically. */
   start(): void {
-    if (this.reserveBytes > 0) this.look();
+    if (this.reserveBytes > 0) this.poll();
   }
 
   private get temporary(): string {
     return `${this.path}.tmp`;
   }
 
-  private readonly look = (): void => {
+  private readonly poll = (): void => {
     const { fs, directory, scheduler } = this.options;
     const { free, size } = fs.roomSync(directory);
     const isLow = free < LOW_BYTES && free < LOW_PART * size;
@@ -74,28 +74,28 @@ export class DiskReserve {
       this.options.onChange?.();
     }
     const room = free + (this.state === 'kept' ? this.reserveBytes : 0);
-    if (!this.isFull && room < FULL_BELOW * this.reserveBytes) this.giveUp();
-    else if (this.isFull && room >= EMPTIED_FROM * this.reserveBytes) this.change(false);
+    if (!this.isFull && room < FULL_BELOW * this.reserveBytes) this.release();
+    else if (this.isFull && room >= EMPTIED_FROM * this.reserveBytes) this.setFull(false);
     const canKeep = free < this.keptBelowBytes && free >= EMPTIED_FROM * this.reserveBytes;
     if (!this.isFull && this.state === 'none' && canKeep) this.write();
-    this.cancelLook = scheduler.after(LOOK_EVERY_MS, this.look);
+    this.cancelPoll = scheduler.after(POLL_EVERY_MS, this.poll);
   };
 
-  private change(isFull: boolean): void {
+  private setFull(isFull: boolean): void {
     this.isFull = isFull;
     this.options.onChange?.();
   }
 
   /** Removes the reserve file and marks the disk as full. Returns whether that has freed space. */
-  giveUp(): boolean {
-    const gives = this.state === 'kept';
-    if (gives) {
+  release(): boolean {
+    const wasKept = this.state === 'kept';
+    if (wasKept) {
       this.state = 'none';
       // An operator may have removed the file to free space.
       if (this.options.fs.existsSync(this.path)) this.options.fs.unlinkSync(this.path);
     }
-    if (!this.isFull && this.reserveBytes > 0) this.change(true);
-    return gives;
+    if (!this.isFull && this.reserveBytes > 0) this.setFull(true);
+    return wasKept;
   }
 
   /** Writes the reserve file, with random bytes that no file system can compress. */
@@ -137,7 +137,7 @@ export class DiskReserve {
 
   close(): void {
     this.closed = true;
-    this.cancelLook?.();
+    this.cancelPoll?.();
   }
 }
 
@@ -148,31 +148,31 @@ export const isNoSpace = (error: unknown): boolean => {
 
 /** Wraps a file system so that an operation that finds no space releases the reserve and is retried. Preallocation is exempt. */
 const withReserve = (fs: FileSystem, reserve: DiskReserve): FileSystem => {
-  const again = <T>(step: () => T): T => {
+  const retrying = <T>(step: () => T): T => {
     try {
       return step();
     } catch (error) {
-      if (!isNoSpace(error) || !reserve.giveUp()) throw error;
+      if (!isNoSpace(error) || !reserve.release()) throw error;
       return step();
     }
   };
-  const writeAgain = (step: (done: DiskCallback) => void, done: DiskCallback): void =>
+  const retryingWrite = (step: (done: DiskCallback) => void, done: DiskCallback): void =>
     step((error) => {
-      if (error !== null && isNoSpace(error) && reserve.giveUp()) step(done);
+      if (error !== null && isNoSpace(error) && reserve.release()) step(done);
       else done(error);
     });
-  const wrapped = (file: DiskFile, { readOnly, laysOutRoom }: OpenOptions): DiskFile =>
-    readOnly || laysOutRoom
+  const wrapped = (file: DiskFile, { readOnly, preallocates }: OpenOptions): DiskFile =>
+    readOnly || preallocates
       ? file
       : {
           path: file.path,
-          write: (buffers, position, done) => writeAgain((end) => file.write(buffers, position, end), done),
+          write: (buffers, position, done) => retryingWrite((end) => file.write(buffers, position, end), done),
           read: (length, position, done) => file.read(length, position, done),
           readInto: (memory, position, done) => file.readInto(memory, position, done),
           // A sync that fails drops its pages from the page cache, and a second one would succeed without them.
           sync: (done) => file.sync(done),
           readSync: (length, position) => file.readSync(length, position),
-          writeSync: (bytes, position) => again(() => file.writeSync(bytes, position)),
+          writeSync: (bytes, position) => retrying(() => file.writeSync(bytes, position)),
           syncSync: () => file.syncSync(),
           truncateSync: (length) => file.truncateSync(length),
           sizeSync: () => file.sizeSync(),
@@ -181,13 +181,13 @@ const withReserve = (fs: FileSystem, reserve: DiskReserve): FileSystem => {
   return {
     openSync: (path, options) =>
       wrapped(
-        again(() => fs.openSync(path, options)),
+        retrying(() => fs.openSync(path, options)),
         options,
       ),
     existsSync: (path) => fs.existsSync(path),
-    mkdirSync: (path) => again(() => fs.mkdirSync(path)),
+    mkdirSync: (path) => retrying(() => fs.mkdirSync(path)),
     readdirSync: (path) => fs.readdirSync(path),
-    renameSync: (from, to) => again(() => fs.renameSync(from, to)),
+    renameSync: (from, to) => retrying(() => fs.renameSync(from, to)),
     rmdirSync: (path) => fs.rmdirSync(path),
     unlinkSync: (path) => fs.unlinkSync(path),
     unlink: (path, done) => fs.unlink(path, done),

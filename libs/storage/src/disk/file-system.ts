@@ -41,7 +41,7 @@ export interface OpenOptions {
    */
   readonly direct?: boolean;
   /** Writes only preallocate space, so they never release the disk's reserve. */
-  readonly laysOutRoom?: boolean;
+  readonly preallocates?: boolean;
 }
 
 export interface FileSystem {

@@ -23,7 +23,7 @@ export const CHECKPOINTS_KEPT = 2;
 
 export const checkpointFileName = (offset: Offset): string => `${String(offset).padStart(20, '0')}.checkpoint`;
 
-export const parseCheckpointFileName = (name: string): Offset | null =>
+const parseCheckpointFileName = (name: string): Offset | null =>
   /^\d{20}\.checkpoint$/.test(name) ? asOffset(Number(name.slice(0, 20))) : null;
 
 const encodeHeader = (

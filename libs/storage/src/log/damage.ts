@@ -43,7 +43,7 @@ export class Damage {
   }
 
   /** Adds a range that a repair found missing, unless a known range covers it. */
-  met(missing: DamagedRange): void {
+  addMissing(missing: DamagedRange): void {
     const { fromOffset: from, toOffset: end } = missing;
     if (this.ranges.some(({ fromOffset, toOffset }) => fromOffset <= from && end <= toOffset)) return;
     const apart = this.ranges.filter(({ fromOffset, toOffset }) => fromOffset >= end || toOffset <= from);

@@ -168,7 +168,7 @@ export const recoverPartition = (place: RecoveryPlace, found: Found = { segments
 
 const openState = (place: RecoveryPlace): StateFile => {
   const { fs, directory, group } = place;
-  if (fs.existsSync(`${directory}/${STATE_FILE}`)) return StateFile.openSync(fs, directory, group).file;
+  if (fs.existsSync(`${directory}/${STATE_FILE}`)) return StateFile.openSync(fs, directory, group);
   const hasLog = fs.readdirSync(directory).some((name) => parseSegmentFileName(name) !== null);
   if (hasLog || listCheckpointsSync(fs, directory).length > 0) {
     throw lostLog(group, directory, `${directory}/${STATE_FILE} is missing, but there is a log`);
@@ -219,7 +219,7 @@ const inspect = (place: RecoveryPlace, base: Offset): Candidate => {
 };
 
 /** The footer at the end of the file, if it is this segment's. */
-export const readFooter = (file: DiskFile, header: SegmentHeader): SegmentFooter | null => {
+const readFooter = (file: DiskFile, header: SegmentHeader): SegmentFooter | null => {
   const size = file.sizeSync();
   if (size < SEGMENT_HEADER_BYTES + 8) return null;
   const length = readU32(file.readSync(4, size - 4), 0);
@@ -237,7 +237,7 @@ const fromFooter = (
 ): Segment => {
   const segment = new Segment(place.group, candidate.base, candidate.path, header);
   segments.push(segment);
-  segment.goOnFrom(footer);
+  segment.resumeFrom(footer);
   segment.sealed = true;
   if (!place.fs.existsSync(indexPath(segment.path)) || !place.fs.existsSync(timeIndexPath(segment.path))) {
     rebuildIndex(place, segment);
@@ -350,7 +350,7 @@ const fromScan = (place: RecoveryPlace, candidate: Candidate, context: ScanConte
     const segment = new Segment(group, base, path, header);
     segments.push(segment);
     segment.incarnation = scan.incarnation;
-    segment.goOnFrom(scan.chain === -1 ? { ...scan, chain: header.crc } : scan);
+    segment.resumeFrom(scan.chain === -1 ? { ...scan, chain: header.crc } : scan);
     segment.index = index;
     if (scan.batches === 0) {
       segment.lastTerm = header.previousTerm;

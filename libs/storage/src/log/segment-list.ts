@@ -180,7 +180,7 @@ export class SegmentList {
     assert(kept.lastOffset === after, 'the log is cut between batches');
     const target = segment.sealed ? this.reopen(segment) : segment;
     const termStarts = segment.termStarts.filter((start) => start.firstOffset <= after);
-    target.goOnFrom({ ...target, ...kept, batches: target.batches - dropped, termStarts });
+    target.resumeFrom({ ...target, ...kept, batches: target.batches - dropped, termStarts });
     target.index = index;
     index.truncateAfter(after);
     target.forgetCursors();

@@ -97,7 +97,7 @@ export class SegmentedLog implements PartitionLog {
   /** True while a segment is being repaired or sealed. Persists wait meanwhile. */
   private rewriting = false;
   /** Tasks that wait for the persist, repair or seal in flight. */
-  private readonly whenQuiet: (() => void)[] = [];
+  private readonly idleWaiters: (() => void)[] = [];
   failure: Error | null = null;
   private closing = false;
   private cancelWatermark: (() => void) | null = null;
@@ -193,7 +193,7 @@ export class SegmentedLog implements PartitionLog {
       return;
     }
     this.checkRequest(request);
-    this.afterOthers(() => {
+    this.whenIdle(() => {
       this.persisting = { request, done, next: 0 };
       this.starting = true;
       if (this.failure) this.finish();
@@ -203,14 +203,14 @@ export class SegmentedLog implements PartitionLog {
   }
 
   /** Runs the task when no persist, repair or seal is in flight. */
-  private afterOthers(task: () => void): void {
-    if (this.persisting || this.rewriting) this.whenQuiet.push(() => this.afterOthers(task));
+  private whenIdle(task: () => void): void {
+    if (this.persisting || this.rewriting) this.idleWaiters.push(() => this.whenIdle(task));
     else task();
   }
 
   private endRewriting(): void {
     this.rewriting = false;
-    for (const waiting of this.whenQuiet.splice(0)) waiting();
+    for (const waiting of this.idleWaiters.splice(0)) waiting();
   }
 
   /** Asserts the caller's part of the contract before anything is changed. */
@@ -259,7 +259,7 @@ export class SegmentedLog implements PartitionLog {
     if (!this.persisting) return;
     const { done } = this.persisting;
     this.persisting = null;
-    for (const waiting of this.whenQuiet.splice(0)) waiting();
+    for (const waiting of this.idleWaiters.splice(0)) waiting();
     done(this.failure);
   }
 
@@ -437,7 +437,7 @@ export class SegmentedLog implements PartitionLog {
   }
 
   closeSegment(): void {
-    this.afterOthers(() => {
+    this.whenIdle(() => {
       if (this.failure || this.closing || this.lastSegmentSince === null) return;
       this.rewriting = true;
       this.appender.roll((error) => {
@@ -495,7 +495,7 @@ export class SegmentedLog implements PartitionLog {
       this.rewriting = true;
       this.appender.whenIdle(run);
     };
-    this.scheduler.defer(() => this.afterOthers(begin));
+    this.scheduler.defer(() => this.whenIdle(begin));
   }
 
   private repairSync(batches: readonly Uint8Array[]): void {
@@ -513,7 +513,7 @@ export class SegmentedLog implements PartitionLog {
     segments.all = rewritten.segments;
     damage.replace(range, rewritten.remaining);
     // A file can suffer further damage between its scan and its repair.
-    for (const missing of rewritten.missing) damage.met(missing);
+    for (const missing of rewritten.missing) damage.addMissing(missing);
   }
 
   close(done: () => void): void {
@@ -532,6 +532,6 @@ export class SegmentedLog implements PartitionLog {
       else this.stateFile.save(() => this.stateFile.whenIdle(closeAll));
     };
     const begin = (): void => this.appender.whenIdle(() => this.reader.whenIdle(save));
-    this.scheduler.defer(() => this.afterOthers(begin));
+    this.scheduler.defer(() => this.whenIdle(begin));
   }
 }

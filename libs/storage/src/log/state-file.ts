@@ -204,11 +204,7 @@ export class StateFile {
   }
 
   /** @throws TidelineError `storage-damaged` | `unsupported-version` */
-  static openSync(
-    fs: FileSystem,
-    directory: string,
-    group: GroupId,
-  ): { file: StateFile; badCopies: readonly number[] } {
+  static openSync(fs: FileSystem, directory: string, group: GroupId): StateFile {
     const path = `${directory}/${STATE_FILE}`;
     const file = fs.openSync(path, { synced: true });
     const inspection = inspectState(file.readSync(STATE_BYTES, 0), group);
@@ -223,7 +219,7 @@ export class StateFile {
     state.saveSync();
     // A second save restores both halves, so that the damaged copies cannot be mistaken for a lost vote later.
     if (inspection.badCopies.length > 0 || inspection.uneven) state.saveSync();
-    return { file: state, badCopies: inspection.badCopies };
+    return state;
   }
 
   private next(): { bytes: Buffer; position: number } {

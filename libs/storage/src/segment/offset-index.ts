@@ -25,7 +25,7 @@ export interface IndexedPlace extends SegmentIdentity {
   readonly dataEnd: number;
 }
 
-const seal = (magic: number, place: IndexedPlace, count: number, entryBytes: number): Buffer => {
+const allocateIndexFile = (magic: number, place: IndexedPlace, count: number, entryBytes: number): Buffer => {
   const bytes = Buffer.alloc(FIXED_BYTES + count * entryBytes + 4);
   writeU32(bytes, 0, magic);
   writeU32(bytes, 4, INDEX_VERSION);
@@ -37,7 +37,7 @@ const seal = (magic: number, place: IndexedPlace, count: number, entryBytes: num
   return bytes;
 };
 
-const unsealed = (bytes: Buffer, magic: number, place: IndexedPlace, entryBytes: number): number | null => {
+const validEntryCount = (bytes: Buffer, magic: number, place: IndexedPlace, entryBytes: number): number | null => {
   if (bytes.length < FIXED_BYTES + 4 || readU32(bytes, 0) !== magic || readU32(bytes, 4) !== INDEX_VERSION) return null;
   const count = readU32(bytes, 28);
   if (count > ENTRIES_MAX || bytes.length !== FIXED_BYTES + count * entryBytes + 4) return null;
@@ -96,8 +96,8 @@ export class OffsetIndex {
   /** Saves the index without a sync, since it is a cache. The caller may ignore errors. */
   saveSync(fs: FileSystem, segmentPath: string, place: IndexedPlace): void {
     const count = this.offsets.length;
-    const index = seal(INDEX_MAGIC, place, count, 8);
-    const times = seal(TIME_INDEX_MAGIC, place, count, 12);
+    const index = allocateIndexFile(INDEX_MAGIC, place, count, 8);
+    const times = allocateIndexFile(TIME_INDEX_MAGIC, place, count, 12);
     for (let i = 0; i < count; i++) {
       writeU32(index, FIXED_BYTES + i * 8, this.offsets[i] - place.base);
       writeU32(index, FIXED_BYTES + i * 8 + 4, this.positions[i]);
@@ -112,9 +112,9 @@ export class OffsetIndex {
   static loadSync(fs: FileSystem, segmentPath: string, place: IndexedPlace, intervalBytes: number): OffsetIndex | null {
     const index = read(fs, indexPath(segmentPath));
     const times = read(fs, timeIndexPath(segmentPath));
-    const count = index && unsealed(index, INDEX_MAGIC, place, 8);
+    const count = index && validEntryCount(index, INDEX_MAGIC, place, 8);
     if (index === null || times === null || count === null) return null;
-    if (unsealed(times, TIME_INDEX_MAGIC, place, 12) !== count) return null;
+    if (validEntryCount(times, TIME_INDEX_MAGIC, place, 12) !== count) return null;
     const loaded = new OffsetIndex(intervalBytes);
     for (let i = 0; i < count; i++) {
       loaded.offsets.push(place.base + readU32(index, FIXED_BYTES + i * 8));

@@ -8,7 +8,7 @@ import {
 } from '#wire';
 import { asLogTime, asOffset, readU32, type GroupId, type Offset, type Term } from '#kernel';
 import type { DiskFile } from '../disk/file-system.js';
-import { passBatch, type SegmentEnd } from './segment-end.js';
+import { advanceEnd, type SegmentEnd } from './segment-end.js';
 import {
   FOOTER_MAGIC_BYTES,
   FRAME_HEADER_BYTES,
@@ -120,8 +120,6 @@ export interface SegmentScan extends SegmentEnd {
 export interface ScanOptions {
   readonly group: GroupId;
   readonly base: Offset;
-  /** The header that follows from the neighbour, for a file whose own header is damaged. */
-  readonly expectedHeader?: SegmentHeader | null;
   readonly previousTerm?: Term;
   /** The scan ends after this offset, because a truncation was begun there. */
   readonly stopAfter?: Offset | null;
@@ -142,14 +140,14 @@ export const scanSegment = (file: DiskFile, options: ScanOptions): SegmentScan =
   const evidence: Evidence = {
     group,
     base,
-    incarnation: (header ?? options.expectedHeader)?.incarnation ?? 0,
+    incarnation: header?.incarnation ?? 0,
     durableBefore: 0,
   };
 
   let position = SEGMENT_HEADER_BYTES;
   const end: SegmentEnd = {
     dataEnd: position,
-    chain: (header ?? options.expectedHeader)?.crc ?? -1,
+    chain: header?.crc ?? -1,
     batches: 0,
     lastOffset: asOffset(base - 1),
     lastTerm: (header?.previousTerm ?? options.previousTerm ?? 0) as Term,
@@ -164,7 +162,7 @@ export const scanSegment = (file: DiskFile, options: ScanOptions): SegmentScan =
     if (options.stopAfter != null && end.lastOffset >= options.stopAfter) break;
     let at = window.at(position, FRAME_HEADER_BYTES);
     const whole = at >= 0 && frameIsWhole(window.bytes, at);
-    if (whole) witness(window.bytes, at, evidence, position);
+    if (whole) addEvidence(window.bytes, at, evidence, position);
     /** Whether batches are missing before a good one, as in a segment that was rewritten around unrepaired damage. */
     let isHole = false;
     let problem =
@@ -183,7 +181,7 @@ export const scanSegment = (file: DiskFile, options: ScanOptions): SegmentScan =
     if (problem === null) {
       const frameEnd = position + FRAME_HEADER_BYTES + length;
       const batchAt = at + FRAME_HEADER_BYTES;
-      passBatch(end, window.bytes, batchAt, { end: frameEnd, crc: frameCrc(window.bytes, at) });
+      advanceEnd(end, window.bytes, batchAt, { end: frameEnd, crc: frameCrc(window.bytes, at) });
       options.visit?.({ position, end: frameEnd, bytes: window.bytes, batchAt });
       position = frameEnd;
       continue;
@@ -312,7 +310,7 @@ interface Evidence extends SegmentIdentity {
 }
 
 /** Adds an intact frame to the evidence if it belongs at `position`, and returns whether it does. */
-const witness = (bytes: Buffer, at: number, evidence: Evidence, position: number): boolean => {
+const addEvidence = (bytes: Buffer, at: number, evidence: Evidence, position: number): boolean => {
   if (evidence.incarnation === 0) {
     const incarnation = frameIncarnation(bytes, at);
     if (frameBelongs(bytes, at, { ...evidence, incarnation }, position)) evidence.incarnation = incarnation;
@@ -337,7 +335,7 @@ const nextGood = (window: ScanWindow, evidence: Evidence, from: number, after: O
         if (!footer || footer.lastOffset < after) continue;
         return { position: candidate, firstOffset: asOffset(footer.lastOffset + 1), chain: footer.chain, footer };
       }
-      if (!frameIsWhole(view, found) || !witness(view, found, evidence, candidate)) continue;
+      if (!frameIsWhole(view, found) || !addEvidence(view, found, evidence, candidate)) continue;
       if (found + enough > view.length) continue;
       const batchAt = found + FRAME_HEADER_BYTES;
       if (readU32(view, batchAt + 8) !== frameBatchHeaderCrc(view, found) || !batchHeaderIsValid(view, batchAt))

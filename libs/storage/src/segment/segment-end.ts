@@ -17,7 +17,7 @@ export interface SegmentEnd {
 }
 
 /** Advances the summary over the batch at `at`, whose frame follows the last one. */
-export const passBatch = (
+export const advanceEnd = (
   end: SegmentEnd,
   bytes: Uint8Array,
   at: number,

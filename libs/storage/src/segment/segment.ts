@@ -21,7 +21,7 @@ import {
   type SegmentHeader,
   type SegmentIdentity,
 } from './format.js';
-import { passBatch, type SegmentEnd } from './segment-end.js';
+import { advanceEnd, type SegmentEnd } from './segment-end.js';
 
 /** Resume positions of sequential readers that are remembered per segment. */
 const CURSORS_MAX = 32;
@@ -80,7 +80,7 @@ export class Segment implements SegmentIdentity, SegmentEnd {
     return segment;
   }
 
-  goOnFrom(end: SegmentEnd): void {
+  resumeFrom(end: SegmentEnd): void {
     const { dataEnd, chain, batches, lastOffset, lastTerm, firstLogTime, lastLogTime, termStarts } = end;
     const own = { dataEnd, chain, batches, lastOffset, lastTerm, firstLogTime, lastLogTime };
     Object.assign(this, own, { termStarts: [...termStarts] });
@@ -107,13 +107,13 @@ export class Segment implements SegmentIdentity, SegmentEnd {
   appended(batch: Uint8Array, crc: number): void {
     const end = this.dataEnd + FRAME_HEADER_BYTES + batch.length;
     this.index?.add(batchFirstOffset(batch), { position: this.dataEnd, end }, batchLogTime(batch));
-    passBatch(this, batch, 0, { end, crc });
+    advanceEnd(this, batch, 0, { end, crc });
   }
 
   /** Returns an equal segment with a handle of its own. */
   copy(): Segment {
     const same = new Segment(this.group, this.base, this.path, { ...this, crc: this.chain });
-    same.goOnFrom(this);
+    same.resumeFrom(this);
     same.sealed = this.sealed;
     same.index = this.index;
     return same;

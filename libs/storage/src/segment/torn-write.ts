@@ -1,5 +1,5 @@
 import type { DiskFile } from '../disk/file-system.js';
-import type { Offset } from '#kernel';
+import type { GroupId, Offset } from '#kernel';
 import {
   FOOTER_MAGIC_BYTES,
   FRAME_HEADER_BYTES,
@@ -25,21 +25,19 @@ export const isTornWrite = (
   file: DiskFile,
   scan: SegmentScan,
   gap: SegmentGap,
-  place: { readonly group: SegmentIdentityGroup; readonly base: Offset; readonly durable: Offset },
+  place: { readonly group: GroupId; readonly base: Offset; readonly durable: Offset },
 ): boolean => {
   if (gap !== scan.gaps[0] || gap.fromOffset <= place.durable) return false;
   if (scan.durableBefore > gap.position || scan.footer !== null) return false;
   return hasZeroSector(file, gap.position, badLength(file, scan, gap.position, place));
 };
 
-type SegmentIdentityGroup = Parameters<typeof frameBelongs>[2]['group'];
-
 /** The length of the frame or footer that was being written at `position`, as far as its first bytes still show. */
 const badLength = (
   file: DiskFile,
   scan: SegmentScan,
   position: number,
-  place: { readonly group: SegmentIdentityGroup; readonly base: Offset },
+  place: { readonly group: GroupId; readonly base: Offset },
 ): number => {
   const head = file.readSync(FRAME_HEADER_BYTES, position);
   const identity = { group: place.group, base: place.base, incarnation: scan.incarnation };

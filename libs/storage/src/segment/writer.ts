@@ -1,5 +1,6 @@
 import { assert } from '#kernel';
 import { BlockAppender, isRejection, openDirectSync, roundUp } from '../disk/block-appender.js';
+import { isNoSpace } from '../disk/disk-reserve.js';
 import type { DiskCallback, DiskFile, FileSystem } from '../disk/file-system.js';
 import { encodeSegmentFooter } from './format.js';
 import type { Segment } from './segment.js';
@@ -125,9 +126,9 @@ export class SegmentWriter {
 
   private openFillSync(): DiskFile {
     const staging = this.data.blockBytes > 1 ? this.fs.staging?.() : null;
-    const direct = staging ? openDirectSync(this.fs, this.segment.path, { laysOutRoom: true }) : null;
+    const direct = staging ? openDirectSync(this.fs, this.segment.path, { preallocates: true }) : null;
     this.zeros = direct ? staging!.zeros : ZEROS;
-    return direct ?? this.fs.openSync(this.segment.path, { laysOutRoom: true });
+    return direct ?? this.fs.openSync(this.segment.path, { preallocates: true });
   }
 
   private fill(file: DiskFile, from: number, to: number): void {
@@ -151,8 +152,7 @@ export class SegmentWriter {
       this.fillFile = null;
     } else if (error) {
       this.fillStopped = true;
-      const { code } = error as NodeJS.ErrnoException;
-      if (code !== 'ENOSPC' && code !== 'EDQUOT') this.onFailure(error);
+      if (!isNoSpace(error)) this.onFailure(error);
     } else if (to > this.filledTo) this.filledTo = to;
     const { blocked } = this;
     this.blocked = null;

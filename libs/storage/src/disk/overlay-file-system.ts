@@ -6,7 +6,7 @@ interface Written {
 }
 
 /** A file as it would be after what was written to it. */
-class TrialFile implements DiskFile {
+class OverlayFile implements DiskFile {
   private writes: Written[] = [];
   private size: number;
   /** The length up to which the underlying file's bytes are still valid. */
@@ -14,14 +14,14 @@ class TrialFile implements DiskFile {
 
   constructor(
     readonly path: string,
-    private readonly below: FileSystem | null,
+    private readonly underlying: FileSystem | null,
   ) {
-    this.kept = this.size = this.ofBelow((file) => file.sizeSync()) ?? 0;
+    this.kept = this.size = this.readUnderlying((file) => file.sizeSync()) ?? 0;
   }
 
-  private ofBelow<T>(read: (file: DiskFile) => T): T | null {
-    if (this.below === null) return null;
-    const file = this.below.openSync(this.path, { readOnly: true });
+  private readUnderlying<T>(read: (file: DiskFile) => T): T | null {
+    if (this.underlying === null) return null;
+    const file = this.underlying.openSync(this.path, { readOnly: true });
     try {
       return read(file);
     } finally {
@@ -32,7 +32,7 @@ class TrialFile implements DiskFile {
   readSync(length: number, position: number): Buffer {
     const bytes = Buffer.alloc(Math.max(0, Math.min(length, this.size - position)));
     const kept = Math.min(bytes.length, this.kept - position);
-    if (kept > 0) this.ofBelow((file) => file.readSync(kept, position).copy(bytes));
+    if (kept > 0) this.readUnderlying((file) => file.readSync(kept, position).copy(bytes));
     for (const { position: at, bytes: written } of this.writes) {
       const from = Math.max(0, position - at);
       if (at - position < bytes.length) written.copy(bytes, Math.max(0, at - position), from);
@@ -80,36 +80,36 @@ class TrialFile implements DiskFile {
 }
 
 /** An overlay that shows another file system's files and keeps all changes in memory, for a dry run of recovery. */
-export class TrialFileSystem implements FileSystem {
+export class OverlayFileSystem implements FileSystem {
   /** Files that were opened for writing, by path; null: removed. */
-  private readonly files = new Map<string, TrialFile | null>();
+  private readonly files = new Map<string, OverlayFile | null>();
 
-  constructor(private readonly below: FileSystem) {}
+  constructor(private readonly underlying: FileSystem) {}
 
   openSync(path: string, options: OpenOptions): DiskFile {
     const known = this.files.get(path);
     if (known) return known;
-    const isBelow = this.existsSync(path);
-    if (isBelow && options.readOnly) return this.below.openSync(path, options);
-    if (!isBelow && !options.create) throw Object.assign(new Error(`ENOENT: ${path}`), { code: 'ENOENT' });
-    const file = new TrialFile(path, isBelow ? this.below : null);
+    const exists = this.existsSync(path);
+    if (exists && options.readOnly) return this.underlying.openSync(path, options);
+    if (!exists && !options.create) throw Object.assign(new Error(`ENOENT: ${path}`), { code: 'ENOENT' });
+    const file = new OverlayFile(path, exists ? this.underlying : null);
     this.files.set(path, file);
     return file;
   }
 
   existsSync(path: string): boolean {
     const known = this.files.get(path);
-    return known === undefined ? this.below.existsSync(path) : known !== null;
+    return known === undefined ? this.underlying.existsSync(path) : known !== null;
   }
 
   readdirSync(path: string): string[] {
     const added = [...this.files.keys()].filter((file) => file.startsWith(`${path}/`));
-    const names = new Set([...this.below.readdirSync(path), ...added.map((file) => file.slice(path.length + 1))]);
+    const names = new Set([...this.underlying.readdirSync(path), ...added.map((file) => file.slice(path.length + 1))]);
     return [...names].filter((name) => this.existsSync(`${path}/${name}`)).sort();
   }
 
   renameSync(from: string, to: string): void {
-    this.files.set(to, this.openSync(from, {}) as TrialFile).set(from, null);
+    this.files.set(to, this.openSync(from, {}) as OverlayFile).set(from, null);
   }
 
   unlinkSync(path: string): void {
@@ -129,10 +129,10 @@ export class TrialFileSystem implements FileSystem {
   syncDirectorySync(): void {}
 
   roomSync(path: string): ReturnType<FileSystem['roomSync']> {
-    return this.below.roomSync(path);
+    return this.underlying.roomSync(path);
   }
 
   lockSync(path: string): ReturnType<FileSystem['lockSync']> {
-    return this.below.lockSync(path);
+    return this.underlying.lockSync(path);
   }
 }
