@@ -4,7 +4,7 @@ import type { Defect } from './view-events.js';
 
 const MESSAGE_CHARS_MAX = 500;
 
-/** One line for each command a data type failed on, however often it is applied. */
+/** Logs one line for each command on which a data type failed, however often the command is applied. */
 export class DefectLog {
   private readonly lines: LimitedLines;
 

@@ -10,7 +10,7 @@ import { partitionStatsOf, statsOf, type PartitionStats } from './reads/view-sta
 
 /** The views of a host by name, with their lag and health. */
 export class HostedViews extends Map<string, HostedView> {
-  /** Which versions are served; the host that opens them sets it. */
+  /** Decides which version of a projection is served. ViewHost sets it. */
   projected!: ProjectionVersions;
 
   constructor(
@@ -20,7 +20,7 @@ export class HostedViews extends Map<string, HostedView> {
     super();
   }
 
-  /** The view of this name, or the version of a projection that is served under it. @throws TidelineError `unknown-view` | `not-ready` */
+  /** Returns the view, or the served version of the projection, with this name. @throws TidelineError `unknown-view` | `not-ready` */
   named(name: string): HostedView {
     const found = this.get(name) ?? this.projected.serving(name);
     if (found !== null) return found;
@@ -48,12 +48,12 @@ export class HostedViews extends Map<string, HostedView> {
     throw new TidelineError('not-ready', problem ?? `view ${name}, partition ${partition} is being restored`);
   }
 
-  /** The states that this partition gives are those of a part of the log yet. */
+  /** Whether the partition is in its first build, so that its states reflect only a part of the log. */
   isFirstBuild(name: string, hosted: HostedPartition): boolean {
     return this.projected.isFirstBuild(this.named(name), hosted);
   }
 
-  /** Why the archive did not take what expired, the last time it was tried; null when it did, everywhere. */
+  /** The error of any partition's last archive write; null if all succeeded. */
   get archiveError(): TidelineError | null {
     for (const { partitions } of this.values()) {
       for (const hosted of partitions) if (hosted?.archiver?.lastError) return hosted.archiver.lastError;
@@ -61,7 +61,7 @@ export class HostedViews extends Map<string, HostedView> {
     return null;
   }
 
-  /** Copies of the archives that lack something. */
+  /** The archive copies that are still incomplete. */
   get archiveCopies(): readonly ArchiveCopy[] {
     return this.starts.flatMap(({ copy }) => (copy === null || copy.isComplete ? [] : [copy]));
   }
@@ -81,7 +81,7 @@ export class HostedViews extends Map<string, HostedView> {
     return lag;
   }
 
-  /** Bytes that all views take, those included that are being built. */
+  /** Bytes of all views, including those that are being built. */
   get bytes(): number {
     return this.starts.reduce((sum, start) => sum + start.bytes, 0);
   }
@@ -101,7 +101,7 @@ export class HostedViews extends Map<string, HostedView> {
     return [...this.values()].flatMap((view) => partitionStatsOf(view, now));
   }
 
-  /** Figures of the views that are served, by the names under which they are. */
+  /** Returns the figures of the served views, under the names by which clients read them. */
   stats(): readonly ViewStats[] {
     return [...this.values()].flatMap((view) => {
       const { name, definition } = view;

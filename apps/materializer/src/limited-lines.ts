@@ -3,7 +3,7 @@ import type { Clock } from '#kernel';
 const REMEMBERED_MAX = 1000;
 const LINES_PER_MINUTE = 10;
 
-/** Lines for the log about things that may happen often: one for each subject; of many, some, and how many were not told. */
+/** Rate-limits log lines: one for each subject and LINES_PER_MINUTE in all, followed by a count of the suppressed lines. */
 export class LimitedLines {
   private readonly seen = new Set<string>();
   private minute = -1;

@@ -39,7 +39,7 @@ import { ViewHost } from './view-host.js';
 
 const COMMAND_LOG = Symbol('materializer command log');
 
-/** Where the command log comes from: made here, or another module's (which is then among the imports). */
+/** The source of the command log: a factory, or a provider of one of the imported modules. */
 export type CommandLogSource = { readonly useExisting: InjectionToken } | { readonly useFactory: () => LogPorts };
 
 export interface MaterializerModuleOptions {
@@ -50,14 +50,14 @@ export interface MaterializerModuleOptions {
   readonly views?: readonly ViewType[];
   /** More projections, from files. */
   readonly viewFiles?: ViewFiles | null;
-  /** Views of the whole cluster, made over those of this process. Without it code in this process reads what is here. */
+  /** Makes a cluster-wide ViewQuery over this host. Without it, code in this process reads only local partitions. */
   readonly viewQuery?: (host: ViewHost, ports: LogPorts) => ViewQuery;
 }
 
 /** Injection token of the ViewQuery for code in this process. */
 export const VIEW_QUERY = Symbol('views of the cluster');
 
-/** The files whose changes are followed, and the projections that are always there. */
+/** The watched view files, and the projections that are registered in code. */
 interface FollowedViews {
   readonly files: ViewFiles;
   readonly others: readonly ProjectionDefinition[];
@@ -88,7 +88,7 @@ const copyText = ({ source: { view, partition }, copied, problem }: ArchiveCopy)
   return problem === null ? `${lacks}; ${copied} are copied` : `${lacks}, and does not get them: ${problem}`;
 };
 
-/** Writes what people must know of to the log. */
+/** Returns a listener that logs the view events that operators need to know of. */
 const logEvent = (): ((event: ViewEvent) => void) => {
   const views = new Logger('Views');
   const archive = new Logger('Archive');
@@ -138,7 +138,7 @@ const logEvent = (): ((event: ViewEvent) => void) => {
   };
 };
 
-/** A partition's figures; null: it has none. */
+/** Each gauge's value for a partition; null if the gauge does not apply. */
 const GAUGES = {
   tideline_view_applied_offset: ({ offset }) => offset,
   tideline_view_lag_records: ({ commitOffset, offset }) => commitOffset - offset,
@@ -149,7 +149,7 @@ const GAUGES = {
   tideline_view_archive_incomplete: ({ archiveIncomplete }) => archiveIncomplete,
 } satisfies Partial<Record<GaugeName, (stats: PartitionStats) => number | null>>;
 
-/** Listens for gateways of other processes and reports on the views. */
+/** Serves gateways in other processes, and reports the views' health and metrics. */
 class ViewService implements OnModuleInit, BeforeApplicationShutdown {
   private listener: Listener | null = null;
   private readonly stopCollecting: (() => void)[] = [];
@@ -255,7 +255,7 @@ class ViewService implements OnModuleInit, BeforeApplicationShutdown {
     for (const stop of this.stopCollecting) stop();
     this.followed?.files.stop();
     await this.listener?.close();
-    // The rest of the time is for the others who have to stop.
+    // The other half of the shutdown timeout is left to the other modules.
     await this.host.finish(this.options.shutdownTimeoutMs / 2);
     this.host.close();
   }
@@ -269,7 +269,7 @@ const makeViewHost = (
 ): ViewHost => {
   const logger = new Logger('Snapshots');
   const own = `${options.advertiseHost}:${options.viewPort}`;
-  // Addresses may change.
+  // The node id names the host where there is one, because addresses may change.
   const name = beats ? `node ${beats.node}` : own;
   const store = new SnapshotStore({
     fileSystem: nodeFileSystem,
@@ -314,15 +314,15 @@ const makeViewHost = (
   return host;
 };
 
-/** Views of the topics of a command log, wherever that is. Exports ViewHost, which is the ViewQuery. */
+/** Hosts the views of a local or remote command log. It exports ViewHost, which is the ViewQuery. */
 @Module({})
 export class MaterializerModule {
-  /** @throws TidelineError `bad-option` for a view that is not sound, or has the name of a topic's map view */
+  /** @throws TidelineError `bad-option` for a view that is invalid, or has the name of a topic's map view */
   static forRoot(parts: MaterializerModuleOptions): DynamicModule {
     const { views = [], viewFiles: files = null } = parts;
     const others = views.map(definitionOf);
     const definitions = [...others, ...(files?.definitions ?? [])];
-    // Before anything is opened, not when the host is made.
+    // The versions are validated here, before anything is opened.
     versionsByName(definitions);
     for (const { name } of definitions) {
       if (parts.options.topics.some((topic) => topic.name === name))

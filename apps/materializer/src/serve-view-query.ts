@@ -6,7 +6,7 @@ import type { HostUpkeep } from './maintenance/host-upkeep.js';
 
 const { watch, resumableWatch, ...reads } = viewServiceV1;
 
-/** The materializer service (libs/wire/src/messages) over a ViewQuery and what its host does besides. */
+/** Serves the materializer's calls (libs/wire/src/messages) from a ViewQuery and its `upkeep`. */
 export const serveViewQuery = (query: ViewQuery & { readonly upkeep?: HostUpkeep }): ConnectionHandler =>
   serveCalls('materializer', [
     ...servedCalls({ ...reads, ...projectionServiceV1 }, query),

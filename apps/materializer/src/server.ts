@@ -18,7 +18,7 @@ import { ViewFiles } from './projections/view-files.js';
 
 const JOIN_PAUSE_MS = 1_000;
 
-/** The log of nodes elsewhere. A new data directory gets its node id from them first. */
+/** Connects to the log on other nodes. A new data directory first joins the cluster to get its node id. */
 const joinLog = async (options: TidelineOptions, logger: TidelineLogger): Promise<LogPorts> => {
   const { region, zone } = options;
   const directory = new RemoteLogNodeDirectory({

@@ -12,7 +12,7 @@ export interface Defect {
   readonly error: unknown;
 }
 
-/** A view here, or on another host, is not what it must be. */
+/** A view's digest differs from its memory, or from another host's digest. */
 export interface DigestMismatch {
   readonly type: 'mismatch';
   readonly view: string;
@@ -20,7 +20,7 @@ export interface DigestMismatch {
   readonly offset: Offset;
   /** Hosts that were compared, this one included. */
   readonly hosts: number;
-  /** memory: it does not add up to the digest · minority: most hosts have another digest · undecided: no digest is most hosts' · majority: this host is right. */
+  /** memory: entries and digest disagree · minority, majority: this host's side in a comparison · undecided: there is no majority. */
   readonly verdict: 'memory' | 'minority' | 'undecided' | 'majority';
 }
 
@@ -31,15 +31,15 @@ interface PartitionEvent {
 
 /** An event that a host of views reports, for metrics and logs. */
 export type ViewEvent =
-  /** So many entries were removed from memory after they had expired, had to make room for others, or came from another host's archive. */
+  /** `count` entries expired, were evicted, or were copied from another host's archive. */
   | (PartitionEvent & { readonly type: 'expired' | 'evicted' | 'archive-copied'; readonly count: number })
-  /** A write to the archive failed, and is tried again; or a snapshot could not be written or read, or a view not built from any. */
+  /** An archive write failed and is retried; or a snapshot could not be written or read, or no source could build a view. */
   | (PartitionEvent & { readonly type: 'archive-failed' | 'snapshot-failed'; readonly error: TidelineError })
   /** The archive's database refuses these entries for their content; they are in no archive. */
   | (PartitionEvent & { readonly type: 'archive-refused'; readonly entries: readonly RefusedEntry[] })
   /** The copying of entries that the archive lacks has begun, or ended. */
   | (PartitionEvent & { readonly type: 'archive-copying'; readonly text: string })
-  /** Commands have made an entry grow to four fifths of what it may have. */
+  /** Commands have made an entry grow beyond four fifths of its size limit. */
   | (PartitionEvent & {
       readonly type: 'nearly-full';
       readonly key: Buffer;

@@ -53,43 +53,43 @@ import type { ViewEvent } from './view-events.js';
 import { viewReportOf } from './reads/view-stats.js';
 
 /**
- * The part of each turn of the event loop for what is done besides answering: applying, expiring, putting keys in order. All views share it, and who asks waits for
- * it at most, besides one step that takes longer.
+ * The budget per turn of the event loop for background work: applying, expiring and sorting keys. All views share it, so a request waits at
+ * most this long plus one step.
  */
 const TURN_SHARE_MS = 4;
 
 export interface ViewHostOptions {
   readonly log: CommandLog;
-  /** Names the other hosts, and who has which partitions, where the log is our own cluster. */
+  /** Describes the other hosts and their partitions, if the log is a Tideline cluster. */
   readonly cluster?: Pick<ClusterAdmin, 'changes' | 'describe'>;
-  /** This node of it. Without it all partitions are hosted. */
+  /** This node's id. Without it, all partitions are hosted. */
   readonly node?: NodeId;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Results of commands kept per partition. */
   readonly resultsMax?: number;
-  /** Bytes that all views may take before those of shared topics are given no more; no limit if it is not said. */
+  /** Bytes of all views above which views of shared topics stop applying. Default: no limit. */
   readonly memoryBytes?: number;
-  /** Receives what expires in views that have an archive; must be there when one has. */
+  /** Receives expired entries. It is required if any view has an archive. */
   readonly archive?: Archive;
-  /** Without them every start reads the log from its beginning. */
+  /** Without snapshots, every start reads the log from its beginning. */
   readonly snapshots?: {
     readonly store: SnapshotStore;
     readonly intervalMs: number;
-    /** See SnapshotRounds; none for their sake if it is not said. */
+    /** See SnapshotRounds. By default, log size triggers no snapshots. */
     readonly logBytes?: number;
     /** Other hosts of the same views. */
     readonly peers?: PeerHosts;
-    /** Time between two comparisons of digests with theirs; none are made if it is left out. */
+    /** Time between two comparisons of digests with other hosts. Without it, digests are not checked. */
     readonly digestIntervalMs?: number;
   };
-  /** Classes marked with `@View`; the constructor throws `bad-option` for one that is not sound. */
+  /** Classes marked with `@View`. The constructor throws `bad-option` for an invalid one. */
   readonly projections?: readonly ViewType[];
 }
 
 /**
- * The views this process hosts: one of its own name for every topic that has one, built from the committed log and from nothing else.
- * Follows the cluster's description: a new topic gets its view, a deleted one loses it.
+ * The views that this process hosts: the projections, and a map view of the same name for each topic that has one. They are built from the
+ * committed log alone. The host follows the cluster's description: a new topic gets its view, and a deleted one loses it.
  */
 export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   readonly events = new Subject<ViewEvent>();
@@ -105,7 +105,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   /** Topics of the cluster, by their ids. */
   private described: ReadonlyMap<string, TopicDescription> = new Map();
   private nodes: readonly NodeDescription[] = [];
-  /** Partitions whose snapshots are being taken away, by `keyOf`. */
+  /** Partitions whose snapshots are being removed, by `keyOf`. */
   private readonly leaving = new Set<string>();
   private closed = false;
 
@@ -135,7 +135,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
       partition.subscriptions.add(expireEntries(partition, parts).subscribe());
       this.rounds?.follow(partition);
     });
-    // The hosts first: a view that is opened may start from a snapshot of theirs.
+    // The hosts are learned before the topics, because a new view may start from another host's snapshot.
     this.subscription = new Subscription();
     this.subscription.add(
       options.cluster?.changes.subscribe((description) => {
@@ -171,7 +171,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
 
   private follow(topics: readonly LogTopic[]): void {
     const { hosted: views } = this;
-    // Before the log has said anything there are none.
+    // The list is empty until the log has reported its topics.
     if (topics.length === 0 && views.size === 0) return;
     const wanted = new Map(topics.filter((topic) => topic.view.kind === 'map').map((topic) => [topic.name, topic]));
     for (const view of views.values()) {
@@ -209,8 +209,8 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   }
 
   /**
-   * The partition went to other hosts while this one was down. Only the metadata on this node's own disk tell that: what another node says may be from before
-   * it came back here, and these may be the only snapshots that there are.
+   * Whether the partition moved to other hosts while this one was down. Only this node's own metadata are trusted: another node's
+   * description may predate the partition's return, and these snapshots may be the only ones.
    */
   private hasLeft(source: SnapshotSource): boolean {
     const { cluster, node } = this.options;
@@ -221,7 +221,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   private async forget(source: SnapshotSource): Promise<void> {
     const { archive, events } = this.parts;
     await this.rounds?.settled();
-    // The folder goes last: while it is there this is done again.
+    // The snapshot folder is removed last, because its presence makes `forgetDeleted` retry.
     try {
       await archive?.remove(archiveNameOf(source));
       await this.options.snapshots?.store.discardAll(source);
@@ -249,7 +249,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     return view;
   }
 
-  /** Opens the partitions that the cluster wants to have here, and lets go of those that it does not. */
+  /** Opens the partitions that the cluster places on this host, and closes those that it places elsewhere. */
   private place(view: HostedView): void {
     for (const partition of view.partitions.keys()) {
       const place = this.placeOf({ ...view, partition });
@@ -264,7 +264,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     }
   }
 
-  /** Whether this host is to have the partition; coming: others answer until a move is done. */
+  /** Returns where the partition belongs. `coming`: it is moving here, and other hosts answer until the move is done. */
   private placeOf({ topicId, partition }: Pick<SnapshotSource, 'topicId'> & { readonly partition: number }): Placed {
     const { cluster, node } = this.options;
     if (cluster === undefined || node === undefined) return 'here';
@@ -274,7 +274,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     return hosts.includes(node) ? 'here' : nextHosts.includes(node) ? 'coming' : 'elsewhere';
   }
 
-  /** Where the other hosts are of those of the partitions that this node hosts. */
+  /** Returns the addresses of the other hosts of those partitions that this node hosts too. */
   private hostsBeside(partitions: readonly PartitionDescription[]): string[] {
     const { node } = this.options;
     if (node === undefined) return [];
@@ -286,7 +286,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     return this.nodes.flatMap(({ id, addresses }) => (others.has(id) ? (addresses['view'] ?? []) : []));
   }
 
-  /** Another host has what this one had. */
+  /** Removes the snapshots of a partition that has moved to another host. */
   private async leave(source: SnapshotSource): Promise<void> {
     const key = keyOf(source);
     if (this.leaving.has(key)) return;
@@ -294,7 +294,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     await this.rounds?.settled();
     await this.options.snapshots?.store.discardAll(source);
     this.leaving.delete(key);
-    // It may be wanted here again by now.
+    // The partition may have been placed here again meanwhile.
     const view = this.hosted.get(source.view);
     if (view !== undefined && !this.closed) this.place(view);
   }
@@ -327,7 +327,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     void start.open();
   }
 
-  /** Takes these projections in the place of all that there were. @throws TidelineError `bad-option`; nothing has changed then */
+  /** Replaces all projections with these. @throws TidelineError `bad-option`; nothing has changed then */
   changeProjections(definitions: readonly ProjectionDefinition[]): void {
     this.hosted.projected.change(definitions);
   }
@@ -341,12 +341,11 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     closeView(view, why);
   }
 
-  /** Removes the snapshots of versions that are not served any more, when there is one of the view that is. */
   async discardSnapshots(ids: readonly string[], by: HostedView, topic: LogTopic): Promise<void> {
     const { rounds } = this;
     const { snapshots } = this.options;
     if (!snapshots) return;
-    // After a restart there must be something to show. And one that is being written of a view that has just been closed would be left.
+    // The served version needs a snapshot for the next restart. The wait also lets a closed version's snapshot finish, so it is removed.
     for (const hosted of by.partitions) rounds?.request(hosted);
     await rounds?.settled();
     const editions = snapshots.store.sources().filter(({ view }) => isEditionOf(view, by.definition!.name));
@@ -363,7 +362,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     return (this.hosted.get(view) ?? this.hosted.projected.serving(view))?.starts.get(partition)?.isReady === true;
   }
 
-  /** The report to the leader of group 0. Nothing without a cluster of ours, or of topics that it does not have. */
+  /** Returns the reports for the leader of group 0. They cover only topics of this cluster, not shared ones. */
   viewCopies(): readonly ViewReport[] {
     const { cluster, snapshots } = this.options;
     const { clusterId, topics } = cluster?.describe() ?? { clusterId: '', topics: [] };
@@ -375,7 +374,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     });
   }
 
-  /** Before a stop: snapshots of what has changed, as far as that goes within the time. */
+  /** Takes snapshots of the changed partitions before a stop, as many as the time allows. */
   async finish(withinMs: number): Promise<void> {
     await this.rounds?.finish(withinMs);
   }
@@ -393,7 +392,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   }
 }
 
-/** Whether it is the name and version of a projection with an edition after it. */
+/** Whether the id is this projection's name and version followed by an edition. */
 const isEditionOf = (id: string, name: string): boolean => id.startsWith(`${name}@`) && /@\d+-/.test(id);
 
 const keyOf = ({ topicId, view, partition }: SnapshotSource): string => `${topicId}/${view}/${partition}`;

@@ -4,8 +4,8 @@ import type { Inserted } from './archive-rows.js';
 import { wholeNumber } from './whole-number.js';
 
 /**
- * Entries on their way to the archive's thread. Keys and values are in one array, which is handed over: what is copied to a thread is the
- * whole memory a Buffer is part of, and of small ones that is a pool of 8 KiB each.
+ * Entries on their way to the archive's thread. Keys and values are packed in one array, which is transferred. Posting Buffers would copy
+ * the whole memory behind each, which for a small one is a pool of 8 KiB.
  */
 export interface ArchiveMessage {
   /** The answer has the same id. */
@@ -13,7 +13,7 @@ export interface ArchiveMessage {
   readonly archivedAt: number;
   /** View and content type of each entry. */
   readonly texts: readonly (string | null)[];
-  /** offset, partition, logTime, expiresAt, evicted, length of the key, length of the value: of each entry. */
+  /** For each entry: offset, partition, logTime, expiresAt, evicted, key length, value length. */
   readonly numbers: Float64Array<ArrayBuffer>;
   /** Key and value of each entry. */
   readonly bytes: Uint8Array<ArrayBuffer>;

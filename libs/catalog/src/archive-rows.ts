@@ -22,7 +22,7 @@ const INSERT = `INSERT INTO ${ARCHIVE_TABLE} (${COLUMNS.join(', ')})`;
 const IDEMPOTENT = 'ON CONFLICT (view, partition, "offset", key_digest) DO NOTHING';
 
 const SQLITE_INSERT = `${INSERT} VALUES (${COLUMNS.map(() => '?').join(', ')}) ${IDEMPOTENT}`;
-/** One parameter a column, however many rows: the statement is the same for every batch. */
+/** It has one array parameter per column, so the statement is the same for every batch. */
 export const POSTGRES_INSERT =
   `${INSERT} SELECT * FROM unnest($1::text[], $2::bytea[], $3::bigint[], $4::integer[], $5::bytea[], $6::bytea[], ` +
   `$7::text[], $8::bigint[], $9::bigint[], $10::bigint[], $11::integer[]) ${IDEMPOTENT} RETURNING 1`;
@@ -57,7 +57,7 @@ export const parametersOf = (entry: ArchiveEntry, archivedAt: number): ArchivePa
   entry.evicted ? 1 : 0,
 ];
 
-/** Sorts rows by their primary key, so that the index grows at its end, and two hosts that write the same rows wait for each other in one order. */
+/** Sorts rows by primary key, so that the index grows at its end, and two hosts that write the same rows cannot deadlock. */
 export const inOrder = (rows: readonly ArchiveParameters[]): ArchiveParameters[] => rows.toSorted(byPrimaryKey);
 
 const byPrimaryKey = (a: ArchiveParameters, b: ArchiveParameters): number => {
@@ -80,22 +80,22 @@ export interface Inserted {
 }
 
 /**
- * Postgres' classes "data exception", "integrity constraint violation" and "program limit exceeded", and what SQLite has for these. An error of a
- * trigger may be of any kind.
+ * Postgres' classes "data exception", "integrity constraint violation" and "program limit exceeded", and SQLite's equivalents.
+ * An error of a trigger may be of any kind.
  */
 const CONTENT_REFUSED = /^(22|23|54)\w{3}$|^SQLITE_(TOOBIG|MISMATCH|CONSTRAINT(?!_TRIGGER))/;
 
-/** @throws the error, when it is not about what is in the row */
+/** @throws the error, unless it is about the row's content */
 export const refusedRow = (row: ArchiveParameters, error: unknown): RefusedEntry => {
   if (!isContentRefused(error)) throw error;
-  // A copy: the row's key is part of a larger array, which would go along to another thread.
+  // The key is copied, because it is part of a larger array that would otherwise be posted to the other thread whole.
   return { key: Uint8Array.from(row[4]), offset: asOffset(row[2]), reason: (error as Error).message };
 };
 
 export const isContentRefused = (error: unknown): boolean =>
   CONTENT_REFUSED.test(String((error as { readonly code?: unknown } | null)?.code));
 
-/** Writes rows in one transaction, synced when it returns; answers for each list. */
+/** Writes lists of rows in one transaction, which is synced when it returns. Returns one result per list. */
 export type SqliteInsert = (lists: readonly (readonly ArchiveParameters[])[]) => Inserted[];
 
 export const sqliteInsert = (database: BetterSqlite3.Database): SqliteInsert => {

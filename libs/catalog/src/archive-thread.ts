@@ -1,9 +1,9 @@
 /**
- * The thread that writes the archive to SQLite, on a connection of its own: SQLite is synchronous, and a transaction whose keys are all
- * over the index, or that ends in a checkpoint, takes tens of milliseconds, in which the process would answer nobody.
+ * The thread that writes the archive to SQLite, on its own connection. SQLite is synchronous, and a transaction with scattered keys or a
+ * checkpoint would block the event loop for tens of milliseconds.
  *
- * ArchiveMessages in, those that have come meanwhile in one transaction, for each an ArchiveAnswer out, in this order; `null` closes the file and
- * ends the thread.
+ * The thread writes all waiting ArchiveMessages in one transaction, and posts an ArchiveAnswer for each, in order. The message `null`
+ * closes the file and ends the thread.
  */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import BetterSqlite3 from 'better-sqlite3';
@@ -11,7 +11,7 @@ import { entriesOf, type ArchiveAnswer, type ArchiveMessage } from './archive-me
 import { parametersOf, sqliteInsert, type SqliteInsert } from './archive-rows.js';
 import { prepareSqlite, SQLITE_BUSY_TIMEOUT_MS } from './sqlite-database.js';
 
-/** A transaction ends at about this size, which bounds SQLite's log until a checkpoint, and the time for which others wait to write. */
+/** A transaction ends at about this size, which bounds SQLite's WAL and the time that other writers wait. */
 const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024;
 
 const path = workerData as string;
@@ -19,7 +19,7 @@ const port = parentPort!;
 let database: BetterSqlite3.Database | null = null;
 let insert: SqliteInsert | null = null;
 
-/** Opened when it is first needed, and again if that failed: what is wrong with it is said in the answer. */
+/** Opens the database on first use, and again after a failure, so that the error reaches the caller in an answer. */
 const opened = (): SqliteInsert => {
   if (insert !== null) return insert;
   database ??= new BetterSqlite3(path, { timeout: SQLITE_BUSY_TIMEOUT_MS, fileMustExist: true });
@@ -34,7 +34,7 @@ const answersTo = (messages: readonly ArchiveMessage[]): ArchiveAnswer[] => {
     const inserted = opened()(messages.map(rowsOf));
     return messages.map(({ id }, place) => ({ id, ...inserted[place] }));
   } catch (error) {
-    // Each is written again by itself, so that the error of one is not the answer to the others.
+    // Each message is retried by itself, so that one message's error does not fail the others.
     if (messages.length > 1) return messages.flatMap((message) => answersTo([message]));
     const { code, message: why } = error as { readonly code?: string; readonly message?: string };
     return [{ id: messages[0].id, ...(typeof code === 'string' && { code }), message: why ?? String(error) }];

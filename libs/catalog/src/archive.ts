@@ -2,7 +2,7 @@ import { TidelineError, type LogTime, type Offset, type PartitionId } from '#ker
 
 export { decodeCursor, encodeCursor, keyDigest, type ArchivePosition } from '#kernel';
 
-/** An entry that expired or was evicted, as it was: written here before it leaves the map. */
+/** An expired or evicted entry. It is archived before it leaves the view's memory. */
 export interface ArchiveEntry {
   readonly view: string;
   readonly partition: PartitionId;
@@ -13,25 +13,25 @@ export interface ArchiveEntry {
   readonly contentType?: string;
   readonly logTime: LogTime;
   readonly expiresAt: LogTime;
-  /** It had to make room while it was alive; `expiresAt` is when. */
+  /** True if the entry was evicted while alive. `expiresAt` is then the time of the eviction. */
   readonly evicted: boolean;
 }
 
 export interface ArchivedEntry extends ArchiveEntry {
-  /** Milliseconds since the Unix epoch, by the clock of whoever was first to write it. */
+  /** Milliseconds since the Unix epoch, by the clock of the first host that wrote the entry. */
   readonly archivedAt: number;
 }
 
 export interface ArchiveQuery {
   readonly view: string;
-  /** All of them, if it is not said. */
+  /** Default: all partitions. */
   readonly partition?: PartitionId;
   readonly key?: Uint8Array;
   /** Expired at this time or later. */
   readonly from?: LogTime;
   /** Expired before this time. */
   readonly to?: LogTime;
-  /** The other way round. */
+  /** Reverses the order. */
   readonly newestFirst?: boolean;
   /** 1 … ARCHIVE_QUERY_ENTRIES_MAX. */
   readonly limit: number;
@@ -48,7 +48,7 @@ export interface ArchivePage {
   readonly cursor?: string;
 }
 
-/** An entry that the database takes in no form, because of what is in it. */
+/** An entry that the database refuses because of its content. */
 export interface RefusedEntry {
   readonly key: Uint8Array;
   readonly offset: Offset;
@@ -59,15 +59,15 @@ export interface RefusedEntry {
 /** The store that receives expired entries. */
 export interface Archive {
   /**
-   * Durable when it resolves. Idempotent by view, key and offset: the hosts of a slot all write what expires, and a
-   * failed write is simply repeated. A large batch may be written in part when it fails. Returns how many were new.
-   * An entry that the database refuses for its content is left out, for repeating it would hold up all others for ever; `refused` hears of it.
+   * Writes the entries durably, and returns how many were new. It is idempotent by view, partition, offset and key, because all hosts of a
+   * partition write its expired entries, and a failed write is retried. A failed batch may be written in part. An entry refused for its
+   * content is skipped and passed to `refused`, since retrying it would block all others for ever.
    */
   write(entries: readonly ArchiveEntry[], refused?: (entries: readonly RefusedEntry[]) => void): Promise<number>;
   query(query: ArchiveQuery): Promise<ArchivePage>;
   /** The entry of the key that was written last (highest offset). */
   latest(view: string, key: Uint8Array): Promise<ArchivedEntry | undefined>;
-  /** All entries of a view go. What was interrupted can be called again. */
+  /** Removes all entries of a view. An interrupted removal can be repeated. */
   remove(view: string): Promise<void>;
 }
 
@@ -75,7 +75,7 @@ export const ARCHIVE_QUERY_ENTRIES_MAX = 1000;
 /** A page ends early when its keys and values reach this size. */
 export const ARCHIVE_QUERY_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Throws `bad-request` for a limit nobody should ask for. */
+/** Throws `bad-request` for a limit outside 1 … ARCHIVE_QUERY_ENTRIES_MAX. */
 export function checkLimit(limit: number): void {
   if (!Number.isInteger(limit) || limit < 1 || limit > ARCHIVE_QUERY_ENTRIES_MAX) {
     throw new TidelineError('bad-request', `limit must be a whole number from 1 to ${ARCHIVE_QUERY_ENTRIES_MAX}`, {

@@ -8,7 +8,7 @@ const rejection = (code: string): TidelineError =>
     cause: Object.assign(new Error(code), { code }),
   });
 
-/** A database that gives these errors, one at each try, and is there afterwards; time passes when `later` is called. */
+/** A database that fails with these errors, one per attempt, and then opens. Time passes when `later` is called. */
 const openingAfter = (...errors: Error[]) => {
   const due: (() => void)[] = [];
   const reports: string[] = [];

@@ -7,7 +7,7 @@ import type { SnapshotCatalog } from './snapshot-catalog.js';
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 5_000;
 
-/** Classes of SQLSTATE: the connection failed, no room for it, the server starts or stops. Codes of Node: nobody can be reached. */
+/** Errors of an unreachable server: the SQLSTATE classes for connection, resources, and start or stop, and Node's network codes. */
 const AWAY = /^(08|53|57)\w{3}$|^(ECONN|EHOST|ENET|EPIPE|ETIMEDOUT|EAI_AGAIN|ENOTFOUND)/;
 /** Messages of pg that come without a code. */
 const AWAY_WORDS = /timeout|Connection terminated/;
@@ -20,7 +20,7 @@ export interface CatalogOpening {
 }
 
 /**
- * Opens a catalog. While its server cannot be reached there is an `AwaitedCatalog` in its place, so that a node can take part in its logs meanwhile.
+ * Opens a catalog. If its server is unreachable, it returns an `AwaitedCatalog`, so that the node can serve its logs meanwhile.
  * @throws (rejects) the error of `open`, when waiting does not help
  */
 export const openOrAwait = async (opening: CatalogOpening): Promise<Catalog> => {
@@ -38,7 +38,7 @@ const isAway = (error: unknown): boolean => {
   return typeof cause?.code === 'string' ? AWAY.test(cause.code) : AWAY_WORDS.test(String(cause?.message));
 };
 
-/** Tries to open the catalog until it succeeds. What views need to go on waits for that; reads of the archive are refused meanwhile. */
+/** Retries opening the catalog. Meanwhile snapshot calls and archive writes wait, and archive reads are rejected. */
 class AwaitedCatalog implements Catalog {
   readonly url: string;
   private catalog: Catalog | null = null;
@@ -54,7 +54,7 @@ class AwaitedCatalog implements Catalog {
     private lastError: Error,
   ) {
     this.url = withoutPassword(opening.url);
-    // Perhaps nobody waits when it is closed.
+    // Closing rejects `opened`, which may have no waiter.
     this.opened.catch(() => undefined);
     this.retryLater(0);
   }

@@ -245,7 +245,7 @@ test('writes to Postgres leave connections to those who read', async () => {
 
 describe('opening a catalog', () => {
   test('that does not answer says where, without the password', async () => {
-    // Port 1 is listened on by nobody.
+    // No server listens on port 1.
     const error = await openCatalog('postgres://u:hunter2@127.0.0.1:1/tideline').catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 'not-ready', message: expect.stringContaining('u:***@127.0.0.1:1') });
     expect((error as Error).message).not.toContain('hunter2');

@@ -7,7 +7,7 @@ import { SqlArchive } from './sql-archive.js';
 import { SqlSnapshotCatalog } from './sql-snapshot-catalog.js';
 import { ThreadedArchiveRows } from './threaded-archive-rows.js';
 
-/** The database of snapshots and archive, open. */
+/** An open database of snapshots and archived entries. */
 export interface Catalog {
   /** The URL without its password. */
   readonly url: string;

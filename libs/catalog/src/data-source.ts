@@ -1,5 +1,5 @@
 /**
- * From a catalog URL to an open database with its tables in place.
+ * Opens the database at a catalog URL, and migrates its tables.
  *
  *   sqlite:/var/lib/tideline/catalog.sqlite    sqlite::memory:    postgres://user:password@host:5432/tideline
  */
@@ -16,9 +16,9 @@ const MIGRATIONS_TABLE = 'tideline_migrations';
 /** Connections to Postgres a process keeps. */
 const POOL_SIZE = 8;
 const CONNECT_TIMEOUT_MS = 5000;
-/** A statement that takes longer is given up; the caller repeats it. */
+/** A statement that takes longer is cancelled, and the caller retries it. */
 const STATEMENT_TIMEOUT_MS = 30_000;
-/** Names the lock under which one process at a time migrates; any number does that nobody else uses. */
+/** Id of the advisory lock that lets one process at a time migrate. Any otherwise unused number would do. */
 const MIGRATION_LOCK = 741_001;
 
 const IN_MEMORY = ':memory:';
@@ -26,7 +26,7 @@ const IN_MEMORY = ':memory:';
 /** The path in `sqlite:PATH`. */
 const sqlitePathOf = (url: string): string => url.replace(/^sqlite:(\/\/)?/, '');
 
-/** Returns the path of the database; null if no other connection could open it. */
+/** Returns the path of an SQLite file, or null for Postgres and for an in-memory database. */
 export const sqliteFileOf = (url: string): string | null =>
   dialectOf(url) !== 'sqlite' || sqlitePathOf(url) === IN_MEMORY ? null : sqlitePathOf(url);
 
@@ -63,7 +63,7 @@ export function dataSourceOptions(url: string): DataSourceOptions {
     connectTimeoutMS: CONNECT_TIMEOUT_MS,
     applicationName: 'tideline',
     extra: {
-      // Not as a parameter of the connection, which PgBouncer refuses.
+      // The timeout is set by a statement, because PgBouncer rejects it as a connection parameter.
       onConnect: (client: { query(text: string): Promise<unknown> }) =>
         client.query(`SET statement_timeout = ${STATEMENT_TIMEOUT_MS}`),
       query_timeout: STATEMENT_TIMEOUT_MS + 5000,
@@ -84,7 +84,7 @@ export async function openDataSource(url: string): Promise<DataSource> {
   }
 }
 
-/** In one transaction. Its lock ends with it, also behind PgBouncer, which may give the next statement to another connection. */
+/** Migrates in one transaction, with a transaction-level lock, since PgBouncer may run a later statement on another connection. */
 async function migrate(dataSource: DataSource): Promise<void> {
   const runner = dataSource.createQueryRunner();
   const executor = new MigrationExecutor(dataSource, runner);

@@ -1,6 +1,6 @@
 /**
- * The tables as TypeORM sees them. Schemas rather than decorated classes: the type of a bytes column has another
- * name in each database, and a decorator has no way to ask which one it is for.
+ * The tables as TypeORM sees them. They are schemas and not decorated classes, because the type of a bytes column depends on the database,
+ * which a decorator cannot know.
  */
 import { EntitySchema } from 'typeorm';
 import type { LogTime, Offset, PartitionId } from '#kernel';

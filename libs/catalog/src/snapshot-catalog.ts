@@ -32,9 +32,9 @@ export interface SnapshotEntry extends SnapshotId {
   readonly verified: boolean;
   /** The file's own table of where each slot is and what it holds, for a snapshot of ALL_SLOTS; else empty. */
   readonly slotTable: Buffer;
-  /** Entries that had left the view before this log time were in the host's archive when the snapshot was taken. Null: the view has no archive. */
+  /** Entries removed before this log time were in the host's archive when the snapshot was taken. Null: the view has no archive. */
   readonly archivedUntil: LogTime | null;
-  /** True if some entries that had left later were only in the archives of other hosts, and neither in this host's nor in the snapshot. */
+  /** True if some entries removed after `archivedUntil` were only in other hosts' archives. */
   readonly archiveIncomplete: boolean;
 }
 
@@ -46,8 +46,8 @@ export interface SnapshotFilter {
 }
 
 /**
- * Which snapshots there are, and where. An entry is added after its file is durable and removed before the file is
- * deleted: an entry without a file would send a starting host after nothing.
+ * The list of snapshots and their locations. An entry is added after its file is durable and removed before the file is deleted, so that a
+ * starting host never looks for a missing file.
  */
 export interface SnapshotCatalog {
   /** An entry of the same id is replaced. */
@@ -56,7 +56,7 @@ export interface SnapshotCatalog {
   newest(slot: SnapshotSlot & { readonly host?: string }): Promise<SnapshotEntry | undefined>;
   /** Ordered by view, partition, slot, offset (newest first), host. At most SNAPSHOTS_LISTED_MAX. */
   list(filter?: SnapshotFilter): Promise<SnapshotEntry[]>;
-  /** Says what reading the file showed. Returns whether there is such an entry. */
+  /** Sets `verified`. Returns whether the entry exists. */
   mark(id: SnapshotId, verified: boolean): Promise<boolean>;
   /** Returns whether there was such an entry. */
   remove(id: SnapshotId): Promise<boolean>;

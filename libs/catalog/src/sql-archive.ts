@@ -29,10 +29,10 @@ import { archiveSchema, type ArchiveRow, type Dialect } from './entities.js';
 import { wholeNumber } from './whole-number.js';
 
 const TRANSACTION_BYTES_MAX = 4 * 1024 * 1024;
-/** Entries that are written in this thread at a time. On SQLite nothing else runs meanwhile, which is some 10 ms. */
+/** Entries per transaction on the main thread. SQLite blocks the event loop meanwhile, for about 10 ms. */
 const TRANSACTION_ENTRIES_MAX = 500;
 
-/** Statements that write at a time. A process has twice as many connections, and whoever waits too long for one is refused. */
+/** Concurrent write statements. The pool has twice as many connections, because a query that waits too long for one fails. */
 const POSTGRES_WRITES_MAX = 4;
 
 /** Where rows are written. */
@@ -44,8 +44,8 @@ export interface ArchiveRows {
 }
 
 /**
- * The archive in SQLite or Postgres. Writing goes past TypeORM's entities, which cost more than the database does:
- * on SQLite to its driver, in synchronous transactions; those of a file in a thread of their own (see openCatalog).
+ * The archive in SQLite or Postgres. Writes bypass TypeORM's entities, which cost more than the database does. On SQLite they use the
+ * driver's synchronous transactions, in a separate thread if the database is a file (see openCatalog).
  */
 export class SqlArchive implements Archive {
   readonly #rows: Repository<ArchiveRow>;
@@ -64,8 +64,8 @@ export class SqlArchive implements Archive {
   }
 
   /**
-   * Keeps nothing of what it was given, once the database has it, until that answers: thousands of entries are under way at a time, and V8 moves each of
-   * them, with its buffers, as often as it collects what is young.
+   * It retains no entries while it waits for the database. Thousands are in flight at a time, and V8 would move each of them, with its
+   * buffers, in every young-generation collection.
    */
   write(
     entries: readonly ArchiveEntry[],
@@ -86,7 +86,7 @@ export class SqlArchive implements Archive {
     );
   }
 
-  /** Does not wait for the answer itself, or it would keep the rows so long. */
+  /** It must not await the insert, which would retain the rows. */
   async #insert(rows: readonly ArchiveEntry[], archivedAt: number): Promise<Inserted> {
     return rows.length === 0 ? { written: 0, refused: [] } : this.#database.insert(rows, archivedAt);
   }
@@ -95,7 +95,7 @@ export class SqlArchive implements Archive {
     let written = 0;
     const refused: RefusedEntry[] = [];
     for (const [place, rows] of transactions.entries()) {
-      // Lets whatever waited on the event loop go first.
+      // Other work on the event loop runs between two transactions.
       if (place > 0) await new Promise(setImmediate);
       const inserted = await this.#insert(rows, archivedAt);
       written += inserted.written;
@@ -127,7 +127,7 @@ export class SqlArchive implements Archive {
 
   async #query(query: ArchiveQuery): Promise<ArchivePage> {
     checkLimit(query.limit);
-    // Sizes first: how many entries make a page depends on them, and values may be large.
+    // Sizes are read first, because they determine the page's length, and values may be large.
     const found = await this.#page(query)
       .select('length(archive.key) + length(archive.value)', 'size')
       .addSelect('archive.offset', 'offset')
@@ -140,7 +140,7 @@ export class SqlArchive implements Archive {
     const rows = await this.#page(query).limit(count).getMany();
     const last = rows.at(-1);
     if (last === undefined) return { entries: [] };
-    // Entries that were written since then may have taken places on the page: those that they pushed off it are on the next one.
+    // Entries written between the two queries may have pushed others off the page. Those are on the next page.
     const { offset, keyDigest } = found[count - 1];
     const isAsFound = last.offset === wholeNumber(offset) && last.keyDigest.equals(keyDigest);
     return {
@@ -149,7 +149,7 @@ export class SqlArchive implements Archive {
     };
   }
 
-  /** Removes the view in pieces, between which others get their turn. */
+  /** Removes the view's entries in batches, and yields to the event loop between them. */
   async remove(view: string): Promise<void> {
     const some = this.#rows
       .createQueryBuilder('some')
@@ -175,7 +175,7 @@ export class SqlArchive implements Archive {
     const select = this.#rows.createQueryBuilder('archive');
     if (key === undefined) return select.where('archive.view = :view', { view });
     const digest = keyDigest(key);
-    // The index tideline_archive_by_key has the first bytes of the digest. The view is an expression, or SQLite would go through all of the view in its order.
+    // tideline_archive_by_key indexes the digest's first bytes. `view` is an expression, or SQLite would scan the view's index instead.
     return select
       .where('substr(archive.keyDigest, 1, 8) = :start', { start: digest.subarray(0, 8) })
       .andWhere('archive.keyDigest = :digest', { digest })
@@ -184,7 +184,7 @@ export class SqlArchive implements Archive {
 
   #page({ view, partition, key, from, to, newestFirst, cursor }: ArchiveQuery): SelectQueryBuilder<ArchiveRow> {
     const select = this.#select(view, key);
-    // This is an expression, or SQLite would no longer take the index for the order: other partitions are skipped on the way.
+    // The partition is an expression, so that SQLite still uses the expiry index for the order, and skips other partitions.
     if (partition !== undefined) select.andWhere('archive.partition + 0 = :partition', { partition });
     if (from !== undefined) select.andWhere('archive.expiresAt >= :from', { from });
     if (to !== undefined) select.andWhere('archive.expiresAt < :to', { to });
@@ -210,7 +210,7 @@ export class SqlArchive implements Archive {
 /** SQLite's and Postgres' codes for a disk that is full. */
 const FULL = new Set(['SQLITE_FULL', '53100']);
 
-/** Makes a TidelineError (`storage-full` | `not-ready`) of an error of the database. One that is a TidelineError already stays. */
+/** Converts a database error to a TidelineError (`storage-full` | `not-ready`). TidelineErrors and RangeErrors pass unchanged. */
 function inOurWords(done: 'read' | 'written', cause: unknown): Error {
   if (isTidelineError(cause) || cause instanceof RangeError) return cause;
   const { code, message } = cause as { readonly code?: string; readonly message?: string };
@@ -221,7 +221,7 @@ function inOurWords(done: 'read' | 'written', cause: unknown): Error {
   );
 }
 
-/** @throws (rejects) as `inOurWords` says */
+/** Runs `work`, and converts its errors with `inOurWords`. */
 async function inWords<T>(done: 'read' | 'written', work: () => Promise<T>): Promise<T> {
   try {
     return await work();

@@ -1,6 +1,6 @@
 import type BetterSqlite3 from 'better-sqlite3';
 
-/** How long a connection waits for another one (the archive's thread, a backup, a shell) to let go of the file. */
+/** How long a connection waits for another one (the archive's thread, a backup, a shell) to release the file. */
 export const SQLITE_BUSY_TIMEOUT_MS = 5000;
 /** A page has 4 KiB, so the log is copied into the database when it is 64 MiB long. */
 const SQLITE_CHECKPOINT_PAGES = 16_384;
@@ -9,7 +9,7 @@ const SQLITE_CACHE_KIB = 32 * 1024;
 
 /** Every connection to a catalog has these settings, whichever thread it is in. */
 export const prepareSqlite = (database: BetterSqlite3.Database): void => {
-  // FULL syncs every commit: the map lets go of an entry because the archive has it.
+  // FULL syncs every commit, which is needed because a view drops an entry once it is archived.
   database.pragma('synchronous = FULL');
   database.pragma(`journal_size_limit = ${SQLITE_WAL_BYTES_KEPT}`);
   // Keys are spread over the whole index: with the defaults (4 MB, 2 MB) every transaction of the archive

@@ -84,7 +84,7 @@ describe('the thread that writes the archive', () => {
     const database = new BetterSqlite3(path);
     database.exec(`CREATE TRIGGER refuse BEFORE INSERT ON tideline_archive WHEN NEW."offset" = 3
       BEGIN SELECT RAISE(ABORT, 'not this one'); END`);
-    // All of them are there before the thread is.
+    // All inserts are posted before the thread has started.
     const answers = await Promise.allSettled([
       rows.insert([entry(1), entry(2)], 1),
       rows.insert([entry(3)], 1),

@@ -14,8 +14,8 @@ interface Waiting {
 }
 
 /**
- * Writes archive entries to an SQLite file in a thread (archive-thread.ts), which is started by the first of them. One that dies takes what
- * it was given with it, unanswered; the next write starts another.
+ * Writes archive entries to an SQLite file in a worker thread (archive-thread.ts), which the first write starts. If the thread dies, its
+ * pending writes are rejected, and the next write starts another.
  */
 export class ThreadedArchiveRows implements ArchiveRows {
   readonly entriesMax = TRANSACTION_ENTRIES_MAX;
@@ -29,7 +29,7 @@ export class ThreadedArchiveRows implements ArchiveRows {
     this.#path = path;
   }
 
-  /** One transaction; synced when it resolves. They are written in the order of the calls. */
+  /** Writes one transaction, which is synced when it resolves. Transactions are written in the order of the calls. */
   insert(entries: readonly ArchiveEntry[], archivedAt: number): Promise<Inserted> {
     if (this.#closed) return Promise.reject(new Error('the catalog is closed'));
     const id = ++this.#lastId;
@@ -37,7 +37,7 @@ export class ThreadedArchiveRows implements ArchiveRows {
     return new Promise((resolve, reject) => {
       this.#waiting.set(id, { resolve, reject });
       const thread = (this.#thread ??= this.#start());
-      // The process stays for an answer, and for nothing else of the thread's.
+      // The thread keeps the process alive only while an answer is pending.
       thread.ref();
       thread.postMessage(message, [message.numbers.buffer, message.bytes.buffer]);
     });
@@ -84,7 +84,7 @@ export class ThreadedArchiveRows implements ArchiveRows {
     });
   }
 
-  /** Ends the thread as a crash would: entries that it was given are written, or not. */
+  /** Ends the thread as a crash would. Its pending entries may or may not be written. */
   async kill(): Promise<void> {
     await this.#thread?.terminate();
   }

@@ -1,8 +1,8 @@
 import { AssertionFailure } from '#kernel';
 
 /**
- * A BIGINT column holds more than a JS number does: better-sqlite3 rounds silently above 2^53 − 1, and pg answers
- * with text. Whatever goes in or comes out passes here, and what does not fit is a defect, not a nearby number.
+ * Checks every BIGINT that is written or read. Such a column holds more than a JS number: better-sqlite3 rounds silently above 2^53 − 1,
+ * and pg returns text. A value that does not fit is a defect, and is never rounded.
  */
 export function wholeNumber(value: unknown): number {
   const number = typeof value === 'string' ? Number(value) : value;

@@ -6,12 +6,12 @@ export interface BrokerAddress {
   readonly port: number;
 }
 
-/** Where the brokers are, and what they ask for before they answer. */
+/** The addresses and credentials for connecting to brokers. */
 export interface BrokerAccess {
-  /** Any of them; they name the others. */
+  /** Bootstrap brokers, from which the others are learned. */
   readonly seeds: readonly BrokerAddress[];
   /** Null: connections are plain. */
   readonly tls: ConnectionOptions | null;
-  /** Null: nobody has to log in. */
+  /** Null: no SASL authentication. */
   readonly sasl: SaslAccount | null;
 }

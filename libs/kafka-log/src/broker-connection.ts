@@ -16,7 +16,7 @@ import { TidelineError, toTidelineError, type Scheduler } from '#kernel';
 import type { BrokerAccess, BrokerAddress } from './broker-access.js';
 import { login } from './sasl-client.js';
 
-/** The largest answer that is taken. A broker cuts what it sends by the bytes asked for, and exceeds them by one batch at most. */
+/** Largest accepted response. A broker limits a response to the requested bytes, and exceeds them by one batch at most. */
 const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 const CONNECT_TIMEOUT_MS = 5_000;
 const CLIENT_ID = 'tideline';
@@ -99,7 +99,7 @@ export class BrokerConnection {
     else listener();
   }
 
-  /** Asks in the latest version that both sides have. @throws (rejects) TidelineError `connection-lost` · `unsupported-version` · `timeout` */
+  /** Uses the highest common version. @throws (rejects) TidelineError `connection-lost` · `unsupported-version` · `timeout` */
   ask<A extends AnyApi>(
     api: A,
     request: RequestFor<A>,
@@ -121,7 +121,7 @@ export class BrokerConnection {
   ): Promise<ResponseOf<A>> {
     if (this.closedBy !== null) return Promise.reject(this.closedBy);
     return new Promise((resolve, reject) => {
-      // Answers come in turn: without this one there are no later ones either.
+      // Responses come in order, so a timeout closes the connection: no later response could arrive.
       const forgetTimeout =
         timeoutMs === null
           ? () => undefined

@@ -8,14 +8,14 @@ const METADATA_VERSION_MIN = 10;
 const ANSWER_TIMEOUT_MS = 5_000;
 
 /**
- * What a connection is for. A broker answers the requests of one connection in turn, and some of them wait: for partitions that are behind, for those that wait
- * for news, for questions that wait for nothing, and for writes.
+ * The use of a connection. A broker answers one connection's requests in order, and some of them block. So there are separate connections
+ * for fetches of lagging partitions, long-polling fetches, immediate requests, and writes.
  */
 export type Purpose = 'backlog' | 'news' | 'questions' | 'writes';
 
 export type TopicMetadata = ResponseOf<typeof metadata>['topics'][number];
 
-/** The brokers of a Kafka: where they are, as any of them has said last, and the connections to them. */
+/** The brokers of a Kafka cluster: their addresses from the latest metadata, and the connections to them. */
 export class Brokers {
   private addresses: ReadonlyMap<number, BrokerAddress> = new Map();
   /** Connections by broker and purpose. */
@@ -35,7 +35,7 @@ export class Brokers {
     return topics;
   }
 
-  /** Asks one broker after the other, those that are known and then the seeds. */
+  /** Tries the known brokers and then the seeds, until one answers. */
   async askAny<A extends AnyApi>(
     api: A,
     request: RequestFor<A>,

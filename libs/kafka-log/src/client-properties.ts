@@ -6,13 +6,13 @@ import type { RegistryAccess } from './schemas/schema-registry.js';
 import { SASL_MECHANISMS, type SaslAccount } from './sasl-client.js';
 
 /**
- * The properties file of Java's clients, as far as it says how to reach the brokers:
+ * The properties file of Java's clients, of which these connection settings are read:
  *
  *     bootstrap.servers · security.protocol · sasl.mechanism · sasl.jaas.config with username and password
  *     ssl.truststore.location or .certificates · ssl.keystore.location, or .certificate.chain and .key · ssl.key.password, all in PEM
  *     ssl.endpoint.identification.algorithm · schema.registry.url · basic.auth.user.info
  *
- * Others, such as those of consumers, are passed over, as Java's clients do.
+ * Other settings, such as those of consumers, are ignored, as Java's clients do.
  */
 export class ClientProperties {
   private readonly values: ReadonlyMap<string, string>;
@@ -31,7 +31,7 @@ export class ClientProperties {
     return this.values.get(name) ?? '';
   }
 
-  /** `seeds`: given otherwise; where there are none the file names them. @throws TidelineError `bad-option` */
+  /** If `seeds` is empty, the file's `bootstrap.servers` are used. @throws TidelineError `bad-option` */
   access(seeds: readonly BrokerAddress[]): BrokerAccess {
     const protocol = this.get('security.protocol').toUpperCase() || 'PLAINTEXT';
     if (!/^(SASL_)?(PLAINTEXT|SSL)$/.test(protocol)) throw this.reject('security.protocol', `is ${protocol}`);
@@ -117,7 +117,7 @@ export class ClientProperties {
 
 const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' };
 
-/** The format of java.util.Properties: a line that ends in a backslash goes on in the next one, without the space at its beginning. */
+/** Parses the format of java.util.Properties. A line that ends in a backslash continues in the next, without its leading space. */
 const parseProperties = (text: string): ReadonlyMap<string, string> => {
   const values = new Map<string, string>();
   const lines = text.replaceAll(/(?<!\\)((?:\\\\)*)\\\r?\n[ \t\f]*/g, '$1').split(/\r?\n/);

@@ -23,13 +23,13 @@ import {
 } from '#wire';
 import { standsForItself, type Documents, type KeyAndValue } from './schemas/documents.js';
 
-/** Kafka counts from 0, and 0 means "none" here. */
+/** Kafka's offsets start at 0, and Tideline's at 1, because 0 means "none". */
 export const offsetOfKafka = (offset: number): Offset => asOffset(offset + 1);
 export const kafkaOffsetOf = (offset: Offset): number => Math.max(0, offset - 1);
 
-/** Older brokers take any timestamp. Log time never goes back, so one of next year would end the life of all that expires. */
+/** Furthest that a timestamp may move log time ahead of the clock. Log time never decreases, so a far one would expire every entry. */
 const AHEAD_MS_MAX = 3_600_000;
-/** Records of one batch of Kafka may make several of ours. */
+/** A Kafka batch is split into Tideline batches of about this size. */
 const BATCH_BYTES_MAX = 512 * 1024;
 const NO_GROUP = asGroupId(0);
 const NO_TERM = asTerm(0);
@@ -54,10 +54,10 @@ export interface CommittedBatches {
   readonly nextOffset: Offset;
 }
 
-/** Makes our batches of Kafka's: those of one partition, in order. */
+/** Converts the Kafka batches of one partition, in order, to Tideline batches. */
 export class CommittedRecords {
   private logTime = 0;
-  /** A key was found that is not where `partitionOf` says. */
+  /** True once a key was found in another partition than `partitionOf` gives. */
   hasMisplacedKeys = false;
 
   constructor(
@@ -67,8 +67,8 @@ export class CommittedRecords {
   ) {}
 
   /**
-   * The records of committed transactions and those of none. Offsets that have no record any more lie between batches; where they are the last, a control batch
-   * takes the last of them, so that a view gets to the end. @throws (rejects) TidelineError `bad-request` for what is damaged
+   * Converts the committed and the non-transactional records. Offsets without a record become gaps between batches. A trailing gap ends in
+   * a control batch, so that a view reaches the end. @throws (rejects) TidelineError `bad-request` for damaged records
    */
   async take({ records, abortedTransactions }: FetchedRecords, from: Offset): Promise<CommittedBatches> {
     const first = kafkaOffsetOf(from);
@@ -128,7 +128,7 @@ export class CommittedRecords {
     }
     const { record } = cursor;
     const read = this.documents.read(record);
-    // A key that was decoded is sought by its text, and lies where its bytes say.
+    // A decoded key is looked up by its text, but was partitioned by its encoded bytes.
     if (read.key !== null) this.checkPlace(read.key, 0, read.key.length);
     builder.add(recordOf(record, read));
   }
@@ -145,7 +145,7 @@ export class CommittedRecords {
   }
 }
 
-/** Room for the headers of a few batches of ours, which are longer than Kafka's. */
+/** Room for a few Tideline batch headers, which are longer than Kafka's. */
 const SPARE_BYTES = 1024;
 
 /** Batches that are built one after the other in one buffer, so that they need not be joined. */
@@ -153,7 +153,7 @@ class BatchRun implements BatchMemory {
   private memory: Buffer;
   private length = 0;
 
-  /** `bytes`: about so many will come; there is room for more. */
+  /** `bytes` is the expected size. The buffer grows beyond it if needed. */
   constructor(bytes: number) {
     this.memory = Buffer.allocUnsafe(bytes + (bytes >> 5) + SPARE_BYTES);
   }
@@ -162,7 +162,7 @@ class BatchRun implements BatchMemory {
     return this.memory.subarray(0, this.length);
   }
 
-  /** Lends all that is free, so that a batch moves only where that is too little. */
+  /** Returns all free space, so that a batch is moved only when the buffer must grow. */
   take(bytes: number): Buffer {
     const needed = this.length + bytes;
     if (needed > this.memory.length) {
@@ -190,7 +190,7 @@ const endsAborted = async (batch: KafkaBatch): Promise<boolean> => {
   return marker?.key?.readInt16BE(CONTROL_TYPE_AT) === ABORT;
 };
 
-/** The type of an event, for projections. */
+/** The header that carries an event's type, for projections. */
 export const TYPE_HEADER = 'tideline-type';
 
 const JSON_HEADER: RecordHeader = { name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) };
@@ -199,7 +199,7 @@ const recordOf = ({ headers, timestamp }: KafkaRecord, { key, value, isDocument 
   const record: RecordInput = timestamp >= 0 ? { key, value, timestamp } : { key, value };
   if (headers.length === 0) return isDocument ? { ...record, headers: [JSON_HEADER] } : record;
   const type = headers.find(({ name }) => name === TYPE_HEADER)?.value?.toString();
-  // Only of our own cluster is it known who wrote a record: a header that names a user is left out here.
+  // A record's author is known only in a Tideline cluster, so the user header is dropped.
   const others = headers.filter(({ name }) => name !== TYPE_HEADER && name !== USER_HEADER);
   const shown = others.map(headerOf);
   if (isDocument) shown.push(JSON_HEADER);

@@ -38,7 +38,7 @@ export interface KafkaCommandLogOptions {
   readonly access: BrokerAccess;
   /** Names of the topics that are read. */
   readonly topics: readonly string[];
-  /** Null: there are no schemas, and values are JSON or stay as they came. */
+  /** Null if there is no schema registry. Values are then JSON, or stay unchanged. */
   readonly registry?: RegistryAccess | null;
   /** Whether plain records may be appended. */
   readonly isWritable: boolean;
@@ -53,10 +53,10 @@ const RETRY_MS = 100;
 const CREDIT_BYTES = 4 * 1024 * 1024;
 
 /**
- * Topics of a Kafka as a log. An offset here is Kafka's and one more. No group is joined, and nothing is written but what is appended.
+ * Kafka topics as a CommandLog. An offset here is Kafka's plus one. The log joins no consumer group, and writes only on `append`.
  *
- * A barrier is the end of what is committed, as the partition's leader says. That is not quite linearizable: a leader that was replaced and has not heard of it gives
- * its old end, for up to half a second, and an open transaction holds back what others have written after its beginning.
+ * A barrier is the last stable offset at the partition's leader. That is not quite linearizable: a deposed leader may report its old end
+ * for up to half a second, and an open transaction hides all records written after it began.
  */
 export class KafkaCommandLog implements CommandLog {
   private readonly brokers: Brokers;
@@ -65,7 +65,7 @@ export class KafkaCommandLog implements CommandLog {
   private readonly documents: Documents;
   private readonly tails: PartitionTails;
   private readonly deadlines: DeadlineWheel;
-  /** Barrier gates by the id of the topic and partition: a later topic of the same name has its own. */
+  /** Barrier gates by topic id and partition, so that a recreated topic gets new ones. */
   private readonly gates = new Map<string, BarrierGate>();
   private isClosed = false;
 
@@ -89,17 +89,17 @@ export class KafkaCommandLog implements CommandLog {
     return this.topicList.changes;
   }
 
-  /** False until the brokers have said which topics there are: before that, no view of them is missing or behind. */
+  /** False until the brokers have described the topics. Before that, no view counts as missing or lagging. */
   get isDescribed(): boolean {
     return this.topicList.isDescribed;
   }
 
-  /** Why topics cannot be read, in words. */
+  /** Messages about topics that cannot be read. */
   get problems(): readonly string[] {
     return [...this.topicList.problems.values(), ...this.tails.rejections];
   }
 
-  /** Sentences that say which records others have written and readers do not see yet. */
+  /** Messages about records that open transactions hide from readers. */
   get hidden(): readonly string[] {
     return this.tails.hidden;
   }
@@ -108,7 +108,7 @@ export class KafkaCommandLog implements CommandLog {
     return (await this.topicList.find({ topic: name, partition: 0 })).logTopic;
   }
 
-  /** Sends a batch once more only where the broker has not taken it, as it says itself. */
+  /** The batch is sent again only after an error which proves that the broker did not take it. */
   async append(target: Target, batch: Buffer, { timeoutMs = WRITE_TIMEOUT_MS } = {}): Promise<AppendResult> {
     const { clock, isWritable } = this.options;
     const deadlineMs = clock.monotonicMs() + timeoutMs;

@@ -7,13 +7,13 @@ import type { KafkaTopic, Topics } from './topics.js';
 
 const ANSWER_TIMEOUT_MS = 5_000;
 
-/** An offset as the leader of a partition gave it, in its term. */
+/** An offset reported by a partition's leader, with that leader's epoch. */
 interface LeaderOffset {
   readonly offset: number;
   readonly leaderEpoch: number;
 }
 
-/** Asks the leaders of partitions where their records are. Offsets are Kafka's. */
+/** Asks partition leaders for offsets. All offsets here are Kafka's. */
 export class PartitionOffsets {
   /** The last known ends of the committed records, by the id of the topic and partition. */
   private readonly ends = new Map<string, LeaderOffset>();
@@ -24,8 +24,8 @@ export class PartitionOffsets {
   ) {}
 
   /**
-   * Asks where the committed records end. Fetch says it in one request, and names the topic by its id. But a leader that is new may not have heard how far the
-   * one before it had committed, and only ListOffsets refuses to answer until it has: so that comes first in each term of a leader.
+   * Returns the last stable offset. Fetch gives it in one request, and names the topic by id. But a new leader may not know yet how far its
+   * predecessor had committed, and only ListOffsets refuses to answer until then. So each leader epoch begins with ListOffsets.
    */
   async end(target: Target): Promise<number> {
     const topic = await this.topics.find(target);
@@ -36,7 +36,7 @@ export class PartitionOffsets {
     return end.offset;
   }
 
-  /** Null: the leader is another one by now, or the topic is gone. */
+  /** Returns null if the leader has changed or the topic is gone. */
   private async endFrom(
     { uuid, leaders }: KafkaTopic,
     partition: number,
@@ -67,8 +67,8 @@ export class PartitionOffsets {
   }
 
   /**
-   * ListOffsets names the topic, and a later topic may have the name by now: so the leader is asked for the id after it, on the same connection, and only the same
-   * id makes the answer one.
+   * ListOffsets names the topic by name, and the topic may have been recreated. So a Metadata request follows on the same connection, and
+   * the answer counts only if the topic's id is unchanged.
    */
   private async ask(target: Target, timestamp: number): Promise<LeaderOffset> {
     const { logTopic, uuid, leaders } = await this.topics.find(target);

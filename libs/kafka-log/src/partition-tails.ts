@@ -7,29 +7,29 @@ import { CommittedRecords, kafkaOffsetOf } from './committed-records.js';
 import type { Documents } from './schemas/documents.js';
 import type { KafkaTopic, Topics } from './topics.js';
 
-/** Since Kafka 3.1: topics are named by their ids, so that a later topic of the same name is another one. */
+/** Fetch names topics by id since Kafka 3.1, which distinguishes a recreated topic. */
 export const FETCH_VERSION_MIN = 13;
-/** How long a broker may wait for news. A partition that comes meanwhile waits as long for its turn. */
+/** Duration of a long poll for new records. A partition that is added meanwhile waits for it to end. */
 const NEWS_WAIT_MS = 500;
 const ANSWER_TIMEOUT_MS = 10_000;
 const RETRY_MS = 100;
-/** Most bytes of one partition in an answer. To make batches of so much takes some ms, in which the process does nothing else. */
+/** Bytes per partition in a response. Converting this much blocks the event loop for some milliseconds. */
 const PARTITION_BYTES_MAX = 1024 * 1024;
 const ANSWER_BYTES_MAX = 8 * 1024 * 1024;
 
 type PartitionAnswer = ResponseOf<typeof fetch>['topics'][number]['partitions'][number];
 
-/** Reads a partition from an offset on, until nobody subscribes any more. */
+/** Reads a partition from an offset on, until it is unsubscribed. */
 class PartitionTail {
   isBehind = true;
-  /** It is in a request that has no answer yet. */
+  /** True while the tail is in a pending Fetch request. */
   isAsked = false;
   private heldBytes = 0;
-  /** When the broker last said what there is, by this machine's clock. */
+  /** Wall-clock time of the broker's last response for this partition. */
   private heardAtMs: number;
-  /** Records that others have written and that an open transaction hides. */
+  /** Offsets between the last stable offset and the high watermark, which an open transaction hides. */
   hiddenRecords = 0;
-  /** Why the brokers do not let this node read, in words; null: they do. */
+  /** The broker's authorization error, or null if reading is allowed. */
   rejection: string | null = null;
   private readonly records: CommittedRecords;
 
@@ -89,11 +89,11 @@ class PartitionTail {
 }
 
 /**
- * Follows partitions on the brokers that lead them. Each broker has two requests under way at most, with all partitions that can take more: one for those that are
- * behind, which is answered at once, and one that waits for news. A partition is in one of them at a time.
+ * Follows partitions on their leaders. Each broker has at most two Fetch requests in flight, for all partitions with credit: an immediate
+ * one for lagging partitions, and a long poll for new records. A partition is in one of them at a time.
  */
 export class PartitionTails {
-  /** The tail that got something longest ago comes first: only the first partition of a request gets a batch that is larger than what was asked for. */
+  /** Least recently served first, because only a request's first partition gets a batch that exceeds the requested bytes. */
   private readonly tails = new Set<PartitionTail>();
   /** Requests under way, by broker and purpose. */
   private readonly busy = new Set<string>();
@@ -123,7 +123,7 @@ export class PartitionTails {
     this.tails.delete(tail);
   }
 
-  /** Goes on with a tail that can take more. */
+  /** Resumes fetching for a tail that has credit. */
   wake(tail: PartitionTail): void {
     if (tail.isAsked || tail.bytesMax <= 0 || !this.tails.has(tail)) return;
     const leader = this.leaderOf(tail);
@@ -132,12 +132,12 @@ export class PartitionTails {
     void this.run(leader, 'backlog');
   }
 
-  /** Keys of the topic may be in any partition. */
+  /** Records that the topic's keys may be in any partition. */
   scatter({ logTopic }: KafkaTopic): void {
     this.topics.scatter(logTopic.id);
   }
 
-  /** Sentences that say which offsets open transactions hide. */
+  /** Messages about offsets that open transactions hide. */
   get hidden(): readonly string[] {
     const hidden = [...this.tails].filter(({ hiddenRecords }) => hiddenRecords > 0);
     const texts = hidden.map(
@@ -147,7 +147,7 @@ export class PartitionTails {
     return [...new Set(texts)];
   }
 
-  /** Sentences that say which partitions this node may not read. */
+  /** Messages about partitions that this node may not read. */
   get rejections(): readonly string[] {
     return [...new Set([...this.tails].flatMap(({ rejection }) => rejection ?? []))];
   }
@@ -157,7 +157,7 @@ export class PartitionTails {
     for (const tail of this.tails) this.wake(tail);
   }
 
-  /** Null: nobody leads, or the topic is gone, which ends the tail. */
+  /** Returns null if the partition has no leader. If the topic is gone, it also fails the tail. */
   private leaderOf(tail: PartitionTail): number | null {
     const { logTopic } = tail.topic;
     try {
@@ -191,7 +191,7 @@ export class PartitionTails {
     if (hasAsked) this.wakeAll();
   }
 
-  /** The tails that the next request is for, each partition once. While another request waits for news, this one takes those that came too late for it. */
+  /** Returns the tails for the next request, each partition once. During a long poll, the other request takes the tails that missed it. */
   private choose(broker: number, purpose: Purpose): PartitionTail[] {
     const chosen = new Map<string, PartitionTail>();
     const newsAreAsked = this.busy.has(`${broker}/news`);
@@ -239,14 +239,14 @@ export class PartitionTails {
         if (tail === undefined) continue;
         const error = await this.takeAnswer(tail, answer);
         failure ??= error;
-        // Others have their turn.
+        // Other work on the event loop runs between two partitions.
         await new Promise<void>((resolve) => this.time.scheduler.defer(resolve));
       }
     }
     if (failure !== null) throw failure;
   }
 
-  /** Returns the error for which the brokers are to be asked again who leads. */
+  /** Returns an error if the metadata must be refreshed, or else null. */
   private async takeAnswer(tail: PartitionTail, answer: PartitionAnswer): Promise<TidelineError | null> {
     const { errorCode } = answer;
     try {

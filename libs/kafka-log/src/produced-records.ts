@@ -9,7 +9,7 @@ import { TYPE_HEADER, offsetOfKafka } from './committed-records.js';
 /** The records are acknowledged when all replicas that are in sync have them. */
 const ALL_IN_SYNC = -1;
 
-/** The reasons for which a broker has not taken a batch, where it will not take it later either. */
+/** Produce errors that a retry would not fix. */
 const REFUSALS: ReadonlyMap<number, readonly [ErrorCode, string]> = new Map([
   [KafkaError.messageTooLarge, ['record-too-large', 'the records are larger than max.message.bytes of the topic']],
   [KafkaError.topicAuthorizationFailed, ['forbidden', 'Kafka does not let this node write: it needs WRITE']],
@@ -20,8 +20,8 @@ const REFUSALS: ReadonlyMap<number, readonly [ErrorCode, string]> = new Map([
 const IN_DOUBT: readonly number[] = [KafkaError.requestTimedOut, KafkaError.notEnoughReplicasAfterAppend];
 
 /**
- * The records of a batch of ours as plain records, which mean the same to every reader.
- * @throws TidelineError `malformed-batch` · `method-not-allowed` for what only views of ours understand
+ * Converts a Tideline batch to plain Kafka records, which mean the same to every consumer.
+ * @throws TidelineError `malformed-batch` · `method-not-allowed` for features that only Tideline's views understand
  */
 export const plainRecordsOf = (batch: Buffer): KafkaRecord[] => {
   checkBatch(batch);

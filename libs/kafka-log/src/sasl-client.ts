@@ -13,10 +13,10 @@ export interface SaslAccount {
 export type SaslExchange = (message: Buffer) => Promise<Buffer>;
 
 const NONCE_BYTES = 18;
-/** More rounds would keep the process busy for whoever answers in the broker's place. */
+/** Limit on SCRAM iterations, so that a fake broker cannot keep the process busy. */
 const ITERATIONS_MAX = 1_000_000;
 
-/** Logs in. @throws (rejects) TidelineError `unauthorized` when the broker does not know the password either */
+/** Authenticates with SASL. @throws (rejects) TidelineError `unauthorized`, also if the broker cannot prove that it knows the password */
 export const login = async (account: SaslAccount, exchange: SaslExchange): Promise<void> => {
   const { mechanism, username, password } = account;
   if (mechanism === 'PLAIN') await exchange(Buffer.from(`\0${username}\0${password}`));

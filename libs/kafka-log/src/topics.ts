@@ -14,9 +14,9 @@ import { BehaviorSubject } from 'rxjs';
 import { CLOSED, errorOfPartition, type Brokers, type TopicMetadata } from './brokers.js';
 
 const REFRESH_MS = 5_000;
-/** While a partition has no leader, or no broker answers. */
+/** The refresh interval while a partition has no leader, or no broker answers. */
 const URGENT_REFRESH_MS = 200;
-/** Kafka's own default, for topics whose settings may not be asked for. */
+/** Kafka's default of `delete.retention.ms`, for topics whose settings this node may not read. */
 const DELETIONS_KEPT_MS = 24 * 3_600_000;
 const NOBODY = -1;
 
@@ -24,7 +24,7 @@ const NOBODY = -1;
 export interface KafkaTopic {
   readonly logTopic: LogTopic;
   readonly uuid: Buffer;
-  /** The broker that leads each partition; NOBODY for none. */
+  /** The broker that leads each partition, or NOBODY. */
   readonly leaders: readonly number[];
 }
 
@@ -35,12 +35,12 @@ interface TopicSettings {
 }
 const UNKNOWN_SETTINGS: TopicSettings = { isCompacted: true, retentionMs: null, deletionsKeptMs: DELETIONS_KEPT_MS };
 
-/** The topics that are read, as the brokers have named them last: asked for every few seconds, and whenever something does not fit. */
+/** The latest metadata of the topics that are read. It is refreshed every few seconds, and after errors. */
 export class Topics {
   private known: ReadonlyMap<string, KafkaTopic> = new Map();
   /** Settings by the id of the topic: a view keeps the settings that it was made with. */
   private readonly settings = new Map<string, TopicSettings>();
-  /** Ids of topics that have a key which is not where `partitionOf` says. */
+  /** Ids of topics with a key in another partition than `partitionOf` gives. */
   private readonly scattered = new Set<string>();
   readonly changes = new BehaviorSubject<readonly LogTopic[]>([]);
   /** Called after each answer of the brokers. */
@@ -48,7 +48,7 @@ export class Topics {
   private asking: Promise<void> | null = null;
   private stopPolling: () => void = () => undefined;
   private closed = false;
-  /** Why topics that were asked for are not there, by name; the empty name stands for all of them. */
+  /** The reason why a topic is unavailable, by its name. The empty name stands for all topics. */
   readonly problems = new Map<string, string>();
   /** True once the brokers have said which topics there are. */
   isDescribed = false;
@@ -59,7 +59,7 @@ export class Topics {
     private readonly scheduler: Scheduler,
   ) {}
 
-  /** Asks the brokers now; callers share one question. Never rejects. */
+  /** Refreshes the metadata. Concurrent callers share one request. Never rejects. */
   refresh(): Promise<void> {
     this.asking ??= this.ask()
       .catch((error: unknown) => {
@@ -90,7 +90,7 @@ export class Topics {
       if (problem === null) found.push(topic);
       else {
         this.problems.set(topic.name!, problem);
-        // One broker may not know the topic for a moment. Its view is given up when it is missing twice.
+        // One broker may not know the topic for a moment, so the topic is dropped only when it is missing twice.
         const known = this.known.get(topic.name!);
         if (known !== undefined && !missing.has(topic.name!)) kept.push(known);
       }
@@ -117,7 +117,7 @@ export class Topics {
     return { logTopic, uuid: Buffer.from(topicId), leaders };
   }
 
-  /** Returns the topic's settings, as far as they matter to a view. They may be asked for with the right DESCRIBE_CONFIGS. */
+  /** Returns the topic's settings that matter to a view. Reading them needs the right DESCRIBE_CONFIGS. */
   private async settingsOf(name: string): Promise<TopicSettings> {
     const configurationKeys = ['cleanup.policy', 'retention.ms', 'delete.retention.ms'];
     const { results } = await this.brokers.askAny(describeConfigs, {
@@ -140,7 +140,7 @@ export class Topics {
     if (JSON.stringify(topics) !== JSON.stringify(this.changes.value)) this.changes.next(topics);
   }
 
-  /** A record was found that is not where its key says: from now on a key is sought in all partitions. */
+  /** Marks the topic as having misplaced keys, so that a key is looked up in all partitions from now on. */
   scatter(id: string): void {
     if (this.scattered.has(id)) return;
     this.scattered.add(id);
@@ -154,7 +154,7 @@ export class Topics {
     this.publish();
   }
 
-  /** Returns the topic of a partition, as last heard. @throws TidelineError `unknown-topic` · `unknown-partition` · `not-ready` while no broker answers */
+  /** Returns the target's cached topic. @throws TidelineError `unknown-topic` · `unknown-partition` · `not-ready` if no broker answers */
   partition({ topic: name, id, partition }: Target): KafkaTopic {
     const topic = this.known.get(name);
     const unreachable = this.problems.get('');

@@ -8,8 +8,8 @@ import { nullableString } from './field.js';
  *     request   int16 API · int16 version · int32 correlation id · nullable string client id (never compact) · [tagged fields] · body
  *     response  int32 correlation id · [tagged fields] · body
  *
- * On a connection each follows its length as int32. The tagged fields are there in flexible versions; the answer to ApiVersions never has them in
- * its header, since its reader does not know yet what the other side speaks.
+ * On a connection each follows its int32 length. Only flexible versions have tagged fields. The ApiVersions response never has them
+ * in its header, since the client does not know the broker's versions yet.
  */
 export interface Api<Request, RequestWritten, Response, ResponseWritten> {
   readonly key: number;
@@ -93,7 +93,7 @@ export const writeResponse = <Written>(
   return withLength(to.finish());
 };
 
-/** `frame`: an answer without its length. */
+/** `frame` is a response without its length. */
 export const readResponse = <Response>(
   { key, flexibleFrom, response }: Pick<Api<unknown, never, Response, never>, 'key' | 'flexibleFrom' | 'response'>,
   version: number,

@@ -2,7 +2,7 @@ import { array, int16, int32, nullableBytes, string, struct } from './field.js';
 import { KafkaReader, KafkaWriter } from './message-bytes.js';
 
 /*
- * Consumers tell each other this through the coordinator of their group, by the protocol type `consumer`:
+ * The messages that consumers exchange through their group's coordinator, with the protocol type `consumer`:
  *
  *     subscription   int16 version · array of topics · nullable bytes of the assignor · [from version 1 on: owned partitions, …]
  *     assignment     int16 version · array of (topic, array of int32 partitions) · nullable bytes of the assignor

@@ -50,7 +50,7 @@ export const nullableString: Field<string | null> = {
   },
 };
 
-/** Bytes of the message itself, valid as long as it is. */
+/** The bytes read share the message's memory. */
 export const nullableBytes: Field<Buffer | null, Uint8Array | null> = {
   read: (from) => {
     const length = from.length('int32');

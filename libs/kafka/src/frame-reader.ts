@@ -1,6 +1,6 @@
 const LENGTH_BYTES = 4;
 
-/** Cuts what a connection brings into frames, each after its length as int32. Memory is taken for what has come, not for what a length promises. */
+/** Splits a byte stream into frames, each after its int32 length. It allocates only for bytes received, not for a declared length. */
 export class FrameReader {
   private chunks: Buffer[] = [];
   /** Bytes received that are in no frame yet. */
@@ -32,7 +32,7 @@ export class FrameReader {
   }
 }
 
-/** The bytes after their length. */
+/** Returns the bytes prefixed with their length. */
 export const frameOf = (bytes: Uint8Array): Buffer => {
   const frame = Buffer.allocUnsafe(LENGTH_BYTES + bytes.length);
   frame.writeInt32BE(bytes.length);

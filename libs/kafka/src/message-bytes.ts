@@ -6,7 +6,7 @@ export const malformed = (what: string): TidelineError =>
 /** Most bytes of an unsigned varint with 32 bits. */
 const VARINT_BYTES_MAX = 5;
 
-/** Reads a message of Kafka's protocol. Every length is held against what is left before anything is allocated. */
+/** Reads a message of Kafka's protocol. Every length is checked against the remaining bytes before anything is allocated. */
 export class KafkaReader {
   private position = 0;
 
@@ -47,20 +47,20 @@ export class KafkaReader {
     throw malformed('a varint of more than 32 bits');
   }
 
-  /** A length as this message spells it; −1 stands for null. */
+  /** Reads a length in this message's encoding; −1 stands for null. */
   length(fixed: 'int16' | 'int32'): number {
     const length = this.flexible ? this.unsignedVarint() - 1 : this[fixed]();
     if (length > this.remaining) throw malformed(`a length of ${length} where ${this.remaining} bytes are left`);
     return length;
   }
 
-  /** Lends the bytes; they are valid as long as the message is. */
+  /** Returns the next bytes, which share the message's memory. */
   lend(length: number): Buffer {
     const start = this.take(length);
     return this.bytes.subarray(start, start + length);
   }
 
-  /** Passes over the tagged fields at the end of a struct: none of them is needed. */
+  /** Skips the tagged fields at the end of a struct. None of them is needed. */
   skipTaggedFields(): void {
     if (!this.flexible) return;
     for (let count = this.unsignedVarint(); count > 0; count--) {

@@ -22,7 +22,7 @@ const SEEDS = 15;
 const STEPS = 40;
 const pick = <T>(rng: SeededRng, items: readonly T[]): T => items[randomBelow(rng, items.length)];
 
-/** Hosts that crash, restart and lose their disks, archives that refuse, connections that break, a log that is trimmed: then all is well again. */
+/** Injects crashes, restarts, lost disks, failing archives, broken connections and log trimming, and then heals everything. */
 class Trouble {
   private readonly up = new Map<Name, Host>();
   private readonly newest = new Map<Name, number>();
@@ -91,7 +91,7 @@ class Trouble {
     await host.crash();
   }
 
-  /** Or it cannot, at present. */
+  /** Takes a snapshot, if the host can at present. */
   private async snapshot(name: Name): Promise<void> {
     const host = this.up.get(name);
     if (host)
@@ -101,7 +101,7 @@ class Trouble {
       );
   }
 
-  /** Two hosts can go on from there. */
+  /** Trims the log as far as two hosts have snapshots. */
   private async trim(): Promise<void> {
     const [, second] = [...this.newest.values()].sort((a, b) => b - a);
     if (second !== undefined) await this.world.trim(second);
@@ -118,7 +118,7 @@ class Trouble {
       });
   }
 
-  /** Once, and while the others have whole archives. */
+  /** Loses a disk at most once, and only while the other hosts have complete archives. */
   private async loseDisk(name: Name): Promise<void> {
     const others = NAMES.filter((other) => other !== name).map((other) => this.up.get(other));
     const isWhole = (host: Host | undefined): boolean =>
@@ -158,7 +158,7 @@ describe('whatever happens to hosts, archives and connections', () => {
     async (seed) => {
       const world = await startHosts(closing);
       const { time, log, rows, archived } = world;
-      // One that is always there, and skips nothing.
+      // The reference host is always up, and skips nothing.
       const reference = new InMemoryArchive(time);
       const witness = new ViewHost({ log, archive: reference, clock: time, scheduler: time });
       closing.push(() => witness.close());

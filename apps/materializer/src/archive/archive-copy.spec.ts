@@ -12,7 +12,7 @@ afterEach(async () => {
 
 const BEGUN = 'what other archives have and this one lacks is copied';
 
-/** Host two was down while entries departed, and host one has a snapshot from after that; the log begins there. */
+/** Host two was down while entries were removed. Host one has a later snapshot, and the log begins there. */
 const behind = async (world: World, removed: readonly RecordInput[]): Promise<Host> => {
   const { time, host, append, snapshot, trim } = world;
   const one = await host('one');

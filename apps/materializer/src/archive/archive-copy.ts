@@ -18,12 +18,12 @@ import type { Subject } from 'rxjs';
 import { archiveNameOf, type SnapshotSource, type SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { ViewEvent } from '../view-events.js';
 
-/** Limits of a page. They are small, since the host that is asked answers nothing else while SQLite reads it, some 5 ms. */
+/** Limits of a page. They are small, because the serving host answers nothing else while SQLite reads one, about 5 ms. */
 export const COPIED_PAGE_ENTRIES_MAX = 200;
 export const COPIED_PAGE_BYTES_MAX = 256 * 1024;
-/** The catalog of the host that is asked may be a database elsewhere. */
+/** The timeout is long, because the serving host's catalog may be a remote database. */
 const PAGE_TIMEOUT_MS = 10_000;
-/** After a page, for as long as it took: the host that gives it has at least half of its time for others. */
+/** Longest pause after a page. A pause lasts as long as the page took, so the serving host keeps half of its time for other work. */
 const REST_MS_MAX = 1_000;
 const RETRY = { minMs: 100, maxMs: 5_000 };
 
@@ -36,23 +36,23 @@ export interface ArchiveCopyOptions {
   readonly hosts: () => readonly string[];
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** One page at a time, whichever partition it is of. */
+  /** Allows one page at a time over all partitions. */
   readonly pages: ConcurrencyLimit;
   readonly events: Subject<ViewEvent>;
 }
 
 /**
- * Completes the archive of a view partition that goes on from another host's snapshot: what left the view before that is copied from another host's
- * archive, in the order in which it left. Entries are told by view, partition, offset and key, so it does no harm to copy one twice.
+ * Completes the archive of a view partition that starts from another host's snapshot. Entries removed before the snapshot are copied from
+ * another host's archive, in removal order. Copying is idempotent: view, partition, offset and key identify an entry.
  */
 export class ArchiveCopy {
-  /** Entries that left before this log time are in the archive; null: all are. */
+  /** Entries removed before this log time are in the archive; null: all are. */
   archivedUntil: LogTime | null = null;
   /** Entries that came from other hosts, since this host started. */
   copied = 0;
-  /** Why it does not go on; it is tried again. Null: it does. */
+  /** The error of the last attempt, which is retried; null while copying makes progress. */
   problem: string | null = null;
-  /** The position of the snapshot. This host itself archives entries that leave later. */
+  /** The position of the snapshot. This host itself archives entries that are removed later. */
   private end: Position = { offset: asOffset(0), logTime: asLogTime(0) };
   private isRunning = false;
   private closed = false;
@@ -67,9 +67,9 @@ export class ArchiveCopy {
     return this.archivedUntil === null;
   }
 
-  /** Before the view of a snapshot is served. What left before `archivedUntil` is in this host's archive. */
+  /** Starts copying, before the snapshot's view is served. Entries removed before `archivedUntil` are in this host's archive. */
   begin(archivedUntil: LogTime, snapshot: Position): void {
-    // Something may have left the view before the snapshot, and at its very log time.
+    // The comparison is strict, because an entry may have been removed before the snapshot and at the same log time.
     if (this.closed || archivedUntil > snapshot.logTime) return;
     this.archivedUntil ??= archivedUntil;
     if (snapshot.offset > this.end.offset) this.end = snapshot;
@@ -91,7 +91,7 @@ export class ArchiveCopy {
     this.isRunning = false;
   }
 
-  /** From the first host that has everything; when each has answered and none does, what each of them has. */
+  /** Copies from the first host with a complete archive. If all hosts answer and none has one, it copies from all of them. */
   private async copyAll(): Promise<void> {
     const { end } = this;
     const incomplete: string[] = [];
@@ -110,7 +110,7 @@ export class ArchiveCopy {
     this.finish(end, 'no host has a complete archive, and this one has now what there is');
   }
 
-  /** `isWhole`: only if the host has everything; false when it has not. */
+  /** With `isWhole`, it copies only from a complete archive, and returns false for an incomplete one. */
   private async copyFrom(
     address: string,
     { end, isWhole }: { readonly end: Position; readonly isWhole: boolean },
@@ -141,11 +141,11 @@ export class ArchiveCopy {
       const page = await peers.ask(address, archiveServiceV1.archivedEntries, request, PAGE_TIMEOUT_MS);
       if (this.closed) throw new TidelineError('shutting-down', 'the view is closed');
       if (isWhole && !page.isComplete) return null;
-      // Its snapshots are in this host's catalog: both have the same database, and so the same archive.
+      // If the other host's snapshot is in this host's catalog, both share one database, and so one archive.
       if (page.snapshot !== null && (await store.isListed(this.source, page.snapshot)))
         return { ...page, cursor: null };
       await this.archive(page.entries);
-      // Entries of later pages left at that time or later.
+      // Entries of later pages were removed at that time or later.
       if (isWhole) this.archivedUntil = page.entries.at(-1)?.expiresAt ?? this.archivedUntil;
       this.problem = null;
       await pause(this.options.scheduler, Math.min(REST_MS_MAX, clock.monotonicMs() - beganMs));
@@ -172,7 +172,7 @@ export class ArchiveCopy {
   }
 
   private finish(end: Position, what: string): void {
-    // Another snapshot may have taken the place of that one meanwhile.
+    // A newer snapshot may have replaced this one meanwhile.
     if (this.end !== end) return;
     this.archivedUntil = null;
     this.problem = null;

@@ -5,7 +5,7 @@ import { archiveNameOf, type SnapshotSource } from '../snapshots/snapshot-store.
 
 type ArchivedView = Pick<SnapshotSource, 'topicId' | 'view'>;
 
-/** Reads the archive for views. Without one it finds nothing. One that is being copied from other hosts is `not-ready`. */
+/** Reads the archive for views. It finds nothing if there is no archive, and throws `not-ready` while the archive is being copied. */
 export class ArchiveReader {
   constructor(private readonly archive: Archive | undefined) {}
 
@@ -26,7 +26,7 @@ export class ArchiveReader {
     return { entries: page.entries.map(archivedOf), cursor: page.cursor ?? null };
   }
 
-  /** The last archived entry of the key. `isComplete`: the archive lacks nothing of the view. */
+  /** Returns the key's last archived entry. `isComplete` is true if the archive has all of the view's removed entries. */
   async latest(view: ArchivedView, key: Buffer, isComplete: boolean): Promise<ArchivedEntry | null> {
     if (!isComplete) throw incomplete(view.view);
     const entry = await this.archive?.latest(archiveNameOf(view), key);

@@ -12,14 +12,14 @@ import { ViewHost } from '../view-host.js';
 const VIEW = 'sessions';
 const TARGET = { topic: VIEW, partition: 0 };
 
-/** Values may be long. */
+/** Shortens the value, which may be long. */
 const shown = ({ key, value }: ArchiveEntry): string => `${String(key)}=${String(value.subarray(0, 20))}`;
 
-/** An archive that can be down, or stay under way until it is let go on, and that says what it was given. */
+/** An archive that can be down, or hold a write until it is released, and that records its writes. */
 class ObservedArchive extends InMemoryArchive {
   down = false;
   readonly writes: string[][] = [];
-  /** New ones, in the order in which they came. */
+  /** The new entries, in the order of their arrival. */
   readonly stored: string[] = [];
   attempts = 0;
   hold: Promise<void> | null = null;
@@ -174,7 +174,7 @@ describe('a view with an archive', () => {
     await append(...names.map((name) => put(name, 'v', 1000)), put('first', 'v', 990));
     await append(...names.map((name) => put(name, 'w')), put('last', 'v', 1001));
     while (archive.stored.length === 0) await time.advance(10);
-    // Not so much at a time as often as what expires is looked for.
+    // Archiving is not limited to one batch per expiry interval.
     await time.advance(150);
     expect(archive.stored).toEqual(['first=v', 'last=v']);
   });
@@ -253,7 +253,7 @@ describe('a view with an archive', () => {
   test('archives again, and once, what a host that ended had written but not let go of', async () => {
     const { time, archive, host, append, get, inMemory, views } = await start();
     await append(put('a', '1', 1000), put('b', '2', 1000), put('c', '3'));
-    // Ends after the write took effect and before it knows.
+    // The host stops after the write took effect, and before it gets the answer.
     const write = archive.write.bind(archive);
     archive.write = async (entries) => {
       await write(entries);
@@ -356,7 +356,7 @@ describe('a read that may look back', () => {
     await time.advance(2000);
     expect([archive.attempts, await removed(views, 'a')]).toEqual([1, '1 expired, waiting']);
     const at = await now();
-    // It leaves memory while the archive, if that was asked before, still says that it has nothing.
+    // The entry leaves memory while an earlier archive query would still find nothing.
     const reading = held();
     archive.holdReads = reading.promise;
     const read = lookBack(views, 'a', at);

@@ -15,7 +15,7 @@ import type { ViewEvent } from '../view-events.js';
 /** Entries of one write to the archive, and their bytes. */
 export const ARCHIVE_BATCH_ENTRIES_MAX = 1000;
 const ARCHIVE_BATCH_BYTES_MAX = 4 * 1024 * 1024;
-/** A view whose entries that wait for the archive take this much applies nothing more until the archive has some of them. */
+/** When this many bytes wait for the archive, the view stops applying until some are archived. */
 export const ARCHIVE_QUEUE_BYTES_MAX = 64 * 1024 * 1024;
 const RETRY = { minMs: 100, maxMs: 30_000 };
 
@@ -24,19 +24,19 @@ export interface ArchiveWriterOptions {
   readonly source: SnapshotSource;
   readonly view: MapView;
   readonly scheduler: Scheduler;
-  /** The part of each turn of the event loop that is for work besides answering. */
+  /** The budget for background work in each turn of the event loop. */
   readonly share: TurnBudget;
   readonly events: Subject<ViewEvent>;
 }
 
 /**
- * Moves the expired entries of one view partition into the archive, a batch at a time: they leave memory when the archive has them, and not before. A batch
- * that fails is repeated, later each time; the archive ignores what it has already, from this host or another.
+ * Moves the expired entries of one view partition into the archive, a batch at a time. They leave memory only once they are archived. A
+ * failed batch is retried with backoff; the archive ignores entries that it already has from any host.
  */
 export class ArchiveWriter {
   /** Why the last write failed; null when it did not. */
   lastError: TidelineError | null = null;
-  /** Emits when a batch that the archive has is out of memory. */
+  /** Emits when an archived batch has left memory. */
   readonly written = new Subject<void>();
   /** True from when a batch is given to the archive until it is out of memory. */
   private isWriting = false;
@@ -78,7 +78,7 @@ export class ArchiveWriter {
 
   private writeNext(left: MsLeft): void {
     const { archive, source, view, events } = this.options;
-    // Handing entries over takes about as long as taking them.
+    // Passing entries to the archive takes about as long as collecting them.
     const enough = left() / 2;
     const batch = view.toArchive({
       max: ARCHIVE_BATCH_ENTRIES_MAX,
@@ -86,7 +86,7 @@ export class ArchiveWriter {
       isOverdue: () => left() <= enough,
     });
     if (batch.length === 0) {
-      // The entries that were looked at were overwritten before they expired, or are archived.
+      // The heap items examined were stale: their entries were overwritten before they expired, or are archived.
       if ((view.nextExpiry() ?? Infinity) <= view.logTime) this.work();
       return;
     }

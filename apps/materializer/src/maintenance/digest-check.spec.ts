@@ -5,7 +5,7 @@ import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 import { Subject } from 'rxjs';
 import { DigestCheck } from './digest-check.js';
 
-/** A host whose only view takes `lookMs` to look through a slot, for `forMs` of its time; how many slots it looked through. */
+/** Returns how many slots a host checks in `forMs`, when checking one takes `lookMs`. */
 const slotsLookedThrough = (lookMs: number, forMs: number): number => {
   let now = 0;
   let slots = 0;

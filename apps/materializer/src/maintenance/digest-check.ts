@@ -8,11 +8,11 @@ import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { DigestMismatch, ViewEvent } from '../view-events.js';
 
-/** One slot of one partition is looked through so often, in turn. */
+/** Interval at which one slot of one partition is checked, in rotation. */
 const SLOT_CHECK_MS = 100;
-/** Less often when that takes long: the host then spends one part in so many of its time on it. */
+/** A slow check stretches the interval, so that checks take at most 1/SLOT_CHECK_SHARE of the host's time. */
 const SLOT_CHECK_SHARE = 50;
-/** Hosts that differ each check their own memory first: nothing is decided between them before so many comparisons. */
+/** Comparisons without a majority before a view is rebuilt. The delay lets each host check its own memory first. */
 const UNDECIDED_COMPARISONS = 2;
 
 export interface DigestCheckOptions {
@@ -29,7 +29,7 @@ export interface DigestCheckOptions {
 }
 
 interface Comparison {
-  /** Where the digest was last that of another host; 0: never yet. */
+  /** The last offset at which the digest equalled another host's; 0: none yet. */
   agreedOffset: Offset;
   /** Comparisons since then that found a difference. */
   differences: number;
@@ -41,9 +41,9 @@ interface Digest {
 }
 
 /**
- * Whether this host's views are what they were when they were applied, and what those of other hosts are. Slot by slot, memory is held against its digest. At
- * an interval the digests of other hosts are compared, at offsets that all have kept (digest-marks.ts) or are at. A view that is damaged, or not what most
- * hosts have, is withdrawn at once and built anew. Where no digest is most hosts', each builds its view anew while the old one serves.
+ * Detects damaged and diverged views. Memory is checked against its digest slot by slot, and digests are compared with other hosts' at
+ * common offsets (digest-marks.ts). A view that is damaged or in the minority is withdrawn at once and rebuilt. Without a majority, each
+ * host rebuilds its view while the old one keeps serving.
  */
 export class DigestCheck {
   private cancelCompare: (() => void) | null = null;
@@ -85,13 +85,13 @@ export class DigestCheck {
   private checkNextSlot(): void {
     const all = this.served();
     if (all.length === 0) return;
-    // All partitions' first slot, then all their second: a busy partition is not looked at more often than the others.
+    // The rotation takes slot 0 of all partitions, then slot 1, so that all partitions are checked equally often.
     const [hosted, start] = all[this.slotsChecked % all.length];
     this.checkSlot(hosted, start, Math.floor(this.slotsChecked / all.length) % SLOTS);
     this.slotsChecked++;
   }
 
-  /** False: the view is withdrawn. */
+  /** Returns false if the slot is damaged and the view was withdrawn. */
   private checkSlot(hosted: HostedPartition, start: PartitionStart, slot: number): boolean {
     if (hosted.view.matchesDigest(slot)) return true;
     this.tell(hosted, { offset: hosted.view.offset, hosts: 1, verdict: 'memory' });
@@ -99,7 +99,7 @@ export class DigestCheck {
     return false;
   }
 
-  /** All slots, each in a turn in which there is time for it. False: the view is withdrawn, by now at least. */
+  /** Checks all slots within the turn budget. Returns false if the view is damaged or no longer served. */
   private async checkMemory(hosted: HostedPartition, start: PartitionStart): Promise<boolean> {
     for (let slot = 0; slot < SLOTS; slot++) {
       const isSound = await new Promise<boolean>((resolve) => {
@@ -115,7 +115,7 @@ export class DigestCheck {
   private async compareAll(): Promise<void> {
     const answers = await this.options.peers!.askAll(snapshotServiceV1.marks, undefined);
     for (const [hosted, start] of this.served()) {
-      // Log time is not the same on two hosts of a shared topic, so their digests differ.
+      // Two hosts of a shared topic have different log times, and so different digests.
       if (hosted.shared !== null) continue;
       const theirs = answers.flatMap(({ answer }) =>
         answer.parts.filter((part) => isSamePart(part, hosted.source)).map(({ marks }) => marks),
@@ -175,6 +175,6 @@ const newestOf = (digests: readonly Digest[]): Offset => asOffset(Math.max(0, ..
 export const isSamePart = (a: ViewPart, b: ViewPart): boolean =>
   a.view === b.view && a.partition === b.partition && a.topicId === b.topicId;
 
-/** Digests that the view has kept, and the one it has now. */
+/** Returns the view's digest marks and its current digest. */
 export const marksOf = ({ view }: HostedPartition): Digest[] =>
   view.offset === 0 ? [] : [...view.marks.list(), { offset: view.offset, digest: view.digest }];

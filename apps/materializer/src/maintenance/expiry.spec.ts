@@ -8,7 +8,7 @@ import { expireEntries } from './expiry.js';
 
 const SHARE_MS = 4;
 
-/** A partition of which so many entries have expired. */
+/** A fake partition with a settable number of expired entries. */
 const partitionOf = () => {
   const time = new VirtualTime();
   const state = { expired: 0, dead: 0, asked: 0, dueAt: null as LogTime | null, looks: 0 };

@@ -3,18 +3,18 @@ import { EMPTY, audit, expand, map, repeat, startWith, switchMap, type Observabl
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import { after, turnOf } from '../partition/scheduled.js';
 
-/** However much is written, expired entries are removed no more often. */
+/** Minimum time between two removals of expired entries. */
 const INTERVAL_MS = 100;
-/** A view to which nothing happens is looked at this often: what a snapshot or the archive held on to can be given back by then. */
+/** An idle view is polled this often, to free memory that a snapshot or the archive was holding. */
 const REST_MS_MAX = 5_000;
-/** Entries that may have expired looked at between looks at the clock. */
+/** Expiry heap items examined between two clock checks. */
 const EXPIRE_STEP = 50;
-/** Bytes looked through for dead entries between looks at the clock. */
+/** Bytes scanned for dead entries between two clock checks. */
 const RECLAIM_STEP_BYTES = 32 * 1024;
 
 /**
- * Removes what has expired from a partition as its log goes on, and gives the memory back. Log time stands still while nothing is written: when an entry is
- * due by the time that has passed, the log is asked for the time, which comes as a record like others.
+ * Removes a partition's expired entries as its log advances, and frees their memory. Log time does not advance while nothing is written, so
+ * when an entry is due by elapsed time, the leader is asked to append a time record.
  */
 export const expireEntries = (
   partition: HostedPartition,

@@ -24,12 +24,12 @@ export interface HostUpkeepOptions {
   /** Null: this host keeps no snapshots. */
   readonly snapshots: { readonly store: SnapshotStore; readonly peers?: PeerHosts } | null;
   readonly rounds: SnapshotRounds | null;
-  /** Null: nothing is archived here. */
+  /** Null: this host has no archive. */
   readonly archive: Archive | null;
   readonly views: HostedViews;
 }
 
-/** Answers operators and other hosts about the views of this host, and does what they ask. */
+/** Serves the requests of operators and of other hosts about this host's views. */
 export class HostUpkeep implements ViewUpkeep {
   constructor(private readonly options: HostUpkeepOptions) {}
 
@@ -66,7 +66,7 @@ export class HostUpkeep implements ViewUpkeep {
     for (const partition of partitionsOf(view, request.partition)) {
       const hosted = this.open(view, partition);
       if (snapshots === null || rounds === null) throw new TidelineError('not-ready', 'this host keeps no snapshots');
-      // A partition of a Kafka may have no record at all, and then there is nothing to write.
+      // A Kafka partition may have no records at all, and then there is nothing to write.
       if (hosted.shared !== null && hosted.view.offset === 0) continue;
       const entry = await rounds.take(hosted);
       const newest = entry ?? (await snapshots.store.list(hosted.source)).find(({ verified }) => verified);
@@ -158,7 +158,7 @@ const reasonOf = ({ view }: HostedPartition): string => {
   return 'entries that were overwritten wait for the archive, or the host is stopping';
 };
 
-/** A page for another host's copy. Rejects `not-ready` while something that it must have is on its way to this archive. */
+/** Returns a page for another host's ArchiveCopy. Rejects with `not-ready` while entries of the range still wait for this archive. */
 const archivedEntriesOf = async (
   { source, view, archiver, copy }: HostedPartition,
   { archive, store }: { readonly archive: Archive; readonly store: SnapshotStore },

@@ -15,25 +15,25 @@ import { SnapshotPace } from '../snapshots/snapshot-pace.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { ViewEvent } from '../view-events.js';
 
-/** How long a view is given nothing more, so that the archive gets what waits for it; then the snapshot is left out. */
+/** Longest pause of a view while its archive queue drains. After that, the snapshot is skipped. */
 const SETTLE_MS_MAX = 2000;
 const SETTLE_LOOK_MS = 5;
 /**
- * A view is not written for log that comes to less than so many times what it took when it was written last. To write an entry costs about a quarter
- * of what it costs to apply one, so of the work for a view that is written to without end a tenth is for its snapshots, whatever its size; and what
- * is to be applied after a restart is at most so many times what is loaded (or `logBytes`), and what was applied while it was written.
+ * A snapshot is due by log size only after this multiple of the view's size at its last snapshot. Writing an entry costs about a quarter of
+ * applying one, so snapshots are a tenth of the work for a constantly written view of any size. A restart replays at most this multiple of
+ * the snapshot (or `logBytes`), plus the log that was applied while it was written.
  */
 const LOG_BYTES_PER_VIEW_BYTE = 2;
-/** A snapshot that is being written pauses no longer when this part of the log that makes one due was applied meanwhile. So the log to apply after a restart stays bounded. */
+/** A snapshot stops pausing once this share of `dueBytes` was applied during it, which bounds the log that a restart replays. */
 const LOG_PART_WHILE_PACED = 1 / 2;
 
-/** How often views are looked at whose logs are to forget. */
+/** Interval of the check for snapshots that still hold data which retention must remove. */
 const FORGET_LOOK_MS = 5_000;
 
 export interface SnapshotRoundsOptions {
   readonly store: SnapshotStore;
   readonly intervalMs: number;
-  /** Log applied to a partition for which it is written, whatever the interval, if it is not little beside the view. */
+  /** Bytes of applied log that make a snapshot due before the interval, unless the view is large (LOG_BYTES_PER_VIEW_BYTE). */
   readonly logBytes: number;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -43,23 +43,23 @@ export interface SnapshotRoundsOptions {
 }
 
 /**
- * When a host takes snapshots: of every partition that has moved on since its last, at an interval and before a stop; of one partition when so
- * much log was applied to it, when it was rebuilt, and when somebody asks. One at a time.
+ * Decides when a host takes snapshots, one at a time. All changed partitions are written at an interval and before a stop. A single
+ * partition is written after enough log was applied to it, after a rebuild, and on request.
  *
- * A log is trimmed as far as older snapshots reach, and these hold what was overwritten or deleted since. So where a topic does not keep everything its
- * partitions are written until all snapshots that are kept have seen the last record, also when nothing follows it.
+ * A log is trimmed only up to the older snapshots, and these still hold overwritten and deleted data. So if a topic has a retention limit,
+ * its partitions are written until all kept snapshots include the last record, even if no record follows.
  */
 export class SnapshotRounds {
-  /** Ends when all that were asked for so far are written. */
+  /** Resolves when all snapshots requested so far are written. */
   private queue: Promise<void> = Promise.resolve();
   private readonly partitions = new Set<HostedPartition>();
   private readonly queued = new Set<HostedPartition>();
-  /** Asked for by somebody who waits. */
+  /** Number of snapshots that a caller is waiting for. */
   private waited = 0;
   private untilMs = Number.POSITIVE_INFINITY;
   private cancelNext: (() => void) | null = null;
   private cancelForgetting: () => void = () => undefined;
-  /** When a partition was last written, or a time record asked for, so that its log can forget; by the monotonic clock. */
+  /** Monotonic time at which a snapshot or a time record was last requested for a partition's retention. */
   private readonly forgotAtMs = new WeakMap<HostedPartition, number>();
   private closed = false;
 
@@ -87,7 +87,7 @@ export class SnapshotRounds {
     if (lastMs !== undefined && nowMs - lastMs < Math.min(intervalMs, ageMs)) return;
     this.forgotAtMs.set(hosted, nowMs);
     if (view.offset > hosted.snapshotOffset) this.request(hosted);
-    // There is one snapshot at an offset, so the next needs another.
+    // There is only one snapshot per offset, so a time record must advance the offset first.
     else if (backlog.commitOffset === view.offset) hosted.askForTimeRecord();
   }
 
@@ -104,14 +104,14 @@ export class SnapshotRounds {
     return this.queue;
   }
 
-  /** Writes the partition from now on, until it is closed: when enough of its log was applied, and at the interval. */
+  /** Takes snapshots of the partition until it is closed, by log size and at the interval. */
   follow(hosted: HostedPartition): void {
     this.partitions.add(hosted);
     hosted.applied.pipe(filter(() => this.isDue(hosted))).subscribe({
       next: () => this.request(hosted),
       complete: () => this.partitions.delete(hosted),
     });
-    // It took the place of a view that may have been wrong.
+    // The partition replaced a view that may have been wrong, and so may that view's snapshots.
     if (hosted.snapshotOffset < hosted.startOffset) this.request(hosted);
   }
 
@@ -119,12 +119,12 @@ export class SnapshotRounds {
     return backlog.appliedBytes - snapshotLogBytes >= this.dueBytes(snapshotViewBytes);
   }
 
-  /** Log applied to a view for which it is written. */
+  /** Returns the bytes of applied log that make a snapshot due. */
   private dueBytes(viewBytes: number): number {
     return Math.max(this.options.logBytes, LOG_BYTES_PER_VIEW_BYTE * viewBytes);
   }
 
-  /** Due now, whatever the interval. */
+  /** Queues a paced snapshot now, regardless of the interval. */
   request(hosted: HostedPartition | null | undefined): void {
     if (!hosted || this.closed || this.queued.has(hosted)) return;
     this.queued.add(hosted);
@@ -139,7 +139,7 @@ export class SnapshotRounds {
     });
   }
 
-  /** After those that are queued. Null: there was nothing new, or no time. Rejects when it cannot be written. */
+  /** Writes an unpaced snapshot after the queued ones. Returns null if nothing changed or it was cancelled. Rejects if writing fails. */
   async take(hosted: HostedPartition): Promise<SnapshotEntry | null> {
     const before = this.queue;
     this.waited++;
@@ -156,11 +156,11 @@ export class SnapshotRounds {
     const { view, source, backlog, archiver } = hosted;
     // A view that was withdrawn may hold wrong entries.
     const cancelled = (): boolean => this.closed || hosted.isClosed || clock.monotonicMs() >= this.untilMs;
-    // After a restart from a snapshot that says that the archive is incomplete it is copied again.
+    // A completed archive also needs a new snapshot, or a restart would copy the archive again.
     const isNews = view.offset > hosted.snapshotOffset || hosted.isArchiveComplete !== hosted.snapshotArchiveComplete;
     if (cancelled() || !isNews) return null;
-    // Entries that have left the view and wait for the archive are in no snapshot: the log is still needed for them. Where entries are evicted all the time
-    // there are always some, unless the view is given nothing more for a moment.
+    // Entries in the archive queue are in no snapshot, so the queue must be empty before the log may be trimmed. Under constant eviction it
+    // empties only if applying is paused.
     backlog.pause('snapshot');
     try {
       const settleUntil = clock.monotonicMs() + SETTLE_MS_MAX;
@@ -203,12 +203,12 @@ export class SnapshotRounds {
     return entry;
   }
 
-  /** When those that were asked for so far are written. */
+  /** Resolves when all snapshots requested so far are written. */
   settled(): Promise<void> {
     return this.queue;
   }
 
-  /** Takes snapshots before a stop of what has changed, as far as that goes within the time. */
+  /** Takes snapshots of the changed partitions before a stop, as many as the time allows. */
   async finish(withinMs: number): Promise<void> {
     this.untilMs = this.options.clock.monotonicMs() + withinMs;
     await this.queue;
@@ -222,7 +222,7 @@ export class SnapshotRounds {
   }
 }
 
-/** Entries that left the view before this time are in the archive; null: there is none. Others will leave at the view's log time or later. */
+/** Returns the log time before which all removed entries are archived, or null if the view has no archive. */
 const archivedUntil = ({ view, archiver, copy }: HostedPartition): LogTime | null =>
   archiver === null
     ? null

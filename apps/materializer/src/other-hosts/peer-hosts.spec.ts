@@ -146,7 +146,7 @@ const misapply = (host: Host, key: string): void => {
 
 /** A bit of the entry's offset in memory flips. */
 const damage = (host: Host, key: string): void => {
-  // After its flags.
+  // The offset follows the flags byte.
   bytesInMemory(inside(host).view, Buffer.from(key)).whole[1] ^= 1;
 };
 
@@ -195,7 +195,7 @@ describe('a host that starts', () => {
     await fill(0, 2000);
     for (const each of [one, two]) await time.until(each.views.upkeep.createSnapshots({ view: VIEW, partition: null }));
     await two.crash();
-    // It is not served before the leader has said how far the log goes, so there is time to look.
+    // The view is not served before the leader has reported the log's end, which leaves time to inspect it.
     const { barrier } = log;
     log.barrier = () => Promise.reject(new TidelineError('no-leader', 'not yet'));
     const again = await host('two', { settle: false });
@@ -286,7 +286,7 @@ describe('a host that starts', () => {
   });
 });
 
-/** Each has a snapshot, and records after it. */
+/** Starts three hosts, each with a snapshot and records after it. */
 const threeWithSnapshots = async ({ time, host, fill }: World): Promise<Host[]> => {
   const hosts = [await host('one'), await host('two'), await host('three')];
   await fill(0, 2000);
@@ -324,7 +324,7 @@ describe('hosts that differ', () => {
     expect(await sizeOf(world, hosts[2])).toEqual(await sizeOf(world, hosts[0]));
     expect(hosts[2].views.hosted.health).toEqual([]);
     for (const each of hosts.slice(0, 2)) {
-      // If they looked before the third had withdrawn it.
+      // The other hosts report `majority` if they compared before the third withdrew its view.
       expect(each.mismatches.filter(({ verdict }) => verdict !== 'majority')).toEqual([]);
       expect(each.views.hosted.health).toEqual([]);
     }
@@ -354,7 +354,7 @@ describe('hosts that differ', () => {
     await fill(0, 1500);
     const right = await get(one, 'k7');
     damage(two, 'k7');
-    // The digest that the other host is told is damaged, too.
+    // The digest that the other host receives is damaged, too.
     const { slots } = (inside(two).view as unknown as { state: { slots: { digestA: number }[] } }).state;
     slots[slotOfKey('k7')].digestA ^= 1;
     for (let n = 0; n < 100; n++) {

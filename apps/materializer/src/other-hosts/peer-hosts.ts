@@ -7,7 +7,7 @@ import type { SnapshotSource } from '../snapshots/snapshot-store.js';
 
 const ASK_TIMEOUT_MS = 2_000;
 const PIECE_TIMEOUT_MS = 10_000;
-/** Times a piece is asked for before its slots are given up. */
+/** Attempts to fetch one piece before the snapshot is abandoned. */
 const PIECE_ATTEMPTS = 4;
 const PIECE_PAUSE_MS = 200;
 
@@ -24,13 +24,13 @@ export interface PeerHostsOptions {
 
 /** A snapshot on another host. */
 export interface PeerSnapshot {
-  /** The address at which that host is asked. */
+  /** The address of that host's view service. */
   readonly address: string;
   readonly info: SnapshotInfo;
   open(): SnapshotBytes;
 }
 
-/** The other hosts of the same views: what they have is asked for over the view service's port. */
+/** Connections to the view services of the other hosts of the same views. */
 export class PeerHosts {
   private readonly peers = new Map<string, ReconnectingPeer>();
   /** Addresses at which a first attempt is still under way. */
@@ -44,7 +44,7 @@ export class PeerHosts {
     this.fetching = new ByteRate(options.clock);
   }
 
-  /** These are the view services of other hosts, host:port. Those that are not named any more are let go. */
+  /** Sets the other hosts' addresses (host:port), and closes the connections to hosts that are no longer listed. */
   follow(addresses: readonly string[]): void {
     const { transport, scheduler, rng, own } = this.options;
     if (this.closed) return;
@@ -69,7 +69,7 @@ export class PeerHosts {
     if (this.untried.size === 0) for (const go of this.waiting) go();
   }
 
-  /** Hosts that are known, this one not counted. */
+  /** Number of known hosts besides this one. */
   get count(): number {
     return this.peers.size;
   }
@@ -78,7 +78,7 @@ export class PeerHosts {
     return this.reachable.length;
   }
 
-  /** Addresses at which there is a connection. */
+  /** Addresses of the connected hosts. */
   get reachable(): readonly string[] {
     return this.connectedPeers.map(({ address }) => address);
   }
@@ -87,7 +87,7 @@ export class PeerHosts {
     return [...this.peers.values()].filter(({ connection }) => connection !== null);
   }
 
-  /** Resolves when each host has been tried once, or after so long. */
+  /** Resolves when the first connection attempt to each host has ended, or after `withinMs`. */
   async tried(withinMs: number): Promise<void> {
     if (this.untried.size === 0 || this.closed) return;
     await new Promise<void>((resolve) => {

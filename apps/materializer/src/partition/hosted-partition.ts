@@ -13,7 +13,7 @@ import type { MemoryLimit } from './memory-limit.js';
 import { PositionWaiters } from './position-waiters.js';
 import { after } from './scheduled.js';
 
-/** This node's clock is ahead of log time for long after it was set, and each question may write to the log. */
+/** Minimum time between barriers prompted by the wall clock, which may stay ahead of log time. Each barrier may write to the log. */
 const ASK_BY_CLOCK_EVERY_MS = 10_000;
 
 const MEMORY_RETRY_MS = 5_000;
@@ -23,20 +23,20 @@ export interface PartitionHost {
   readonly log: CommandLog;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** The part of each turn of the event loop that is for work besides answering. */
+  /** The budget for background work in each turn of the event loop. */
   readonly share: TurnBudget;
-  /** There is one when a view has an archive. */
+  /** Present if any view has an archive. */
   readonly archive?: Archive;
   readonly events: Subject<ViewEvent>;
   readonly memory: MemoryLimit;
-  /** Each partition when it begins to answer readers. Snapshots and expiry follow it from then on. */
+  /** Emits each partition when it begins to serve reads. Snapshots and expiry start for it then. */
   readonly served: Subject<HostedPartition>;
 }
 
-/** Told to who waits for a view that another one has taken the place of: to ask that one. */
+/** The error for reads that wait on a view when it is replaced. They retry on the new view. */
 export const REPLACED = new TidelineError('not-ready', 'another view has taken the place of this one');
 
-/** One view of one partition: the stream of its log, and what follows from it. */
+/** One partition of one view, with the log stream that feeds it and the readers that wait for it. */
 export class HostedPartition implements LogReader {
   readonly partition: number;
   /** The map view of a topic; for a projection the map that keeps its states. */
@@ -45,14 +45,14 @@ export class HostedPartition implements LogReader {
   readonly content: Projection | MapView;
   readonly backlog: Backlog;
   readonly waiters: PositionWaiters;
-  /** How far the view has come, whenever it has gone on. Completes when the partition is closed. */
+  /** Emits the view's offset after each turn of applying. Completes when the partition is closed. */
   readonly applied = new Subject<Offset>();
   readonly trimmed = new Subject<void>();
-  /** Null: what expires is simply removed. */
+  /** Null if the view has no archive. */
   readonly archiver: ArchiveWriter | null;
-  /** Where the view began: the offset of a snapshot; 0: the beginning of the log. */
+  /** Offset of the snapshot that the view started from; 0: the beginning of the log. */
   readonly startOffset: Offset;
-  /** The end of the log as the first barrier told it; null: none has yet. */
+  /** The end of the log according to the first barrier; null before that. */
   logEnd: Offset | null = null;
   /** Offset of the newest good snapshot. */
   snapshotOffset: Offset;
@@ -63,11 +63,11 @@ export class HostedPartition implements LogReader {
   /** The memory that the view took when the newest snapshot was written. */
   snapshotViewBytes: number;
   readonly recentChanges: RecentChanges;
-  /** Ends one watch each. */
+  /** For each open watch, the function that ends it. */
   readonly watches = new Set<(why: TidelineError) => void>();
   /** Streams that end with the partition. */
   readonly subscriptions = new Subscription();
-  /** Null: there is room for more. */
+  /** Set while the view is paused by the memory limit. */
   memoryError: TidelineError | null = null;
   private isAskingTime = false;
   /** The view's log time, and when it was first seen to be that, by the monotonic clock. */
@@ -82,9 +82,9 @@ export class HostedPartition implements LogReader {
     view: MapView,
     /** Null: a topic's map view. */
     readonly projection: Projection | null,
-    /** Null: the archive, if there is one, never lacks anything. */
+    /** Null if the view has no archive that could need entries from other hosts. */
     readonly copy: ArchiveCopy | null,
-    /** Null: the topic is one of our own cluster. */
+    /** Null for a topic of this cluster. */
     readonly shared: SharedTopic | null = null,
   ) {
     const { clock, scheduler } = host;
@@ -122,13 +122,13 @@ export class HostedPartition implements LogReader {
     if (this.shared !== null && this.memoryError === null) this.pauseWithoutMemory();
   }
 
-  /** The view goes on when others have given memory back. */
+  /** Pauses the view while the memory limit is reached, and polls until memory is free again. */
   private pauseWithoutMemory(): void {
     this.memoryError = this.host.memory.error;
     if (this.memoryError === null) this.backlog.resume('memory');
     else {
       this.backlog.pause('memory');
-      // A subscription that has completed is forgotten.
+      // RxJS removes a completed subscription from `subscriptions`, so these do not accumulate.
       this.subscriptions.add(after(this.host.scheduler, MEMORY_RETRY_MS).subscribe(() => this.pauseWithoutMemory()));
     }
   }
@@ -141,7 +141,7 @@ export class HostedPartition implements LogReader {
     if (count > 0) this.host.events.next({ type: 'evicted', view, partition, count });
   }
 
-  /** False: the archive lacks what other hosts have, and cannot say what there is not. */
+  /** False while the archive is being copied from other hosts, and so cannot prove that an entry is absent. */
   get isArchiveComplete(): boolean {
     return this.copy?.isComplete ?? true;
   }
@@ -150,7 +150,7 @@ export class HostedPartition implements LogReader {
     return { offset: this.view.offset, logTime: this.view.logTime };
   }
 
-  /** Why the view does not go on; null: it does. */
+  /** The reason why the view has stopped applying, or null if it is running. */
   get haltedError(): TidelineError | null {
     const halt = this.projection?.halt ?? null;
     if (halt === null) return this.memoryError;
@@ -160,16 +160,16 @@ export class HostedPartition implements LogReader {
     });
   }
 
-  /** Counts no entry that has expired by this node's clock: log time follows a moment later. */
+  /** Entries that have expired by this node's clock are not counted, since log time follows a moment later. */
   get liveEntries(): number {
     const { view, projection, host } = this;
     return projection?.entries ?? view.liveEntries(Math.max(view.logTime, host.clock.wallMs()));
   }
 
   /**
-   * Hosts hear of log time by batches alone, and expiry goes by log time alone. So when an entry is due by what has passed since the last batch, the leader
-   * is asked for a barrier: if it agrees it logs a time record, and every host sees the entry expire at the same place. Before anything is known of log time,
-   * as after a start, this node's clock may say so, too. Returns in how many milliseconds an entry may be due.
+   * Requests a barrier when an entry is due by the time elapsed since the last batch, or by this node's wall clock (as after a start).
+   * Expiry uses log time alone, which hosts learn only from batches. If the leader agrees, it appends a time record, and every host expires
+   * the entry at the same offset. Returns the milliseconds until an entry may be due.
    */
   askForTime(): number {
     const { view, host, lastTime } = this;
@@ -189,7 +189,7 @@ export class HostedPartition implements LogReader {
     return dueMs;
   }
 
-  /** The leader logs one if log time has gone on for a second since the last batch. */
+  /** Requests a barrier. The leader appends a time record if a second of log time has passed since the last batch. */
   askForTimeRecord(answered: () => void = () => undefined): void {
     if (this.isAskingTime) return;
     this.isAskingTime = true;

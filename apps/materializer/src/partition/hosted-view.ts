@@ -4,7 +4,7 @@ import type { HostedPartition } from './hosted-partition.js';
 import type { PartitionStart, PartitionedView } from './partition-start.js';
 
 export interface HostedView extends PartitionedView {
-  /** A topic's for its map view; name and version, as `totals@2`, for a projection. */
+  /** The topic's name for a map view; name and version, such as `totals@2`, for a projection. */
   readonly name: string;
   readonly settings: MapViewOptions;
   /** One for each partition that this host has. */

@@ -28,11 +28,11 @@ import {
 } from 'rxjs';
 import { after, turnOf } from './scheduled.js';
 
-/** Bytes on their way from the log; a view that is slow slows its own tail and nothing else. */
+/** Bytes in flight from the log. A slow view slows only its own tail. */
 export const LOG_CREDIT_BYTES = 8 * 1024 * 1024;
-/** Bytes applied between looks at the clock. What is applied for the first time, by code that V8 has not compiled yet, takes ten times as long. */
+/** Bytes applied between two clock checks. The step is small, because code that V8 has not compiled yet is ten times slower. */
 const STEP_BYTES = 32 * 1024;
-/** To apply so few bytes takes less than the pass of the event loop that putting it off costs. */
+/** A chunk up to this size is applied at once, which costs less than deferring it to the next turn of the event loop. */
 const AT_ONCE_BYTES_MAX = 4096;
 const RESTART_DELAY_MS = 200;
 
@@ -42,20 +42,17 @@ export interface AppliedView {
   readonly offset: Offset;
   /** Whole committed batches, consecutive. Never throws for what a log accepted. */
   applyBatches(batches: Buffer): void;
-  /**
-   * Applies batches to a view whose events may take long, until `overdue` says so. False: it did not come to the end, and is then called again
-   * with the same batches.
-   */
+  /** Applies batches to a view with slow events, until `overdue`. If it returns false, it is called again with the same batches. */
   applyWithin?(batches: Buffer, overdue: () => boolean): boolean;
 }
 
-/** Why a view is given nothing more for now: its archive has too much to write, its projection halted, a snapshot of it begins, or the views fill the memory. */
+/** Reasons to stop applying: the archive queue is full, the projection halted, a snapshot begins, or the memory limit is reached. */
 export type PauseReason = 'archive' | 'halt' | 'snapshot' | 'memory';
 
 /** The committed chunks that a view has not applied yet. */
 export class Backlog {
   private chunks: TailChunk[] = [];
-  /** How many of these are applied: of tens of thousands of small ones it would take long to move the rest each time. */
+  /** Number of leading chunks that are applied. They are dropped in bulk, since shifting tens of thousands one by one is slow. */
   private passed = 0;
   /** Bytes of the next chunk that are applied. */
   private at = 0;
@@ -64,14 +61,14 @@ export class Backlog {
   readonly isPaused = new BehaviorSubject(false);
   /** Bytes of the log that were applied since the view was opened. */
   appliedBytes = 0;
-  /** Up to here batches with records have been applied; what follows are control batches. What the view began with counts as records. */
+  /** The offset reached by the last applied records; only control batches follow it. It starts at the view's first offset. */
   recordsOffset: Offset;
 
   constructor(private readonly view: AppliedView) {
     this.recordsOffset = view.offset;
   }
 
-  /** The last commit offset heard of; at least what is applied. */
+  /** The highest known commit offset, and at least the applied offset. */
   get commitOffset(): Offset {
     return asOffset(Math.max(this.knownCommit, this.view.offset));
   }
@@ -90,7 +87,7 @@ export class Backlog {
     if (!this.isPaused.value) this.isPaused.next(true);
   }
 
-  /** The view goes on in a later turn of the event loop, when no other reason is left. */
+  /** Applying continues in a later turn of the event loop, once no other reason is left. */
   resume(reason: PauseReason): void {
     if (this.pauses.delete(reason) && this.pauses.size === 0) this.isPaused.next(false);
   }
@@ -101,7 +98,7 @@ export class Backlog {
     return this.view.offset;
   }
 
-  /** Applies about `STEP_BYTES` of the next chunk. False: the view did not get to their end. */
+  /** Applies about `STEP_BYTES` of the next chunk. Returns false if the view ran out of time. */
   private applyStep(left: MsLeft): boolean {
     const chunk = this.chunks[this.passed];
     const until = endOfBatches(chunk.batches, this.at, STEP_BYTES);
@@ -139,15 +136,15 @@ export interface LogReader {
   readonly backlog: Backlog;
   /** Readers that wait for what comes next. */
   readonly waiters: { readonly size: number };
-  /** Told when the log no longer has what comes next. It is asked again all the same. */
+  /** Notified when the log no longer has the next offset. The tail is retried regardless. */
   readonly trimmed: Observer<void>;
 }
 
 /**
- * Applies the committed log of one partition to its view. Emits how far the view has come, after each turn of the event loop in which it was given something.
+ * Applies the committed log of one partition to its view. Emits the view's offset after each turn in which it applied something.
  *
- * While chunks are being applied, others that come join the backlog. The first is applied at once when it is small or a reader waits: a linearizable read
- * would else wait for a turn of the event loop. Larger ones take turns with everything else that the host does.
+ * Chunks that arrive while others are being applied join the backlog. The first is applied at once if it is small or a reader waits, which
+ * saves a linearizable read one turn of the event loop. Larger ones share the turn budget with the host's other work.
  */
 export const applyLog = (
   { target, content, backlog, waiters, trimmed }: LogReader,
@@ -189,7 +186,7 @@ const hasRecords = (batches: Buffer): boolean => {
 const withBatches = (chunk: TailChunk, batches: Buffer): TailChunk =>
   batches === chunk.batches ? chunk : { ...chunk, batches, release: () => chunk.release() };
 
-/** The end of the whole batches from `at` that make up about so many bytes; at least one batch, and never a part of a transaction. */
+/** Returns the end of about `bytes` bytes of whole batches from `at`: at least one batch, and never part of a transaction. */
 const endOfBatches = (batches: Buffer, at: number, bytes: number): number => {
   if (batches.length - at <= bytes) return batches.length;
   let end = at;

@@ -1,11 +1,11 @@
 import { TidelineError, formatByteSize, type Clock } from '#kernel';
 
-/** The bytes of all views are added up no more often. */
+/** Minimum time between two sums of all views' bytes. */
 const LOOK_EVERY_MS = 100;
 
 /**
- * The memory that views may fill, for those of shared topics: others write these, and nobody can refuse what comes. When it is full they are given no more, instead of
- * the process being ended by the system.
+ * The memory limit for views of shared topics. Other producers write those topics, so their writes cannot be rejected. At the limit these
+ * views stop applying, so that the operating system does not kill the process.
  */
 export class MemoryLimit {
   private lookedAtMs = -Infinity;
@@ -13,12 +13,12 @@ export class MemoryLimit {
 
   constructor(
     private readonly clock: Clock,
-    /** Infinity: there is none. */
+    /** Infinity: no limit. */
     private readonly bytesMax: number,
     private readonly views: { readonly bytes: number },
   ) {}
 
-  /** Null: there is room. */
+  /** The error to report while the limit is reached, or else null. */
   get error(): TidelineError | null {
     const now = this.clock.monotonicMs();
     if (now - this.lookedAtMs >= LOOK_EVERY_MS) {

@@ -12,7 +12,7 @@ import { REPLACED, HostedPartition, type PartitionHost } from './hosted-partitio
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import { StartSources, type Start, type StartRequest, type Wanted } from './start-sources.js';
 
-/** After nothing could be used; something may come, e.g. a host that has a snapshot. */
+/** Delay after a start has failed for lack of a source. A host with a snapshot may appear meanwhile. */
 const RETRY_MS = 2_000;
 
 export interface PartitionedView {
@@ -20,9 +20,9 @@ export interface PartitionedView {
   readonly definition: ProjectionDefinition | null;
   readonly topic: string;
   readonly topicId: string;
-  /** Null: the topic is one of our own cluster. */
+  /** Null for a topic of this cluster. */
   readonly shared: SharedTopic | null;
-  /** The partitions that answer readers. Null: one is being built, or other nodes have it. */
+  /** The served partitions. An element is null while that partition is being built, or is on other nodes. */
   readonly partitions: (HostedPartition | null)[];
 }
 
@@ -33,17 +33,17 @@ export interface PartitionStartOptions {
   readonly sources: StartSources;
   /** Null: every start reads the log from its beginning. */
   readonly store: SnapshotStore | null;
-  /** Null: what departs is not archived, or no other host has any of it. */
+  /** Null if the view has no archive, or there are no other hosts to copy from. */
   readonly copy: ArchiveCopy | null;
 }
 
-/** With so few records to come a read waits for them rather than asking another host. */
+/** Up to this lag a partition is ready, and a read waits for it instead of going to another host. */
 const READY_LAG_RECORDS_MAX = 1000;
 
 /** A view that is being built, until it is served and has caught up with the log. */
 class Build implements StartRequest {
   cancelled = false;
-  /** Null: it is not fed yet. */
+  /** Null until the view begins to apply the log. */
   partition: HostedPartition | null = null;
   isEndKnown = false;
   private phase: PartitionProgress['phase'] = 'snapshot';
@@ -81,7 +81,7 @@ class Build implements StartRequest {
     this.startedMs = this.clock.monotonicMs();
   }
 
-  /** The end of the log as it was when it was first heard of is applied. */
+  /** Whether the view has reached the first known end of the log. */
   get hasCaughtUp(): boolean {
     const { partition } = this;
     if (partition === null) return false;
@@ -110,14 +110,14 @@ class Build implements StartRequest {
 }
 
 /**
- * Builds the view of a partition: at the start, and anew when the one that is served is damaged, cannot go on, or an operator says so. A view that can be
- * served is, until the new one has applied as much and takes its place. One is built at a time; who asks for another ends it.
+ * Builds the view of a partition at the start, and rebuilds it when it is damaged, its log was trimmed, or an operator asks. A usable view
+ * keeps serving until the new one has applied as much. Only one build runs at a time; a new one cancels it.
  */
 export class PartitionStart {
   private build: Build | null = null;
   private problem: string | null = null;
   private closed = false;
-  /** The partition moves here: until that is done other hosts answer, and it is no matter that this one does not. */
+  /** True while the partition is moving to this host. Other hosts answer meanwhile, so its lag does not affect readiness. */
   isComing = false;
 
   constructor(private readonly options: PartitionStartOptions) {}
@@ -142,7 +142,7 @@ export class PartitionStart {
     this.options.hosted.partitions[this.source.partition] = partition;
   }
 
-  /** Tried again until there is a view. Never rejects. */
+  /** Builds the view, and retries until that succeeds. Never rejects. */
   async open(wanted: Wanted = {}): Promise<void> {
     const { sources, store, hosted } = this.options;
     const build = this.begin();
@@ -176,7 +176,7 @@ export class PartitionStart {
     if (build.partition !== this.served) build.partition?.close(REPLACED);
   }
 
-  /** Makes everything ready before the view gets records. */
+  /** Starts the archive copy and builds the indexes, before the view applies records. */
   private async prepare(build: Build, start: Start): Promise<void> {
     const { store, copy, source, hosted } = this.options;
     const { view, archiveIncomplete } = start;
@@ -211,7 +211,7 @@ export class PartitionStart {
     else this.serveIfReady(build);
   }
 
-  /** Nothing is answered before the view has all that the log had when it was opened, not even what may be stale. */
+  /** Polls for the end of a shared topic's log. Even stale reads are not served until the view has reached it. */
   private async askEnd(build: Build, { target }: HostedPartition): Promise<void> {
     const { log } = this.options.host;
     while (!build.cancelled && !build.isEndKnown) {
@@ -221,7 +221,7 @@ export class PartitionStart {
     if (!build.cancelled) this.serveIfReady(build);
   }
 
-  /** A view has applied more, or heard how far the log goes. */
+  /** Handles a view's progress, or a new commit offset. */
   private applied(partition: HostedPartition): void {
     const { build } = this;
     if (build !== null && (build.partition === partition || partition === this.served)) this.serveIfReady(build);
@@ -237,7 +237,7 @@ export class PartitionStart {
       this.served = partition;
       if (served !== null) {
         served.close(REPLACED);
-        // Older snapshots of this host may have what was wrong.
+        // This host's older snapshots may contain the fault, so a new one is due.
         partition.snapshotOffset = asOffset(0);
       }
       this.options.host.served.next(partition);
@@ -245,14 +245,14 @@ export class PartitionStart {
     if (build.hasCaughtUp) this.build = null;
   }
 
-  /** The log no longer has what the view needs next: another is built from a snapshot beyond that. */
+  /** Rebuilds the view from a later snapshot, because the log no longer has its next offset. */
   private trimmed(partition: HostedPartition): void {
     const { build } = this;
     if (this.closed || (build !== null && build.partition !== partition)) return;
     void this.open({ after: partition.view.offset });
   }
 
-  /** Takes a damaged view away from its readers. */
+  /** Stops serving a damaged view, and rebuilds it. */
   withdraw(reason: string): void {
     const { served } = this;
     if (served === null || this.closed) return;
@@ -261,7 +261,7 @@ export class PartitionStart {
     void this.open();
   }
 
-  /** Builds the view from the snapshot at this offset, or the best, as an operator asks. Rejects `not-found` | `not-ready`. */
+  /** Rebuilds the view from the snapshot at this offset, or from the best one, for an operator. Rejects `not-found` | `not-ready`. */
   async restore(offset: Offset | null): Promise<SnapshotRestored> {
     const { sources, source } = this.options;
     const { name } = sources;
@@ -287,20 +287,20 @@ export class PartitionStart {
     this.options.host.events.next({ type: 'snapshot-failed', view, partition, error: toTidelineError(error) });
   }
 
-  /** True if the view that is served is about as far as the log. */
+  /** Whether the view is served and close to the end of the log. */
   get isReady(): boolean {
     const { served, build } = this;
     return served !== null && (build?.partition !== served || build.isNearEnd);
   }
 
-  /** Bytes that the view that is served and the one that is being built take. */
+  /** Bytes of the served view and of the one being built. */
   get bytes(): number {
     const { served } = this;
     const built = this.build?.partition ?? null;
     return (served?.view.bytes ?? 0) + (built === null || built === served ? 0 : built.view.bytes);
   }
 
-  /** Null: it is simply served. */
+  /** Null if the view is served, with no build and no problem. */
   get health(): PartitionHealth | null {
     const restoring = this.build?.progress ?? null;
     const { view, partition } = this.source;

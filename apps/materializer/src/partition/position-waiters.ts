@@ -1,6 +1,6 @@
 import { TidelineError, type Clock, type Offset, type Scheduler } from '#kernel';
 
-/** A reader waits for an offset; called with null when it is applied, with `timeout` or another error when it will not be. */
+/** Called with null when the awaited offset is applied, or with `timeout` or another error. */
 export type PositionCallback = (error: TidelineError | null) => void;
 
 interface Waiter {
@@ -14,8 +14,8 @@ export const WAITERS_MAX = 100_000;
 const SWEEP_MS = 50;
 
 /**
- * Readers of one view partition that wait until it has applied an offset. Almost all of them wait for the newest offset, so the list is kept in
- * the order of arrival and looked through once per applied run of batches; one timer serves all deadlines.
+ * Readers that wait until one view partition has applied an offset. Almost all wait for the newest offset, so the list is unsorted and
+ * scanned once per applied run of batches. One timer serves all deadlines.
  */
 export class PositionWaiters {
   private waiters: Waiter[] = [];

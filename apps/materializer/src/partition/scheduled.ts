@@ -1,7 +1,7 @@
 import type { TurnBudget, MsLeft, Scheduler } from '#kernel';
 import { Observable } from 'rxjs';
 
-/** Emits once, after so long by the given scheduler, which a simulation drives. */
+/** Emits once after the delay. It uses the given scheduler, which a simulation can drive. */
 export const after = (scheduler: Scheduler, delayMs: number): Observable<void> =>
   new Observable((subscriber) =>
     scheduler.after(delayMs, () => {
@@ -10,7 +10,7 @@ export const after = (scheduler: Scheduler, delayMs: number): Observable<void> =
     }),
   );
 
-/** Emits once, in a turn of the event loop that has time for work: how much there is. */
+/** Emits the remaining budget once, in a turn of the event loop that has time for background work. */
 export const turnOf = (share: TurnBudget): Observable<MsLeft> =>
   new Observable((subscriber) =>
     share.run((left) => {

@@ -17,40 +17,40 @@ import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.j
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 
 const LOG_END_RETRY_MS = 200;
-/** How long a start waits for the other hosts to be reached, so that it knows what they have. */
+/** How long a start waits for connections to the other hosts, to learn of their snapshots. */
 const PEERS_WAIT_MS = 1_000;
 /** Rough figures for the choice between snapshots: bytes read here, bytes fetched, and records replayed in a millisecond. */
 const READ_BYTES_PER_MS = 300_000;
 const FETCH_BYTES_PER_MS = 80_000;
 const REPLAY_RECORDS_PER_MS = 300;
 
-/** Which snapshot a view may be built from; any if nothing is said. */
+/** Constraints on the snapshot that a view is built from. */
 export interface Wanted {
   /** The offset of the snapshot. */
   readonly offset?: Offset;
-  /** Exclusive: the log has nothing from before. */
+  /** Exclusive lower bound of the offset, because the log is trimmed up to there. */
   readonly after?: Offset;
-  /** Later ones may have what is wrong. The oldest comes first then, and the log before all. */
+  /** Upper bound, because later snapshots may contain a fault. With it, the whole log is preferred, then the oldest snapshot. */
   readonly notAfter?: Offset;
 }
 
 /** A view of a partition as of some offset, to be fed from there. */
 export interface Start {
   readonly view: MapView;
-  /** The name that people and GET /v1/views are told. */
+  /** The source's name in logs and in GET /v1/views. */
   readonly name: string;
-  /** True if entries that left the view before that may be in other hosts' archives alone. */
+  /** True if entries removed before this offset may be only in other hosts' archives. */
   readonly archiveIncomplete: boolean;
 }
 
-/** A caller that waits for a start, and may give up. */
+/** The caller of a start, which receives its progress and may cancel it. */
 export interface StartRequest {
   readonly cancelled: boolean;
   /** A snapshot is being read. */
   reading(name: string, offset: Offset): void;
-  /** 0 … 1 of the snapshot. */
+  /** Reports the fraction of the snapshot read so far, 0 … 1. */
   read(part: number): void;
-  /** Where the log ends. */
+  /** Reports the end of the log. */
   logEnds(offset: Offset): void;
 }
 
@@ -69,14 +69,14 @@ export interface StartSourcesOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly topic: string;
-  /** Null: the topic is one of our own cluster. */
+  /** Null for a topic of this cluster. */
   readonly shared: SharedTopic | null;
   readonly source: SnapshotSource;
   readonly mapOptions: MapViewOptions;
   /** Null: every start reads the log from its beginning. */
   readonly store: SnapshotStore | null;
   readonly peers: PeerHosts | null;
-  /** One snapshot at a time, whichever partition it is of: it takes memory while it is read. */
+  /** Allows one snapshot load at a time over all partitions, because loading takes memory. */
   readonly loads: ConcurrencyLimit;
   readonly report: (error: TidelineError) => void;
 }
@@ -97,7 +97,7 @@ export class StartSources {
     return { view: new MapView(this.options.mapOptions), name: 'the beginning of the log', archiveIncomplete: false };
   }
 
-  /** An empty view from which the log goes on. */
+  /** Returns an empty view, positioned just before the log's first offset. */
   private async beginning(): Promise<Start> {
     const start = this.empty();
     if (this.options.shared === null) return start;
@@ -127,7 +127,7 @@ export class StartSources {
       if (!(await this.logHas(candidate.offset + 1))) continue;
       const view = await this.options.loads.take(() => this.read(candidate, request));
       if (view === null) continue;
-      // Where the log was lost or replaced, older snapshots are not of this one either.
+      // If the log was lost or replaced, older snapshots do not belong to it either.
       if (!(await this.isWithinLog(candidate, request))) return null;
       return { view, name: candidate.name, archiveIncomplete: candidate.own?.archiveIncomplete ?? true };
     }
@@ -140,14 +140,14 @@ export class StartSources {
   }
 
   /**
-   * Whether a view can begin with the first record. Where the log is trimmed and a replica is away, the answer takes as long as a request may: hosts would have
-   * replaced their snapshots meanwhile, so it is asked only when it matters.
+   * Whether a view can begin with the first record. It is called only when needed: with a trimmed log and an unreachable replica, the
+   * answer takes a full request timeout, during which hosts may replace their snapshots.
    */
   private async isLogWhole({ after }: Wanted): Promise<boolean> {
     return this.options.shared !== null || (after === undefined && (await this.logHas(1)));
   }
 
-  /** Whether a tail may begin at this offset. While the log does not answer, it may. */
+  /** Whether a tail may begin at this offset. A log that does not answer counts as yes. */
   private async logHas(offset: number): Promise<boolean> {
     const error = await this.options.log
       .fetch(this.target, asOffset(offset), { maxBytes: 1, maxWaitMs: 0 })
@@ -167,13 +167,13 @@ export class StartSources {
     return new TidelineError('not-ready', message);
   }
 
-  /** The cheapest first. */
+  /** Returns the usable snapshots, cheapest first. */
   private async candidates(): Promise<Candidate[]> {
     const { store, peers, source, shared, clock } = this.options;
     if (store === null) return [];
     const notBefore = clock.wallMs() - (shared?.snapshotAgeMsMax ?? Infinity);
     const own = (await store.list(source)).filter(({ verified, createdAt }) => verified && createdAt >= notBefore);
-    // Hosts of a shared topic read it each by itself.
+    // Each host reads a shared topic independently, so other hosts' snapshots are not used.
     const others = shared === null ? peers : null;
     await others?.tried(PEERS_WAIT_MS);
     const theirs = (await others?.snapshots(source)) ?? [];
@@ -197,7 +197,7 @@ export class StartSources {
     ].sort((a, b) => a.costMs - b.costMs);
   }
 
-  /** Null: it is not good, which is reported, or not wanted any more. */
+  /** Returns null if the request was cancelled, or if the snapshot is unusable, which is reported. */
   private async read(candidate: Candidate, request: StartRequest): Promise<MapView | null> {
     const { store, report, mapOptions } = this.options;
     if (request.cancelled) return null;
@@ -220,8 +220,8 @@ export class StartSources {
   }
 
   /**
-   * It may not be, when the log was lost with the power (durability below `sync`) or replaced: what follows would then be taken for what the view has
-   * already. Only the leader knows, so it is asked until it answers.
+   * Whether the snapshot is within the log. It can be ahead if the log was lost in a power failure (durability below `sync`) or replaced,
+   * and the view would then skip new records. Only the leader knows the log's end, so it is asked until it answers.
    */
   private async isWithinLog(candidate: Candidate, request: StartRequest): Promise<boolean> {
     const { log, scheduler, report } = this.options;

@@ -6,19 +6,19 @@ import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { ViewEvent } from '../view-events.js';
 
-/** A version that lacks no more than this many records takes over; a linearizable read waits for the rest as it does anyway. */
+/** A version takes over when it lags by at most this many records. A linearizable read waits for the rest as usual. */
 export const SWAP_LAG_RECORDS_MAX = 1000;
 const PROGRESS_MS = 100;
-/** Snapshots of old versions are taken away this far below the newest. */
+/** Number of earlier versions whose snapshots are removed. */
 const DISCARDED_VERSIONS_BACK = 8;
 
-/** How versions are opened and closed: the view host. */
+/** The part of ViewHost that opens and closes versions. */
 export interface VersionHost {
   readonly events: Subject<ViewEvent>;
   openVersion(definition: ProjectionDefinition, topic: LogTopic): HostedView;
-  /** `hasSuccessor`: who waits for it waits for that one instead. */
+  /** With `hasSuccessor`, reads that wait on the view move to its successor. */
   closeVersion(view: HostedView, hasSuccessor: boolean): void;
-  /** Takes away this host's snapshots of versions that are not served any more, when it has one of the view that is. */
+  /** Removes this host's snapshots of versions that are no longer served, after a snapshot of the served view `by`. */
   discardSnapshots(ids: readonly string[], by: HostedView, topic: LogTopic): Promise<void>;
 }
 
@@ -30,16 +30,16 @@ interface ProjectedView {
   /** A registered version that serves until the newest has caught up. */
   older: HostedView | null;
   caughtUp: boolean;
-  /** Ends of the logs of this host's partitions as of the last look; null: there was none. */
+  /** The log ends of this host's partitions at the last poll; null before the first. */
   targets: ReadonlyMap<number, Offset> | null;
-  /** When the newest was open in all partitions, and how far it was: what its speed is reckoned from. */
+  /** Time and total offset at which the newest version was open in all partitions, from which its speed is computed. */
   began: { readonly ms: number; readonly offset: number } | null;
   rejection: string;
 }
 
 /**
- * Which version of each projection is served. A new one is built beside the old one, from its own newest snapshot or the start of the log,
- * and takes over in one turn when it has caught up, on each host for itself. Until then the old one serves, if its class is registered too.
+ * Decides which version of each projection is served. A new version is built beside the old one, from its own snapshot or the start of the
+ * log. Each host switches by itself, in one turn, once it has caught up. Until then the old version serves, if it is registered.
  */
 export class ProjectionVersions {
   private views: readonly ProjectedView[];
@@ -55,7 +55,7 @@ export class ProjectionVersions {
   }
 
   /**
-   * Takes these classes in the place of all that there were. What is served goes on until its successor has caught up with the log.
+   * Replaces all registered classes. A served version continues until its successor has caught up with the log.
    * @throws TidelineError `bad-option`; nothing has changed then
    */
   change(definitions: readonly ProjectionDefinition[]): void {
@@ -70,7 +70,7 @@ export class ProjectionVersions {
     this.follow(this.topics);
   }
 
-  /** Builds another class of a view behind the one that is served. */
+  /** Builds the view's new class while the current one keeps serving. */
   private succeed(view: ProjectedView, versions: readonly ProjectionDefinition[]): void {
     const { host } = this;
     const served = view.caughtUp ? view.newest : view.older;
@@ -125,7 +125,7 @@ export class ProjectionVersions {
         ({ partition, view: map }) => map.offset + lag >= (view.targets?.get(partition) ?? Number.POSITIVE_INFINITY),
       );
     for (;;) {
-      // The end of the log as it was at the last look is reached: look again how far it has gone meanwhile.
+      // Once the previous targets are reached, the log ends are polled again.
       const there = view.targets !== null && reached(0);
       if (partitions().length === newest.starts.size && (view.targets === null || there)) {
         view.began ??= { ms: clock.monotonicMs(), offset: appliedBy(partitions()) };
@@ -155,20 +155,20 @@ export class ProjectionVersions {
     host.events.next({ type: 'version-served', view: name, version });
   }
 
-  /** The view whose states are served under this name; null: none of that name is hosted. */
+  /** Returns the version that is served under this name, or null if none is hosted. */
   serving(name: string): HostedView | null {
     const view = this.views.find((each) => each.name === name);
     if (view === undefined || view.rejection !== '') return null;
     return view.caughtUp ? view.newest : (view.older ?? view.newest);
   }
 
-  /** Why no view of that name can be read; null: it can be, or there is none. */
+  /** Returns the reason why the projection is not hosted, or null if it is hosted or unknown. */
   rejectionOf(name: string): string | null {
     const view = this.views.find((each) => each.name === name);
     return view === undefined || view.rejection === '' ? null : view.rejection;
   }
 
-  /** The partition's states are those of a part of its log yet, and no older version has them all. */
+  /** Whether the partition has applied only part of its log, and no older version can serve instead. */
   isFirstBuild(hosted: HostedView, { startOffset, logEnd, view: map }: HostedPartition): boolean {
     return (
       startOffset === 0 &&
@@ -177,12 +177,12 @@ export class ProjectionVersions {
     );
   }
 
-  /** Versions in whose place another one is served: that they lag is no reason not to be ready. */
+  /** Whether another version is served in this one's place, so that its lag does not affect readiness. */
   isBuilding(hosted: HostedView): boolean {
     return this.views.some((view) => view.newest === hosted && this.serving(view.name) !== hosted);
   }
 
-  /** `places`: numbers are those of these partitions; of all that are here if it is not said. */
+  /** `places` restricts the figures to these partitions. By default they cover all partitions on this host. */
   descriptions(places?: readonly PartitionPlace[]): ProjectionDescription[] {
     return this.views.map((view) => {
       const [definition] = view.definitions;
@@ -257,11 +257,11 @@ const projectedView = (name: string, definitions: readonly ProjectionDefinition[
   rejection: 'the topics are not known yet',
 });
 
-/** The earlier versions that may have left something behind, newest first. */
+/** Returns the earlier versions that may have left snapshots, newest first. */
 const versionsBelow = (version: number): number[] =>
   Array.from({ length: Math.min(version - 1, DISCARDED_VERSIONS_BACK) }, (_, i) => version - 1 - i);
 
-/** Newest first. @throws TidelineError `bad-option` */
+/** Groups definitions by name, newest version first. @throws TidelineError `bad-option` */
 export const versionsByName = (
   definitions: readonly ProjectionDefinition[],
 ): Map<string, readonly ProjectionDefinition[]> => {

@@ -206,7 +206,7 @@ describe('a new version', () => {
     host.close();
     return world;
   };
-  /** Lets nothing through from the start of the log until it is opened. */
+  /** Holds back tails from the start of the log until the returned function is called. */
   const gate = (world: World): (() => void) => {
     const held: (() => void)[] = [];
     let open = false;
@@ -243,7 +243,7 @@ describe('a new version', () => {
     host
       .watch({ view: 'counts', partition: 0, prefix: Buffer.alloc(0) })
       .subscribe({ error: (error: TidelineError) => ends.push(error) });
-    // One that waits at the old version gets its answer from the new one.
+    // A read that waits on the old version gets its answer from the new one.
     const waiting = host.get({
       view: 'counts',
       partition: 0,
@@ -424,7 +424,7 @@ test('a slow projection slows its own tail and nothing else, and holds no more o
     const turnTasks = deferred;
     deferred = [];
     for (const task of turnTasks) task();
-    // What was released is replaced.
+    // Released chunks are replaced.
     world.time.advance(0);
   }
   expect([offsetOf('quick@1') >= end, offsetOf('events') >= end]).toEqual([true, true]);
@@ -460,7 +460,7 @@ test('a watch reads the entries when its reader takes them, and shows every key 
   await world.time.advance(10);
   const given = types.length;
   expect(given).toBeLessThan(1500);
-  // Passed already, and still to come.
+  // Some of these keys were sent already, and some are still to come.
   await world.append(0, event('k0000', 'y'), event('k2999', 'y'), event('k2999', 'z'), event('a', 'x'));
   await world.time.advance(10);
   expect(types.length).toBe(given);

@@ -5,16 +5,16 @@ import { TidelineError, systemScheduler, toTidelineError } from '#kernel';
 import { ProjectionDefinition, isView, type ViewType } from '#views';
 import { ViewModules, editionOf, isModuleFile, type ViewModule } from './view-modules.js';
 
-/** An editor writes a file in several steps. */
+/** Debounce delay of a reload, since an editor writes a file in several steps. */
 const SETTLED_MS = 100;
 
 export interface ViewFilesFollower {
   changed(definitions: readonly ProjectionDefinition[]): void;
-  /** The files cannot be used as they are now. */
+  /** Called when the changed files cannot be loaded. */
   failed(error: TidelineError): void;
 }
 
-/** The projections that a file of a user exports, or the files of a folder. */
+/** The projections exported by a user's file, or by the files of a folder. */
 export class ViewFiles {
   private watchers = new Map<string, FSWatcher>();
   private cancelReload: () => void = () => undefined;
@@ -39,11 +39,11 @@ export class ViewFiles {
   }
 
   /**
-   * With `isWatched` the files may be followed, and a view that another source makes is another one though its version is the same.
+   * With `isWatched`, the files may be followed, and a changed source makes a new edition of a view even if its version is the same.
    * @throws (rejects) TidelineError `bad-option` that says what is wrong, and where
    */
   static async open(path: string, isWatched = false): Promise<ViewFiles> {
-    // It takes a fifth of a second, which a start without such files does not pay.
+    // TypeScript is loaded lazily, because that takes a fifth of a second.
     const { default: compiler } = await import('typescript');
     const files = new ViewFiles(path, isWatched, compiler);
     files.load();
@@ -87,7 +87,7 @@ export class ViewFiles {
     this.watchFolders(reloadSoon);
   }
 
-  /** Editors put a new file in the place of the old one, which only its folder tells. */
+  /** Watches folders instead of files, because editors replace a file with a new one. */
   private watchFolders(changed: () => void): void {
     for (const folder of new Set(this.files.map((file) => dirname(file)))) {
       if (this.watchers.has(folder)) continue;

@@ -7,10 +7,10 @@ import type typescript from 'typescript';
 import { TidelineError } from '#kernel';
 import { Apply, View, expiring, foldView } from '#views';
 
-/** Names that `tideline/views` exports. They come from here, because a view's file may have no package installed beside it. */
+/** The exports of `tideline/views`. They are supplied here, because the package may not be installed beside a view's file. */
 const VIEWS_PACKAGE = { __esModule: true, Apply, View, expiring, foldView };
 
-/** Files that are modules, without the declarations of types. */
+/** Whether the file is a JavaScript or TypeScript module, and not a declaration file. */
 export const isModuleFile = (name: string): boolean => /\.[cm]?[jt]s$/.test(name) && !/\.d\.[cm]?ts$/.test(name);
 
 /** A module that was run, or is running. */
@@ -23,8 +23,8 @@ export interface ViewModule {
 }
 
 /**
- * Modules of TypeScript or JavaScript, compiled and run with what they import from files beside them. Types are not checked. Packages are
- * found as Node finds them from the importing file. Each instance runs a module once, so a new one sees what has changed.
+ * Compiles and runs TypeScript or JavaScript modules and their relative imports, without checking types. Packages are resolved by Node from
+ * the importing file. An instance runs each module once, so reloading needs a new instance.
  */
 export class ViewModules {
   private readonly modules = new Map<string, ViewModule>();
@@ -51,7 +51,7 @@ export class ViewModules {
       if (error instanceof TidelineError) throw error;
       throw defect(path, lineOf(error, path, map), String(error), error);
     }
-    // CommonJS may put another object in its place.
+    // A CommonJS module may replace `module.exports`.
     if (scope.exports !== module.exports) Object.assign(module.exports, scope.exports);
     return module;
   }
@@ -100,7 +100,7 @@ export const editionOf = (module: ViewModule): string => {
 
 const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFile() === true;
 
-/** The module that an import without its ending, or with that of the compiled file, means; null: no module. */
+/** Resolves an import that has no extension, or that of the compiled file. Returns null if there is no such module. */
 const fileOf = (path: string): string | null => {
   const compiledFrom = path.replace(/\.([cm]?)js$/, '.$1ts');
   const candidates = [path, compiledFrom, `${path}.ts`, `${path}.js`, join(path, 'index.ts'), join(path, 'index.js')];

@@ -9,7 +9,7 @@ import { KEPT_AFTER_LAST_READER_MS, RECENT_CHANGES_MAX, RecentChanges } from './
 
 const CHANGES_MAX = 100;
 
-/** Looks at what it is given when it wants to: a chunk is released by `read`. */
+/** Starts a view whose readers release a chunk only when `read` is called. */
 const start = () => {
   const time = new VirtualTime();
   const source = new BatchSource(1000);
@@ -67,7 +67,7 @@ describe('a watch of one partition', () => {
     const quick = watch();
     await slow.read();
     await quick.read();
-    // Two chunks are on their way to it, and then so many wait as may.
+    // Two chunks are in flight to the reader, and then the maximum number of changes waits.
     for (let n = 1; n <= 2; n++) {
       put('a', String(n));
       await time.settle();
@@ -82,7 +82,7 @@ describe('a watch of one partition', () => {
     put('a', 'last');
     await quick.read();
     expect([quick.ended(), quick.seen.length, quick.seen.at(-1)]).toEqual([null, CHANGES_MAX + 6, 'a=last']);
-    // The slow reader gets the changes that had gone out to it; nothing was kept for it after its end.
+    // The slow reader gets the changes that were sent to it. Nothing was kept for it after its watch ended.
     await slow.read();
     expect(slow.seen).toEqual(['a=0', 'live', 'a=1', 'a=2']);
     const again = watch();

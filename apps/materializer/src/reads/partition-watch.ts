@@ -12,19 +12,18 @@ const CHUNK_BYTES_MAX = 256 * 1024;
 /** Chunks on their way to a reader. */
 const CHUNKS_UNRELEASED_MAX = 2;
 const EVENT_OVERHEAD_BYTES = 64;
-/** A reader to whom nothing is said is told this often how far the view is. */
+/** Interval at which an idle reader is sent the view's position. */
 const POSITION_INTERVAL_MS = 5_000;
-/** Keys put in order in one turn, before the first page of a view that nobody has scanned yet. */
+/** Keys sorted per turn, before the first page of a view that was never scanned. */
 const PREPARED_KEYS = 2048;
 
 /**
- * The entries of one partition, then what changes, at the reader's pace: a chunk goes out when one before it was released, and the entries are
- * read from the view only then, a page at a time, in the order of their keys. A change to a key that has been passed is kept for the reader; one
- * to a key that is still to come is not, since the page it is on will show it. So what is kept is bounded by what changes meanwhile and not by
- * the size of the view, a key is never seen to go back, and after `live` nothing is missing.
+ * Streams the entries of one partition, then its changes, at the reader's pace. Each page of entries is read, in key order, only when the
+ * reader has released a chunk. A change to a key that was sent already is queued; a change to a later key is not, since its page will show
+ * it. So memory is bounded by the changes and not by the view's size, no key goes back in time, and after `live` nothing is missing.
  *
- * A reader that was cut off gives the position it had reached. It is told what was removed since, and, when it does not want the current entries, what was
- * written, each key once as it is now.
+ * A reconnecting reader gives its last position. It gets the removals since then and, without `current`, the writes too: each key once,
+ * with its present value.
  */
 export const watchPartition = (
   view: WatchedPartition,
@@ -32,22 +31,22 @@ export const watchPartition = (
     readonly partition: number;
     readonly prefix: Buffer;
     readonly scheduler: Scheduler;
-    /** Given how to end the watch from outside; returns what to call when it is over. */
+    /** Registers a function that ends the watch, and returns a function that unregisters it. */
     readonly opened: (end: (why: TidelineError) => void) => () => void;
     readonly changesMax?: number;
-    /** False: `live` at once, without the current entries. Default true. */
+    /** If false, the watch begins with `live`, without the current entries. Default true. */
     readonly current?: boolean;
-    /** Given for a reader that wants positions: what it may have missed, and the position it had reached, null for a new one. */
+    /** Set if the reader wants positions: the partition's recent changes, and the reader's last position (null for a new reader). */
     readonly resume?: { readonly recent: RecentChanges; readonly after: Offset | null };
   },
 ): Observable<WatchChunk> =>
   new Observable((subscriber) => {
     const { partition, prefix, scheduler, changesMax = WATCH_CHANGES_WAITING_MAX, current = true, resume } = options;
-    /** Events that wait, each with how far the view was before it. */
+    /** Queued events, each with the view's offset before it. */
     let waiting: { readonly event: WatchEvent; readonly after: Offset }[] = [];
     let head = 0;
     let waitingBytes = 0;
-    /** The position last told; null: none is wanted, or the first is still to be told. */
+    /** The last position sent; null if the reader wants none, or none was sent yet. */
     let told: Offset | null = null;
     const resumedFrom = resume?.after ?? null;
     const missed =
@@ -57,7 +56,7 @@ export const watchPartition = (
     for (const event of missed ?? []) waiting.push({ event, after: resumedFrom! });
     if (!current) waiting.push({ event: { type: 'live', partition, offset: view.offset }, after: view.offset });
     for (const { event } of waiting) waitingBytes += bytesOf(event);
-    /** All changes up to here have been given. */
+    /** Returns the offset up to which all changes have been sent. */
     const position = (): Offset => (head < waiting.length ? waiting[head].after : view.offset);
     /** Last key of the pages so far; undefined: all have been read. */
     let passed: Buffer | null | undefined = current ? null : undefined;
@@ -70,7 +69,7 @@ export const watchPartition = (
       if (over || failure !== null) return;
       const key = change.type === 'put' ? change.entry.key : change.key;
       const isToCome = passed !== undefined && (passed === null || Buffer.compare(key, passed) > 0);
-      // A reader that was there before may know an entry that no page will show any more.
+      // A resuming reader may hold an entry that no later page shows, so it gets removals of later keys too.
       if (isToCome && (change.type === 'put' || resumedFrom === null)) return;
       const event: WatchEvent =
         change.type === 'put'
@@ -95,7 +94,7 @@ export const watchPartition = (
       });
     };
 
-    /** One chunk a turn: a large view must not hold up everything else. */
+    /** Sends one chunk per turn, so that a large view does not block the event loop. */
     const send = (): void => {
       if (failure !== null) {
         stop();
@@ -141,7 +140,7 @@ export const watchPartition = (
       }
       const events = waiting.slice(from, head).map(({ event }) => event);
       waitingBytes -= bytes;
-      // Chunks that were given are dropped now and then, not each time.
+      // Sent events are dropped in bulk.
       if (head * 2 > waiting.length) {
         waiting = waiting.slice(head);
         head = 0;
@@ -190,7 +189,7 @@ export const watchPartition = (
     return stop;
   });
 
-/** Returns the changes after the position of a reader; null: they are not known, or too many. */
+/** Returns the changes after a reader's position, or null if they are unknown or too many. */
 const missedSince = (
   view: WatchedPartition,
   recent: RecentChanges,
@@ -223,7 +222,7 @@ const bytesOf = (event: WatchEvent): number => {
   if (event.type === 'live') return EVENT_OVERHEAD_BYTES;
   if (event.type !== 'put') return EVENT_OVERHEAD_BYTES + event.key.length;
   const { entry } = event;
-  // The changes of a large collection share most of their memory; each is given by itself.
+  // The changes of a large collection share most of their memory, so each counts as one full chunk at most.
   const blocks = blocksOf(entry);
   const valueBytes = blocks === undefined ? entry.value.length : Math.min(blocks.length, CHUNK_BYTES_MAX);
   return EVENT_OVERHEAD_BYTES + entry.key.length + valueBytes;

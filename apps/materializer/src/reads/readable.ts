@@ -20,7 +20,7 @@ export const entryAt = (
   position,
 });
 
-/** Returns the entry of the key that has expired or was evicted and is still in memory, where none is live. */
+/** Returns the key's expired or evicted entry that is still in memory, for a key without a live entry. */
 export const removedEntryAt = (
   { view, projection }: HostedPartition,
   { key, partition, at }: { readonly key: Buffer; readonly partition: number; readonly at: ReadPoint },
@@ -48,7 +48,7 @@ export const copiesAt = (
   return { states: view.copies(keys, at.time ?? view.logTime), position };
 };
 
-/** Bytes that a found entry takes, about. A buffer grows where they are more. */
+/** Estimated bytes of one found entry. The buffer grows if they are larger. */
 const FOUND_BYTES = 192;
 const FOUND_BYTES_AT_FIRST_MAX = 64 * 1024;
 

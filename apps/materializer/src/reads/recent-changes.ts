@@ -6,7 +6,7 @@ export interface WatchedPartition {
   readonly offset: Offset;
   readonly logTime: LogTime;
   get(key: Buffer, time: LogTime): Entry | null;
-  /** Does part of what the next scan needs done; true when nothing is left. */
+  /** See `KeyScans.prepare`. */
   prepareScan(keysMax: number): boolean;
   scan(request: {
     readonly prefix: Buffer;
@@ -23,20 +23,20 @@ export interface WatchedPartition {
 export const RECENT_CHANGES_MAX = 16_384;
 const RECENT_BYTES_MAX = 4 * 1024 * 1024;
 const CHANGE_OVERHEAD_BYTES = 96;
-/** A reader that was cut off has this long to come back. */
+/** Time that a disconnected reader has to reconnect. */
 export const KEPT_AFTER_LAST_READER_MS = 5 * 60_000;
 
 export interface RecentChange {
   readonly type: ViewChange['type'];
   readonly key: Buffer;
   readonly offset: Offset;
-  /** How far the view was when the change came: a reader that has seen more has been told of it. */
+  /** The view's offset when the change happened. A reader at a later position has received it. */
   readonly after: Offset;
 }
 
 /**
- * Which keys of a partition changed lately, so that a reader that was cut off can go on where it was. Changes are kept while somebody reads and for some
- * minutes after; a view that nobody watches pays nothing.
+ * The keys of a partition that changed recently, so that a disconnected reader can resume. Changes are kept while there is a reader and for
+ * some minutes after, so an unwatched view pays nothing.
  */
 export class RecentChanges {
   private changes: RecentChange[] = [];
@@ -54,7 +54,7 @@ export class RecentChanges {
     private readonly scheduler: Scheduler,
   ) {}
 
-  /** Somebody reads from now on. Returns what to call once when that is over. */
+  /** Registers a reader. Returns a function that must be called once when the reader leaves. */
   read(): () => void {
     this.readers++;
     this.cancelEnd();
@@ -68,7 +68,7 @@ export class RecentChanges {
     };
   }
 
-  /** The last change of each key after an offset, in their order. Null: some are not known any more, or the view has not been there. */
+  /** Returns each key's last change after the offset, in order. Returns null if the offset is outside the kept range. */
   since(offset: Offset): readonly RecentChange[] | null {
     if (this.stopListening === null || offset < this.from || offset > this.view.offset) return null;
     const last = new Map<string, RecentChange>();
@@ -92,7 +92,7 @@ export class RecentChanges {
 
   private keep(change: ViewChange): void {
     const { key, offset } = change.type === 'put' ? change.entry : change;
-    // A copy: the key may share its memory with a large value.
+    // The key is copied, because it may share its memory with a large value.
     this.changes.push({ type: change.type, key: Buffer.from(key), offset, after: this.view.offset });
     this.bytes += key.length + CHANGE_OVERHEAD_BYTES;
     while (this.changes.length - this.head > RECENT_CHANGES_MAX || this.bytes > RECENT_BYTES_MAX) {

@@ -17,11 +17,11 @@ export interface ViewStateEntry<State> {
 export type ViewStateChange<State> =
   | ({ readonly type: 'put'; readonly partition: number } & ViewStateEntry<State>)
   | { readonly type: 'delete' | 'expire'; readonly partition: number; readonly key: string; readonly offset: Offset }
-  /** The partition's states have been given; from here on changes. */
+  /** The partition's current states have all been sent, and changes follow. */
   | { readonly type: 'live'; readonly partition: number; readonly offset: Offset };
 
 export interface ReadOptions {
-  /** Answers from this host's state without asking the log's leader. By default a read sees everything that was acknowledged before it began. */
+  /** Reads this host's state without asking the log's leader. By default a read sees all writes acknowledged before it began. */
   readonly stale?: boolean;
   readonly timeoutMs?: number;
 }
@@ -76,15 +76,15 @@ export class ViewHandle<State = unknown> {
     return this.page(options, (asked) => this.views.lookup({ ...asked, index, value: String(value) }));
   }
 
-  /** States whose keys begin so, ascending by key. */
+  /** Returns the states whose keys have this prefix, ascending by key. */
   scan(prefix: string, options: PageOptions = {}): Promise<StatePage<State>> {
     return this.page(options, (asked) => this.views.scan({ ...asked, prefix: Buffer.from(prefix) }));
   }
 
   /**
-   * The states whose keys begin so, then what changes. What is emitted is read from the view a page at a time, the next when the subscriber has
-   * returned from the last item of the page before; `for await` reads a page when the one before was taken. Ends with an error that is
-   * `retriable` when a new version takes over: subscribe again, and begin anew.
+   * Streams the states whose keys have this prefix, then their changes. The next page is read when the subscriber has returned from the
+   * last item of the previous one, or when `for await` has taken it. The stream ends with a `retriable` error when a new version takes
+   * over: subscribe again, and start over.
    */
   changes(prefix = ''): Observable<ViewStateChange<State>> & AsyncIterable<ViewStateChange<State>> {
     const watched = (partition: number) =>
@@ -94,7 +94,7 @@ export class ViewHandle<State = unknown> {
       );
     const batches = defer(() => this.log.topic(this.topic)).pipe(
       mergeMap(({ partitions }) => merge(...Array.from({ length: partitions }, (_, partition) => watched(partition)))),
-      // Without one of its partitions it would be no whole view.
+      // The stream ends when any partition's watch ends, since the view would be incomplete.
       takeWhile((batch) => batch !== null),
     );
     return new ItemStream(batches);
@@ -129,7 +129,7 @@ export class ViewHandle<State = unknown> {
         }),
       ),
     );
-    // The keys after the end of a page that has more are not known.
+    // The merged page must end at the lowest last key of the partitions that have more.
     const known = pages.reduce<Buffer | null>((least, { entries, more }) => {
       const last = more ? entries[entries.length - 1].key : null;
       return last === null || (least !== null && Buffer.compare(least, last) <= 0) ? least : last;

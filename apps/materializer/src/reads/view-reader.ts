@@ -26,7 +26,7 @@ import { REPLACED, type HostedPartition } from '../partition/hosted-partition.js
 import { watchPartition } from './partition-watch.js';
 import { answersAt, copiesAt, removedEntryAt, entryAt, foundAt, noDataTypes } from './readable.js';
 
-/** Keys put in order before a scan between looks at the clock. */
+/** Keys sorted for a scan between two clock checks. */
 const SCAN_STEP_KEYS = 100;
 
 type Asked<
@@ -58,7 +58,7 @@ export class ViewReader implements ViewQuery {
     private readonly reading: ViewReaderOptions,
   ) {}
 
-  /** Calls `read` when the partition has applied `offset`; at once, without waiting for a turn, when it has already. */
+  /** Calls `read` when the partition has applied `offset`, synchronously if it has already. */
   private when<T>(
     request: {
       readonly view: string;
@@ -76,7 +76,7 @@ export class ViewReader implements ViewQuery {
       const attempt = (): void => {
         const hosted = views.partition(request.view, request.partition);
         const { haltedError } = hosted;
-        // Only a barrier has a time.
+        // Only a barrier has a time, and its offset is the end of the log.
         if (request.at && request.at.time !== null) hosted.logEnd ??= offset;
         if (
           offset === 0 &&
@@ -118,7 +118,7 @@ export class ViewReader implements ViewQuery {
       return { source: hosted.source, isArchiveComplete: hosted.isArchiveComplete, entry, removed, position };
     });
     if (read.entry !== null || read.removed !== null) return read;
-    // Memory first: what leaves it meanwhile is in the archive by then.
+    // Memory is read before the archive, because an entry that leaves memory in between is archived by then.
     return { ...read, removed: await this.reading.archive.latest(source, request.key, isArchiveComplete) };
   }
 
@@ -131,7 +131,7 @@ export class ViewReader implements ViewQuery {
     return hosted === null ? null : entryAt(hosted, request);
   }
 
-  /** Null: projections, and what is being built or has to be waited for, take the long way. */
+  /** Returns the partition if it can answer synchronously. Returns null for projections, and for partitions that lag or are being built. */
   private readyFor({ view, partition, at }: Omit<Asked<'get'>, 'timeoutMs' | 'key'>): HostedPartition | null {
     const hosted = this.hosted.get(view)?.partitions[partition] ?? null;
     return hosted === null || hosted.projection !== null || hosted.view.offset < at.offset ? null : hosted;
@@ -167,7 +167,7 @@ export class ViewReader implements ViewQuery {
     });
   }
 
-  /** Puts the keys of a view in order a few at a time, before its first scan: of a large one that takes seconds. */
+  /** Sorts a view's keys in slices before its first scan, which takes seconds for a large view. */
   private async prepareScan({ view: name, partition }: Asked<'scan'>): Promise<void> {
     const prepare = (): boolean => {
       const { view, projection } = this.hosted.partition(name, partition);

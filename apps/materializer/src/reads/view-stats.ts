@@ -18,7 +18,7 @@ export interface PartitionStats {
   readonly bytes: number;
   /** The parked events of a projection; null for a map view. */
   readonly parked: number | null;
-  /** 1: its archive lacks what other hosts have; null: it has none. */
+  /** 1 if the archive lacks entries of other hosts, else 0; null if the view has no archive. */
   readonly archiveIncomplete: number | null;
 }
 
@@ -62,7 +62,7 @@ export const statsOf = (name: string, { topic, definition, partitions }: HostedV
   };
 };
 
-/** To count them all slots are looked at: those of a view that has applied nothing since are known. */
+/** Caches each view's bytes by its offset, because counting them visits all slots. */
 const countedBytes = new WeakMap<MapView, { readonly offset: Offset; readonly bytes: number }>();
 
 const bytesOf = (view: MapView): number => {
@@ -77,7 +77,7 @@ const stateOf = (
   { projection, archiver, isArchiveComplete }: HostedPartition,
   start: PartitionStart,
 ): ViewCopy['state'] => {
-  // An archive that takes nothing stops the view, too.
+  // A full archive queue stops the view, too.
   if (projection?.halt || archiver?.full) return 'halted';
   if (!start.isReady) return 'building';
   return isArchiveComplete ? 'ready' : 'archiving';

@@ -1,20 +1,20 @@
 import { TidelineError, toTidelineError } from '#kernel';
 import { MapView, SnapshotReader, type MapViewOptions } from '#views';
 
-/** Read at once, and as much again meanwhile. The process does other things between two pieces. */
+/** Bytes of one read. Other work runs between two reads. */
 const READ_BYTES = 512 * 1024;
 const READS_AT_ONCE = 2;
-/** The host may be an ocean away, where each read takes a round trip. */
+/** More reads are in flight to a remote host, to hide the round trips. */
 const REMOTE_READS_AT_ONCE = 16;
 
-/** A snapshot that can be read from anywhere in it: a file here, or one on another host. */
+/** Random access to a snapshot's bytes, in a local file or on another host. */
 export interface SnapshotBytes {
-  /** The name that people are shown. */
+  /** The name in logs and errors. */
   readonly name: string;
   readonly bytes: number;
   /** The snapshot is on another host. */
   readonly isRemote?: boolean;
-  /** So many, no fewer. */
+  /** Reads exactly `length` bytes. */
   read(position: number, length: number): Promise<Buffer>;
   close(): void;
 }
@@ -22,7 +22,7 @@ export interface SnapshotBytes {
 /** A caller that waits for the view. */
 export interface LoadRequest {
   readonly cancelled: boolean;
-  /** 0 … 1 of the snapshot. */
+  /** Reports the fraction of the snapshot read so far, 0 … 1. */
   read(part: number): void;
 }
 
@@ -38,7 +38,7 @@ export const loadSnapshot = async (
   const readAhead = (): void => {
     if (asked >= from.bytes) return;
     const length = Math.min(READ_BYTES, from.bytes - asked);
-    // Not thrown where nobody waits yet.
+    // The error becomes a value, because a rejection that is not awaited yet would be unhandled.
     waiting.push(from.read(asked, length).catch(toTidelineError));
     asked += length;
   };

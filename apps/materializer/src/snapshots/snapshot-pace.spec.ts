@@ -5,11 +5,11 @@ import { PACE_PARTS, QUIET_MS, SnapshotPace } from './snapshot-pace.js';
 const STEPS = 100;
 const STEP_MS = 2;
 
-/** So many steps; `moves` says at which of them the view is given something, and `hurries` when it is time. Returns how long they took. */
+/** Runs the steps and returns their duration. `moves` says at which steps the view applies records, `hurries` at which pauses are off. */
 const steps = async (moves: (step: number) => boolean, hurries: (step: number) => boolean = () => false) => {
   let now = 0;
   const clock: Clock = { monotonicMs: () => now, wallMs: () => now };
-  /** Whoever waits is called when it is time, and nothing else happens until then. */
+  /** This scheduler jumps to each timer's time, and nothing else happens meanwhile. */
   const scheduler: Scheduler = {
     defer: queueMicrotask,
     after: (ms, run) => {

@@ -1,23 +1,22 @@
 import { pause, type Clock, type Scheduler } from '#kernel';
 
-/** While its view is given records, a snapshot takes one part in so many of the time: to make its blocks, to write them and to read them back. */
+/** While its view applies records, a snapshot takes 1/PACE_PARTS of the time for making, writing and reading back its blocks. */
 export const PACE_PARTS = 8;
-/** A view that was given nothing for so long is given nothing: between two records of a client that waits for each there is less. */
+/** A view is idle after this long without records. A client that awaits each write leaves shorter gaps. */
 export const QUIET_MS = 100;
 
 export interface SnapshotPaceOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Changes when the view is given something. */
+  /** Returns a number that changes whenever the view applies records. */
   readonly applied: () => number;
-  /** Asked for again and again: from then on there are no pauses. */
+  /** Checked before each pause. While it returns true, there are no pauses. */
   readonly hurries: () => boolean;
 }
 
 /**
- * Pauses in the writing of a snapshot that nobody waits for. The thread that makes its blocks is the one that answers and applies, and the disk is the
- * one that the log is synced to: without pauses puts of a large view would be slow for as long as it is written. Where nothing is applied there is
- * nobody to make room for.
+ * Throttles a background snapshot. It shares the thread with reads and applying, and the disk with the log, so without pauses puts would be
+ * slow for as long as a large view is written. An idle view is written without pauses.
  */
 export class SnapshotPace {
   private began: number;
@@ -29,7 +28,7 @@ export class SnapshotPace {
     this.began = options.clock.monotonicMs();
   }
 
-  /** A step is done. Resolves when the next may begin. */
+  /** Called after each step. Resolves when the next may begin. */
   async rest(): Promise<void> {
     const { clock, scheduler, applied, hurries } = this.options;
     const now = clock.monotonicMs();

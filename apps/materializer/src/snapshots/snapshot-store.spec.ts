@@ -75,14 +75,14 @@ const start = async ({ logBytes, kept = 2 }: { readonly logBytes?: number; reado
     const batch = encodeBatch(records, { createTime: 1 });
     await time.until(log.append({ topic: VIEW, partition }, batch));
   };
-  /** Without the offset: a beacon may come at any time. */
+  /** The offset is left out, because a time record may come at any time. */
   const state = async (views: ViewHost): Promise<unknown> => {
     const stats = (await views.stats()).find(({ view }) => view === VIEW)!;
     return stats.partitions.map(({ digest, entries }) => ({ digest, entries }));
   };
   /** The snapshots of partition 0, newest first. */
   const listed = () => catalog.list({ view: VIEW, partition: 0 as never });
-  /** One bit of it; of its head, without which nothing of it can be read, unless told. */
+  /** Flips one bit of the file, by default in its head, without which nothing can be read. */
   const corrupt = (path: string, at = 20): void => {
     const file = fileSystem.openSync(path, {});
     file.writeSync(Buffer.from([file.readSync(1, at)[0] ^ 1]), at);
@@ -91,7 +91,7 @@ const start = async ({ logBytes, kept = 2 }: { readonly logBytes?: number; reado
   return { time, log, fileSystem, catalog, archive, reports, tailedFrom, host, append, state, listed, corrupt };
 };
 
-/** One whose snapshot has about so many bytes, and what overwrites all of it. */
+/** Returns a view whose snapshot has about this many bytes, and a function that overwrites all of it. */
 const overwritable = (bytes: number): { view: MapView; fill: () => void } => {
   const source = new BatchSource();
   const view = new MapView();

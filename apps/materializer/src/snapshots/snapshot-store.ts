@@ -18,9 +18,9 @@ import { decodeSnapshotTable, type MapView, type SnapshotInfo, type SnapshotWrit
 import type { SnapshotPace } from './snapshot-pace.js';
 import type { SnapshotBytes } from './snapshot-loader.js';
 
-/** Read back at once; the process does other things between two reads. */
+/** Bytes read back at a time. Other work runs between two reads. */
 const READ_BYTES = 1024 * 1024;
-/** A snapshot that somebody reads in parts is kept for so long after each of them, however many newer ones there are. */
+/** A snapshot that is being fetched is kept this long after each piece, however many newer ones there are. */
 const KEPT_AFTER_READ_MS = 10 * 60_000;
 
 /** The partition of a view whose state a snapshot holds. */
@@ -30,7 +30,7 @@ export interface SnapshotSource {
   readonly partition: PartitionId;
 }
 
-/** The name of its archive: that of a later topic of the same name is another one. */
+/** Returns the view's name in the archive. It has the topic's id, so a recreated topic gets a new archive. */
 export const archiveNameOf = ({ topicId, view }: Pick<SnapshotSource, 'topicId' | 'view'>): string =>
   `${topicId}/${view}`;
 
@@ -45,17 +45,17 @@ export interface SnapshotStoreOptions {
   readonly kept: number;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Something is wrong with a snapshot; the host goes on without it. */
+  /** Reports a problem with a snapshot. The host continues without that snapshot. */
   readonly report: (message: string) => void;
 }
 
 /**
- * Snapshots of view partitions as files, `DIRECTORY/TOPIC/VIEW-PARTITION/OFFSET.snap`, and their catalog, which holds the table of
- * slots too. A file has all slots of its partition: 256 synced files of one slot each take 3 to 300 times as long. A snapshot only saves time: the log has
- * it all, so what goes wrong with one is reported and the log is read from further back.
+ * Stores snapshots of view partitions as files, `DIRECTORY/TOPIC/VIEW-PARTITION/OFFSET.snap`, and lists them in the catalog with their slot
+ * tables. One file has all slots of a partition, because syncing 256 files takes 3 to 300 times as long. A snapshot only saves time, so a
+ * faulty one is reported and the log is read from further back.
  */
 export class SnapshotStore {
-  /** When a part of a file was last read for others, or the file was written for somebody who is about to: by its path. */
+  /** For each path, when a piece of the file was last read, or the file was written for a reader. */
   private readonly lastReadMs = new Map<string, number>();
   /** Offsets of the good snapshots that the catalog named last, newest first, by folder. */
   private readonly known = new Map<string, readonly Offset[]>();
@@ -66,21 +66,21 @@ export class SnapshotStore {
     return this.options.host;
   }
 
-  /** Offsets of the snapshots on the disk, newest first; none before the catalog was asked. No I/O. */
+  /** Returns the cached offsets of the good snapshots, newest first. It is empty until the catalog has been read. */
   offsets(source: SnapshotSource): readonly Offset[] {
     return this.known.get(this.folder(source)) ?? [];
   }
 
   /**
-   * The offsets as the leader of the cluster is told. Where a view has one host it has the log trimmed to the older of two snapshots. A store that keeps one
-   * names it twice, since there will never be an older one.
+   * Returns the offsets to report to the cluster's leader, which trims the log of a view with one host to the older of two snapshots. A
+   * store that keeps only one snapshot reports it twice, since there will never be an older one.
    */
   reportedOffsets(source: SnapshotSource): readonly Offset[] {
     const offsets = this.offsets(source);
     return this.options.kept === 1 ? [...offsets, ...offsets] : offsets;
   }
 
-  /** Whether none of the snapshots that are kept, two at least, holds what records before this offset have changed. */
+  /** Whether all kept snapshots (at least two, if two are kept) include the records up to this offset, and so none of the older data. */
   hasForgotten(source: SnapshotSource, before: Offset): boolean {
     const offsets = this.offsets(source);
     return before === 0 || (offsets.length >= Math.min(2, this.options.kept) && offsets.at(-1)! >= before);
@@ -94,13 +94,13 @@ export class SnapshotStore {
     );
   }
 
-  /** Newest first. Those of a topic of the same name that is gone leave the catalog. Never rejects. */
+  /** Returns the snapshots, newest first. Those of a deleted topic with the same name are removed from the catalog. Never rejects. */
   async list(source: SnapshotSource): Promise<SnapshotEntry[]> {
     const { catalog, fileSystem, report } = this.options;
     const folder = this.folder(source);
     let entries: SnapshotEntry[];
     try {
-      // Hundreds of new partitions may ask at once, and asking a database takes a millisecond.
+      // The folder is checked first, because hundreds of new partitions may call at once, and a query takes a millisecond.
       if (!fileSystem.existsSync(folder)) return [];
       entries = await catalog.list(this.slot(source));
     } catch (error) {
@@ -108,7 +108,7 @@ export class SnapshotStore {
       return [];
     }
     for (const entry of entries) {
-      // A snapshot of a topic of the same name that is gone, or of another cluster.
+      // The snapshot belongs to a deleted topic with the same name, or to another cluster.
       if (!isOfFolder(entry, folder)) await catalog.remove(entry).catch(() => false);
     }
     this.learn(folder, entries);
@@ -117,10 +117,10 @@ export class SnapshotStore {
       .map((entry) => ({ ...entry, path: join(folder, basename(entry.path)) }));
   }
 
-  /** Log time before which all that departed is in this host's archive; null: that is not known. Rejects when the catalog does not say. */
+  /** Returns the log time before which all removed entries are in this host's archive, or null if unknown. Rejects if the catalog fails. */
   async archivedUntil(source: SnapshotSource): Promise<LogTime | null> {
     const folder = this.folder(source);
-    // Whatever became of their files: it was so when they were written.
+    // Unverified snapshots count too, because the time was true when they were written.
     const times = (await this.options.catalog.list(this.slot(source)))
       .filter((entry) => isOfFolder(entry, folder))
       .flatMap(({ archivedUntil }) => (archivedUntil === null ? [] : [archivedUntil]));
@@ -162,7 +162,7 @@ export class SnapshotStore {
     }
   }
 
-  /** Somebody reads it, or will soon. */
+  /** Protects the file from deletion for KEPT_AFTER_READ_MS. */
   keepForReader({ path }: Pick<SnapshotEntry, 'path'>): void {
     this.lastReadMs.set(path, this.options.clock.monotonicMs());
   }
@@ -175,7 +175,7 @@ export class SnapshotStore {
     return false;
   }
 
-  /** Reading it showed that it is not good. */
+  /** Reports a snapshot as unusable, and marks it so in the catalog. */
   async reject(entry: SnapshotEntry, reason: string): Promise<void> {
     this.options.report(`${entry.path}: ${reason}`);
     const folder = dirname(entry.path);
@@ -193,8 +193,8 @@ export class SnapshotStore {
   }
 
   /**
-   * Writes the view as it is now, and takes away what is superseded. `cancelled` is asked between steps, and `pace` says when the next may begin;
-   * what is said of the archive is as of now. Null: it was cancelled.
+   * Writes the view as it is now, and removes superseded snapshots. `cancelled` is checked between steps, and `pace` spaces them. The
+   * archive fields must describe the moment of the call. Returns null if it was cancelled.
    */
   async write(
     source: SnapshotSource,
@@ -247,7 +247,7 @@ export class SnapshotStore {
     return entry;
   }
 
-  /** Durable and read back; its bytes. Null: it was cancelled. There is no file then, nor when it fails. */
+  /** Writes, syncs and verifies the file, and returns its size, or null if cancelled. A cancelled or failed write leaves no file. */
   private async writeFile(
     path: string,
     frozen: SnapshotWriter,
@@ -258,7 +258,7 @@ export class SnapshotStore {
     let done = false;
     let checksum = 0;
     try {
-      // To open the file, to make a block and to hand it over: each takes a while the first time, so others have their turn in between.
+      // Opening the file, making the first block and writing it are each slow, so other work runs in between.
       await this.turn();
       for (const block of frozen) {
         if (cancelled()) return null;
@@ -285,7 +285,7 @@ export class SnapshotStore {
     });
   }
 
-  /** CRC-32 of what is on the disk. Null: it was cancelled. */
+  /** Returns the CRC-32 of the file on disk, or null if cancelled. */
   private async checksumOf(path: string, cancelled: () => boolean, pace?: SnapshotPace): Promise<number | null> {
     const file = LargeFileReader.openSync(this.options.fileSystem, path);
     let checksum = 0;
@@ -304,7 +304,7 @@ export class SnapshotStore {
     return checksum;
   }
 
-  /** Files go after their entries, so that no entry is without a file. Older ones without an entry go too. */
+  /** Removes superseded catalog entries, and only then all files without an entry, so that no entry lacks its file. */
   private async discardOld(source: SnapshotSource, folder: string): Promise<void> {
     const { fileSystem, catalog, kept } = this.options;
     const slot = this.slot(source);
@@ -318,7 +318,7 @@ export class SnapshotStore {
     }
   }
 
-  /** If it is there. Off the thread: to give back what a large file took takes long, 0.1 s for half a gigabyte. */
+  /** Deletes the file if it exists. It is asynchronous, because deleting half a gigabyte takes 0.1 s. */
   private async unlink(path: string): Promise<void> {
     try {
       await settled((callback) => this.options.fileSystem.unlink(path, callback));
@@ -339,7 +339,7 @@ export class SnapshotStore {
     );
   }
 
-  /** Takes away all snapshots of a partition that this host has. Never rejects. */
+  /** Removes all of this host's snapshots of a partition. Never rejects. */
   async discardAll(source: SnapshotSource): Promise<void> {
     const { fileSystem, catalog, report } = this.options;
     const folder = this.folder(source);
@@ -384,8 +384,8 @@ export const infoOf = (entry: SnapshotEntry): SnapshotInfo => {
 };
 
 /**
- * Whether a snapshot belongs to the partition whose folder this is. The catalog names files by their whole path, and the data directory may have been
- * moved since: the folders of the topic and of the partition tell, which no other cluster has.
+ * Whether a snapshot belongs to the partition with this folder. The catalog has whole paths, and the data directory may have moved since.
+ * So only the topic and partition folders are compared, which are unique to the cluster.
  */
 const isOfFolder = ({ path }: Pick<SnapshotEntry, 'path'>, folder: string): boolean =>
   basename(dirname(path)) === basename(folder) && basename(dirname(dirname(path))) === basename(dirname(folder));

@@ -20,7 +20,7 @@ export const NAMES = ['one', 'two', 'three'] as const;
 export type Name = (typeof NAMES)[number];
 export const addressOf = (name: string): string => `${name}:7420`;
 
-/** An archive that can refuse to be written or read, and says what was asked of it for other hosts. */
+/** An archive that can reject writes or reads, and records the queries made for other hosts. */
 export class WilfulArchive extends InMemoryArchive {
   takesNothing = false;
   givesNothing = false;
@@ -60,7 +60,7 @@ export interface Host {
   readonly views: ViewHost;
   /** Messages of the host about the copying of its archive. */
   readonly told: string[];
-  /** Nothing is written any more. */
+  /** Stops the host without a final snapshot. */
   crash(): Promise<void>;
 }
 
@@ -70,11 +70,11 @@ export const put = (name: string, value: string, ttlMs?: number): RecordInput =>
   ...(ttlMs !== undefined && { ttlMs }),
 });
 
-/** They expire one after the other. */
+/** Returns records that expire one after the other. */
 export const many = (count: number, ttlMs: number, name = 'k'): RecordInput[] =>
   Array.from({ length: count }, (_, n) => put(`${name}${n}`, `${n}`, ttlMs + n));
 
-/** Hosts of the same view over one log, that know each other, each with a catalog of its own. `closing`: what is to be called when the test is over, last first. */
+/** Starts connected hosts of one view over one log, each with its own catalog. `closing` collects cleanups, to be run last first. */
 export const startHosts = async (closing: (() => Promise<void> | void)[]) => {
   const time = new VirtualTime();
   const log = new MemoryCommandLog({ topics: [{ name: VIEW, view: { archive: true } }], clock: time, scheduler: time });
@@ -141,7 +141,7 @@ export const startHosts = async (closing: (() => Promise<void> | void)[]) => {
   };
   const snapshot = async ({ views }: Host): Promise<number> =>
     (await time.until(views.upkeep.createSnapshots({ view: VIEW, partition: null })))[0].offset;
-  /** Returns the entries in the archive, past what it refuses. */
+  /** Returns the entries in the archive, even while it rejects reads. */
   const rows = async (archive: InMemoryArchive): Promise<string[]> => {
     const texts: string[] = [];
     const view = archiveNameOf({ topicId: log.topics[0].id, view: VIEW });
@@ -158,7 +158,7 @@ export const startHosts = async (closing: (() => Promise<void> | void)[]) => {
     return texts;
   };
   const archived = (name: Name): Promise<string[]> => rows(disks[name].archive);
-  /** The log begins here from now on. */
+  /** Trims the log, so that it begins at this offset. */
   const trim = async (before: number): Promise<void> => {
     log.cluster.log(VIEW, 0).trimBefore(asOffset(before));
     await time.until(log.refresh());

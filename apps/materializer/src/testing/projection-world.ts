@@ -110,7 +110,7 @@ export class World {
     return entry === null ? null : JSON.parse(entry.value.toString());
   }
 
-  /** Reads like `get`; a state that has expired does as well. */
+  /** Reads like `get`, and also finds an expired state. */
   async getOrRemoved(host: ViewHost, key: string, linearizable = true): Promise<unknown> {
     const barrier = await this.time.until(this.log.barrier({ topic: 'events', partition: 0 }));
     const at = linearizable ? barrier : { offset: asOffset(0), time: null };

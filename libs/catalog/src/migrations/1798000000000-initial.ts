@@ -1,16 +1,16 @@
 import type { MigrationInterface, QueryRunner } from 'typeorm';
 
-/** Written by hand for both databases. The key of an archive entry is in no index: see keyDigest. */
+/** The migration is handwritten for both databases. Archive keys are indexed only by their digest (see keyDigest). */
 export class Initial1798000000000 implements MigrationInterface {
   readonly name = 'Initial1798000000000';
 
   async up(runner: QueryRunner): Promise<void> {
     const postgres = runner.dataSource.options.type === 'postgres';
-    // Names are ordered by their bytes in both, not by the language of the server.
+    // Both databases order names by their bytes, not by the server's locale.
     const [name, int, bigint, bytes, flag] = postgres
       ? ['TEXT COLLATE "C"', 'INTEGER', 'BIGINT', 'BYTEA', 'BOOLEAN']
       : ['TEXT', 'INTEGER', 'INTEGER', 'BLOB', 'INTEGER'];
-    // SQLite would take a text for a number unless told not to.
+    // Without STRICT, SQLite would accept text in a number column.
     const strict = postgres ? '' : 'STRICT';
     await runner.query(`CREATE TABLE IF NOT EXISTS tideline_snapshots (
       view ${name} NOT NULL,
@@ -30,7 +30,7 @@ export class Initial1798000000000 implements MigrationInterface {
       archive_incomplete ${flag} NOT NULL,
       PRIMARY KEY (view, partition, slot, host, "offset")
     ) ${strict}`);
-    // In the order in which entries are written: those of a transaction are neighbours, whatever their keys.
+    // The primary key follows the write order, so the rows of a transaction are adjacent whatever their keys.
     await runner.query(`CREATE TABLE IF NOT EXISTS tideline_archive (
       view ${name} NOT NULL,
       key_digest ${bytes} NOT NULL,
@@ -45,10 +45,10 @@ export class Initial1798000000000 implements MigrationInterface {
       evicted INTEGER NOT NULL,
       PRIMARY KEY (view, partition, "offset", key_digest)
     ) ${strict}`);
-    // The order in which the archive is read.
+    // This index has the order in which the archive is read.
     await runner.query(`CREATE INDEX IF NOT EXISTS tideline_archive_by_expiry
       ON tideline_archive (view, expires_at, partition, "offset", key_digest)`);
-    // Eight bytes of a digest tell keys apart, and many of them are on a page.
+    // Eight bytes of a digest are selective enough, and many of them fit on a page.
     await runner.query(`CREATE INDEX IF NOT EXISTS tideline_archive_by_key
       ON tideline_archive (substr(key_digest, 1, 8))`);
   }

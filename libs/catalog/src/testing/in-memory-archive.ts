@@ -34,7 +34,7 @@ export class InMemoryArchive implements Archive {
       const digest = keyDigest(entry.key);
       const id = `${entry.view} ${digest.toString('hex')} ${entry.offset}`;
       if (this.#entries.has(id)) continue;
-      // Copies: the caller may use its buffers again.
+      // The bytes are copied, because the caller may reuse its buffers.
       const bytes = { key: Buffer.from(entry.key), value: Buffer.from(entry.value) };
       this.#entries.set(id, {
         entry: { ...entry, ...bytes, archivedAt: this.#clock.wallMs() },

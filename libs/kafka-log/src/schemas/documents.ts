@@ -7,22 +7,22 @@ const HEAD_BYTES = 5;
 export interface KeyAndValue {
   readonly key: Buffer | null;
   readonly value: Buffer | null;
-  /** The value was made JSON of something else. */
+  /** True if the value was decoded and converted to JSON. */
   readonly isDocument: boolean;
 }
 
 /**
- * Makes documents of records:
+ * Converts records to JSON documents:
  *
  *     value  of a schema of the registry: its JSON · a change of Debezium: the row after it, or a deletion · {schema, payload}: the payload
  *     key    of a schema, or {schema, payload}: the text; of an object with one member: that member
  *
- * All else stays as it came, and so do bytes that are not what they seem to be.
+ * All other bytes stay unchanged, and so do those that fail to decode.
  */
 export class Documents {
   constructor(private readonly registry: SchemaRegistry | null) {}
 
-  /** Schemas have to be loaded before records are read. */
+  /** Whether `prepare` must be called before `read`. */
   get needsSchemas(): boolean {
     return this.registry !== null;
   }
@@ -48,9 +48,9 @@ export class Documents {
     };
   }
 
-  /** Undefined: the bytes stand for themselves. */
+  /** Returns undefined if the bytes are to stay unchanged. */
   private documentOf(bytes: Buffer | null): unknown {
-    // Most bytes are neither, and this is asked for every record.
+    // This runs for every record, and the first byte rules out most.
     if (bytes === null || (bytes[0] !== 0 && bytes[0] !== OBJECT_BEGIN)) return undefined;
     try {
       if (isOfSchema(bytes)) return this.registry?.decoder(bytes.readInt32BE(1))?.(bytes.subarray(HEAD_BYTES));
@@ -65,11 +65,11 @@ export class Documents {
 }
 
 const OBJECT_BEGIN = '{'.charCodeAt(0);
-/** The first letters of what an envelope begins with. */
+/** The first letter of the first member name of each of ENVELOPES. */
 const ENVELOPE_LETTERS = ['s', 'b'].map((letter) => letter.charCodeAt(0));
 const LETTER_AT = 2;
 
-/** Whether a key or value at this place, −1 for none, surely stays as it came. This is asked for every record, so it makes nothing. */
+/** Whether the key or value at `start` (−1: null) certainly stays unchanged. It runs for every record, so it does not allocate. */
 export const standsForItself = (bytes: Uint8Array, start: number): boolean => {
   if (start < 0) return true;
   const first = bytes[start];
@@ -95,7 +95,7 @@ const keyOf = (document: unknown): Buffer => {
   return Buffer.from(typeof key === 'string' ? key : JSON.stringify(key, plain));
 };
 
-/** Bytes as Base64, which JSON has no other place for. */
+/** A JSON replacer that writes bytes as Base64. */
 function plain(this: unknown, name: string, value: unknown): unknown {
   const given = (this as Record<string, unknown>)[name];
   return given instanceof Uint8Array ? Buffer.from(given).toString('base64') : value;

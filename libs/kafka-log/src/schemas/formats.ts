@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { Type as ProtobufType } from 'protobufjs';
 
-/** Makes a document of bytes that a schema describes. Throws for bytes that are not of it. */
+/** Decodes bytes by a schema. Throws if they do not match it. */
 export type Decode = (bytes: Buffer) => unknown;
 
 export interface RegisteredSchema {
@@ -13,7 +13,8 @@ export interface RegisteredSchema {
 }
 
 /**
- * `imports`: the schemas that this one refers to, each behind those that it refers to itself. The libraries are loaded when a topic needs them. @throws (rejects) for a schema that cannot be read
+ * `imports` are the referenced schemas, each after its own references. The format libraries are loaded on first use. @throws (rejects) for
+ * a schema that cannot be read
  */
 export const decoderOf = async (
   { schema, schemaType = 'AVRO' }: RegisteredSchema,
@@ -55,7 +56,7 @@ const protobufDecoder = async (schema: string, imports: readonly string[]): Prom
   const { root, package: name } = parsed;
   const messagesIn = (parent: unknown): ProtobufType[] =>
     (parent as ProtobufType).nestedArray.filter((nested) => nested instanceof protobuf.Type);
-  // Messages are numbered in their own file, so they are listed before others join them.
+  // Message indexes refer to the schema's own file, so its messages are listed before the imports are added.
   const own = messagesIn(name ? root.lookup(name) : root);
   const files = [parsed, ...imports.map((text) => protobuf.parse(text, root))];
   for (const file of new Set(files.flatMap((each) => each.imports ?? []))) {
@@ -71,7 +72,7 @@ const protobufDecoder = async (schema: string, imports: readonly string[]): Prom
   };
 };
 
-/** Which message of the schema it is, from the outermost in: a count and so many numbers, zigzag varints. A count of 0 stands for the first message. */
+/** Reads the path of the message in its schema, outermost first: a count and indexes, as zigzag varints. Count 0 is the first message. */
 const messageIndexes = (bytes: Buffer): { readonly indexes: readonly number[]; readonly at: number } => {
   let at = 0;
   const next = (): number => {

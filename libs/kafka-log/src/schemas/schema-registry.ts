@@ -2,18 +2,18 @@ import { TidelineError } from '#kernel';
 import { decoderOf, type Decode, type RegisteredSchema } from './formats.js';
 
 const TIMEOUT_MS = 5_000;
-/** Ids that are remembered; a topic has a few. */
+/** Limit on cached schemas. A topic has only a few. */
 const SCHEMAS_MAX = 10_000;
-/** Schemas that one refers to, directly or not. */
+/** Limit on one schema's direct and indirect references. */
 const IMPORTS_MAX = 1_000;
 
 export interface RegistryAccess {
   readonly url: string;
-  /** `user:password`; null: nobody has to log in. */
+  /** `user:password`, or null for no authentication. */
   readonly login: string | null;
 }
 
-/** Schemas by their ids, which a registry never gives to another one. */
+/** A cache of a schema registry's decoders by schema id. A registry never reuses an id. */
 export class SchemaRegistry {
   /** Null: there is no such schema, or it cannot be read. */
   private readonly decoders = new Map<number, Decode | null>();
@@ -34,7 +34,7 @@ export class SchemaRegistry {
     this.decoders.set(id, schema && (await decoderOf(schema, imports).catch(() => null)));
   }
 
-  /** Adds the schemas that this one refers to, each behind those that it refers to itself. */
+  /** Adds the referenced schemas, each after its own references. */
   private async addImports({ references = [] }: RegisteredSchema, imports: string[], seen: Set<string>): Promise<void> {
     for (const { subject, version } of references) {
       const path = `subjects/${encodeURIComponent(subject)}/versions/${version}`;
@@ -47,7 +47,7 @@ export class SchemaRegistry {
     }
   }
 
-  /** Null: there is none. @throws (rejects) TidelineError `not-ready` */
+  /** Returns null for status 404. @throws (rejects) TidelineError `not-ready` */
   private async ask(path: string): Promise<RegisteredSchema | null> {
     const { url, login } = this.access;
     const headers: Record<string, string> =

@@ -33,7 +33,7 @@ export class ScriptedPartition {
   logStart = 0;
   /** The term of its leader. */
   leaderEpoch = 0;
-  /** False: clients may ask about it, and not read it. */
+  /** If false, clients may describe the partition but not fetch from it. */
   isReadable = true;
   end = 0;
 
@@ -68,14 +68,14 @@ type Answers = ReadonlyMap<AnyApi, (request: never) => object | Promise<object>>
 /** A Kafka of one broker whose topics a test writes and changes, over a real socket. It answers readers, and takes plain records. */
 export class ScriptedBroker {
   readonly topics = new Map<string, ScriptedTopic>();
-  /** Requests that came, by the key of their API. */
+  /** The API keys of the requests received. */
   readonly asked: number[] = [];
   private readonly sockets = new Set<Socket>();
   private readonly news = new Set<() => void>();
 
   private constructor(private readonly server: Server) {}
 
-  /** `tls`: the certificate and its key, where clients are to come over TLS. */
+  /** With `tls`, a certificate and its key, the broker accepts TLS connections. */
   static async start(tls?: TlsOptions): Promise<ScriptedBroker> {
     const server = tls === undefined ? createServer() : createTlsServer(tls);
     const broker = new ScriptedBroker(server);
@@ -95,7 +95,7 @@ export class ScriptedBroker {
     return created;
   }
 
-  /** Answers requests that wait for news. */
+  /** Completes the pending long polls. */
   changed(): void {
     for (const answer of this.news) answer();
   }
@@ -227,7 +227,7 @@ export class ScriptedBroker {
     return this.read(topics);
   }
 
-  /** Reads as Kafka does: a batch that is larger than what was asked for comes from the first partition that has something, and from no other. */
+  /** Reads as Kafka does: only the first partition with records gets a batch that exceeds the requested bytes. */
   private read(topics: RequestOf<typeof fetch>['topics']): Answer<typeof fetch> {
     let isFirst = true;
     return {

@@ -4,10 +4,10 @@ import type { BrokerAddress } from '../broker-access.js';
 import { Brokers } from '../brokers.js';
 
 const TIMEOUT_MS = 30_000;
-/** Kafka forgets a deleted topic a moment after it has said so. */
+/** Kafka completes the deletion of a topic a moment after it has answered. */
 const RETRY_MS = 50;
 
-/** Creates a topic on a real broker, in the place of one that has the name. */
+/** Creates a topic on a real broker, replacing any topic of that name. */
 export const createAnew = async (
   seed: BrokerAddress,
   name: string,
@@ -28,7 +28,7 @@ export const createAnew = async (
       if (topics[0].errorCode !== KafkaError.topicAlreadyExists) throw new Error(`error ${topics[0].errorCode}`);
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
-    // The broker hears of it a moment later, and then of who leads.
+    // The broker learns of the topic and its leaders a moment later.
     for (;;) {
       const [described] = await brokers.metadata([name]);
       if (described.partitions.length === partitions && described.partitions.every(({ leaderId }) => leaderId >= 0))

@@ -176,7 +176,7 @@ export const offsetFetch = api({
   flexibleFrom: 6,
   request: struct({
     groupId: until(7, string, ''),
-    /** Null: all that the group has. */
+    /** Null: all partitions with offsets of the group. */
     topics: until(7, askedPartitions, null),
     groups: since(8, array(struct({ groupId: string, topics: askedPartitions })), []),
     requireStable: since(7, boolean, false),

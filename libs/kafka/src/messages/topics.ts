@@ -18,7 +18,7 @@ import {
 } from '../field.js';
 import { NO_TOPIC_ID } from './data.js';
 
-/** Stands for "not told" where a set of allowed operations could be. */
+/** Kafka's value for authorized operations that are omitted. */
 const OPERATIONS_NOT_TOLD = -(2 ** 31);
 
 export const metadata = api({

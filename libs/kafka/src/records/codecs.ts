@@ -49,7 +49,7 @@ const unpackers: Partial<Record<CodecName, Unpack>> = {
   lz4: unpackLz4,
 };
 
-/** Resolves before the first record of a batch, in any of Kafka's codecs. @throws (rejects) TidelineError `bad-request` | `record-too-large` */
+/** Returns a cursor before the batch's first record, for any codec. @throws (rejects) TidelineError `bad-request` | `record-too-large` */
 export const openRecords = async (batch: KafkaBatch): Promise<KafkaRecordCursor> => {
   const unpack = (unpackers[batch.codec] ??= await loadZstd());
   return new KafkaRecordCursor(batch, unpack(batch.payload));

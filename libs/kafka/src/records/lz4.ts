@@ -2,13 +2,13 @@ import { malformed } from '../message-bytes.js';
 import { UnpackedBytes } from './unpacked-bytes.js';
 
 /**
- * LZ4's frame format, as far as records need it (checksums are passed over, since the batch has its own):
+ * LZ4's frame format, as far as records need it (checksums are skipped, since the batch has its own):
  *
  *     u32 magic · u8 flags · u8 block size · [u64 content size] · u8 header checksum
  *     blocks: u32 size, highest bit: not compressed · bytes · [u32 checksum] … u32 0 · [u32 content checksum]
  *
- * A block is a row of sequences: u8 (count of literals × 16 + length of the match − 4) · literals · u16 distance. 15 in either half means that
- * bytes are added, up to and including the first below 255. The last sequence has literals only.
+ * A block is a list of sequences: u8 (count of literals × 16 + length of the match − 4) · literals · u16 distance. 15 in either half
+ * means that bytes are added, up to and including the first below 255. The last sequence has literals only.
  */
 const MAGIC = 0x184d2204;
 const HAS_DICTIONARY = 1;

@@ -10,8 +10,8 @@ import { crc32c } from './crc32c.js';
  *     43  int64  producer id                51  int16  producer epoch       53  int32  base sequence     57  int32  count of records
  *     61  records, compressed together when the attributes say so
  *
- * A record has its length, int8 attributes, timestamp − base, offset − base, key, value, and headers (name, value). All numbers but the attributes are
- * zigzag varints; the length −1 stands for null.
+ * A record has its length, int8 attributes, timestamp − base, offset − base, key, value, and headers (name, value). All numbers but the
+ * attributes are zigzag varints; the length −1 stands for null.
  */
 export const BATCH_HEAD_BYTES = 61;
 const LENGTH_AT = 8;
@@ -39,13 +39,13 @@ export interface KafkaHeader {
   readonly value: Buffer | null;
 }
 
-/** A batch as it came, its records not read yet. */
+/** A batch whose records are not parsed yet. */
 export interface KafkaBatch {
   readonly baseOffset: number;
   readonly lastOffset: number;
   readonly codec: CodecName;
   readonly isTransactional: boolean;
-  /** It marks the end of a transaction, and has no records of users. */
+  /** Whether the batch is a transaction marker, without user records. */
   readonly isControl: boolean;
   /** Time of the append for all records; null: each has the producer's. */
   readonly appendTime: number | null;
@@ -59,8 +59,8 @@ export interface KafkaBatch {
 }
 
 /**
- * Reads the batches that follow each other in the answer to Fetch or in a request of Produce. An answer may end within a batch, which is then left
- * out. @throws TidelineError `bad-request`
+ * Reads the batches of a Fetch response or a Produce request. A response may end within a batch, which is then left out.
+ * @throws TidelineError `bad-request`
  */
 export function* readBatches(bytes: Buffer): Generator<KafkaBatch> {
   for (let at = 0; at + BYTES_BEFORE_LENGTH <= bytes.length;) {

@@ -6,11 +6,11 @@ import type { KafkaBatch, KafkaHeader, KafkaRecord } from './record-batch.js';
 const RECORD_BYTES_MIN = 7;
 
 /**
- * Walks the records of a batch without making anything for each: keys and values are positions in `bytes`, with −1 as the start of null. See record-batch.ts
- * for the format.
+ * A cursor over the records of a batch, which allocates nothing per record. Keys and values are positions in `bytes`, and a start of −1
+ * means null. See record-batch.ts for the format.
  */
 export class KafkaRecordCursor {
-  /** A view of the bytes that reads them by words. */
+  /** A DataView of `bytes`, for copying by words. */
   readonly words: DataView;
   offset = 0;
   /** Ms since the epoch; −1: none. */
@@ -59,7 +59,7 @@ export class KafkaRecordCursor {
     return true;
   }
 
-  /** The record as an object. Its bytes are lent. */
+  /** The record as an object, whose buffers share the batch's memory. */
   get record(): KafkaRecord {
     const { bytes, offset, timestamp, keyStart, keyEnd, valueStart, valueEnd, position } = this;
     const headers: KafkaHeader[] = [];

@@ -2,7 +2,7 @@ import { malformed } from '../message-bytes.js';
 import { UNPACKED_BYTES_MAX, UnpackedBytes, unpacksTooLarge } from './unpacked-bytes.js';
 
 /**
- * Snappy's plain format: a varint, how many bytes it unpacks to, and elements whose first byte says in its lowest two bits what they are
+ * Snappy's plain format: the uncompressed length as a varint, then elements whose kind is in the lowest two bits of their first byte:
  *
  *     0  literals: length − 1 in the upper six bits, or from 60 on in the 1 to 4 bytes that follow
  *     1  a match of 4 to 11 bytes, distance in 11 bits        2, 3  a match of 1 to 64 bytes, distance in the next 2 or 4 bytes

@@ -1,13 +1,13 @@
 import { TidelineError } from '#kernel';
 import { malformed } from '../message-bytes.js';
 
-/** Most bytes that the records of one batch may have unpacked. */
+/** Limit on the decompressed bytes of one batch. */
 export const UNPACKED_BYTES_MAX = 16 * 1024 * 1024;
 
 export const unpacksTooLarge = (): TidelineError =>
   new TidelineError('record-too-large', `the records of a batch unpack to more than ${UNPACKED_BYTES_MAX} bytes`);
 
-/** The bytes that LZ4 and Snappy unpack to: bytes of the source, and repeated bytes that were unpacked before. */
+/** The output buffer of LZ4 and Snappy, which append literals and repeat earlier output. */
 export class UnpackedBytes {
   length = 0;
   private bytes: Buffer;

@@ -99,7 +99,7 @@ const command = fc.oneof(
   call('del', fc.oneof(hash, set, sorted, list)),
 );
 
-/** A view, and all that it told a listener. */
+/** A view, and the changes that its listener received. */
 class Host {
   view: MapView;
   readonly changes: unknown[] = [];
@@ -128,7 +128,7 @@ class Host {
   }
 }
 
-/** Removes a few entries that have expired; gives those that went to the archive. */
+/** Removes a few expired entries, and returns those that were archived. */
 const removedFrom = (view: MapView): readonly unknown[] => {
   if (!view.archives) return [view.expire({ until: view.logTime, max: 3 })];
   const batch = view.toArchive({ max: 3, bytesMax: 1_000_000 });
@@ -193,7 +193,7 @@ describe('a collection in blocks', () => {
           deepStrictEqual(found, expected);
         }
         deepStrictEqual(blocked.changes, whole.changes);
-        // Snapshots that were begun earlier have what was there then.
+        // Snapshots that were begun earlier hold the state of that moment.
         for (const { blocks, digest } of frozen) strictEqual(restoreMapView(blocks, all).digest, digest);
         strictEqual(restoreMapView(blocked.view.freeze(), all).digest, whole.view.digest);
         strictEqual(blocked.view.defectCount, 0);

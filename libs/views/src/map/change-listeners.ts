@@ -17,7 +17,6 @@ interface Listener {
 
 const NO_PREFIX = Buffer.alloc(0);
 
-/** The listeners to the changes of a view. */
 export class ChangeListeners {
   private listeners: readonly Listener[] = [];
   private firstError: unknown = undefined;
@@ -26,7 +25,7 @@ export class ChangeListeners {
     return this.listeners.length > 0;
   }
 
-  /** Returns how to stop. A listener that throws is dropped. */
+  /** Returns a function that removes the listener. A listener that throws is dropped. */
   add(listener: ViewChangeListener, prefix: Uint8Array = NO_PREFIX): () => void {
     const item: Listener = { listener, prefix: Buffer.from(prefix) };
     this.listeners = [...this.listeners, item];
@@ -47,7 +46,7 @@ export class ChangeListeners {
     this.tell(own, { type: 'expire', key: own, offset, evicted });
   }
 
-  /** Throws the first error that a listener has thrown since the last call, once everything has been told. */
+  /** Throws the first error that a listener has thrown since the last call. It is called after all notifications. */
   throwFirstError(): void {
     const error = this.firstError;
     if (error === undefined) return;

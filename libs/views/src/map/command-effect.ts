@@ -19,20 +19,20 @@ import type { StoredEntry } from '../memory/stored-entry.js';
 
 export type PutEffect = Extract<CommandEffect, { readonly effect: 'put' }>;
 
-/** The entry that a command meets. */
+/** The entry that a command works on. */
 export interface CommandTarget {
-  /** Null: there is none that is live. */
+  /** The live entry, or null if the key has none. */
   readonly live: StoredEntry | null;
   /** Data types by number. */
   readonly names: readonly string[];
   contentTypeOf(entry: StoredEntry): string | null;
-  /** The value of an entry that has it in blocks. */
+  /** Returns the value of an entry that is stored in blocks. */
   blocksOf(entry: StoredEntry): BlockedValue;
-  /** The live entry under another key; what was found before is not to be looked at any more. */
+  /** Returns the live entry under another key. The call invalidates `live` and every entry found before. */
   find(key: Buffer): StoredEntry | null;
 }
 
-/** Data types that might write to their arguments get copies: neither the batch nor the entries are to suffer from a defect. */
+/** A data type that might write to its arguments gets copies, so that a defect in it cannot corrupt the batch or the entries. */
 const ownBytes = (type: Pick<DataType, 'readsInPlace'>, bytes: Buffer): Buffer =>
   type.readsInPlace ? bytes : Buffer.from(bytes);
 
@@ -44,7 +44,7 @@ export const recordOfCommand = (cursor: RecordCursor, logTime: number, type: Dat
   expiresAt: cursor.ttlMs < 0 ? null : asLogTime(logTime + cursor.ttlMs),
 });
 
-/** Returns the command's effect on the entry; a defect of its type is told to `failed`, and rejects it on every host alike. */
+/** Returns the command's effect on the entry. If the data type throws, `failed` is called, and every host rejects the command. */
 export const effectOf = (
   found: FoundCommand,
   op: Op,
@@ -59,7 +59,7 @@ export const effectOf = (
     return 'effect' in answer ? answer : { effect: 'none', result: answer };
   });
 
-/** Returns the effects of a command on several keys on their entries. */
+/** Returns the effects of a multi-key command on its entries. */
 export const effectsOf = (
   found: FoundCommand,
   op: Op,
@@ -85,7 +85,7 @@ export const effectsOf = (
     );
   });
 
-/** Returns the answer of a command that only asks. */
+/** Returns the answer of a read-only command. */
 export const answerOf = (
   found: FoundCommand,
   op: Op,
@@ -129,7 +129,7 @@ const run = <Answer>(
   return runCommand(found, op, record, met, failed, work);
 };
 
-/** The bytes of an entry that has a chunk of its own never change, so results may keep parts of them; of others there is a copy. */
+/** The bytes of an entry with a chunk of its own never change, so results may refer to them. Smaller values are copied. */
 export const commandState = (
   type: Pick<DataType, 'readsInPlace'>,
   live: StoredEntry,

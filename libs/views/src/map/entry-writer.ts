@@ -13,7 +13,7 @@ const CONTENT_TYPE = Buffer.from('content-type');
 export interface EntryWriterOptions {
   /** Expired and evicted entries wait until the archive has them: `toArchive`, `archived`. */
   readonly archive?: boolean;
-  /** Time to live of what is written without one; null: none. */
+  /** Time to live of entries that are written without one; null: none. */
   readonly defaultTtlMs?: number | null;
   /** Live entries above which the least recently used are evicted; null: no limit. */
   readonly maxEntries?: number | null;
@@ -21,19 +21,19 @@ export interface EntryWriterOptions {
   readonly maxBytes?: number | null;
 }
 
-/** Changes the entries of a view, and with them all that depends on which there are: listeners, the order of keys, the archive, the limits. */
+/** Changes the entries of a view, and updates the listeners, the key order, the archive queue and the size limit to match. */
 export class EntryWriter {
   /** The entry that `put` stores. Its log time is that of the batch being applied. */
   readonly draft = new EntryDraft();
   readonly changes = new ChangeListeners();
   readonly removals: Removals;
-  /** The bytes of keys given to `put`, by words; null: there is no such view. */
+  /** A DataView of the buffer that holds the keys given to `put`, for copying by words; null if there is none. */
   words: DataView | null = null;
   /** Time to live of entries that are written without one; −1: none. */
   readonly defaultTtlMs: number;
-  /** Number of entries that had to make room, since the process started. */
+  /** Entries evicted since the process started. */
   evictedCount = 0;
-  /** Null: the view may hold anything. */
+  /** Null if the view has no size limit. */
   private readonly limit: SizeLimit | null = null;
 
   constructor(
@@ -54,12 +54,12 @@ export class EntryWriter {
     return this.limit !== null;
   }
 
-  /** Memory taken by the order of use, and by entries that wait for the archive. */
+  /** Bytes of the use order and of the archive queue. */
   get bytes(): number {
     return (this.limit?.order.bytes ?? 0) + this.removals.queueBytes;
   }
 
-  /** Stores the draft, whose value, expiry and data type are set, under the record's key. `bucket`: as `Slot.find` gave it. */
+  /** Stores the draft under the record's key. The draft's value, expiry and data type must be set. `bucket` is from `Slot.find`. */
   put(slot: Slot, bucket: number, hash: number, cursor: RecordPlace, contentType = -1): void {
     const { draft } = this;
     draft.hash = hash;
@@ -80,7 +80,7 @@ export class EntryWriter {
     if (this.limit !== null && this.limit.exceeded) this.makeRoom(this.limit);
   }
 
-  /** Tells limits and listeners of the entry that was stored in the bucket. */
+  /** Adds the entry that was just stored in the bucket to the size limit, and notifies the listeners. */
   private entered(slot: Slot, bucket: number, hash: number): void {
     if (this.limit === null && !this.changes.any) return;
     const stored = slot.load(bucket);
@@ -88,7 +88,7 @@ export class EntryWriter {
     if (this.changes.any) this.changes.put(this.state.entryOf(stored));
   }
 
-  /** A live entry stays as it is, but was used now. `expiresAt` undefined: it keeps its own TTL. */
+  /** Marks a live entry as used now, without changing its value. If `expiresAt` is undefined, the entry keeps its TTL. */
   renew(slot: Slot, bucket: number, hash: number, touchedAt: Offset, expiresAt: LogTime | null | undefined): void {
     const { draft } = this;
     const old = slot.load(bucket);
@@ -135,8 +135,8 @@ export class EntryWriter {
   }
 
   /**
-   * Expired entries leave first, since they do not count; then the live ones not used for longest. Which live ones go depends on the log
-   * alone: with expired ones in the index, more is removed than was needed to see that nothing has to be evicted, and never less.
+   * Removes expired entries first, then evicts the least recently used live ones. Because expired entries go first, the choice of live
+   * entries depends on the log alone, and not on when a host removed its expired entries.
    */
   private makeRoom(limit: SizeLimit): void {
     const { logTime } = this.draft;
@@ -161,7 +161,7 @@ export class EntryWriter {
     this.evictedCount++;
   }
 
-  /** An entry that has expired and is about to be overwritten goes the way of all that expired. */
+  /** Archives and reports an expired entry that is about to be overwritten, like any other expired entry. */
   private leaveExpired(slot: Slot, bucket: number): void {
     const old = slot.load(bucket);
     if (old.expiresAt > this.draft.logTime) return;
@@ -169,13 +169,13 @@ export class EntryWriter {
     if (this.changes.any) this.changes.expired(old.key, asOffset(old.offset));
   }
 
-  /** Takes the first of the record's headers that is called content-type, without making the list of them. */
+  /** Reads the record's first content-type header into the draft, without building the list of headers. */
   private readContentType(cursor: RecordPlace): void {
     const { bytes } = cursor;
     const { draft } = this;
     let at = cursor.headersStart;
     let isType = false;
-    // Names and values in turn, each behind its length. No function for that: it would cost more than the rest.
+    // Names and values alternate, each after its varint length. The varint is read inline because a call would cost more than the rest.
     for (let i = cursor.headerCount * 2; i > 0; i--) {
       let length = 0;
       for (let scale = 1; ; scale *= 128) {
@@ -197,7 +197,7 @@ export class EntryWriter {
     }
   }
 
-  /** Returns the number of a content type; −1: the name is empty. */
+  /** Returns the number of a content type, or −1 for the empty name. */
   numberOfContentType(name: string): number {
     const bytes = Buffer.from(name);
     return bytes.length === 0 ? -1 : this.state.contentTypes.intern(bytes, 0, bytes.length);

@@ -4,20 +4,20 @@ import type { StoredEntry } from '../memory/stored-entry.js';
 import { redisTypeOf } from '../types/any-entry.js';
 import type { HashScanPage } from '../state/view-query.js';
 
-/** Places of the hashes of one slot. */
+/** Cursor positions in one slot. */
 const SLOT_PLACES = 2 ** 24;
 
 export interface HashScanRequest {
-  /** 0 at first, then `next` of the page before. */
+  /** The cursor: 0 for the first page, then `next` of the previous page. */
   readonly from: number;
-  /** Keys; more come where several have the same place. */
+  /** Keys in a page. A page may have more, because it never ends within a step. */
   readonly limit: number;
   readonly time: LogTime;
 }
 
 /**
- * Keys in the order of their places: the slot in the highest 8 bits, the rest of the hash in the 24 below. A key has the same place for ever and on every
- * host, so one that is there all the time is found, whatever comes and goes meanwhile.
+ * Returns keys in cursor order: the slot in the highest 8 bits, the rest of the hash in the 24 below. A key has the same position at all
+ * times and on every host, so a scan finds every key that exists throughout, as Redis's SCAN does.
  */
 export const scanHashes = (
   slots: readonly (Slot | null)[],
@@ -34,7 +34,7 @@ export const scanHashes = (
   for (let number = Math.floor(from / SLOT_PLACES); number < slots.length; number++, start = 0) {
     const slot = slots[number];
     if (slot === null || slot.count === 0) continue;
-    // A step covers as many places as hold about the keys that are wanted; hashes are even.
+    // Hashes are evenly spread, so a step of this width holds about `limit` keys.
     const step = Math.ceil((SLOT_PLACES / slot.count) * limit);
     for (; start < SLOT_PLACES; start += step) {
       if (keys.length >= limit) return { keys, next: number * SLOT_PLACES + start };

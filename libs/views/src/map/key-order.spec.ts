@@ -19,7 +19,7 @@ test('keys that come and go, by one and by thousands, are walked in order from a
   const there = new Set<string>();
   const exists = (key: Buffer): boolean => there.has(key.toString());
   for (let round = 0; round < 60; round++) {
-    // Rounds that take away more than they bring leave blocks empty, the first and the last among them.
+    // Rounds that remove more keys than they add leave blocks empty, including the first and the last.
     const brings = round % 3 === 2 ? 200 : 2000;
     for (let i = 0; i < brings; i++) {
       const key = keyOf(randomBelow(rng, 20_000));

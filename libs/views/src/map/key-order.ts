@@ -2,22 +2,22 @@ import { assert } from '#kernel';
 import { copyBytes } from '../memory/stored-entry.js';
 
 /**
- * Keys in byte order, for scans. Keys are copied, so that it does not matter where entries move to; overwriting an entry costs nothing here.
+ * Keys in byte order, for scans. Keys are copied, so moving or overwriting an entry costs nothing here.
  *
- *     reference   where a key lies: chunk number (16 bits) · start / 4 within the chunk (16 bits)
+ *     reference   a key's address: chunk number (16 bits) · start / 4 within the chunk (16 bits)
  *     blocks      sorted references, up to BLOCK_KEYS_MAX a block, blocks in order and never empty
- *     firsts      the first reference of each block, side by side: what is looked through for the block of a key
- *     pending     references that came since the last `merge`, in any order, perhaps of keys that are gone or known
+ *     firsts      the first reference of each block, in one array that is searched for a key's block
+ *     pending     references added since the last `merge`, unsorted; their keys may be removed or merged already
  *
- * `add` only appends to pending; `merge` sorts them in, in slices; `remove` takes a key out at once. Bytes of removed keys are not
- * reused: the owner throws the whole away when `added` has outgrown what is there, and builds it anew if it is asked for again.
+ * `add` only appends to pending, `merge` sorts pending keys in, in slices, and `remove` takes a key out at once. Bytes of removed keys are
+ * not reused: the owner discards the whole order when `added` has outgrown the view, and rebuilds it for the next scan.
  */
 const CHUNK_BYTES = 256 * 1024;
 const CHUNKS_MAX = 2 ** 16;
 const BLOCK_KEYS_MAX = 512;
 const LENGTH_BYTES = 4;
 const PENDING_MIN = 64;
-/** Room for so many is kept when none are pending any more: the keys of another slot may come next. */
+/** The pending array is kept up to this length when it runs empty, because the keys of another slot may follow. */
 const PENDING_KEPT = 16_384;
 const FIRSTS_MIN = 64;
 
@@ -36,7 +36,7 @@ export class OrderedKeys {
   private firsts = new Uint32Array(FIRSTS_MIN);
   private pending = new Uint32Array(PENDING_MIN);
   private pendingCount = 0;
-  /** Found by `lowerBound`. */
+  /** The position found by the last `lowerBound`. */
   private blockAt = 0;
   private keyAt = 0;
 
@@ -59,7 +59,7 @@ export class OrderedKeys {
     this.added++;
   }
 
-  /** Sorts in up to `max` pending keys of those that `exists` says are still there. */
+  /** Sorts in up to `max` pending keys, and drops those for which `exists` is false. */
   merge(max: number, exists: (key: Buffer) => boolean): void {
     const count = Math.min(max, this.pendingCount);
     if (count === 0) return;
@@ -79,7 +79,7 @@ export class OrderedKeys {
     else if (this.keyAt === 0) this.firsts[this.blockAt] = block.references[0];
   }
 
-  /** Calls `visit` with the keys from `from` (exclusive if told) on until it returns false. Merged keys only. */
+  /** Visits the merged keys in order, starting at `from` (or after it, if `exclusive`), until `visit` returns false. */
   walk(from: Buffer, exclusive: boolean, visit: (key: Buffer) => boolean): void {
     const found = this.lowerBound(from, 0, from.length);
     let at = this.keyAt + (found && exclusive ? 1 : 0);
@@ -89,8 +89,6 @@ export class OrderedKeys {
       at = 0;
     }
   }
-
-  /* ---- within ---- */
 
   private store(bytes: Buffer, start: number, end: number): number {
     const size = (LENGTH_BYTES + end - start + 3) & ~3;
@@ -122,7 +120,7 @@ export class OrderedKeys {
     return this.compare(a, chunk, at + LENGTH_BYTES, at + LENGTH_BYTES + chunk.readUInt32LE(at));
   }
 
-  /** Order of the key at the reference and of the bytes. */
+  /** Compares the key at the reference with the bytes. */
   private compare(reference: number, bytes: Uint8Array, start: number, end: number): number {
     const chunk = this.chunks[reference >>> 16];
     const at = (reference & 0xffff) * 4;
@@ -146,7 +144,7 @@ export class OrderedKeys {
       if (this.compare(firsts[middle], bytes, start, end) <= 0) low = middle + 1;
       else high = middle;
     }
-    // The last block that starts at or below the bytes, or the first one.
+    // The key belongs in the last block that starts at or below it, or else in the first block.
     this.blockAt = Math.max(0, low - 1);
     this.keyAt = 0;
     if (low === 0) return false;
@@ -176,7 +174,7 @@ export class OrderedKeys {
     if (blocks.length === 0) this.addBlock(0, { references: new Uint32Array(BLOCK_KEYS_MAX), count: 0 });
     let block = blocks[this.blockAt];
     if (block.count === BLOCK_KEYS_MAX) {
-      // A run of rising keys leaves full blocks behind, any other half full ones.
+      // Ascending inserts leave full blocks behind. Any other insert splits the block in half.
       const last = this.blockAt === blocks.length - 1 && this.keyAt === block.count;
       const kept = last ? BLOCK_KEYS_MAX : BLOCK_KEYS_MAX / 2;
       const right: Block = { references: new Uint32Array(BLOCK_KEYS_MAX), count: BLOCK_KEYS_MAX - kept };
@@ -195,7 +193,7 @@ export class OrderedKeys {
     if (this.keyAt === 0) this.firsts[this.blockAt] = reference;
   }
 
-  /** `firsts` has its first key, if it has one by now. */
+  /** Inserts the block. If it is still empty, the caller must set its element of `firsts`. */
   private addBlock(at: number, block: Block): void {
     const { blocks } = this;
     const count = blocks.length;
@@ -215,7 +213,6 @@ export class OrderedKeys {
   }
 }
 
-/** Whether the key begins with these bytes. */
 export const startsWith = (key: Uint8Array, prefix: Uint8Array): boolean => {
   if (key.length < prefix.length) return false;
   for (let i = 0; i < prefix.length; i++) if (key[i] !== prefix[i]) return false;

@@ -9,13 +9,13 @@ export interface ScanRequest {
   readonly prefix: Uint8Array;
   /** Exclusive lower bound; null: from the start of the prefix. */
   readonly after: Uint8Array | null;
-  /** Entries, at least 1. */
+  /** Maximum number of entries, at least 1. */
   readonly limit: number;
-  /** Keys and values of a page together; a page has at least one entry if there is one. */
+  /** Maximum bytes of a page's keys and values. The first entry is returned whatever its size. */
   readonly bytesMax: number;
   /** False: values are left empty. */
   readonly values: boolean;
-  /** Entries that have expired by then are left out. */
+  /** Entries that have expired by this time are left out. */
   readonly time: LogTime;
 }
 
@@ -25,13 +25,13 @@ const SCAN_MERGE_KEYS = 4096;
 const ORDERED_KEYS_ALLOWED = 65_536;
 const NO_HASHES = new Uint32Array(0);
 
-/** Scans the entries of a view by the order of their keys, which is made when somebody scans first. */
+/** Scans the entries of a view in key order. The order is built by the first scan. */
 export class KeyScans {
-  /** Null until somebody scans. */
+  /** Null until the first scan. */
   private order: OrderedKeys | null = null;
-  /** Number of slots whose keys are in `order`, pending or sorted, but for those `ungathered`. */
+  /** Number of slots whose keys are in `order`, pending or sorted, except for the keys in `ungathered`. */
   private slots = 0;
-  /** Hashes of the last of these slots, as it was: what comes to it later is pending, like what comes to any. */
+  /** Hashes of the last of these slots that are still to be added. Keys that are written later arrive through `add`. */
   private ungathered: Uint32Array = NO_HASHES;
 
   constructor(private readonly state: ViewState) {}
@@ -40,23 +40,22 @@ export class KeyScans {
     return this.order?.bytes ?? 0;
   }
 
-  /** A key has come to the view. */
+  /** Records a key that is new to the view. */
   add({ bytes, keyStart, keyEnd }: RecordPlace): void {
     const { order } = this;
     if (order === null) return;
     order.add(bytes, keyStart, keyEnd);
-    // The copied keys have outgrown the entries: there are no scans any more, or keys come and go.
+    // The copied keys have outgrown the entries, because scans have stopped or keys are often added and removed.
     if ((order.added & 0xfff) === 0 && order.added > 3 * this.state.entries + ORDERED_KEYS_ALLOWED) this.order = null;
   }
 
-  /** An entry leaves the view. */
   remove({ chunk, keyStart, keyEnd }: StoredEntry): void {
     this.order?.remove(chunk, keyStart, keyEnd);
   }
 
   /**
-   * Entries live at `time`, ascending by key bytes. The first scan puts all keys in order; see `prepare`. After that a page costs
-   * its entries and a search.
+   * Returns entries that are live at `time`, in ascending key order. The first scan sorts all keys (see `prepare`). Later pages cost one
+   * search plus their entries.
    */
   scan(request: ScanRequest): ScanPage {
     const { state } = this;
@@ -86,8 +85,8 @@ export class KeyScans {
   }
 
   /**
-   * Does part of what the next scan needs done: about `keysMax` keys gathered, or put in order. True when nothing is left. A host calls it in slices
-   * before a scan, so that the first scan of a large view does not hold up everything else.
+   * Gathers or sorts about `keysMax` keys for the next scan, and returns true when the order is complete. A host calls it in slices before
+   * a scan, so that the first scan of a large view does not block the event loop.
    */
   prepare(keysMax: number): boolean {
     const { state } = this;

@@ -92,7 +92,7 @@ describe('a collection', () => {
       const [next, items] = JSON.parse(resultToJson(value!)) as [number, [string][]];
       found.push(...items.map(([element]) => parseInt(element, 10)));
       cursor = next;
-      // Others come meanwhile.
+      // Other items are added during the scan.
       expect(collection.run(true, name, ...item(1000 + cursor))).toBe('');
     } while (cursor !== 0);
     const there = found.filter((n) => n < 300).toSorted((a, b) => a - b);

@@ -74,7 +74,7 @@ const LIFETIME_OPS = [
   ),
 );
 
-/** Of views: a few that are usual, and any. */
+/** View settings: a few usual ones, and arbitrary ones. */
 const settings = fc.oneof(
   { weight: 2, arbitrary: fc.constant({}) },
   {
@@ -213,7 +213,7 @@ const expectSameScan = (view: MapView, model: ModelView, request: Step & { do: '
   }
 };
 
-/** A clear tells of its entries in no order. */
+/** Sorts the deletes of a clear, which reports them in no order. */
 const inOrder = (changes: readonly ViewChange[]): ViewChange[] => {
   const offsetOf = (change: ViewChange | undefined): number => (change?.type === 'delete' ? change.offset : -1);
   const ordered: ViewChange[] = [];

@@ -35,7 +35,7 @@ const codeOf = (action: () => unknown): string => {
   return 'none';
 };
 
-/** Counts in 8 bytes; knows when it is used on something else. */
+/** A counter of 8 bytes that rejects other values. */
 const countBy: Write = {
   usage: 'key step',
   validate: ([by]) => (by.length === 8 ? null : 'the step has 8 bytes'),
@@ -161,7 +161,7 @@ describe('applying', () => {
     const view = new MapView();
     const keys = keysOfSlot(3, 50).concat(keysOfSlot(4, 50));
     for (let round = 0; round < 300; round++) {
-      // Never of the size of the one before: that would be overwritten in place.
+      // The size differs from the previous round's, or the entry would be overwritten in place.
       const value = Buffer.alloc(1000 + (round % 8) * 4, 1);
       view.applyBatches(source.records(keys.map((key) => ({ key, value }))));
     }
@@ -324,7 +324,7 @@ describe('expiry', () => {
   });
 });
 
-/** How many bytes and which, if all are the same. */
+/** Describes a buffer by its length and byte, if all bytes are equal. */
 const filledWith = (buffer: Buffer): string =>
   buffer.equals(Buffer.alloc(buffer.length, buffer[0])) ? `${buffer.length} × ${buffer[0]}` : 'different bytes';
 
@@ -371,7 +371,7 @@ describe('what was given away', () => {
     for (let n = 0; n < 3000; n += 100) {
       expect(restored.get(bytes(`k${n}`), restored.logTime)?.value).toEqual(Buffer.alloc(1000, 1));
     }
-    // It is over: they are overwritten in place again.
+    // The snapshot is finished, so entries are overwritten in place again.
     fill(100);
     view.reclaim(1e9);
     const { bytes: before } = view;

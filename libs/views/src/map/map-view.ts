@@ -37,7 +37,7 @@ import { scanHashes, type HashScanRequest } from './hash-scan.js';
 import { KeyScans, type ScanRequest } from './key-scans.js';
 import { RecordCommands, rejected, type RecordCommandsOptions } from './record-commands.js';
 
-/** All but `dataTypes` and `onDefect` are a matter of the state: the same on every host and from start to start. */
+/** All options but the callbacks and `dataTypes` determine the state, and must be the same on every host and across restarts. */
 export type MapViewOptions = ViewStateOptions & EntryWriterOptions & RecordCommandsOptions;
 
 /** The value of an entry that a projection made of a record. */
@@ -45,20 +45,20 @@ export interface MadeValue {
   readonly value: Buffer;
   readonly ttlMs?: number | null;
   readonly contentType?: string;
-  /** The value was computed, not copied from a record: the digest covers its bytes, since computing them is what could differ from host to host. */
+  /** True if the value was computed, not copied from a record. The digest then covers its bytes, since hosts could compute differently. */
   readonly isComputed: boolean;
 }
 
-/** Bytes of batches after which a view looks for dead bytes. */
+/** Bytes applied between two checks for dead bytes. */
 const RECLAIM_INTERVAL_BYTES = 64 * 1024;
-/** Bytes that are looked through for each byte written: at least a quarter of such a chunk is dead. */
+/** Bytes scanned for reclaiming per byte written. At least a quarter of a scanned chunk is dead. */
 const RECLAIM_LOOKED_PER_WRITTEN = 4;
 /** Dead bytes a view may have whatever its size, before it reclaims by itself. */
 const DEAD_BYTES_ALLOWED = 1024 * 1024;
 
 /**
- * One partition of a map view: a pure function of the batches it was given. It does no I/O and knows no clock; what it cannot do becomes
- * a result. Equal at equal offsets on every host, whenever each of them removes expired entries or reclaims bytes.
+ * One partition of a map view: a pure function of the batches it was given. It does no I/O and has no clock, and a command that fails
+ * becomes a result. Views are equal at equal offsets on every host, no matter when each removes expired entries or reclaims bytes.
  */
 export class MapView {
   private readonly scans: KeyScans;
@@ -72,7 +72,7 @@ export class MapView {
   /** Digests at offsets that are the same on all hosts. */
   readonly marks = new DigestMarks();
 
-  /** `state`: empty, or what a SnapshotReader has read. */
+  /** `state` is empty, or comes from a SnapshotReader. */
   constructor(
     options: MapViewOptions = {},
     private readonly state: ViewState = new ViewState(options),
@@ -82,7 +82,7 @@ export class MapView {
     this.commands = new RecordCommands(state, this.writer, options);
   }
 
-  /** Applied up to here. */
+  /** The last offset applied. */
   get offset(): Offset {
     return this.state.offset;
   }
@@ -91,12 +91,12 @@ export class MapView {
     return this.state.logTime;
   }
 
-  /** The entries in memory; expired ones that were not removed yet are among them. */
+  /** Entries in memory, including expired ones that are not removed yet. */
   get entries(): number {
     return this.state.entries;
   }
 
-  /** Number of `entries` that have not expired by then. */
+  /** Returns the number of entries that have not expired by `time`. */
   liveEntries(time: number): number {
     const { slots } = this.state;
     let live = this.entries;
@@ -110,24 +110,24 @@ export class MapView {
     return live;
   }
 
-  /** Memory taken by entries, dead ones included, and their indexes, and what is kept for more of them. */
+  /** Memory taken by entries (dead ones included), their indexes, and the arenas' idle space. */
   get bytes(): number {
     let sum = this.state.idleBytes + this.state.blocked.bytes;
     for (const slot of this.state.slots) if (slot) sum += slot.bytes;
     return sum + this.scans.bytes + this.writer.bytes;
   }
 
-  /** Entries that expire or are evicted wait for the archive. */
+  /** Whether expired and evicted entries wait for the archive. */
   get archives(): boolean {
     return this.writer.removals.archives;
   }
 
-  /** Taken by entries that still have to be archived but are out of the index. Whoever feeds the view bounds it. */
+  /** Bytes of removed entries that wait for the archive. The caller of `applyBatches` must keep this bounded. */
   get archiveQueueBytes(): number {
     return this.writer.removals.queueBytes;
   }
 
-  /** Number of entries that had to make room, since the process started. */
+  /** Entries evicted since the process started. */
   get evictedCount(): number {
     return this.writer.evictedCount;
   }
@@ -142,7 +142,7 @@ export class MapView {
     return this.state.defectCount;
   }
 
-  /** 16 hex digits; equal at equal offsets on all hosts. Covers what was put and not overwritten or deleted while alive (see Slot). */
+  /** 16 hex digits, equal at equal offsets on all hosts. `Slot.digestA` says which entries it covers. */
   get digest(): string {
     return this.state.digest;
   }
@@ -150,8 +150,8 @@ export class MapView {
   /* ---- applying ---- */
 
   /**
-   * A run of whole batches as a log accepted them. Batches at or below `offset` are skipped, so a run may be given twice.
-   * Only a listener's own exception comes out, after everything was applied.
+   * Applies a run of whole batches from the log. Batches at or below `offset` are skipped, so a run may be given twice. The only exception
+   * thrown is a listener's, after all batches are applied.
    */
   applyBatches(batches: Uint8Array): void {
     const bytes = Buffer.isBuffer(batches)
@@ -175,10 +175,7 @@ export class MapView {
     this.afterApplying();
   }
 
-  /**
-   * Puts an entry, or with null removes it, on behalf of the record at `offset`: a projection makes of one record what it likes. The view's own offset stays;
-   * `advance` moves it.
-   */
+  /** Stores a projection's entry for the record at `offset`, or removes it if `made` is null. Only `advance` moves the view's offset. */
   set(key: Buffer, made: MadeValue | null, { offset, logTime }: Position): void {
     assert(!this.writer.hasLimits, 'entries that a projection made have no order of use');
     const { state, writer } = this;
@@ -206,7 +203,7 @@ export class MapView {
     this.afterApplying();
   }
 
-  /** All up to here is applied, whether it changed anything or not. `before`: where the batch began that ends here; null: it does not. */
+  /** Marks the log as applied up to `offset`. If a batch ends there, `before` is the offset before that batch; otherwise it is null. */
   advance({ offset, logTime }: { readonly offset: Offset; readonly logTime: LogTime }, before: Offset | null): void {
     const { state } = this;
     if (offset > state.offset) state.offset = offset;
@@ -250,7 +247,7 @@ export class MapView {
       this.commands.apply(cursor, logTime);
       return;
     }
-    if (keyStart < 0) return; // an event, not a change of the map
+    if (keyStart < 0) return; // A record without a key is an event, and does not change the map.
     const { writer } = this;
     const { bytes } = cursor;
     const hash = hashKey(bytes, keyStart, keyEnd);
@@ -275,14 +272,14 @@ export class MapView {
   /* ---- reading ---- */
 
   /**
-   * The entry that is live at `time`, where it lies in memory: nothing is made or copied, and so it is good only until the view is next asked or
-   * changed. `get` is for whoever keeps it, and for collections, whose values may lie elsewhere.
+   * Returns the entry that is live at `time`, in place and without allocating. The result is valid only until the next call on the view.
+   * Use `get` to keep an entry, and for collections, whose values may be stored in blocks.
    */
   read(key: Uint8Array, time: LogTime): StoredEntry | null {
     return this.state.read(key, time);
   }
 
-  /** Returns the live entry as an object. Its buffers never change, nobody may write to them, and the key is the one asked for if that is a buffer. */
+  /** Returns the live entry as an object. Its buffers are read-only and never change. If `key` is a Buffer, the entry refers to it. */
   get(key: Uint8Array, time: LogTime): Entry | null {
     const stored = this.read(key, time);
     return stored === null ? null : this.state.entryOf(stored, true, Buffer.isBuffer(key) ? key : null);
@@ -293,7 +290,7 @@ export class MapView {
     return this.commands.answers(commands, time);
   }
 
-  /** Returns the entries that are live at `time`, for commands to be tried on. They never change, and nobody may write to them. */
+  /** Returns the entries that are live at `time`, for a script's commands to run on. They are read-only and never change. */
   copies(keys: readonly Buffer[], time: LogTime): (CommandState | null)[] {
     return this.commands.states(keys, time);
   }
@@ -304,8 +301,8 @@ export class MapView {
   }
 
   /**
-   * Writes what is live at `time` under each of the keys, in their order, as the answer to whoever asks for them together (`found` in #wire), without making
-   * an object for each. What comes after `bytesMax` bytes is to be asked for alone.
+   * Writes the answer to a multi-key read (`found` in #wire) without making an object per entry. Keys after `bytesMax` bytes are marked as
+   * not answered, and the caller reads them singly.
    */
   writeFound(keys: readonly Uint8Array[], time: LogTime, bytesMax: number, writer: ByteWriter): void {
     const end = writer.position + bytesMax;
@@ -328,13 +325,13 @@ export class MapView {
     return this.scans.prepare(keysMax);
   }
 
-  /** Keys of entries live at `time`, by the place of their hash. */
+  /** Returns the keys of entries that are live at `time`, in hash order. */
   scanHashes(request: HashScanRequest): HashScanPage {
     return scanHashes(this.state.slots, this.state.dataTypes.names, request);
   }
 
   /**
-   * Results of the records at these offsets, in order; a record without an op gives ok with its own offset.
+   * Returns the results of the records at these offsets, in order. A record without an op gives ok with its own offset.
    * @throws TidelineError `result-evicted` | `offset-out-of-range` when they are not all applied
    */
   results(range: { readonly firstOffset: Offset; readonly lastOffset: Offset }): readonly ApplyResult[] {
@@ -373,21 +370,21 @@ export class MapView {
 
   /* ---- changes ---- */
 
-  /** Calls back within `applyBatches` and `expire`, for keys with this prefix. Returns how to stop. A listener that throws is dropped. */
+  /** Adds a listener for keys with this prefix, which is called within `applyBatches` and `expire`. See `ChangeListeners.add`. */
   onChange(listener: ViewChangeListener, prefix?: Uint8Array): () => void {
     return this.writer.changes.add(listener, prefix);
   }
 
   /* ---- digests ---- */
 
-  /** Whether what is in memory of the slot adds up to its digest. Looks at every entry: for one slot now and then. */
+  /** Whether the slot's entries in memory add up to its digest. It reads every entry of the slot, so call it rarely. */
   matchesDigest(slot: number): boolean {
     return this.state.slots[slot]?.matchesDigest() ?? true;
   }
 
   /* ---- snapshots ---- */
 
-  /** The view as it is now, to be written while it goes on: slots are copied one by one, when they change or are written. */
+  /** Returns a writer of the view's present state. The view may keep changing: each slot is captured before it changes or is written. */
   freeze(): SnapshotWriter {
     const { state } = this;
     return new SnapshotWriter({
@@ -404,8 +401,8 @@ export class MapView {
   /* ---- memory ---- */
 
   /**
-   * Moves living bytes out of chunks that are partly dead, or, where nothing is to be had so, out of a region of the arena, to give memory back: looks
-   * through about so many bytes. Returns how many; 0: nothing is worth it.
+   * Moves live entries out of partly dead chunks, or else out of a sparse arena region, to free memory. Scans about `bytesMax` bytes, and
+   * returns the bytes scanned, or 0 if nothing is worth reclaiming.
    */
   reclaim(bytesMax: number): number {
     const { slots } = this.state;
@@ -420,7 +417,7 @@ export class MapView {
     return looked > 0 ? looked : this.state.compact(bytesMax);
   }
 
-  /** A view that is only ever written to keeps its garbage in bounds by itself: as much is reclaimed as was written, at least. */
+  /** Reclaims at least as much as was written, so that dead bytes stay bounded even if the host never calls `reclaim`. */
   private reclaimOwnGarbage(): void {
     const budget = this.bytesSinceReclaim * RECLAIM_LOOKED_PER_WRITTEN;
     this.bytesSinceReclaim = 0;

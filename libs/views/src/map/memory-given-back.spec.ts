@@ -9,9 +9,9 @@ import { BatchSource, keysOfSlot, snapshotOf } from '../testing/index.js';
 const MIB = 1024 * 1024;
 const ENTRIES = 6000;
 const TTL_MS = 60_000;
-/** In every so manieth slot entries stay. */
+/** Entries stay in every slot whose number is a multiple of this. */
 const STAYS_EVERY = 16;
-/** What may be kept though it is idle, with the region that is being filled. */
+/** Idle bytes that may be kept, including the region that is being filled. */
 const KEPT_BYTES = 13 * MIB;
 const everything = { prefix: Buffer.alloc(0), after: null, limit: 1e6, bytesMax: Infinity, values: true };
 
@@ -19,7 +19,7 @@ const stays = (key: Buffer): boolean => slotOf(hashKey(key)) % STAYS_EVERY === 0
 const keys = Array.from({ length: ENTRIES }, (_, n) => Buffer.from(`key-${n}`));
 const staying = keys.filter(stays).length;
 
-/** Of all regions, whatever is in them. */
+/** Returns the bytes of all regions, used or not. */
 const regionBytes = (view: MapView): number =>
   [view['state'].arena, view['state'].indexes]
     .flatMap(({ bytes }) => bytes)
@@ -37,25 +37,25 @@ const reclaimAll = (view: MapView): void => {
 const expireAll = (view: MapView): void => {
   while (view.expire({ until: view.logTime, max: 10_000 }) > 0);
 };
-/** Writes to what the arena would give to the next, up to so many bytes. */
+/** Overwrites up to this many bytes of the arena's free space. */
 const scribble = (arena: Arena, bytes: number): void => {
   const chunks = Array.from({ length: bytes / 4096 }, () => arena.allocate(4096));
   for (const { bytes: region, start, length } of chunks) region.fill(0xff, start, start + length);
   for (const chunk of chunks) arena.free(chunk);
 };
-/** What a snapshot that is being written still has to say. */
+/** Returns the remaining bytes of a snapshot that is being written. */
 const restOf = (blocks: Iterator<Buffer>): Buffer => {
   const rest: Buffer[] = [];
   for (let next = blocks.next(); next.done !== true; next = blocks.next()) rest.push(Buffer.from(next.value));
   return Buffer.concat(rest);
 };
 
-/** Views that are all given the same. */
+/** Feeds the same batches to all these views. */
 const feeding = (...views: MapView[]): { fill(of: readonly Buffer[], valueBytes: number): void; lapse(): void } => {
   const source = new BatchSource();
   const apply = (batch: Buffer): void => views.forEach((view) => view.applyBatches(batch));
   return {
-    /** Those that do not stay get a time to live. */
+    /** Entries that are not to stay get a time to live. */
     fill(of, valueBytes) {
       for (let first = 0; first < of.length; first += 100) {
         const part = of.slice(first, first + 100);
@@ -108,7 +108,7 @@ describe('memory of entries that are gone', () => {
       let frozen: Iterator<Buffer> | null = null;
       let steps = 0;
       for (let round = 0; round < 400; round++) {
-        // Much at a time, so that whole chunks die while the living are moved out of them.
+        // Many keys are written at once, so that whole chunks die while their live entries are being moved.
         const first = randomBelow(rng, ofOneSlot.length);
         for (const key of ofOneSlot.slice(first, first + randomBelow(rng, 60))) write(key);
         const looked = view.reclaim(STEP_BYTES);
@@ -164,7 +164,7 @@ describe('memory of entries that are gone', () => {
     const feed = feeding(view);
     feed.fill(keys, 7000);
     feed.lapse();
-    // Idle, and not given back yet.
+    // The memory is idle, and not freed yet.
     expireAll(view);
     const before = regionBytes(view);
     const whole = snapshotOf(view);
@@ -173,7 +173,7 @@ describe('memory of entries that are gone', () => {
     feed.fill(keys.filter(stays), 6999);
     reclaimAll(view);
     scribble(view['state'].arena, before);
-    // Not written yet.
+    // The snapshot has not written this slot yet.
     const slot = view['state'].slots[15 * STAYS_EVERY]!;
     const regions = slot['chunks'].filter(({ length }) => length > 0).map(({ region }) => region);
     expect(regions.map((region) => slot.leaveRegion(region, Infinity))).toContain(-1);
@@ -200,7 +200,7 @@ describe('memory of entries that are gone', () => {
     const next = source.records(ofOneSlot.map((key) => ({ key, value: null })));
     for (const view of [first, restored]) {
       const [slot] = view['state'].slots.filter((one) => one !== null);
-      // Nothing else is in its chunks.
+      // The slot's chunks hold only its live entries.
       expect(slot.deadBytes).toBe(0);
       expect(slot['chunks'].reduce((sum, { used }) => sum + used, 0)).toBe(slot.liveBytes);
       const given = ofOneSlot.map((key) => view.get(key, view.logTime)!.value);
@@ -220,13 +220,13 @@ describe('memory of entries that are gone', () => {
     feed.fill(keys, 10);
     const { slots, indexes } = view['state'];
     const { region } = slots[5]!['indexChunk'];
-    // Room in another one.
+    // Another region gets free space.
     const held = Array.from({ length: 8 }, () => indexes.allocate(1.5 * MIB));
     for (const chunk of held.slice(0, -1)) indexes.free(chunk);
     for (const slot of slots) expect(slot?.leaveIndexRegion(region) ?? 0).toBeGreaterThanOrEqual(0);
     expect(indexes.bytes[region]).toHaveLength(0);
     expect(contents(view)).toEqual(contents(untouched));
-    // It grows where it is now.
+    // The index grows in its new region.
     feed.fill(
       Array.from({ length: 3 * ENTRIES }, (_, n) => Buffer.from(`new-${n}`)),
       20,

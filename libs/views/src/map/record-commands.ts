@@ -36,18 +36,18 @@ import {
 import type { EntryWriter } from './entry-writer.js';
 import { isAt, placeOf, type RecordPlace } from './record-place.js';
 
-/** Bytes of results that are answered together; those after them are to be asked for again. */
+/** Bytes of results in one answer. Commands beyond the limit are rejected, and must be sent again. */
 const RESULTS_TOGETHER_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface RecordCommandsOptions {
   readonly dataTypes?: readonly DataType[];
-  /** A data type threw: the command has the result `internal` and no effect, here as on every host. For reporting; must not throw. */
+  /** Reports that a data type threw. The command has the result `internal` and no effect on every host. The callback must not throw. */
   readonly onDefect?: (error: unknown, command: { readonly name: string; readonly offset: Offset }) => void;
-  /** A command has made an entry grow beyond NEARLY_FULL of the bytes that it may have. For reporting; must not throw. */
+  /** Reports that a command made an entry grow beyond NEARLY_FULL of its size limit. The callback must not throw. */
   readonly onNearlyFull?: (key: Buffer, bytes: number, bytesMax: number) => void;
 }
 
-/** Share of the bytes that an entry may have, beyond which it is reported: there is time left to remove some of it. */
+/** Share of an entry's size limit above which it is reported, while there is still time to shrink it. */
 const NEARLY_FULL = 0.8;
 
 const OK: ApplyResult = { ok: true, code: '', message: '', value: null, entryOffset: asOffset(0) };
@@ -59,8 +59,8 @@ interface GuardEnd {
 }
 
 /**
- * The record in front of a transaction: where one of its conditions does not hold, the records that it guards have no effect, and its result.
- * `read`: the live entry under a key. @throws TidelineError `malformed-frame`
+ * Checks the guard record in front of a transaction. If a condition fails, the guarded records are skipped. `read` returns the live entry
+ * under a key. @throws TidelineError `malformed-frame`
  */
 const checkGuard = (args: readonly Buffer[], read: (key: Buffer) => StoredEntry | null): GuardEnd => {
   const { records, conditions } = decodeGuard(args);
@@ -75,14 +75,14 @@ const checkGuard = (args: readonly Buffer[], read: (key: Buffer) => StoredEntry 
   return { result: OK, skipped: 0 };
 };
 
-/** Applies the commands that records carry, and answers those that only ask. */
+/** Applies the commands that records carry, and answers read-only commands. */
 export class RecordCommands {
   private readonly commands: CommandTable;
   private readonly onDefect: RecordCommandsOptions['onDefect'];
   private readonly onNearlyFull: RecordCommandsOptions['onNearlyFull'];
-  /** Number of records to come of the transaction that have no effect. */
+  /** Records of the failed transaction that are still to be skipped. */
   private skipped = 0;
-  /** Records that a command on several keys may follow. */
+  /** The ALSO records of this batch, which name the other keys of the multi-key command that follows them. */
   private readonly also: RecordPlace[] = [];
 
   constructor(
@@ -101,7 +101,7 @@ export class RecordCommands {
     return this.skipped > 0;
   }
 
-  /** `isContinued`: it belongs to the transaction of the batch before. */
+  /** `isContinued` is true if the batch continues the transaction of the previous batch. */
   beginBatch(isContinued: boolean): void {
     if (!isContinued) this.skipped = 0;
     this.also.length = 0;
@@ -178,7 +178,7 @@ export class RecordCommands {
     state.results.add(offset, offset, { ok: true, code: '', message: '', value: effect.result ?? null, entryOffset });
   }
 
-  /** Passes over a record of a transaction whose conditions did not hold. */
+  /** Skips a record of a transaction whose conditions did not hold. */
   skip(offset: Offset): void {
     this.skipped--;
     const message = 'the conditions of its transaction did not hold';
@@ -196,7 +196,7 @@ export class RecordCommands {
     };
   }
 
-  /** Each entry is changed as if by the record of its key. */
+  /** Applies a multi-key command. Each entry is changed at the offset of the record that carries its key. */
   private applyToKeys(cursor: RecordCursor, op: Op, found: FoundCommand, record: CommandRecord): void {
     const { state, also } = this;
     const { offset, logTime } = record;
@@ -256,14 +256,14 @@ export class RecordCommands {
       state.results.add(offset, offset, result);
     } catch (error) {
       if (!(error instanceof TidelineError)) throw error;
-      // The records that it was to guard must not take effect without it.
+      // The guard is unreadable, so none of the records that it was to guard may take effect.
       this.skipped = Infinity;
       state.malformedCount++;
       state.results.add(offset, offset, rejected('bad-request', error.message));
     }
   }
 
-  /** Every entry is removed as if it had been deleted by itself. */
+  /** Removes every entry as if each had been deleted singly. */
   private clear(offset: Offset): void {
     for (const slot of this.state.slots) {
       for (const hash of slot?.hashes() ?? []) {
@@ -276,11 +276,11 @@ export class RecordCommands {
     this.state.results.add(offset, offset, { ok: true, code: '', message: '', value, entryOffset: asOffset(0) });
   }
 
-  /** Value, expiry and data type of the draft, by what a command made. `isLive`: there was a live entry before. */
+  /** Sets the draft's value, expiry and data type from a command's effect. `isLive` is true if the key had a live entry. */
   private draftEffect(effect: PutEffect, record: CommandRecord, isLive: boolean, dataType: number): void {
     const { draft, defaultTtlMs } = this.writer;
     const expiresAt = effect.expiresAt === undefined ? record.expiresAt : effect.expiresAt;
-    // An entry that has lost its expiry keeps it lost, until it is written as a whole.
+    // An entry whose expiry was removed gets the default TTL again only when it is overwritten as a whole.
     const byDefault = defaultTtlMs >= 0 && (effect.expiresAt === undefined || !isLive);
     if (Buffer.isBuffer(effect.value)) {
       draft.valueBytes = effect.value;
@@ -298,7 +298,7 @@ export class RecordCommands {
     draft.ofArena = false;
   }
 
-  /** Returns the answers, at `time`, of commands that only ask; others are `bad-request`. */
+  /** Returns the answers of read-only commands at `time`. Commands that write are rejected with `bad-request`. */
   answers(commands: readonly KeyCommand[], time: LogTime): ApplyResult[] {
     let bytes = 0;
     return commands.map((command) => {
@@ -309,7 +309,7 @@ export class RecordCommands {
     });
   }
 
-  /** Returns what commands know of the entries that are live at `time`. */
+  /** Returns the entries that are live at `time`, in the form that commands take. */
   states(keys: readonly Buffer[], time: LogTime): (CommandState | null)[] {
     const target = this.targetOf(null, time);
     return keys.map((key) => {
@@ -337,7 +337,7 @@ export class RecordCommands {
   }
 }
 
-/** Returns the bytes of an entry's value. An entry that is new has not grown, however large it is. */
+/** Returns the length of an entry's value, or Infinity for a new entry, which is never reported as having grown. */
 const bytesOf = (live: StoredEntry | null): number => (live === null ? Infinity : live.valueLength);
 
 export const rejected = (code: string, message: string, entryOffset: Offset = asOffset(0)): ApplyResult => ({

@@ -7,7 +7,7 @@ export type RecordPlace = Pick<
   'bytes' | 'keyStart' | 'keyEnd' | 'headerCount' | 'headersStart' | 'offset'
 >;
 
-/** Returns the place of the cursor's record, which stays good when the cursor has gone on. */
+/** Returns the place of the cursor's record, which stays valid after the cursor has moved. */
 export const placeOf = ({
   bytes,
   keyStart,

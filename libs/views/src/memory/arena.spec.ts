@@ -42,7 +42,7 @@ describe('an arena', () => {
             fill(chunk, asked, n % 251);
             held.push({ chunk, length: asked, mark: n % 251 });
           }
-          // Not more is idle than was ever in use.
+          // Idle bytes never exceed the bytes that were once in use.
           expect(arena.idleBytes).toBeGreaterThanOrEqual(0);
         }
         for (const { chunk, length: asked, mark } of held) expect(isFilledWith(chunk, asked, mark)).toBe(true);
@@ -123,12 +123,12 @@ describe('an arena', () => {
     freeEvery(2);
     const before = regions();
     const emptied = new Set<number>();
-    /** One chunk at a time. */
+    /** Moves one chunk at a time. */
     const move = (region: number): number => {
       emptied.add(region);
       const chunk = [...chunks].find((one) => one.region === region)!;
       const moved = arena.allocateElsewhere(MIB / 2, region)!;
-      // What comes meanwhile is not put where all is about to leave, however much it is.
+      // New chunks are never put in the region that is being emptied.
       const next = Array.from({ length: 80 }, () => arena.allocate(MIB / 4));
       for (const { region: other } of [moved, ...next]) expect(other).not.toBe(region);
       for (const one of next) arena.free(one);

@@ -1,17 +1,17 @@
 import { SLOTS, assert, wordsOf } from '#kernel';
 
 /**
- * The memory that a view keeps its entries and their indexes in: a few large regions outside the V8 heap, which are cut into chunks, taken back and
- * cut again. Whoever looks for an entry goes by the objects of its region, of which there are so few that they stay in the processor's cache; and a
- * view that changes at an even size asks for no memory, which V8 would answer with a collection of its whole heap now and then.
+ * The memory of a view's entries and indexes: a few large regions outside the V8 heap, which are cut into reusable chunks. A lookup touches
+ * only its region's objects, and those are few enough to stay in the processor's cache. A view of steady size allocates no new memory,
+ * which would make V8 collect its whole heap from time to time.
  */
 const REGION_BYTES_MIN = 4 * 1024;
 const REGION_BYTES_MAX = 4 * 1024 * 1024;
 /** A chunk larger than this gets a region of its own. */
 const SHARED_CHUNK_BYTES_MAX = REGION_BYTES_MAX / 2;
-/** Chunks begin at multiples of this in their region: at most what the processor loads at once. */
+/** Chunks begin at multiples of this in their region. It is the size of a cache line. */
 const CHUNK_ALIGNMENT = 64;
-/** Up to here, and up to this share of what chunks take, nothing is moved to give memory back. */
+/** The arena is not compacted while its idle bytes are below this number, or below this share of the bytes in chunks. */
 const IDLE_BYTES_ALLOWED = 2 * REGION_BYTES_MAX;
 const IDLE_SHARE_ALLOWED = 1 / 4;
 
@@ -21,9 +21,9 @@ const NO_NUMBERS = new Uint32Array(0);
 
 /** A part of a region. */
 export class ArenaChunk {
-  /** Bytes that entries are in, from the start on. */
+  /** Bytes filled with entries, from the start of the chunk. */
   used = 0;
-  /** Number of the used bytes whose entries are in the index no more. */
+  /** Used bytes whose entries are no longer in the index. */
   dead = 0;
 
   constructor(
@@ -33,7 +33,7 @@ export class ArenaChunk {
     readonly bytes: Buffer,
     readonly words: DataView,
     readonly numbers: Uint32Array,
-    /** Where the chunk begins in it; a multiple of CHUNK_ALIGNMENT. */
+    /** The chunk's start in the region; a multiple of CHUNK_ALIGNMENT. */
     readonly start: number,
     readonly length: number,
   ) {}
@@ -50,13 +50,13 @@ interface Gap {
 
 /** The division of a region into chunks and gaps; the arena has its bytes. */
 class Region {
-  /** Gaps in the order in which they lie; two never touch. */
+  /** Gaps in ascending order. Two gaps never touch. */
   readonly gaps: Gap[];
   /** Length of the largest gap. */
   largest: number;
   /** Number of bytes in chunks. */
   cutBytes = 0;
-  /** Position from which on the region was never written to, and so takes no memory. */
+  /** End of the part that was ever allocated. The rest of the region takes no physical memory. */
   top = 0;
 
   constructor(
@@ -85,7 +85,7 @@ class Region {
     return start;
   }
 
-  /** Makes a chunk a gap again, one with those it touches. */
+  /** Turns a chunk back into a gap, and merges it with adjacent gaps. */
   join(start: number, end: number): void {
     const { gaps } = this;
     this.cutBytes -= end - start;
@@ -115,33 +115,30 @@ export class Arena {
   readonly bytes: Buffer[] = [];
   readonly words: DataView[] = [];
   private readonly numbers: Uint32Array[] = [];
-  /**
-   * Where the chunks of all slots are: of chunk c of slot s, at 2 · (c · SLOTS + s), the number of its region, and after that where it begins
-   * there.
-   */
+  /** The addresses of all slots' chunks. For chunk c of slot s, index 2 · (c · SLOTS + s) has the region, and the next its start. */
   places = NO_NUMBERS;
   private readonly regions: (Region | null)[] = [];
   private readonly freeNumbers: number[] = [];
   /** Length of all regions together. */
   private regionBytes = 0;
-  /** Length of all regions together, each up to where it was ever written to. */
+  /** Sum of the regions' `top`. */
   private touchedBytes = 0;
   /** Length of all chunks together. */
   private chunkBytes = 0;
   private emptyRegions = 0;
   /** Number of bytes freed since the arena was made. */
   private freedBytes = 0;
-  /** Number of bytes that have to be freed before emptying a region is tried again. */
+  /** Value that `freedBytes` must reach before compaction is tried again. */
   private sparseAfter = 0;
-  /** Number of the region that is being emptied, into which nothing is put; −1: none is. */
+  /** Number of the region that is being emptied, in which nothing is allocated; −1: none. */
   private emptying = -1;
 
-  /** Memory that was written to once and that no chunk takes. */
+  /** Bytes that were allocated once and now belong to no chunk. */
   get idleBytes(): number {
     return this.touchedBytes - this.chunkBytes;
   }
 
-  /** Returns a chunk of at least this length. Its bytes may be anything. */
+  /** Returns an uninitialized chunk of at least this length. */
   allocate(length: number): ArenaChunk {
     const bytes = aligned(length);
     if (bytes > SHARED_CHUNK_BYTES_MAX) return this.allocateOwn(length);
@@ -156,7 +153,7 @@ export class Arena {
     return this.cut(this.addRegion(length, true), length);
   }
 
-  /** Allocates only in other regions that hold something already; null: no gap is large enough. */
+  /** Allocates in a non-empty region other than `besides`. Returns null if no gap is large enough. */
   allocateElsewhere(length: number, besides: number): ArenaChunk | null {
     const bytes = aligned(length);
     const number = this.regions.findIndex(
@@ -179,7 +176,7 @@ export class Arena {
     else this.emptyRegions++;
   }
 
-  /** Makes this one the chunk `number` of the slot. */
+  /** Records the address of the slot's chunk `number` in `places`. */
   place(slot: number, number: number, { region, start }: ArenaChunk): void {
     const at = 2 * (number * SLOTS + slot);
     if (at >= this.places.length) {
@@ -192,8 +189,8 @@ export class Arena {
   }
 
   /**
-   * Gives memory back where much is idle: the shared region with the fewest bytes in chunks is emptied, part by part. `move`: moves some of the chunks that are in it to others and
-   * returns how many bytes; 0 or less: it cannot. Returns the bytes moved; 0: nothing is worth it, or is to be had.
+   * Frees memory when much is idle, by emptying the sparsest shared region step by step. `move` moves some chunks out of the region and
+   * returns their bytes, or 0 or less if it cannot. Returns the bytes moved, or 0 if there is nothing to gain.
    */
   compact(move: (region: number) => number): number {
     if (this.emptying < 0) {

@@ -2,7 +2,7 @@ import { assert } from '#kernel';
 import type { BlockedValue } from './blocked-value.js';
 import { digestLaneA, digestLaneB, hashBlocks, type EntryDraft, type StoredEntry } from './stored-entry.js';
 
-/** The slot that an entry is in, by its digest. */
+/** The digest fields of an entry's slot. */
 interface DigestedSlot {
   digestA: number;
   digestB: number;
@@ -12,7 +12,7 @@ interface DigestedSlot {
 
 /** An entry whose value lies in blocks. */
 class BlockedEntry {
-  /** Its part of the digest of its slot; null: the digest does not have it yet. */
+  /** The entry's share of its slot's digest; null until it is added to the digest. */
   laneA: number | null = null;
 
   constructor(
@@ -24,7 +24,7 @@ class BlockedEntry {
     readonly value: BlockedValue,
   ) {}
 
-  /** Looks at all bytes of the value. */
+  /** Reads all bytes of the value. */
   computeLaneA(): number {
     const { hash, offset, usedAt, ttlEnd, value } = this;
     return digestLaneA(hash, offset, usedAt, ttlEnd, value.length, hashBlocks(value));
@@ -32,8 +32,8 @@ class BlockedEntry {
 }
 
 /**
- * The values of a view that lie in blocks, by the number that their entries in the arena have in their place. The checksum of such a value takes longer than a
- * change of it: so the entry is in the digest of its slot only once somebody has asked for the digest.
+ * The values of a view that are stored in blocks. An entry in the arena holds the number of its value here. Checksumming such a value takes
+ * longer than changing it, so the entry is added to its slot's digest only when the digest is read.
  */
 export class BlockedEntries {
   /** Memory taken by all values. */
@@ -42,7 +42,7 @@ export class BlockedEntries {
   private readonly freeNumbers: number[] = [];
   private readonly undigested = new Set<BlockedEntry>();
 
-  /** Takes the value of the draft, whose other fields are set, and returns its number. */
+  /** Stores the value of a draft whose other fields are set, and returns the value's number. */
   add(slot: DigestedSlot, value: BlockedValue, { hash, offset, touchedAt, expiresAt }: EntryDraft): number {
     const usedAt = touchedAt < 0 ? offset : touchedAt;
     const entry = new BlockedEntry(slot, hash, offset, usedAt, expiresAt < 0 ? Infinity : expiresAt, value);
@@ -63,7 +63,7 @@ export class BlockedEntries {
     return this.entry(stored.blockedNumber).value;
   }
 
-  /** The entry leaves its slot. One that was expired stays in the digest, as that of a removed one. */
+  /** Removes the entry. An expired entry stays in the slot's digest, in the part for removed entries. */
   remove(number: number, alive: boolean): void {
     const entry = this.entry(number);
     const { slot, hash, offset, value } = entry;
@@ -84,7 +84,7 @@ export class BlockedEntries {
     this.bytes -= value.memoryBytes;
   }
 
-  /** Puts the entries into the digests of their slots that are not there yet. */
+  /** Adds all undigested entries to the digests of their slots. */
   digestAll(): void {
     for (const entry of this.undigested) this.digest(entry);
     this.undigested.clear();

@@ -1,7 +1,7 @@
 /** A part of a large value. Its bytes never change. */
 export interface Block {
   readonly bytes: Buffer;
-  /** Where its first item begins. */
+  /** Position of the first item in `bytes`. */
   readonly start: number;
   /** Number of items, which lie one after the other up to the end of the bytes. */
   readonly items: number;
@@ -11,8 +11,8 @@ export interface Block {
 const BLOCK_OVERHEAD_BYTES = 256;
 
 /**
- * A large value in blocks, so that a change copies only those that it concerns. It never changes itself: snapshots, copies and results keep it for nothing. Whether a value lies in blocks,
- * and in which, is a matter of one process: its bytes are the same, and so are its digest and what it counts towards limits.
+ * A large value in blocks, so that a change copies only the blocks that it affects. The value is immutable, so snapshots, copies and
+ * results share it for free. Each process chooses its own blocks: the value's bytes, digest and counted size do not depend on them.
  */
 export class BlockedValue {
   constructor(
@@ -21,11 +21,11 @@ export class BlockedValue {
     readonly blocks: readonly Block[],
     /** Number of bytes, head and blocks together. */
     readonly length: number,
-    /** Memory taken by what helps to find items. */
+    /** Bytes of the index over the items. */
     private readonly indexBytes = 0,
   ) {}
 
-  /** About how much memory it takes. Blocks that it shares with another value count in both. */
+  /** Approximate memory use. Blocks shared with another value count in both. */
   get memoryBytes(): number {
     return this.length + this.blocks.length * BLOCK_OVERHEAD_BYTES + this.indexBytes;
   }

@@ -1,10 +1,10 @@
 /**
- * Open addressing in a part of an array of numbers: bucket b is two of them, the hash of a key and a location that is not 0 (0: the bucket is
- * empty), at `start + 2 · b`. Linear probing from the hash's home, (hash >>> 8) mod buckets, of which there are a power of two. What is taken out has its
- * followers moved back, so there are no tombstones. Functions and no object: an object more is one more that has to be fetched from memory.
+ * An open-addressing hash table in a part of a Uint32Array. Bucket b is the two numbers at `start + 2 · b`: a key's hash and its location
+ * (0: empty). The bucket count is a power of two, and probing is linear from the home bucket, (hash >>> 8) mod buckets. Removal shifts
+ * later buckets back, so there are no tombstones. The table is not an object, because that would add a cache miss.
  */
 
-/** The first empty bucket from the hash's home on; there is one. */
+/** Returns the first empty bucket from the hash's home on. The table must not be full. */
 export const emptyBucket = (table: Uint32Array, start: number, buckets: number, hash: number): number => {
   const mask = buckets - 1;
   let bucket = (hash >>> 8) & mask;
@@ -12,7 +12,7 @@ export const emptyBucket = (table: Uint32Array, start: number, buckets: number, 
   return bucket;
 };
 
-/** The bucket with this location, which is of a key of this hash; −1: there is none. */
+/** Returns the bucket with this location and hash, or −1. */
 export const bucketOfLocation = (
   table: Uint32Array,
   start: number,
@@ -27,13 +27,12 @@ export const bucketOfLocation = (
   return -1;
 };
 
-/** Empties the bucket. */
 export const vacate = (table: Uint32Array, start: number, buckets: number, bucket: number): void => {
   const mask = buckets - 1;
   let hole = bucket;
   for (let next = (hole + 1) & mask; table[start + 2 * next + 1] !== 0; next = (next + 1) & mask) {
     const home = (table[start + 2 * next] >>> 8) & mask;
-    // A follower may move into the hole unless its home lies after the hole.
+    // A later bucket may move into the hole unless its home lies after the hole.
     if (((next - home) & mask) < ((next - hole) & mask)) continue;
     table[start + 2 * hole] = table[start + 2 * next];
     table[start + 2 * hole + 1] = table[start + 2 * next + 1];
@@ -42,7 +41,7 @@ export const vacate = (table: Uint32Array, start: number, buckets: number, bucke
   table[start + 2 * hole] = table[start + 2 * hole + 1] = 0;
 };
 
-/** Puts what is in one table into another, which is empty. */
+/** Copies all buckets of `from` into an empty table. */
 export const fillFrom = (
   table: Uint32Array,
   start: number,

@@ -1,21 +1,21 @@
 import { SLOTS } from '#kernel';
 
 /**
- * Which slot has the entry that expires first: a tournament among the slots (Knuth, The Art of Computer Programming, volume 3, 5.4.1). Asking
- * costs nothing, a change of one slot eight comparisons at most. Of slots with the same time the lowest is first.
+ * Finds the slot whose entry expires first, with a tournament tree (Knuth, The Art of Computer Programming, volume 3, 5.4.1). Reading costs
+ * nothing, and changing a slot costs at most eight comparisons. The lowest slot wins a tie.
  */
 export class EarliestSlots {
-  /** When the first entry of each slot expires; Infinity: never. */
+  /** The earliest expiry of each slot; Infinity: none. */
   private readonly times = new Float64Array(SLOTS).fill(Infinity);
-  /** Node n has the nodes 2n and 2n + 1 below it; node SLOTS + s is slot s itself. In it is the slot that is first of those below. */
+  /** The winning slot of each node. Node n has the children 2n and 2n + 1, and node SLOTS + s is the leaf of slot s. */
   private readonly winners = new Uint8Array(2 * SLOTS).map((_, node) => this.leftmost(node));
 
-  /** The slot that is first. */
+  /** The slot with the earliest expiry. */
   get first(): number {
     return this.winners[1];
   }
 
-  /** Its time; Infinity: nothing expires. */
+  /** The earliest expiry of all slots; Infinity: none. */
   get earliest(): number {
     return this.times[this.winners[1]];
   }
@@ -28,7 +28,7 @@ export class EarliestSlots {
       const left = winners[2 * node];
       const right = winners[2 * node + 1];
       const winner = times[right] < times[left] ? right : left;
-      // Neither was, nor is, the changed slot first here: nothing changes above.
+      // The changed slot neither was nor is the winner here, so no node above changes.
       if (winner === winners[node] && winner !== slot) return;
       winners[node] = winner;
     }

@@ -27,7 +27,7 @@ test('gives the one not used for longest, whatever was taken out, and forgets wh
       expect(order.first()).toBe(first?.[1] ?? 0);
       if (first) expect(order.firstHash).toBe(first[0]);
     }
-    // Half empty at worst, beyond the segment that is being filled.
+    // Segments are half empty at worst, apart from the one that is being filled.
     expect(order.bytes).toBeLessThanOrEqual((used.size / 4096 + 1) * 2 * 4096 * 12 + 4096 * 12);
     for (const [key, offset] of used) {
       expect([order.first(), order.firstHash]).toEqual([offset, key]);

@@ -1,13 +1,13 @@
 import { assert } from '#kernel';
 
 /**
- * Entries in the order in which they were last used (written or touched), for eviction. An entry is named by the offset of that use, which
- * is its own, and by its key's hash. Offsets only ever come at the end, so the whole is a row of sorted segments:
+ * Entries in the order of their last use (write or touch), for LRU eviction. An entry is identified by the offset of that use, which is
+ * unique, and by its key's hash. Offsets only rise, so the order is a list of sorted segments:
  *
- *     segment   offsets, ascending, −offset for one that is out · hashes of the same places · 12 bytes a place
+ *     segment   offsets, ascending, −offset for a removed one (a hole) · hashes at the same positions · 12 bytes a position
  *
- * Taking one out is two binary searches and a minus sign. A segment of more holes than items is packed, and joined with a neighbour when
- * both fit in one; so nothing costs more than two segments at a time, and a place is about half used at worst.
+ * Removal is two binary searches and a change of sign. A segment with more holes than items is packed, and joined with a neighbour if both
+ * fit in one. So no call touches more than two segments, and at worst about half of the positions are holes.
  */
 const SEGMENT_ITEMS = 4096;
 /** Fewer holes than this are not worth packing. */
@@ -16,10 +16,10 @@ const HOLES_MIN = 32;
 class Segment {
   readonly offsets = new Float64Array(SEGMENT_ITEMS);
   readonly hashes = new Uint32Array(SEGMENT_ITEMS);
-  /** Places in use, holes included. */
+  /** Positions in use, holes included. */
   count = 0;
   items = 0;
-  /** Places before this one are holes. */
+  /** Positions before this one are holes. */
   head = 0;
 
   pack(): void {
@@ -55,7 +55,7 @@ export class UseOrder {
     segment.items++;
   }
 
-  /** The offset is in the order. */
+  /** The offset must be in the order. */
   remove(offset: number): void {
     const number = this.segmentOf(offset);
     const segment = this.segments[number];
@@ -72,7 +72,7 @@ export class UseOrder {
     segment.items--;
     while (segment.head < segment.count && offsets[segment.head] < 0) segment.head++;
     if (segment.items === 0) {
-      // The last one is about to be filled again.
+      // The last segment is kept, because it is about to be filled again.
       if (number === this.segments.length - 1) segment.count = segment.head = 0;
       else this.segments.splice(number, 1);
     } else if (segment.count - segment.head - segment.items > Math.max(segment.items, HOLES_MIN)) {
@@ -81,7 +81,7 @@ export class UseOrder {
     }
   }
 
-  /** Offset of the one not used for longest, and in `firstHash` its hash; 0 when there is none. */
+  /** Returns the offset of the least recently used entry and sets `firstHash`. Returns 0 if the order is empty. */
   first(): number {
     const segment = this.segments[0];
     if (!segment || segment.items === 0) return 0;
@@ -89,7 +89,7 @@ export class UseOrder {
     return segment.offsets[segment.head];
   }
 
-  /** Found by `first`. */
+  /** Key hash of the entry that `first` returned. */
   firstHash = 0;
 
   /** The last segment that begins at or before the offset. */
@@ -106,7 +106,7 @@ export class UseOrder {
     return low;
   }
 
-  /** The segment and the one after it, if they fit in one. */
+  /** Joins the segment with the next one, if both fit in one. */
   private join(number: number): boolean {
     const left = this.segments[number];
     const right = this.segments[number + 1];

@@ -1,9 +1,9 @@
 import type { EarliestSlots } from './earliest-slots.js';
 
 /**
- * When the entries of one slot expire, earliest first: a binary heap in two typed arrays, 12 bytes an item. It holds hashes instead of
- * positions, because positions move when bytes are reclaimed, and it is invalidated lazily: an item whose entry is gone or has
- * another expiry is dropped when it comes to the top, or when the slot rebuilds a heap that has become mostly such items.
+ * The expiry times of one slot's entries: a binary min-heap in two typed arrays, 12 bytes an item. It holds hashes instead of positions,
+ * because reclaiming moves entries. Invalidation is lazy: an item whose entry is gone or has another expiry is dropped when it reaches the
+ * top, or when the slot rebuilds a heap that is mostly stale.
  */
 export class ExpiryHeap {
   size = 0;
@@ -11,7 +11,7 @@ export class ExpiryHeap {
   private hashes = new Uint32Array(0);
 
   constructor(
-    /** Told the earliest time of every slot's heap, so that the earliest of all is found without visiting them. */
+    /** Tracks the earliest time of every slot's heap, so that the earliest of all is found without visiting the heaps. */
     private slots: EarliestSlots,
     private readonly slot: number,
   ) {}
@@ -30,7 +30,7 @@ export class ExpiryHeap {
     return this.hashes[0];
   }
 
-  /** Hashes of the items up to a time; entries that are gone may have some of them. */
+  /** Returns the hashes of the items up to `time`, including those of stale items. */
   dueHashes(time: number): ReadonlySet<number> {
     const hashes = new Set<number>();
     const open = [0];

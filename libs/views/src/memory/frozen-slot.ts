@@ -4,7 +4,7 @@ import { ENTRY_ALIGNMENT, EntryFlag, StoredEntry } from './stored-entry.js';
 
 const NO_BYTES = Buffer.alloc(0);
 
-/** The slot that is frozen, which is captured before it changes. */
+/** The part of Slot that a FrozenSlot uses. */
 export interface CapturedSlot extends Pick<
   FrozenSlot,
   'number' | 'count' | 'liveBytes' | 'digestA' | 'digestB' | 'removedA' | 'removedB'
@@ -13,22 +13,22 @@ export interface CapturedSlot extends Pick<
   forget(frozen: FrozenSlot): void;
 }
 
-/** A chunk of a slot as it was at one moment. What it held then does not change as long as a snapshot is being written. */
+/** A chunk of a slot at one moment. The captured bytes do not change while a snapshot is being written. */
 export interface CapturedChunk {
   /** The bytes of the region that the chunk is in. */
   readonly bytes: Buffer;
-  /** Where entries were in it. */
+  /** Bounds of the chunk's entries in `bytes`. */
   readonly start: number;
   readonly end: number;
-  /** Where living entries began; null: there were no others. */
+  /** Starts of the live entries; null if all entries were live. */
   readonly living: EntryStarts | null;
 }
 
-/** An entry whose value lies in blocks, as it lies in a snapshot: the bytes before the value, the blocks, and the bytes after it. */
+/** An entry whose value is in blocks, in its snapshot form: the bytes before the value, the blocks, and the bytes after it. */
 export class BlockedWhole {
   private readonly before: Buffer;
   private readonly after: Buffer;
-  /** Number of bytes that it has in the arena. */
+  /** Bytes of the entry in the arena. */
   readonly storedBytes: number;
 
   constructor(
@@ -62,11 +62,11 @@ export class BlockedWhole {
 /** The entries of a slot at one moment. */
 export interface CapturedEntries {
   readonly chunks: readonly CapturedChunk[];
-  /** Entries whose values lie in blocks; they are not among the living of a chunk. */
+  /** Entries whose values are in blocks. The chunks do not list them as live. */
   readonly blocked: readonly BlockedWhole[];
 }
 
-/** A bit for each place of a chunk where an entry may begin. */
+/** A bit for each position of a chunk at which an entry may begin. */
 export class EntryStarts {
   private readonly bits: Uint32Array;
 
@@ -102,13 +102,12 @@ export class EntryRun {
 const NO_ENTRIES: CapturedEntries = { chunks: [], blocked: [] };
 
 /**
- * A slot as it was when it was frozen: its living entries, in the order in which they lie in memory, so that they are copied by the chunk where none
- * is dead, and memory is read from front to back.
+ * A slot as it was when it was frozen. It yields the live entries in memory order, so that memory is read sequentially and a chunk without
+ * dead entries is copied whole.
  */
 export class FrozenSlot {
   readonly number: number;
   readonly count: number;
-  /** Number of bytes that the entries have. */
   readonly liveBytes: number;
   readonly digestA: number;
   readonly digestB: number;
@@ -116,7 +115,7 @@ export class FrozenSlot {
   readonly removedB: number;
   private readonly entry = new StoredEntry();
   private captured: CapturedEntries | null = null;
-  /** Where the run after the last one is looked for: in this chunk, this far from its start. */
+  /** The position at which `next` continues: a chunk, and a number of bytes from its start. */
   private chunk = 0;
   private passed = 0;
   private released = false;
@@ -140,12 +139,12 @@ export class FrozenSlot {
     return this.captured!;
   }
 
-  /** The entries that are in no run. */
+  /** Entries whose values are in blocks. `next` does not yield them. */
   get blocked(): readonly BlockedWhole[] {
     return this.entries.blocked;
   }
 
-  /** The run after the last one; false at the end. It has at most the bytes of a chunk. */
+  /** Moves `run` to the next run of live entries, at most one chunk long. Returns false at the end. */
   next(run: EntryRun): boolean {
     const { chunks } = this.entries;
     for (; this.chunk < chunks.length; this.chunk++, this.passed = 0) {
@@ -163,14 +162,14 @@ export class FrozenSlot {
     return false;
   }
 
-  /** Where the first entry begins, from `from` on, that is not `alive`, or is. */
+  /** Skips live entries if `alive`, or else dead ones, starting at `from`. Returns the position after them. */
   private pass({ bytes, start, end }: CapturedChunk, from: number, living: EntryStarts, alive: boolean): number {
     let at = from;
     while (at < end && living.has((at - start) / ENTRY_ALIGNMENT) === alive) at = this.entry.read(bytes, at).end;
     return at;
   }
 
-  /** Gives up the captured chunks: the snapshot is written, or given up. */
+  /** Releases the captured chunks, after the snapshot is written or abandoned. */
   release(): void {
     if (this.released) return;
     this.released = true;

@@ -2,18 +2,18 @@ import { ENTRY_FIXED_BYTES } from '#kernel';
 import type { StoredEntry } from './stored-entry.js';
 import { UseOrder } from './eviction.js';
 
-/** Returns the bytes that an entry counts towards `maxBytes`: as many on every host, however it lies in memory. */
+/** Returns the bytes that an entry counts towards `maxBytes`. They are the same on every host, whatever the memory layout. */
 export const countedBytes = (keyLength: number, valueLength: number): number =>
   keyLength + valueLength + ENTRY_FIXED_BYTES;
 
-/** Counts the entries of a view that may hold only so much, and keeps them in the order of use. */
+/** Counts the entries of a size-limited view, and keeps them in the order of use. */
 export class SizeLimit {
   entries = 0;
   bytesCounted = 0;
   readonly order = new UseOrder();
 
   constructor(
-    /** Infinity: any. */
+    /** Infinity: no limit. */
     private readonly entriesMax: number,
     private readonly bytesMax: number,
   ) {}
@@ -23,7 +23,7 @@ export class SizeLimit {
     return (this.entries > this.entriesMax || this.bytesCounted > this.bytesMax) && this.entries > 1;
   }
 
-  /** It was just written or touched: its use is the last of all. */
+  /** Adds an entry that was just written or touched, as the most recently used. */
   enter(hash: number, entry: StoredEntry): void {
     this.count(entry, 1);
     this.order.add(entry.usedAt, hash);
@@ -39,7 +39,7 @@ export class SizeLimit {
     this.bytesCounted += sign * countedBytes(entry.keyEnd - entry.keyStart, entry.valueLength);
   }
 
-  /** Takes in the entries of a snapshot, in any order. */
+  /** Adds the entries of a snapshot, which may come in any order. */
   fill(entries: (visit: (hash: number, entry: StoredEntry) => void) => void): void {
     const offsets: number[] = [];
     const hashes: number[] = [];

@@ -12,35 +12,35 @@ const BUCKETS_MIN = 4;
 const BUCKET_BYTES = 8;
 /** Entries per bucket, in 32nds, above which the index doubles. */
 const LOAD_MAX_32NDS = 26;
-/** The index halves when it has this many buckets an entry. */
+/** The index halves when it has more than this many buckets per entry. */
 const SHRINK_BELOW = 8;
 /** Largest number of buckets: the hash has 24 bits left beyond the slot's. */
 const BUCKETS_MAX = 2 ** 24;
 
 /** The memory and the scratch that the slots of a view share. */
 export interface SlotContext {
-  /** Scratch: the entry a slot was last asked for. */
+  /** The scratch cursor, on the entry that any slot loaded last. */
   readonly entry: StoredEntry;
   /** The memory of entries. */
   readonly arena: Arena;
-  /** The memory of indexes: so few regions that what leads to their pages stays in the processor's cache too. */
+  /** The memory of indexes. It has few regions, so that their page table entries stay in the processor's cache too. */
   readonly indexes: Arena;
   readonly earliestExpiries: EarliestSlots;
   readonly blocked: BlockedEntries;
 }
 
 /**
- * Finds the entries of one slot by the hashes of their keys: a table of buckets (bucket-table.ts) in a chunk of its own, each with a hash and a location.
+ * Finds the entries of one slot by key hash, in a bucket table (bucket-table.ts) that has a chunk of its own.
  *
  *     location  chunk number (14 bits, from 1) · start / 4 within the chunk (18 bits)
  */
 export class SlotIndex {
-  // The fields that every read and write needs come first: of three million entries, not even the objects of 256 slots are all in the cache.
+  // The fields that every read and write needs come first. With three million entries, not even the 256 slot objects stay in the cache.
   protected readonly arena: Arena;
   protected readonly entry: StoredEntry;
   /** The region that the index is in, as numbers. */
   protected index: Uint32Array;
-  /** Where the index begins in it, in numbers. */
+  /** Start of the slot's table in `index`. */
   protected indexStart = 0;
   protected buckets = BUCKETS_MIN;
   protected indexChunk = NO_CHUNK;
@@ -59,7 +59,7 @@ export class SlotIndex {
     this.makeIndex(BUCKETS_MIN);
   }
 
-  /** Bucket of the key, −1 if it is not there. Leaves `entry` alone. */
+  /** Returns the key's bucket, or −1. It does not move the scratch `entry`. */
   find(hash: number, bytes: Uint8Array, start: number, end: number): number {
     const { index, indexStart } = this;
     const mask = this.buckets - 1;
@@ -99,7 +99,7 @@ export class SlotIndex {
     return this.arena.places[this.placeOf(location) + 1] + (location & POSITION_MASK) * ENTRY_ALIGNMENT;
   }
 
-  /** Returns where the arena has the place of the entry's chunk. */
+  /** Returns the index of the entry's chunk in `Arena.places`. */
   private placeOf(location: number): number {
     return 2 * ((location >>> POSITION_BITS) * SLOTS + this.number);
   }
@@ -109,7 +109,7 @@ export class SlotIndex {
     return this.loadAt(this.index[this.indexStart + 2 * bucket + 1]);
   }
 
-  /** Puts the fields of the key's entry into the view's scratch; null: it is not there. */
+  /** Loads the key's entry into the view's scratch. Returns null if the key is absent. */
   lookUp(hash: number, key: Uint8Array): StoredEntry | null {
     const { index, indexStart } = this;
     const mask = this.buckets - 1;
@@ -132,12 +132,12 @@ export class SlotIndex {
     return this.entry.read(bytes[region], start, words[region]);
   }
 
-  /** Tells a bucket from those of all slots of the view. */
+  /** Returns a number for the bucket that is unique among all slots of the view. */
   placeOfBucket(bucket: number): number {
     return bucket * SLOTS + this.number;
   }
 
-  /** Bucket of an entry with this hash that expires at or before `until`, and is in none of these places; −1 if there is none. */
+  /** Returns the bucket of an entry with this hash that expires by `until`, or −1. `besides` excludes buckets by `placeOfBucket`. */
   findExpired(hash: number, until: number, besides?: ReadonlySet<number>): number {
     const { index, indexStart } = this;
     const mask = this.buckets - 1;
@@ -158,7 +158,7 @@ export class SlotIndex {
     return -1;
   }
 
-  /** In the index's order. The slot must not change meanwhile. */
+  /** Visits all entries in index order. The slot must not change meanwhile. */
   forEach(visit: (hash: number, entry: StoredEntry) => void): void {
     const { index, indexStart } = this;
     for (let bucket = 0; bucket < this.buckets; bucket++) {
@@ -193,7 +193,7 @@ export class SlotIndex {
     if (buckets !== this.buckets) this.resize(buckets);
   }
 
-  /** Makes room for one entry more. */
+  /** Makes room for one more entry. */
   protected makeRoom(): void {
     if ((this.count + 1) * 32 > this.buckets * LOAD_MAX_32NDS) this.resize(this.buckets * 2);
   }
@@ -205,7 +205,7 @@ export class SlotIndex {
     this.indexes.free(indexChunk);
   }
 
-  /** Begins with an empty table. */
+  /** Allocates an empty table. */
   private makeIndex(buckets: number): void {
     assert(buckets <= BUCKETS_MAX, 'a slot has too many entries');
     this.useIndex(this.indexes.allocate(buckets * BUCKET_BYTES));
@@ -213,7 +213,7 @@ export class SlotIndex {
     this.buckets = buckets;
   }
 
-  /** Moves the index out of the region of the arena of indexes. Returns the bytes moved; 0: it is not there; −1: nothing has room for it. */
+  /** Moves the index out of this region of `indexes`. Returns the bytes moved, 0 if it is elsewhere, or −1 if there is no room. */
   leaveIndexRegion(region: number): number {
     const { indexes, indexChunk: chunk } = this;
     if (chunk.region !== region) return 0;

@@ -8,17 +8,17 @@ import { POSITION_BITS, POSITION_MASK, SlotIndex, type SlotContext } from './slo
 import { type StoredEntry, copyBytes, digestLaneB, ENTRY_ALIGNMENT, type EntryDraft } from './stored-entry.js';
 
 /**
- * The entries of one slot: an index (slot-index.ts) over chunks of the view's arena, which are only ever appended to and have stored entries one after the
- * other (stored-entry.ts).
+ * The entries of one slot: an index (slot-index.ts) over append-only arena chunks of stored entries (stored-entry.ts).
  *
- * An entry that is overwritten by one of the same size gives it its place; otherwise it leaves dead bytes, as a removed one does. A chunk
- * of nothing but dead bytes is dropped at once; `reclaim` moves the living out of a chunk that is partly dead. A snapshot is a list of
- * chunks and, of those that are partly dead, of where the living begin (`freeze`), taken only when the slot is about to change; until it is written
- * nothing is overwritten in place, and no chunk given back. Whoever reads keeps copies (`ViewState.entryOf`), but of an entry larger than
- * SHARED_ENTRY_BYTES_MAX: its bytes never change, since its chunk is a region of its own.
+ * An entry is overwritten in place by one of the same size. Any other overwrite, and a removal, leaves dead bytes. A wholly dead chunk is
+ * freed at once, and `reclaim` moves the live entries out of a partly dead one.
+ *
+ * A snapshot (`freeze`) captures the chunks and the starts of their live entries just before the slot changes. Until it is written, nothing
+ * is overwritten in place and no chunk is freed. Readers get copies (`ViewState.entryOf`), except of entries larger than
+ * SHARED_ENTRY_BYTES_MAX, whose bytes never change because each has a region of its own.
  */
 const CHUNK_BYTES_MIN = 512;
-/** Length of chunks that many entries share. A little less than a block of a snapshot, so that one fits in with what is written around it. */
+/** Maximum length of a shared chunk. It is a little less than a snapshot block, so that a chunk fits in one with its framing. */
 export const CHUNK_BYTES_MAX = 1020 * 1024;
 /** An entry larger than this gets a chunk of its own, and is never overwritten in place. */
 export const SHARED_ENTRY_BYTES_MAX = 32 * 1024;
@@ -31,15 +31,15 @@ export class Slot extends SlotIndex {
   private headNumber = 0;
   /** Snapshots that have not copied this slot yet; null: none. */
   private uncaptured: FrozenSlot[] | null = null;
-  /** Number of snapshots that are still being written: the chunks that they hold must not change. */
+  /** Number of snapshots still being written. The chunks that they hold must not change. */
   private frozen = 0;
-  /** Number of the chunk whose living entries are being moved to others; 0: none. */
+  /** Number of the chunk whose live entries are being moved out; 0: none. */
   private leaving = 0;
-  /** Bytes of that chunk that have been looked through. */
+  /** Bytes of that chunk scanned so far. */
   private leftTo = 0;
-  /** Chunks that are given back when no snapshot is being written any more. */
+  /** Chunks to be freed once no snapshot is being written. */
   private parked: ArenaChunk[] = [];
-  /** The heap of expiries may have become too large since it was last tidied. */
+  /** Whether the expiry heap may have become too large since it was last tidied. */
   private expiriesChanged = false;
   /** Bytes of entries in the index. */
   liveBytes = 0;
@@ -50,19 +50,19 @@ export class Slot extends SlotIndex {
   /** Entries with an expiry. */
   expiring = 0;
   /**
-   * Digest: sum over the entries that were put and neither overwritten nor deleted *while alive*. An expired entry stays in the sum for
-   * good, so it does not matter when, or whether, a host has removed it.
+   * The digest: a sum over the entries that were put and neither overwritten nor deleted *while alive*. An expired entry stays in the sum
+   * for ever, so it does not matter when, or whether, a host has removed it.
    */
   digestA = 0;
   digestB = 0;
-  /** The part of the digest whose entries are gone from memory: digest = removed + sum over what the index holds. */
+  /** The part of the digest whose entries are gone from memory: digest = removed + sum over the indexed entries. */
   removedA = 0;
   removedB = 0;
   readonly expiries: ExpiryHeap;
 
   private readonly freeNumbers: number[] = [];
   private readonly blocked: BlockedEntries;
-  /** The numbers of its entries whose values lie in blocks. */
+  /** Numbers of this slot's entries in `blocked`. */
   private readonly blockedNumbers = new Set<number>();
 
   constructor(number: number, view: SlotContext) {
@@ -78,8 +78,8 @@ export class Slot extends SlotIndex {
   }
 
   /**
-   * Stores the draft under its key. `bucket` as `find` gave it; returns the one where it is now. An old entry that is dead at the draft's log
-   * time was expired.
+   * Stores the draft under its key, and returns its bucket. `bucket` is the result of `find`. An old entry whose expiry is at or before the
+   * draft's log time counts as expired.
    */
   put(bucket: number, draft: EntryDraft): number {
     if (this.uncaptured !== null) this.captureAll();
@@ -131,7 +131,7 @@ export class Slot extends SlotIndex {
     return to;
   }
 
-  /** Takes the entry out. `alive`: it was not expired, so it leaves the digest too. */
+  /** Removes the entry. If it is `alive` (not expired), it leaves the digest too. */
   remove(bucket: number, alive: boolean): void {
     if (this.uncaptured !== null) this.captureAll();
     const old = this.load(bucket);
@@ -143,8 +143,8 @@ export class Slot extends SlotIndex {
   }
 
   /**
-   * Goes on moving the living out of the chunk with the most dead bytes, if at least a quarter of it is dead, and gives it back at its end. Returns the
-   * bytes looked through, about so many at most; 0: nothing is worth it. Snapshots need not mind: what is moved stays the same.
+   * Continues to move live entries out of the chunk with the most dead bytes, if at least a quarter of it is dead, and then frees it.
+   * Returns the bytes scanned (about `bytesMax` at most), or 0 if no chunk qualifies. Snapshots are safe, since the old bytes stay intact.
    */
   reclaim(bytesMax: number): number {
     if (this.deadBytes === 0) return 0;
@@ -159,7 +159,7 @@ export class Slot extends SlotIndex {
     }
     const { head, headNumber } = this;
     if (victim === 0 || this.chunks[victim].dead * 4 < this.chunks[victim].used) {
-      // The chunk that is being filled is left only when half of it is dead.
+      // The chunk that is being filled is reclaimed only when half of it is dead.
       if (head === NO_CHUNK || head.dead * 2 < head.used) return;
       victim = headNumber;
       this.closeHead();
@@ -176,11 +176,11 @@ export class Slot extends SlotIndex {
     const until = Math.min(from + bytesMax, start + used);
     let at = from;
     let moved = 0;
-    // When all of it is dead it is not looked at any further.
+    // The scan stops as soon as the whole chunk is dead.
     for (; at < until && chunk.dead + moved < used; at = entry.end) {
       entry.read(bytes, at, words);
       const location = ((number << POSITION_BITS) | ((at - start) / ENTRY_ALIGNMENT)) >>> 0;
-      // The hash is in the index, but to find it there one needs it.
+      // The hash is stored only in the index, so it is computed again to find the entry there.
       const hash = hashKey(bytes, entry.keyStart, entry.keyEnd);
       const bucket = bucketOfLocation(this.index, this.indexStart, this.buckets, hash, location);
       if (bucket < 0) continue;
@@ -191,11 +191,11 @@ export class Slot extends SlotIndex {
     chunk.dead += moved;
     this.deadBytes += moved;
     if (chunk.dead === used) this.releaseDead(number);
-    // A chunk that was all dead is given back without being looked at, which counts as work.
+    // Freeing a wholly dead chunk scans nothing, but counts as work.
     return Math.max(at - from, 1);
   }
 
-  /** Copies the entry to where it is not overwritten. Returns where that is. */
+  /** Appends a copy of the entry, and returns its location. */
   private copyIn({ chunk, words, start, end }: StoredEntry): number {
     const size = end - start;
     const location = this.allocate(size);
@@ -207,8 +207,8 @@ export class Slot extends SlotIndex {
   }
 
   /**
-   * Moves what it has in the region of the arena to others, about so many bytes at most, and not less than a chunk. Returns how many were moved; 0: it has
-   * nothing there; −1: a snapshot still needs it, or nothing has room for it.
+   * Moves whole chunks out of the arena region until about `bytesMax` bytes are moved. Returns the bytes moved, 0 if the slot has no chunk
+   * there, or −1 if a snapshot still needs the chunk or no other region has room.
    */
   leaveRegion(region: number, bytesMax: number): number {
     const { arena } = this;
@@ -231,7 +231,7 @@ export class Slot extends SlotIndex {
     return bytes;
   }
 
-  /** Nothing of it is needed any more, but by snapshots that are not written to their end. */
+  /** Frees the slot's memory. Unfinished snapshots keep their chunks until they are released. */
   dispose(): void {
     if (this.uncaptured !== null) this.captureAll();
     for (const number of this.blockedNumbers) this.blocked.remove(number, true);
@@ -240,7 +240,7 @@ export class Slot extends SlotIndex {
     this.expiries.clear();
   }
 
-  /** The slot as it is now, captured when it is about to change or when the snapshot gets there. */
+  /** Freezes the slot for a snapshot. The slot is captured before its next change, or when the snapshot reaches it. */
   freeze(): FrozenSlot {
     this.blocked.digestAll();
     const frozen = new FrozenSlot(this);
@@ -249,7 +249,7 @@ export class Slot extends SlotIndex {
     return frozen;
   }
 
-  /** Captures the slot for the snapshots that have not got there; every change does this first. */
+  /** Captures the slot for the snapshots that have not reached it yet. Every change calls this first. */
   captureAll(): void {
     const waiting = this.uncaptured ?? [];
     this.uncaptured = null;
@@ -257,7 +257,7 @@ export class Slot extends SlotIndex {
     for (const frozen of waiting) frozen.take(captured);
   }
 
-  /** Costs next to nothing where nothing is dead or in blocks. */
+  /** Capturing is almost free if no entry is dead or in blocks. */
   private capture(): CapturedEntries {
     const { index, indexStart } = this;
     const living = this.chunks.map(({ used, dead }) => (dead === 0 ? null : new EntryStarts(used / ENTRY_ALIGNMENT)));
@@ -288,7 +288,7 @@ export class Slot extends SlotIndex {
     return { chunks, blocked };
   }
 
-  /** Whether the entries in the index, and what is gone, make up the digest. */
+  /** Whether the indexed entries and the removed ones add up to the digest. */
   matchesDigest(): boolean {
     this.blocked.digestAll();
     let a = this.removedA;
@@ -304,7 +304,7 @@ export class Slot extends SlotIndex {
     return count === this.count && a === this.digestA && b === this.digestB;
   }
 
-  /** A chunk of nothing but dead bytes. */
+  /** Frees a chunk that has only dead bytes. */
   private releaseDead(number: number): void {
     const chunk = this.chunks[number];
     this.deadBytes -= chunk.dead;
@@ -321,7 +321,7 @@ export class Slot extends SlotIndex {
     else this.arena.free(chunk);
   }
 
-  /** A snapshot is over: chunks that were kept for it are given back. */
+  /** Ends a snapshot. After the last one, the chunks that were kept for snapshots are freed. */
   forget(frozen: FrozenSlot): void {
     this.frozen--;
     const waiting = this.uncaptured?.filter((other) => other !== frozen) ?? [];
@@ -334,8 +334,8 @@ export class Slot extends SlotIndex {
   /* ---- loading a snapshot ---- */
 
   /**
-   * Copies entries that lie one after the other, up to CHUNK_BYTES_MAX, in one go. They are there only once they have been adopted. Returns the location
-   * of the first; of another it is so many times ENTRY_ALIGNMENT more as it lies behind it.
+   * Copies a run of entries, up to CHUNK_BYTES_MAX, in one call. Each enters the index only with `adopt`. Returns the location of the first
+   * entry. A later entry's location is greater by its distance from the first, divided by ENTRY_ALIGNMENT.
    */
   append(entries: Buffer): number {
     if (entries.length > this.head.length - this.head.used) this.addHead(entries.length);
@@ -346,12 +346,12 @@ export class Slot extends SlotIndex {
     return ((this.headNumber << POSITION_BITS) | (start / ENTRY_ALIGNMENT)) >>> 0;
   }
 
-  /** The last bytes of what was appended are not to be adopted. */
+  /** Discards the last bytes that were appended. */
   takeBack(bytes: number): void {
     this.head.used -= bytes;
   }
 
-  /** The entry that is in the scratch was checked, and appended so that it is at this location. False: its key is there already. */
+  /** Indexes the scratch entry, which was checked and appended at this location. Returns false if its key is a duplicate. */
   adopt(hash: number, location: number): boolean {
     const { entry } = this;
     if (this.find(hash, entry.chunk, entry.keyStart, entry.keyEnd) >= 0) return false;
@@ -370,12 +370,12 @@ export class Slot extends SlotIndex {
     return true;
   }
 
-  /** Stores the checked entry that is in the scratch, and adopts it. False: its key is there already. */
+  /** Copies and indexes the checked scratch entry. Returns false if its key is a duplicate. */
   insert(hash: number): boolean {
     return this.adopt(hash, this.copyIn(this.entry));
   }
 
-  /** All entries are adopted. False: they do not add up to the digest. */
+  /** Ends loading, after all entries are adopted. Returns false if they do not add up to the digest. */
   closeWith(digest: { a: number; b: number; removedA: number; removedB: number }): boolean {
     this.removedA = digest.removedA | 0;
     this.removedB = digest.removedB | 0;
@@ -384,9 +384,7 @@ export class Slot extends SlotIndex {
     return this.digestA === (digest.a | 0) && this.digestB === (digest.b | 0);
   }
 
-  /* ---- within ---- */
-
-  /** The digest has an entry more. */
+  /** Adds an entry to the digest. */
   private enter(hash: number, offset: number, laneA: number): void {
     this.entry.newestOffset = offset;
     this.entry.newestLaneA = laneA;
@@ -405,7 +403,7 @@ export class Slot extends SlotIndex {
   }
 
   private leaveDigest(hash: number, entry: StoredEntry, alive: boolean): void {
-    // A collection is changed again and again, and its checksum takes longest.
+    // The newest entry's lane is cached, because a collection is changed repeatedly and its checksum is the slowest part.
     const a = entry.offset === this.entry.newestOffset ? this.entry.newestLaneA : entry.digestLaneA(hash);
     const b = digestLaneB(hash, entry.offset, a);
     if (alive) {
@@ -441,7 +439,7 @@ export class Slot extends SlotIndex {
 
   private nextHead(size: number): void {
     let bytes = CHUNK_BYTES_MIN;
-    // Half of what there is, so that few chunks make up a slot. What is not written to yet takes up no memory where it matters, in large ones.
+    // A new chunk is half the slot's live bytes, so that a slot has few chunks. The unwritten pages of a large chunk take no memory.
     while (bytes < CHUNK_BYTES_MAX && (bytes * 2 < this.liveBytes || bytes < size)) bytes *= 2;
     this.addHead(Math.min(bytes, CHUNK_BYTES_MAX));
   }

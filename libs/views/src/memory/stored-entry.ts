@@ -18,12 +18,12 @@ import type { BlockedValue } from './blocked-value.js';
  *     varint  length, content type (UTF-8)        if 4
  *     0–3     bytes of padding
  *
- * Key length to value lie here as they do in most records, so they are copied in one go.
+ * The fields from key length to value have the layout of most records, so they are copied in one call.
  *
- * The log time is that of the last write or touch. Numbers of content and data types refer to the view's name table (name-table.ts). *Computed* marks a value that a command made
- * rather than copied from its record.
+ * The log time is that of the last write or touch. Numbers of content and data types refer to the view's name table (name-table.ts).
+ * *Computed* marks a value that a command made rather than copied from its record.
  *
- * In an arena, and never in a snapshot, a large collection may lie elsewhere in blocks (blocked-entries.ts). Then the flag 64 is set, and in the place of the value is
+ * In an arena, and never in a snapshot, a large collection may be in blocks (blocked-entries.ts). Flag 64 is then set, and the value is
  *
  *     u32     number of the blocked entry
  *     u32     length of the value
@@ -54,15 +54,15 @@ export const KEY_LENGTH_AT = Uint8Array.from(
 );
 
 export const ENTRY_ALIGNMENT = 4;
-/** flags, key length, offset, log time, value length; padded. */
+/** Bytes of the smallest entry: flags, offset, log time, key length and value length, padded. */
 export const STORED_ENTRY_BYTES_MIN = 20;
 
-/** The entry that is to be stored. There is one draft for each view, which is reused: nothing is made per record. */
+/** The entry that is to be stored. Each view reuses one draft, so that nothing is allocated per record. */
 export class EntryDraft {
   hash = 0;
-  /** Holds the key and an inline content type. */
+  /** The buffer with the key and an inline content type. */
   bytes: Buffer = EMPTY;
-  /** A view of `bytes` by words; null: there is none, and the bytes are copied otherwise. */
+  /** A DataView of `bytes`, for copying by words; null if there is none. */
   words: DataView | null = null;
   keyStart = 0;
   keyEnd = 0;
@@ -75,21 +75,21 @@ export class EntryDraft {
   touchedAt = -1;
   /** Log time at which the entry's own TTL ends; −1: never. */
   expiresAt = -1;
-  /** −1: none, or in place. */
+  /** Number of the content type; −1: none, or inline. */
   contentType = -1;
-  /** −1: none, or by number. */
+  /** Bounds of an inline content type in `bytes`; −1: none, or by number. */
   typeStart = -1;
   typeEnd = -1;
-  /** −1: plain value. */
+  /** Number of the data type; −1: a plain value. */
   dataType = -1;
   computed = false;
-  /** Key or value lie in an arena chunk, perhaps in that of the entry this one takes the place of. */
+  /** Whether the key or value is in an arena chunk, perhaps in the very entry that this one replaces. */
   ofArena = false;
-  /** The value, where it lies in blocks; `valueBytes` and its bounds are not looked at then. Null again once the entry is stored. */
+  /** The value, if it is in blocks; `valueBytes` and its bounds are then ignored. Storing the entry resets it to null. */
   blocks: BlockedValue | null = null;
   private readonly reference = Buffer.alloc(BLOCKED_REFERENCE_BYTES);
 
-  /** The value lies in these blocks, as the blocked entry of this number. */
+  /** Makes the draft's value a reference to the blocked entry with this number. */
   refer(number: number, { length }: BlockedValue): void {
     writeU32(this.reference, 0, number);
     writeU32(this.reference, 4, length);
@@ -123,7 +123,7 @@ export class EntryDraft {
     return (size + 3) & ~3;
   }
 
-  /** Writes `storedBytes` bytes. Where it can do without `chunk.bytes`, it does: one object less to be fetched from memory. */
+  /** Writes `storedBytes` bytes. It avoids `chunk.bytes` where possible, which saves a cache miss. */
   writeTo(chunk: ArenaChunk, start: number): void {
     const { words } = chunk;
     words.setUint8(
@@ -144,7 +144,7 @@ export class EntryDraft {
     if (this.dataType >= 0) at = writeShort(words, at, this.dataType);
     at = writeLength(words, at, this.keyEnd - this.keyStart);
     const valueLength = this.valueEnd - this.valueStart;
-    // With anything else in between, or a length that takes more bytes than it needs, they are further apart.
+    // Key and value are further apart if another field lies between them, or if the value's length is not encoded minimally.
     if (this.valueBytes === this.bytes && this.valueStart - this.keyEnd === lengthSize(valueLength)) {
       if (this.words !== null && this.valueEnd - this.keyStart <= WORD_COPY_BYTES_MAX) {
         at = copyWords(words, at, this.words, this.keyStart, this.valueEnd);
@@ -162,24 +162,24 @@ export class EntryDraft {
   }
 }
 
-/** Where the fields of a stored entry are. Reused like a cursor: what it says is good until it is next moved, or what holds the entry changes. */
+/** A reusable cursor over the fields of a stored entry. The fields are valid until the cursor moves or the entry's slot changes. */
 export class StoredEntry {
   chunk: Buffer = EMPTY;
-  /** A view of `chunk` by words; null: there is none. */
+  /** A DataView of `chunk`; null if there is none. */
   words: DataView | null = null;
   start = 0;
-  /** Padding included. */
+  /** End of the entry, padding included. */
   end = 0;
   flags = 0;
   keyStart = 0;
   keyEnd = 0;
   offset = 0;
   logTime = 0;
-  /** Offset of the last write or touch: no other entry of the view has the same. */
+  /** Offset of the last write or touch, which is unique in the view. */
   usedAt = 0;
   /** Log time at which the entry's own TTL ends; Infinity: it has none. */
   ttlEnd = Infinity;
-  /** When it is gone, by its TTL or unused for too long; Infinity: never. */
+  /** Log time at which the entry expires, by its TTL or by being idle; Infinity: never. */
   expiresAt = Infinity;
   contentType = -1;
   typeStart = -1;
@@ -187,14 +187,14 @@ export class StoredEntry {
   dataType = -1;
   valueStart = 0;
   valueEnd = 0;
-  /** Offset of the entry that was stored last, in any slot, and what it adds to its digest. */
+  /** Offset and digest lane of the entry that was stored last, in any slot. */
   newestOffset = -1;
   newestLaneA = 0;
 
-  /** `idleMs`: entries go when they were not used for so long. */
+  /** Entries expire after `idleMs` without use. */
   constructor(private readonly idleMs = Infinity) {}
 
-  /** The entry at `start`, which this process wrote or has checked. */
+  /** Moves to the entry at `start`, which this process must have written or checked. */
   read(chunk: Buffer, start: number, words: DataView | null = null): this {
     this.chunk = chunk;
     this.words = words;
@@ -240,7 +240,7 @@ export class StoredEntry {
     return this;
   }
 
-  /** Reads bytes from outside that end at `end`; false when no entry fits there. */
+  /** Moves to an entry in untrusted bytes that end at `end`. Returns false if no valid entry fits there. */
   readChecked(chunk: Buffer, start: number, end: number): boolean {
     // Reads beyond a buffer give undefined, and so zeros; lengths are checked before they are used, at the latest by `end`.
     if (end - start < STORED_ENTRY_BYTES_MIN || (chunk[start] & ~FLAGS_KNOWN) !== 0) return false;
@@ -256,14 +256,14 @@ export class StoredEntry {
     );
   }
 
-  /** `hash`: of its key. */
+  /** `hash` is the hash of the entry's key. */
   digestLaneA(hash: number): number {
     const { offset, usedAt, ttlEnd, valueStart, valueEnd } = this;
     const valueHash = this.flags & EntryFlag.Computed ? hashValue(this.chunk, valueStart, valueEnd) : COPIED;
     return digestLaneA(hash, offset, usedAt, ttlEnd, valueEnd - valueStart, valueHash);
   }
 
-  /** When what is stored of this draft will be gone; Infinity: never. */
+  /** Returns the log time at which the draft's entry will expire; Infinity: never. */
   expiryOf({ expiresAt, logTime }: EntryDraft): number {
     const ttlEnd = expiresAt < 0 ? Infinity : expiresAt;
     return this.idleMs === Infinity ? ttlEnd : Math.min(ttlEnd, logTime + this.idleMs);
@@ -293,12 +293,11 @@ export class StoredEntry {
     return readU32(this.chunk, this.valueStart);
   }
 
-  /** Number of bytes that the value has, wherever it lies. */
+  /** Length of the value, also if it is in blocks. */
   get valueLength(): number {
     return this.isInBlocks ? readU32(this.chunk, this.valueStart + 4) : this.valueEnd - this.valueStart;
   }
 
-  /** The value as text. */
   get valueText(): string {
     return this.chunk.toString('utf8', this.valueStart, this.valueEnd);
   }
@@ -333,7 +332,7 @@ export class StoredEntry {
 }
 
 const EMPTY = Buffer.alloc(0);
-/** Up to here a loop beats the call into the runtime. */
+/** Up to this length, a loop is faster than `Buffer.copy`. */
 const LOOP_COPY_BYTES_MAX = 32;
 
 const lengthSize = (length: number): number => (length < 0x80 ? 1 : length < 0x4000 ? 2 : length < 0x200000 ? 3 : 4);
@@ -371,7 +370,7 @@ export const copyBytes = (to: Buffer, at: number, from: Buffer, start: number, e
   return at + length;
 };
 
-/** From here on the runtime's checksum beats our hash, by far for collections. */
+/** From this length on, zlib's CRC-32 is faster than `hashKey`, by far for collections. */
 const CHECKSUM_BYTES_MIN = 256;
 
 const hashValue = (bytes: Buffer, start: number, end: number): number =>
@@ -385,12 +384,12 @@ export const hashBlocks = (value: BlockedValue): number => {
   return checksum;
 };
 
-/** Stands in the place of the hash of a value that was copied. */
+/** The value hash of a value that was copied from its record. */
 const COPIED = -1;
 
 /**
- * What an entry adds to its slot's digest, in two lanes of 32 bits. An entry copied from the log is named by its key and offset: the
- * log is checksummed and the same everywhere. A computed value is hashed too, since computing it is what could differ.
+ * An entry's share of its slot's digest, in two lanes of 32 bits. An entry copied from the log is identified by its key and offset, since
+ * the log is checksummed and equal everywhere. A computed value is hashed too, since hosts could compute differently.
  */
 export const digestLaneA = (
   hash: number,

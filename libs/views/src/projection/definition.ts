@@ -17,21 +17,21 @@ export type IndexFunction<State> = (state: State, key: string) => IndexValue | r
 export interface ViewOptions<State = unknown> {
   /** The topic whose records the view is built from. */
   readonly topic: string;
-  /** Name of the view, which no other view has, nor a topic with a map view. */
+  /** Name of the view. It must differ from those of other views, and of topics that have a map view. */
   readonly name: string;
-  /** 1 … ; a higher one whenever the same events give other states. Hosts of one version must run the same code. */
+  /** A whole number from 1. Raise it whenever the same events give different states. Hosts of one version must run the same code. */
   readonly version: number;
   /** Lifetime of a state, ms from the log time of the event that made it, unless `expiring` gives another. Default: for ever. */
   readonly ttlMs?: number;
   /** States that expire go to the archive first. */
   readonly archive?: boolean;
-  /** An event that a method throws on: `park` (default) sets it aside and goes on, `halt` stops the view there. */
+  /** The response to a method that throws: `dead-letter` (default) sets the event aside and continues, `halt` stops the view. */
   readonly onError?: 'dead-letter' | 'halt';
   /** Secondary lookups by name. */
   readonly indexes?: Readonly<Record<string, IndexFunction<State>>>;
   /**
-   * Key of the state an event is about; null: none, it is passed over. Default: the record's key. With another the topic must have a
-   * single partition: the events of one state would else lie in several, and nobody could say in which order they came.
+   * Returns the key of an event's state, or null to skip the event. Default: the record's key. With this option the topic must have a
+   * single partition, because the events of one state could otherwise be in several partitions, with no order among them.
    */
   readonly key?: (event: ViewEvent) => string | Uint8Array | null;
 }
@@ -39,9 +39,9 @@ export interface ViewOptions<State = unknown> {
 const MARKS = Symbol.for('tideline.views');
 const EXPIRING = Symbol.for('tideline.expiring');
 
-/** A state that lives so long, ms from the log time of its event; null: for ever, whatever the view says. */
+/** A state with its own lifetime, in ms from the log time of its event; null: for ever, whatever the view's `ttlMs`. */
 export class Expiring<State> {
-  /** Tells it from a state, also where a method comes from another bundle and has a class of its own. */
+  /** Distinguishes this from a plain state, even if the method comes from another bundle with its own copy of the class. */
   readonly [EXPIRING] = true;
 
   constructor(
@@ -55,7 +55,7 @@ export const expiring = <State>(state: State, ttlMs: number | null): Expiring<St
 const isExpiring = (next: unknown): next is Expiring<unknown> =>
   typeof next === 'object' && next !== null && EXPIRING in next;
 
-/** A method returns the next state, null to remove it, or undefined to leave it as it is. A state is anything that JSON can say. */
+/** A method returns the next state, null to remove it, or undefined to leave it unchanged. A state is any JSON value. */
 export type Next<State> = State | Expiring<State> | null | undefined;
 
 /** The outcome of an event. */
@@ -74,7 +74,7 @@ export type Step =
     }
   | { readonly effect: 'error'; readonly message: string };
 
-/** Keys that begin so are the view's own (see projection.ts). */
+/** Keys with this prefix are reserved for the view's own entries (see parked-event.ts). */
 export const RESERVED_KEY_PREFIX = Buffer.from('\0tideline/');
 export const isReservedKey = (key: Uint8Array): boolean =>
   key.length >= RESERVED_KEY_PREFIX.length && RESERVED_KEY_PREFIX.compare(key, 0, RESERVED_KEY_PREFIX.length) === 0;
@@ -84,7 +84,7 @@ export const VIEW_VERSION_MAX = 2 ** 31 - 1;
 export const STATE_BYTES_MAX = RECORD_BYTES_MAX;
 const INDEXES_MAX = 16;
 const INDEX_NAME_PATTERN = /^[a-zA-Z0-9._-]{1,64}$/;
-/** Values of one state in one index, and the bytes of each. */
+/** Limits on the number of one state's values in one index, and on the bytes of each value. */
 export const INDEX_VALUES_MAX = 64;
 export const INDEX_VALUE_BYTES_MAX = 1024;
 
@@ -97,7 +97,7 @@ interface Marks {
   /** Method names by event type; '' stands for any other type. */
   readonly methods: WeakMap<object, Map<string, string | symbol>>;
 }
-/** One for the whole process: an application may have this file in its own bundle, and the node that hosts its views in another. */
+/** The marks are process-wide, because an application and the node that hosts its views may each bundle this file. */
 const processWide = globalThis as { [MARKS]?: Marks };
 const { options: optionsOf, methods: methodsOf } = (processWide[MARKS] ??= {
   options: new WeakMap(),
@@ -112,7 +112,7 @@ export const View =
     optionsOf.set(type, options as unknown as ViewOptions);
   };
 
-/** Marks the method that applies events of this type; without one, all that no other method takes, those without a type too. */
+/** Marks the method that applies events of this type. Without a type, it applies all other events, including untyped ones. */
 export const Apply =
   (type = ANY) =>
   (prototype: object, method: string | symbol): void => {
@@ -123,7 +123,7 @@ export const Apply =
     methodsOf.set(prototype, methods);
   };
 
-/** Whether it is a class marked with `View`. */
+/** Whether the value is a class marked with `View`. */
 export const isView = (value: unknown): value is ViewType => typeof value === 'function' && optionsOf.has(value);
 
 const rejected = (message: string): TidelineError => new TidelineError('bad-option', message);
@@ -136,7 +136,7 @@ const messageOf = (thrown: unknown): string => {
   }
 };
 
-/** A projection as its class declares it, checked; what it does to a state is a pure function. */
+/** A projection's validated declaration. Its `step` is a pure function. */
 export class ProjectionDefinition {
   readonly name: string;
   readonly topic: string;
@@ -145,7 +145,7 @@ export class ProjectionDefinition {
   readonly archive: boolean;
   readonly onError: 'dead-letter' | 'halt';
   readonly indexNames: readonly string[];
-  /** States have other keys than records. */
+  /** Whether the view has a `key` function, so that states have other keys than their records. */
   readonly rekeyed: boolean;
   private readonly instance: object;
   private readonly methods = new Map<string, Method>();
@@ -153,8 +153,8 @@ export class ProjectionDefinition {
   private readonly keyOf: ViewOptions['key'];
 
   /**
-   * `edition` tells classes of one version apart while their author changes them.
-   * @throws TidelineError `bad-option` for a class that is no projection, or not a sound one
+   * `edition` distinguishes classes of one version while their author is changing them.
+   * @throws TidelineError `bad-option` for a class that is not a valid projection
    */
   constructor(
     type: ViewType,
@@ -188,7 +188,7 @@ export class ProjectionDefinition {
     this.indexes = Object.values(indexes);
     this.keyOf = key;
     this.rekeyed = key !== undefined;
-    // Frozen: what a method remembers on its own would be lost on a restart, and differ from host to host.
+    // The instance is frozen, because state kept in its fields would be lost on a restart, and differ from host to host.
     this.instance = Object.freeze(new type());
     for (
       let prototype = type.prototype as object | null;
@@ -206,12 +206,12 @@ export class ProjectionDefinition {
     if (this.methods.size === 0) throw rejected(`${what}: no method is marked with @Apply`);
   }
 
-  /** Name and version, and the edition if there is one: what a snapshot is of. */
+  /** The identity of the view's snapshots: name, version, and the edition if there is one. */
   get id(): string {
     return `${this.name}@${this.version}${this.edition && `-${this.edition}`}`;
   }
 
-  /** Whether it has a method for events of this type. */
+  /** Whether the class has a method for events of this type. */
   takes(type: string | null): boolean {
     return this.methods.has(ANY) || (type !== null && this.methods.has(type));
   }
@@ -247,7 +247,7 @@ export class ProjectionDefinition {
       throw new RangeError(`the state would have ${value.length} bytes, the limit is ${STATE_BYTES_MAX}`);
     }
     if (depthOfText(value) > JSON_DEPTH_MAX) throw new RangeError(`the state is nested deeper than ${JSON_DEPTH_MAX}`);
-    // From the text, as after a restart: a Date is a string there, and what is undefined is absent.
+    // Indexes see the state as parsed from its text, as after a restart: a Date is a string, and undefined fields are absent.
     const indexed = this.indexes.length === 0 ? [] : this.indexedBy(key, JSON.parse(text));
     return { effect: 'put', key, value, ttlMs, indexed };
   }

@@ -6,11 +6,11 @@ import { eventValueOf, type ViewEvent } from './view-event.js';
 export interface FoldedEvent {
   readonly type?: string;
   readonly key?: string | Uint8Array;
-  /** Anything that JSON can say, or bytes; left out or null: a tombstone. */
+  /** Any JSON value, or bytes. Undefined or null makes a tombstone. */
   readonly value?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
   readonly ttlMs?: number;
-  /** ms; default: as that of the event before, 0 at first. */
+  /** Log time in ms. Default: that of the previous event, or 0 for the first. */
   readonly logTime?: number;
 }
 
@@ -24,9 +24,9 @@ export interface FoldedView<State> {
 }
 
 /**
- * What a view of this class says after these events of one partition: the same steps a host takes, over a plain Map. For unit tests.
- * `until`: log time of the look at it, default that of the last event.
- * @throws TidelineError `bad-option` for a class that is no projection
+ * Applies the events of one partition to a view class, with the same steps as a host but over a plain Map. It is meant for unit tests.
+ * `until` is the log time at which the result is read, by default that of the last event.
+ * @throws TidelineError `bad-option` for a class that is not a projection
  */
 export const foldView = <State = unknown>(
   type: ViewType,
@@ -86,7 +86,7 @@ const eventAt = (
   const keyBytes = key === undefined ? null : Buffer.from(key as string);
   const isBytes = value instanceof Uint8Array;
   const contentType = isBytes ? (headers[CONTENT_TYPE_HEADER] ?? null) : JSON_TYPE;
-  // Through text, so that what a method gets here is what it gets from a log.
+  // The value is serialized and parsed, so that a method gets the same value as from a log.
   const bytes = value === null ? null : isBytes ? Buffer.from(value) : Buffer.from(JSON.stringify(value));
   const read = eventValueOf(bytes, contentType);
   if ('problem' in read) return read;

@@ -9,10 +9,10 @@ import { RESERVED_KEY_PREFIX } from './definition.js';
  *     value  512 bytes of error text (UTF-8, padded with zeros) · u32 attempts · the event as a batch of one record
  *
  *     key    RESERVED_KEY_PREFIX · "parked"
- *     value  the offsets of those there are, rising, each a 64-bit float
+ *     value  the offsets of all parked events, ascending, each a 64-bit float
  *
- * The words of an engine's error may differ from host to host. They are copied entries, not computed ones, so a digest names them by key,
- * offset and length; and the text always takes the same length.
+ * Error texts may differ from host to host. So these entries count as copied, not computed: a digest covers only their key,
+ * offset and length, and the text is padded to a fixed length.
  */
 const ERROR_BYTES = 512;
 const HEAD_BYTES = ERROR_BYTES + 4;
@@ -32,7 +32,7 @@ export const encodeDirectory = (offsets: readonly Offset[]): Buffer => {
 export const decodeDirectory = (bytes: Buffer): Offset[] =>
   Array.from({ length: bytes.length / NUMBER_BYTES }, (_, i) => asOffset(bytes.readDoubleLE(i * NUMBER_BYTES)));
 
-/** The event at the cursor. */
+/** Encodes the event at the cursor. */
 export const encodeParked = (
   cursor: RecordCursor,
   { error, attempts, logTime }: { readonly error: string; readonly attempts: number; readonly logTime: number },
@@ -57,7 +57,7 @@ export const encodeParked = (
   return bytes;
 };
 
-/** Returns the parked event with another try counted, and the error of that try. */
+/** Returns a copy of the parked event with one more attempt counted, and with that attempt's error. */
 export const triedAgain = (parked: Buffer, error: string): Buffer => {
   const bytes = Buffer.from(parked);
   bytes.fill(0, 0, ERROR_BYTES);
@@ -66,12 +66,12 @@ export const triedAgain = (parked: Buffer, error: string): Buffer => {
   return bytes;
 };
 
-/** A whole character that does not fit is left out: `write` never writes part of one. */
+/** A long error is cut at a character boundary, since `Buffer.write` never writes part of a character. */
 const writeError = (bytes: Buffer, error: string): void => {
   bytes.write(error.replaceAll('\0', ' '), 0, ERROR_BYTES);
 };
 
-/** The event, at the cursor. */
+/** Moves the cursor to the parked event's record. */
 export const cursorAt = (parked: Buffer, cursor: RecordCursor): RecordCursor => {
   cursor.reset(parked, HEAD_BYTES);
   cursor.next();

@@ -30,7 +30,7 @@ import { eventOf, type ViewEvent } from './view-event.js';
 
 /** Events of one partition that may wait for a replay; one more halts the view. */
 export const PARKED_EVENTS_MAX = 1000;
-/** And their bytes, error texts included. */
+/** Bytes of one partition's parked events, error texts included, above which the view halts. */
 export const PARKED_BYTES_MAX = 16 * 1024 * 1024;
 /** Entries read at a time while indexes are built. */
 const INDEX_PAGE = 1000;
@@ -43,7 +43,7 @@ export const projectionMapOptions = (definition: Pick<ProjectionDefinition, 'arc
   resultsMax: 1,
 });
 
-/** Where a view stopped, and why. It stays there until it is started again with other code. */
+/** The offset at which a view stopped, and the reason. It stays stopped until it is restarted with other code. */
 export interface Halt {
   readonly offset: Offset;
   readonly reason: string;
@@ -61,19 +61,19 @@ export interface LookupRequest {
 }
 
 /**
- * One partition of a projection: the states that a user's class makes of the events of a log, kept as JSON entries of a map view, which does
- * the rest – reads, scans, changes, expiry, snapshots, digests. A pure function of the batches it was given, as the map is.
+ * One partition of a projection: the states that a user's class computes from the events of a log. The states are JSON entries of a map
+ * view, which provides reads, scans, changes, expiry, snapshots and digests. Like the map, it is a pure function of its batches.
  */
 export class Projection {
   halt: Halt | null = null;
   private readonly cursor = new RecordCursor();
   private readonly parkedCursor = new RecordCursor();
   private readonly indexes: StateIndexes;
-  /** Rising. */
+  /** Offsets of the parked events, ascending. */
   private parked: Offset[] = [];
   private parkedBytes = 0;
 
-  /** The map: empty, or from a snapshot; made with `projectionMapOptions`. With indexes call `buildIndexes` when it is not empty. */
+  /** `map` must be made with `projectionMapOptions`. If it comes from a snapshot, call `buildIndexes` next. */
   constructor(
     readonly definition: ProjectionDefinition,
     readonly map: MapView,
@@ -91,12 +91,12 @@ export class Projection {
     for (const offset of this.parked) this.parkedBytes += this.parkedValue(offset).length;
   }
 
-  /** Makes the indexes of the states there are; a page at each step. The map must not change meanwhile. */
+  /** Builds the indexes of the existing states, one page per step. The map must not change meanwhile. */
   *buildIndexes(): Generator<void, void, undefined> {
     if (this.definition.indexNames.length === 0 || this.map.entries === 0) return;
     let after: Buffer | null = null;
     for (let more = true; more;) {
-      const time = asLogTime(0); // those that have expired too: they leave the indexes when they leave the map
+      const time = asLogTime(0); // Time 0 includes expired states, which leave the indexes when they leave the map.
       const page: ScanPage = this.scan({
         prefix: NO_PREFIX,
         after,
@@ -109,7 +109,7 @@ export class Projection {
         try {
           this.indexes.set(key, this.definition.indexedBy(key, JSON.parse(value.toString())));
         } catch {
-          // Other code than that which made the state, under the same version: it is found by its key only.
+          // The code has changed under the same version since the state was made. The state can then be found only by its key.
         }
       }
       after = page.entries.at(-1)?.key ?? after;
@@ -142,8 +142,8 @@ export class Projection {
   }
 
   /**
-   * A run of whole batches, as far as it gets until `overdue` says so, which is asked after each event that was applied. False: not to the end;
-   * call again with the same run. What has been applied already is passed over, so a run may be given twice. A halted view takes nothing.
+   * Applies a run of whole batches until `overdue`, which is checked after each applied event. Returns false if it stopped early; the
+   * caller then passes the same run again. Records that are applied already are skipped. A halted view applies nothing.
    */
   applyWithin(batches: Buffer, overdue: () => boolean): boolean {
     const { map, cursor } = this;
@@ -181,7 +181,7 @@ export class Projection {
     return true;
   }
 
-  /** False: it was not for this view. */
+  /** Returns false if the record is not for this view. */
   private applyRecord(logTime: LogTime): boolean {
     const { cursor, definition } = this;
     if (cursor.opStart >= 0) return false;
@@ -194,7 +194,7 @@ export class Projection {
     return true;
   }
 
-  /** Returns the error of the event; null: it was applied. `offset` is that of the record by which it comes to be applied. */
+  /** Returns the event's error, or null if it was applied. `offset` is the event's own, or that of the replay record. */
   private apply(event: ViewEvent, offset: Offset, logTime: LogTime): string | null {
     const step = this.definition.step(event, (key) => this.map.read(key, logTime)?.valueText ?? null);
     switch (step.effect) {
@@ -240,7 +240,7 @@ export class Projection {
     this.map.set(PARKED_DIRECTORY_KEY, directory, { offset, logTime });
   }
 
-  /** The record at the cursor asks for parked events to be tried again. */
+  /** Retries parked events, as the replay record at the cursor requests. */
   private replay(logTime: LogTime): boolean {
     const { cursor } = this;
     const read = eventOf(cursor, { partition: this.partition, logTime });
@@ -277,7 +277,7 @@ export class Projection {
     return entry.value;
   }
 
-  /** Oldest first; `after`: exclusive lower bound. */
+  /** Returns the parked events with offsets above `after`, oldest first. */
   parkedEvents({ after, limit }: { readonly after: Offset; readonly limit: number }): {
     readonly events: readonly ParkedEvent[];
     readonly more: boolean;
@@ -298,7 +298,7 @@ export class Projection {
     return isReservedKey(key) ? null : this.map.get(key, time);
   }
 
-  /** See `MapView.leaving`. */
+  /** See `MapView.awaitingArchive`. */
   awaitingArchive(key: Buffer, time: LogTime): EntryToArchive | null {
     return isReservedKey(key) ? null : this.map.awaitingArchive(key, time);
   }
@@ -312,7 +312,7 @@ export class Projection {
   scan(request: ScanRequest): ScanPage {
     const page = this.map.scan(request);
     if (!page.entries.some(({ key }) => isReservedKey(key))) return page;
-    // They lie together: what is before them, then what comes after them.
+    // Reserved keys are adjacent. The page ends before them, or else continues after them.
     const before = page.entries.filter(({ key }) => Buffer.compare(key, RESERVED_KEY_PREFIX) < 0);
     if (before.length > 0) return { entries: before, more: true };
     return this.map.scan({ ...request, after: RESERVED_KEYS_END });
@@ -349,7 +349,7 @@ export class Projection {
 
 const NO_PREFIX = Buffer.alloc(0);
 const NO_VALUE = Buffer.alloc(0);
-/** Beyond all keys of the view's own; they are ASCII. */
+/** A key above all reserved keys, which are ASCII. */
 const RESERVED_KEYS_END = Buffer.concat([RESERVED_KEY_PREFIX, Buffer.from([0xff])]);
 
 export const unknownIndex = (names: readonly string[], index: string): TidelineError => {

@@ -2,17 +2,17 @@ import { asOffset, type Offset } from '#kernel';
 import type { RecordInput } from '#wire';
 
 /**
- * "Try the parked events of this view again": a record of its topic like any other, so that every host does it at the same place. It has no
- * key, so no map view takes it for an entry.
+ * A record that makes a view retry its parked events. It is appended to the view's topic, so that every host retries at the same offset. It
+ * has no key, so map views ignore it.
  *
  *     type   tideline.replay
- *     value  {"view": name, "offset": number}    one event; without offset all of the partition
+ *     value  {"view": name, "offset": number}    one event; without offset, all of the partition
  */
 export const REPLAY_TYPE = 'tideline.replay';
 
 export interface ReplayCommand {
   readonly view: string;
-  /** null: all. */
+  /** Offset of the parked event; null: all parked events. */
   readonly offset: Offset | null;
 }
 
@@ -23,7 +23,7 @@ export const encodeReplay = ({ view, offset }: ReplayCommand): RecordInput => ({
   value: Buffer.from(JSON.stringify(offset === null ? { view } : { view, offset })),
 });
 
-/** Null for what is no such command: anyone may append a record of this type. */
+/** Returns null for a value that is not a replay command, since any client may append a record of this type. */
 export const decodeReplay = (value: unknown): ReplayCommand | null => {
   if (typeof value !== 'object' || value === null) return null;
   const { view, offset } = value as { view?: unknown; offset?: unknown };

@@ -1,16 +1,16 @@
 /**
- * Secondary lookups of a projection: for each declared index the keys of its states by value, in order. Not part of the replicated state:
- * a function of the states, kept beside them and built anew from them after a restart.
+ * Secondary lookups of a projection: each declared index has the keys of the states, sorted by value. Indexes are not replicated:
+ * they are a function of the states, and are rebuilt from them after a restart.
  *
- *     item     value, NUL as NUL SOH, then NUL NUL, then the key; a byte is one UTF-16 unit (latin1), so that order of text is order of bytes
+ *     item     value, NUL as NUL SOH, then NUL NUL, then the key; a byte is one UTF-16 unit (latin1), so text sorts as bytes do
  *     blocks   sorted items, up to BLOCK_ITEMS_MAX a block, blocks in order and never empty
  *
- * Costs about 100 bytes an item beside its text. What a key is indexed by is remembered, so that a state can leave without being read.
+ * An item costs about 100 bytes plus its text. Each key's index values are kept, so that a state can be removed without being read.
  */
 const BLOCK_ITEMS_MAX = 512;
 const END = '\0\0';
 
-/** Text in the order of its units; a set. */
+/** A set of strings, sorted by UTF-16 unit. */
 class SortedTexts {
   size = 0;
   private readonly blocks: string[][] = [];
@@ -87,7 +87,7 @@ const prefixOf = (value: string): string => {
 export class StateIndexes {
   private readonly byName = new Map<string, SortedTexts>();
   private readonly sets: SortedTexts[];
-  /** Item prefixes of each key, of all indexes: number of the index, prefix, and so on. */
+  /** For each key, its items in all indexes, as a flat list of pairs: index number, prefix. */
   private readonly indexed = new Map<string, readonly (number | string)[]>();
 
   constructor(readonly names: readonly string[]) {
@@ -98,7 +98,7 @@ export class StateIndexes {
     });
   }
 
-  /** Values as `ProjectionDefinition.indexedBy` gives them. */
+  /** `values` is the result of `ProjectionDefinition.indexedBy`. */
   set(key: Buffer, values: readonly (readonly string[])[]): void {
     if (this.sets.length === 0) return;
     this.remove(key);
@@ -127,7 +127,7 @@ export class StateIndexes {
     return this.byName.has(name);
   }
 
-  /** Keys with this value, ascending, after `after`, until `visit` returns false. */
+  /** Visits the keys with this value that are above `after`, ascending, until `visit` returns false. */
   walk(name: string, value: string, after: Buffer | null, visit: (key: Buffer) => boolean): void {
     const prefix = prefixOf(value);
     const last = after === null ? '' : after.toString('latin1');

@@ -9,22 +9,22 @@ export interface ViewEvent<Value = unknown> {
   /** The record's key as text; null for none. */
   readonly key: string | null;
   readonly keyBytes: Buffer | null;
-  /** Parsed when it is JSON: by its content type or, without one, an object or array. Else the bytes; null for a tombstone. */
+  /** The parsed value if its content type is JSON, or if it has none and is a JSON object or array. Else the bytes; null: a tombstone. */
   readonly value: Value;
   readonly bytes: Buffer | null;
-  /** Headers by name; where a name is there twice the last one wins. */
+  /** Headers by name. Of headers with the same name, the last one wins. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Lifetime that the record asks for, ms. */
+  /** The record's time to live, in ms. */
   readonly ttlMs: number | null;
   readonly partition: number;
   readonly offset: Offset;
-  /** The only time a projection may go by: it is the same on every host. */
+  /** The only time that a projection may use, because it is the same on every host. */
   readonly logTime: LogTime;
-  /** The producer's, ms since the epoch. */
+  /** The producer's timestamp, in ms since the epoch. */
   readonly timestamp: number;
 }
 
-/** Returns the event's value in the form in which a method gets it. `problem`: its content type says JSON, and it is not. */
+/** Returns the event's value as a method gets it, or a `problem` if its content type is JSON and it does not parse. */
 export const eventValueOf = (
   bytes: Buffer | null,
   contentType: string | null,
@@ -35,7 +35,7 @@ export const eventValueOf = (
   return contentType === null ? { value: bytes } : { problem: `the value is called JSON and ${json.problem}` };
 };
 
-/** The record at the cursor; bytes are copies, nothing a method does to them reaches a view. `problem`: it says JSON and is not. */
+/** Returns the event at the cursor, or a `problem` as `eventValueOf` does. Bytes are copied, so a method cannot corrupt a view. */
 export const eventOf = (
   cursor: RecordCursor,
   at: { readonly partition: number; readonly logTime: number },

@@ -14,7 +14,7 @@ const put = (key: string, value: string, ttlMs?: number): RecordInput => ({
 });
 const remove = (key: string): RecordInput => ({ key: Buffer.from(key), value: null });
 const randomOf = (rng: SeededRng, names: readonly string[]): string => names[randomBelow(rng, names.length)];
-/** What the archive is to have next. */
+/** Returns the next entries to archive. */
 const due = (view: MapView, max = 1000, bytesMax = 1e9): readonly EntryToArchive[] => view.toArchive({ max, bytesMax });
 const shown = (entries: readonly Entry[]): string[] =>
   entries.map(({ key, value }) => `${String(key)}=${String(value)}`);
@@ -134,14 +134,14 @@ describe('a view with an archive', () => {
       const write = (batch: readonly EntryToArchive[]): void => {
         for (const { key, offset } of batch) {
           const name = `${String(key)} ${offset}`;
-          // New to the archive: later than all it has of the key.
+          // An entry that is new to the archive is later than all archived entries of its key.
           if (!archived.has(name)) ok(offset > (newest.get(String(key)) ?? 0));
           newest.set(String(key), Math.max(offset, newest.get(String(key)) ?? 0));
           archived.add(name);
         }
         view.archived(batch);
       };
-      /** In memory or in the archive: of what has expired under the key the newest is found, and in memory nothing else. */
+      /** Checks that the key's newest expired entry is found in memory or in the archive, and that memory returns no other. */
       const findsNewest = (key: string): void => {
         const own = alive.get(key);
         const offsets = expired
@@ -242,7 +242,7 @@ describe('what is on its way to the archive, by key', () => {
     const { view, apply } = start();
     apply(1000, put('a', '1', 10), put('b', '2'));
     expect([leaving(view, 'a'), leaving(view, 'a', asLogTime(1009))]).toEqual([null, null]);
-    // A read may be of a later time than the view has heard of.
+    // A read may have a later time than the view's log time.
     expect(leaving(view, 'a', asLogTime(1010))).toBe('a=1 1010');
     apply(1010);
     expect(leaving(view, 'a')).toBe('a=1 1010');

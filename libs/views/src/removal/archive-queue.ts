@@ -5,7 +5,7 @@ import type { Entry } from '../state/view-query.js';
 /** About how many bytes an entry takes in the queue besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 256;
 
-/** Bytes of its own, so that a small entry does not keep a whole chunk of the arena. */
+/** Copies key and value, so that a small entry does not retain a whole arena chunk. */
 export const copyOfEntry = (entry: Entry): EntryToArchive => ({
   evicted: false,
   ...entry,
@@ -18,35 +18,34 @@ export const sizeOfEntry = (entry: Entry): number => entry.key.length + entry.va
 interface Waiting {
   readonly entry: EntryToArchive;
   readonly hash: number;
-  /** Number of the one before it whose key has the same hash; −1: there was none. It may be archived meanwhile. */
+  /** Number of the previous entry with the same key hash, which may be archived by now; −1: none. */
   readonly before: number;
 }
 
 /**
- * Entries that are out of the index but not in the archive yet: those that had expired and were then overwritten or deleted, and those that
- * had to make room. They wait here, oldest first. How much may wait is for whoever feeds the view to say (`MapView.archiveQueueBytes`): applying a record cannot fail.
+ * Entries that have left the index but are not archived yet, oldest first: evicted entries, and expired ones that were overwritten or
+ * deleted. Applying a record cannot fail, so the view's host must bound the queue (`MapView.archiveQueueBytes`).
  */
 export class ArchiveQueue {
   bytes = 0;
   private waiting: Waiting[] = [];
-  /** Place of the first entry that is not archived yet. */
+  /** Index of the first entry that is not archived yet. */
   private head = 0;
-  /** Number of the first in `waiting`; they are numbered as they come. */
+  /** Number of `waiting[0]`. Entries are numbered in the order of their arrival. */
   private firstNumber = 0;
-  /** Number of the entry that came last, by the hash of its key. */
+  /** Number of the newest entry for each key hash. */
   private readonly last = new Map<number, number>();
 
   get length(): number {
     return this.waiting.length - this.head;
   }
 
-  /** Copied. `evictedAt`: it was alive until then. */
+  /** Adds a copy of the entry. `evictedAt` is given for an entry that was evicted while alive. */
   push(entry: Entry, evictedAt?: LogTime): void {
     const copy = copyOfEntry(entry);
     this.take(evictedAt === undefined ? copy : { ...copy, evicted: true, expiresAt: evictedAt });
   }
 
-  /** Takes an entry from another queue, or a copy. */
   take(entry: EntryToArchive): void {
     const hash = hashKey(entry.key);
     const before = this.last.get(hash) ?? -1;
@@ -55,7 +54,7 @@ export class ArchiveQueue {
     this.bytes += sizeOfEntry(entry);
   }
 
-  /** When the first of them departed, which need not be the one that has waited longest; Infinity: there is none. Looks at them all. */
+  /** The earliest removal time in the queue, which need not be the oldest entry's; Infinity if it is empty. It reads all entries. */
   get earliest(): number {
     let earliest = Infinity;
     for (let at = this.head; at < this.waiting.length; at++) {
@@ -64,12 +63,11 @@ export class ArchiveQueue {
     return earliest;
   }
 
-  /** The one that has waited longest; undefined: there is none. */
   get oldest(): EntryToArchive | undefined {
     return this.waiting[this.head]?.entry;
   }
 
-  /** The entries that have waited longest: so many at most, of about so many bytes, or one. */
+  /** Returns the oldest entries: at most `max`, of at most `bytesMax` bytes, but at least one if there is any. */
   first({ max, bytesMax }: { readonly max: number; readonly bytesMax: number }): EntryToArchive[] {
     const first: EntryToArchive[] = [];
     let bytes = 0;
@@ -82,7 +80,7 @@ export class ArchiveQueue {
     return first;
   }
 
-  /** The one under the key that came last: those of a key come as they were written. */
+  /** Returns the key's newest entry. The entries of one key arrive in the order in which they were written. */
   newest(hash: number, key: Uint8Array): EntryToArchive | null {
     let at = (this.last.get(hash) ?? -1) - this.firstNumber;
     while (at >= this.head) {
@@ -93,7 +91,7 @@ export class ArchiveQueue {
     return null;
   }
 
-  /** The one that has waited longest is archived. */
+  /** Drops the oldest entry, once it is archived. */
   shift(): void {
     const { entry, hash } = this.waiting[this.head];
     this.bytes -= sizeOfEntry(entry);

@@ -6,14 +6,14 @@ import type { Entry } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
 
 export interface ArchiveBatchLimits {
-  /** Entries, and about the bytes they take (or one entry). */
+  /** Limits on the entries of a batch, and roughly on their bytes. A single entry may exceed `bytesMax`. */
   readonly max: number;
   readonly bytesMax: number;
-  /** True: it ends with what it has. */
+  /** The batch ends early when this returns true. */
   readonly isOverdue?: () => boolean;
 }
 
-/** An entry whose time of expiry has come. */
+/** An item taken from an expiry heap, and the bucket of its entry. */
 interface Due {
   readonly slot: Slot;
   readonly bucket: number;
@@ -22,8 +22,8 @@ interface Due {
 }
 
 /**
- * Entries that leave a view since they have expired or had to make room. With an archive they stay, invisible, until the archive has them: those in the index
- * there, and those that were overwritten, deleted or evicted in a queue.
+ * Removes expired and evicted entries from a view. If the view has an archive, they stay in memory, invisible, until they are archived:
+ * expired entries in the index, and overwritten, deleted or evicted ones in a queue.
  */
 export class Removals {
   private readonly queue: ArchiveQueue | null;
@@ -31,7 +31,7 @@ export class Removals {
   constructor(
     private readonly state: ViewState,
     archives: boolean,
-    /** Takes an expired entry out of the index, and tells who wants to know. */
+    /** Takes an expired entry out of the index, and notifies the listeners. */
     private readonly remove: (slot: Slot, bucket: number) => void,
   ) {
     this.queue = archives ? new ArchiveQueue() : null;
@@ -45,15 +45,14 @@ export class Removals {
     return this.queue?.bytes ?? 0;
   }
 
-  /** An entry that is about to leave the index. `evictedAt`: it was alive until then. */
+  /** Queues an entry that is about to leave the index. `evictedAt` is given for an entry that is evicted while alive. */
   push(entry: Entry, evictedAt?: LogTime): void {
     this.queue?.push(entry, evictedAt);
   }
 
   /**
-   * What was written last under the key of all that is on its way to the archive, where nothing is live at `time`: the entry in the index, if that
-   * has expired by then, or else in the queue. Null: nothing is, or the view has no archive. What the archive has of the key is older, unless it is
-   * this one.
+   * Returns the newest entry that waits for the archive, for a key that has no live entry at `time`: the expired entry in the index, or
+   * else one in the queue. Returns null if there is none, or the view has no archive. The key's other archived entries are older.
    */
   awaitingArchive(key: Uint8Array, time: LogTime): EntryToArchive | null {
     if (this.queue === null) return null;
@@ -63,21 +62,21 @@ export class Removals {
     return this.queue.newest(hash, key);
   }
 
-  /** When the first entry expires, or may do so; null: none will. */
+  /** Returns a lower bound of the next expiry, or null if no entry expires. */
   nextExpiry(): LogTime | null {
     const earliest = this.state.earliestExpiries.earliest;
     return earliest === Infinity ? null : asLogTime(earliest);
   }
 
-  /** Before this log time nothing departed that the archive does not have, nor will any; null: nothing is there that will depart. */
+  /** Returns the log time before which all removals are archived, and no more will happen. Null if nothing is queued or will expire. */
   earliestToArchive(): LogTime | null {
     const earliest = Math.min(this.state.earliestExpiries.earliest, this.queue?.earliest ?? Infinity);
     return earliest === Infinity ? null : asLogTime(earliest);
   }
 
   /**
-   * Removes entries that are due, earliest first. Nothing beyond the view's own log time is due. Looks at `max` times when something expires,
-   * or did before it was overwritten, so that as much may be due yet as `nextExpiry` says. Returns how many went.
+   * Removes entries that are due by the view's log time, earliest first, and returns their number. It takes at most `max` heap items, stale
+   * ones included, so `nextExpiry` tells whether more is due.
    */
   expire(request: { readonly until: LogTime; readonly max: number }): number {
     assert(this.queue === null, 'an entry would go before its archive has it');
@@ -92,7 +91,7 @@ export class Removals {
     return removed;
   }
 
-  /** Takes an entry out of the index that has expired, for another to have its place. False: none has expired. */
+  /** Removes one expired entry to make room. Returns false if none has expired. */
   makeRoom(until: LogTime): boolean {
     while (this.state.earliestExpiries.earliest <= until) {
       const { slot, bucket } = this.nextDue();
@@ -104,7 +103,7 @@ export class Removals {
     return false;
   }
 
-  /** Takes the earliest time of expiry off its heap. Bucket −1: its entry is gone, or has another expiry by now. */
+  /** Pops the earliest expiry. The bucket is −1 if the item is stale: its entry is gone, or has another expiry by now. */
   private nextDue(besides?: ReadonlySet<number>): Due {
     const { slots, earliestExpiries } = this.state;
     const slot = slots[earliestExpiries.first]!;
@@ -114,8 +113,8 @@ export class Removals {
   }
 
   /**
-   * Copies of entries that the archive is to have next: first those in the queue, then those in the index, earliest first; of one key in the order in which
-   * they were written. All of them stay until `archived` is called with them, and are given again if it is not.
+   * Returns copies of the next entries to archive: first from the queue, then from the index, earliest first. Entries of one key are in the
+   * order in which they were written. They stay in memory, and are returned again, until `archived` is called with them.
    */
   toArchive({ max, bytesMax, isOverdue }: ArchiveBatchLimits): readonly EntryToArchive[] {
     assert(this.queue !== null, 'a view without an archive');
@@ -139,7 +138,7 @@ export class Removals {
     return batch;
   }
 
-  /** The archive has these, which `toArchive` gave last. Returns how many left memory because they had expired, and not to make room. */
+  /** Drops the last batch of `toArchive` from memory, once it is archived. Returns how many of the dropped entries had expired. */
   archived(batch: readonly EntryToArchive[]): number {
     let expired = 0;
     for (const entry of batch) {
@@ -148,7 +147,7 @@ export class Removals {
         const hash = hashKey(entry.key);
         const slot = this.state.slots[slotOf(hash)]!;
         const bucket = slot.find(hash, entry.key, 0, entry.key.length);
-        // An entry that was overwritten or had to make room meanwhile waits in the queue, and is archived a second time, which changes nothing.
+        // An entry that was overwritten or evicted meanwhile is in the queue. It is archived a second time, which is idempotent.
         if (bucket < 0 || slot.load(bucket).offset !== entry.offset) continue;
         this.remove(slot, bucket);
       }

@@ -1,9 +1,9 @@
 import type { Offset } from '#kernel';
 
 /**
- * Digests of a view at offsets that are the same on every host, so that hosts can compare them later: after the batch in which
- * the offset passes a multiple of DIGEST_MARK_RECORDS. The newest ones are close together and the older ones further apart, since hosts look at
- * different times and lag by different amounts: of the multiples of DIGEST_MARK_RECORDS · 8^level the last MARKS_OF_LEVEL are kept.
+ * Digests of a view at offsets that are the same on every host, for later comparison. A mark is set after each batch in which the offset
+ * passes a multiple of DIGEST_MARK_RECORDS. Hosts lag by different amounts, so older marks are kept too, further apart: each level keeps
+ * the last MARKS_OF_LEVEL multiples of DIGEST_MARK_RECORDS · 8^level.
  */
 export const DIGEST_MARK_RECORDS = 4096;
 const LEVEL_FACTOR = 8;
@@ -17,7 +17,7 @@ export interface DigestMark {
 }
 
 export class DigestMarks {
-  /** Per level, oldest first. A mark of several levels is in each. */
+  /** The marks of each level, oldest first. A mark may be in several levels. */
   private readonly levels: DigestMark[][] = Array.from({ length: LEVELS }, () => []);
 
   /** Whether a batch from after `before` to `offset` calls for a mark. */

@@ -17,10 +17,10 @@ import {
 import { ENTRY_ALIGNMENT } from '../memory/stored-entry.js';
 import { ViewState, type ViewStateOptions } from '../state/view-state.js';
 
-/** Room is made at once for this many entries of a slot at most. */
+/** Most entries of a slot for which the index is sized in advance. */
 const RESERVED_ENTRIES_MAX = 2 ** 20;
 
-/** Stands in the place of a location. */
+/** The location of entries that are inserted one by one. */
 const NOT_APPENDED = -1;
 
 /** Reads head and results into an empty state. */
@@ -72,7 +72,7 @@ class PreambleReader {
   }
 }
 
-/** Builds one slot. It is part of the state only when it is whole and matches its digest. */
+/** Builds one slot, which joins the state only when it is complete and matches its digest. */
 class SlotReader {
   private slot: Slot | null = null;
   private entries = 0;
@@ -101,7 +101,7 @@ class SlotReader {
   private readEntries(body: Buffer, slot: Slot): void {
     const { state } = this;
     const { entry } = state;
-    // In one go, up to the first entry that has to lie by itself; what comes from there on is put in one by one.
+    // The body is copied in one call. From the first entry that needs a chunk of its own, entries are inserted one by one.
     let appended = body.length <= CHUNK_BYTES_MAX ? slot.append(body) : NOT_APPENDED;
     let at = 0;
     while (at < body.length) {
@@ -121,7 +121,7 @@ class SlotReader {
     }
   }
 
-  /** The slot is part of the state from now on. */
+  /** Checks the slot, and adds it to the state. */
   finish(): Slot {
     const { slot } = this;
     if (slot === null) return damaged('a slot is empty');
@@ -145,7 +145,7 @@ export class SnapshotReader {
   private bytes = 0;
   private failure: unknown = undefined;
 
-  /** `slotRead`: called with each slot when it is whole; it may drop it. */
+  /** `slotRead` is called with each complete slot, and may drop it. */
   constructor(
     options?: ViewStateOptions,
     private readonly slotRead: (slot: Slot, state: ViewState) => void = () => undefined,
@@ -198,7 +198,7 @@ export class SnapshotReader {
     this.slotRead(slot, this.state);
   }
 
-  /** The state, when all pieces were given. @throws TidelineError `storage-damaged` | `unsupported-version` */
+  /** Returns the state after the last piece. @throws TidelineError `storage-damaged` | `unsupported-version` */
   finish(): ViewState {
     if (this.failure !== undefined) throw this.failure;
     if (this.table === null) return damaged('it ends too early');
@@ -208,11 +208,11 @@ export class SnapshotReader {
   }
 }
 
-/** The live entries of a snapshot that is given from front to back, for an export. */
+/** Streams the live entries of a snapshot, for an export. */
 export class SnapshotEntries {
   private readonly reader = new SnapshotReader({}, (slot, state) => this.give(slot, state));
 
-  /** Called with those of a slot at a time, in no order; they are good until it returns. */
+  /** `take` is called with one slot's entries at a time, unordered. They are valid only during the call. */
   constructor(private readonly take: (entries: readonly ExportedEntry[]) => void) {}
 
   /** @throws TidelineError as SnapshotReader does */

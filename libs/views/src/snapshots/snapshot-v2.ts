@@ -12,7 +12,7 @@ import {
 } from '#kernel';
 
 /**
- * Snapshot of one partition of a map view, version 2. Little endian. A row of sections, nothing between them, and a footer:
+ * Snapshot of one partition of a map view, version 2. Little endian. A sequence of sections without gaps, and a footer:
  *
  *     file     = preamble · slot* · table · footer
  *     preamble = head section · results section, one or more
@@ -23,17 +23,17 @@ import {
  *                varint count × string content type · varint count × string data type      (tables that stored entries refer to)
  *     2 results  u64 evictedThrough
  *                varint count × (u64 firstOffset · u64 lastOffset · bool ok · string code, message · u64 entryOffset
- *                    · varint length, result as #wire encodes it, if it says something)
+ *                    · varint length, result as #wire encodes it, if there is one)
  *     3 slot     u8 slot · varint entries · u32 × 2 digest · u32 × 2 removed digest (see Slot)
  *     4 entries  stored entries of the last slot (stored-entry.ts), as many as make up an arena chunk, or one
  *     6 table    u64 bytes of the preamble · u32 (0)
  *                varint count × (u8 slot · u64 position · u64 bytes · u32 (0) · varint entries · u32 × 2 digest)
  *     footer     u64 position of the table section · u32 its bytes · u32 CRC-32 of these twelve bytes · u32 magic "TLVE"
  *
- * The places that are 0 hold checksums in snapshots of 0.1.0; no version reads them. Of the table this version reads how many slots and entries there are,
- * so that none is missing; 0.1.0 reads all of it.
+ * The fields that are 0 hold checksums in snapshots of 0.1.0; no version reads them. This version reads only the slot and entry counts
+ * from the table, to check that none is missing; 0.1.0 reads all of it.
  *
- * A snapshot is read from front to back (SnapshotReader). A section of entries is laid out like an arena chunk and becomes one: only the index is built.
+ * A snapshot is read sequentially (SnapshotReader). An entries section is copied as an arena chunk, so only the index is built.
  */
 export const MAGIC = 0x53564c54;
 const MAGIC_END = 0x45564c54;
@@ -41,7 +41,7 @@ export const VERSION = 2;
 export const Section = { Head: 1, Results: 2, Slot: 3, Entries: 4, Table: 6 } as const;
 
 export const SNAPSHOT_FOOTER_BYTES = 20;
-/** Bytes of a slot in the table. */
+/** Minimum bytes of a slot's row in the table. */
 const SLOT_PLACE_BYTES_MIN = 30;
 
 /** Where one slot lies in a snapshot, and what it holds. */
@@ -65,7 +65,7 @@ export const CRC_BYTES = 4;
 /** An entry is no larger than the batch it came in; the rest is for names and headers. */
 const SECTION_BYTES_MAX = 2 * BATCH_BYTES_MAX;
 
-/** A section is begun, and its body follows. Returns where, for `endSection`. */
+/** Begins a section, and returns its start for `endSection`. */
 export const beginSection = (out: ByteWriter, kind: number): number => {
   const start = out.position;
   out.u32(0).u8(kind);
@@ -85,13 +85,13 @@ export const readTable = (reader: ByteReader): SnapshotTotals => {
   if (slots > SLOTS || slots * SLOT_PLACE_BYTES_MIN > reader.remaining) damaged('its table does not fit');
   let entries = 0;
   for (let left = slots; left > 0; left--) {
-    // The slot's number, place and length.
+    // The slot's number, position and length are skipped.
     reader.u8();
     reader.u64();
     reader.u64();
     reader.u32();
     entries += reader.varint();
-    // Its digest, which stands before its entries, too.
+    // The digest is skipped, since the slot section has it too.
     reader.u32();
     reader.u32();
   }
@@ -137,7 +137,7 @@ export const damaged = (what: string): never => {
   throw new TidelineError('storage-damaged', `the snapshot is damaged: ${what}`);
 };
 
-/** Runs it; bytes that do not parse are damage. */
+/** Calls `read`, and reports bytes that do not parse as `storage-damaged`. */
 export const asDamage = <T>(read: () => T): T => {
   try {
     return read();
@@ -156,17 +156,17 @@ export const readWhole = <T>(body: Buffer, read: (reader: ByteReader) => T): T =
 
 const NO_BYTES = Buffer.alloc(0);
 
-/** Cuts bytes that come in pieces of any size into sections, and checks their checksums. A body is good until the next piece is pushed or the next section visited. */
+/** Splits a byte stream into sections, and checks their checksums. A body is valid until the next push or the next section. */
 export class SectionReader {
   private readonly head = Buffer.alloc(SECTION_HEAD_BYTES);
   private readonly crc = Buffer.alloc(CRC_BYTES);
   private body: Buffer | null = null;
-  /** Bodies are made in it one after the other. */
+  /** The buffer that all bodies reuse. */
   private memory = NO_BYTES;
-  /** Bytes of the section at hand that have come. */
+  /** Bytes of the current section received so far. */
   private got = 0;
 
-  /** Bytes of the piece that were taken: all, unless `visit` says false, after which nothing more is. */
+  /** Returns the bytes consumed, which are all of the piece unless `visit` returns false. */
   push(piece: Uint8Array, visit: (kind: number, body: Buffer) => boolean | void): number {
     let at = 0;
     while (at < piece.length) {
@@ -195,7 +195,7 @@ export class SectionReader {
     return at;
   }
 
-  /** Fills `to`, which starts at `base` of the section, with what it still lacks. Returns where the piece goes on. */
+  /** Continues to fill `to`, which starts at `base` of the section. Returns the next position in the piece. */
   private copy(piece: Uint8Array, start: number, to: Buffer, base: number): number {
     const have = this.got - base;
     const end = Math.min(piece.length, start + to.length - have);

@@ -9,7 +9,7 @@ import { SNAPSHOT_BLOCK_BYTES } from './snapshot-writer.js';
 import { BatchSource, blocksOf, keysOfSlot, snapshotOf } from '../testing/index.js';
 
 const everything = { prefix: Buffer.alloc(0), after: null, limit: 1e6, bytesMax: Infinity, values: true };
-/** Everything in it, by key, and its digest. Of values the checksum: comparing buffers takes long. */
+/** Returns the view's digest and entries. Values are given as checksums, because comparing buffers is slow. */
 const contents = (view: MapView): unknown => [
   view.digest,
   view
@@ -64,7 +64,7 @@ describe('the blocks of a snapshot', () => {
       .chunks;
     const sizes = chunks.map(({ length }) => length).filter((length) => length > 0);
     expect(Math.max(...sizes)).toBeLessThanOrEqual(CHUNK_BYTES_MAX);
-    // Not one for each of the chunks that doubled as the slot grew.
+    // The slot does not get one chunk for each doubling of its size.
     expect(sizes.length).toBeLessThanOrEqual(3);
   });
 });
@@ -124,7 +124,7 @@ describe('a slot that is frozen', () => {
     expect(() => writer.table).toThrow('not written to its end');
     writer.release();
     const { bytes: before } = view;
-    // In place again: it takes no memory to overwrite all.
+    // Entries are overwritten in place again, which takes no memory.
     view.applyBatches(source.records(manyKeys.map((key) => ({ key, value: Buffer.alloc(1000, 1) }))));
     expect(view.bytes).toBe(before);
   });

@@ -30,7 +30,7 @@ const SECTION_OF_ENTRIES = Buffer.from([Section.Entries]);
 /** Most bytes that the body of a slot section has. */
 const SLOT_BYTES_MAX = 32;
 
-/** The state of a view at one moment, which can be written while the view goes on. */
+/** The state of a view at one moment, which can be written while the view keeps changing. */
 export interface FrozenView {
   readonly offset: Offset;
   readonly logTime: LogTime;
@@ -43,8 +43,8 @@ export interface FrozenView {
 }
 
 /**
- * Iterates over the bytes of a snapshot in blocks of about SNAPSHOT_BLOCK_BYTES; making one takes a bounded time. A block is good until the next is
- * asked for, which is made in the same memory. Iterate once.
+ * Yields the bytes of a snapshot in blocks of about SNAPSHOT_BLOCK_BYTES, each made in bounded time. The next block reuses the memory of
+ * the previous one. A writer can be iterated only once.
  */
 export class SnapshotWriter implements Iterable<Buffer> {
   private readonly run = new EntryRun();
@@ -68,13 +68,13 @@ export class SnapshotWriter implements Iterable<Buffer> {
     return this.view.slots.reduce((sum, slot) => sum + slot.count, 0);
   }
 
-  /** The table of slots, for a catalog, when everything was iterated over. */
+  /** The table of slots, for a catalog. It is available after the last block. */
   get table(): Buffer {
     assert(this.written !== null, 'a snapshot is not written to its end');
     return this.written;
   }
 
-  /** Lets go of the frozen state when it is not iterated to the end. */
+  /** Releases the frozen state. Call it when the writer is not iterated to the end. */
   release(): void {
     for (const slot of this.view.slots) slot.release();
   }
@@ -113,7 +113,7 @@ export class SnapshotWriter implements Iterable<Buffer> {
     const { out } = this;
     yield out.finish();
     this.bytesYielded += out.position;
-    // One that had to grow for a large entry is not kept.
+    // A buffer that had to grow for a large entry is not reused.
     if (out.buffer.length > SNAPSHOT_BLOCK_BYTES) this.out = new ByteWriter(SNAPSHOT_BLOCK_BYTES);
     else out.position = 0;
   }
@@ -197,7 +197,7 @@ export class SnapshotWriter implements Iterable<Buffer> {
     this.out.u32(checksum);
   }
 
-  /** Whether a section of so many bytes, or so many more, leave the block at its size. */
+  /** Whether a section with a body of this length still fits in the block. */
   private fits(bytes: number): boolean {
     return this.out.position + SECTION_HEAD_BYTES + bytes + CRC_BYTES <= SNAPSHOT_BLOCK_BYTES;
   }

@@ -1,8 +1,8 @@
 import { TidelineError } from '#kernel';
 
 /**
- * Names that many entries share – content types, data types – by number, 0 …, in order of first use. Bounded: a name that is too
- * long or comes too late is stored in the entry itself. Only grows; filled from the log alone and kept in snapshots.
+ * Numbers the names that many entries share (content types, data types) in order of first use. A name that is too long, or arrives when the
+ * table is full, is stored in the entry itself. The table only grows, is filled from the log alone, and is in snapshots.
  */
 export const NAMES_MAX = 1024;
 export const NAME_BYTES_MAX = 128;
@@ -13,7 +13,7 @@ export class NameTable {
   private readonly numbers = new Map<string, number>();
   private last = -1;
 
-  /** Number of the name at `start` … `end`; −1: it must be stored in place. */
+  /** Returns the number of the name in `start` … `end`, or −1 if it must be stored inline. */
   intern(bytes: Buffer, start: number, end: number): number {
     if (this.last >= 0) {
       const known = this.bytes[this.last];
@@ -24,7 +24,7 @@ export class NameTable {
       }
     }
     if (end - start > NAME_BYTES_MAX) return -1;
-    // Bytes that are no UTF-8 would not come back from a string as they were.
+    // Invalid UTF-8 would not survive the round trip through a string.
     const name = bytes.toString('utf8', start, end);
     const number = this.numbers.get(name) ?? (Buffer.byteLength(name) === end - start ? this.add(name) : -1);
     if (number >= 0) this.last = number;
@@ -44,7 +44,7 @@ export class NameTable {
     return number;
   }
 
-  /** The next name of a stored table. @throws TidelineError `malformed-frame` */
+  /** Adds the next name of a stored table. @throws TidelineError `malformed-frame` */
   load(name: string): void {
     if (this.numbers.has(name) || this.add(name) < 0)
       throw new TidelineError('malformed-frame', 'a bad table of names');

@@ -3,7 +3,7 @@ import { asLogTime, asOffset } from '#kernel';
 import { result } from '#wire';
 import { AWAITED_BYTES_MAX, RESULTS_BYTES_MAX, RESULT_AWAITED_MS, ResultRing } from './result-ring.js';
 
-/** Of the encoding of so many bytes as here, beside them. */
+/** Bytes that the encoding adds to a value of the sizes used here. */
 const RESULT_HEAD_BYTES = 5;
 
 const addTo = (ring: ResultRing, offset: number, length: number): void =>

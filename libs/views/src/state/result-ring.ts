@@ -2,17 +2,17 @@ import { TidelineError, asLogTime, asOffset, type LogTime, type Offset } from '#
 import { decodeResult, encodeResult, type Result } from '#wire';
 import type { ApplyResult } from './view-query.js';
 export const RESULTS_MAX = 65_536;
-/** Most bytes of all results, encoded, that are kept for long, and that a snapshot has; the last result stays, however long it is. */
+/** Limit on the encoded bytes of results that are kept long, and in snapshots. The last result is kept whatever its size. */
 export const RESULTS_BYTES_MAX = 32 * 1024 * 1024;
-/** Whoever has sent a command asks for its result within this time. What the command has taken out of an entry is nowhere else. */
+/** A command's sender fetches its result within this time. The result may hold the only copy of data that the command removed. */
 export const RESULT_AWAITED_MS = 10_000;
-/** Most bytes of all results together that are younger than that. Gateways have fewer under way (`AwaitedResults`). */
+/** Limit on the bytes of results younger than RESULT_AWAITED_MS. Gateways keep fewer in flight (`AwaitedResults`). */
 export const AWAITED_BYTES_MAX = 256 * 1024 * 1024;
 const CAPACITY_MIN = 64;
 
 const OK = { ok: true, code: '', message: '', value: null } as const;
 
-/** Takes the place of a result that was evicted, so that its bytes go. */
+/** Replaces an evicted result, so that its bytes can be collected. */
 const EVICTED: KeptResult = {
   firstOffset: asOffset(0),
   lastOffset: asOffset(0),
@@ -20,25 +20,25 @@ const EVICTED: KeptResult = {
   result: { ...OK, entryOffset: asOffset(0) },
 };
 
-/** Encoded where it is more than a number: a result may hold on to the memory of an entry, and what is kept must not. */
+/** A result's value, encoded unless it is a number or empty, because a decoded value could retain the memory of an entry. */
 type KeptValue =
   | Exclude<Result, { readonly value: unknown }>
   | Extract<Result, { readonly value: number }>
   | Buffer
   | null;
 
-/** A result and the offsets it is about; more than one for the unreadable rest of a batch. */
+/** A result and its offsets. Only the unreadable rest of a batch has more than one offset. */
 export interface KeptResult {
   readonly firstOffset: Offset;
   readonly lastOffset: Offset;
-  /** Log time at which it was made. */
+  /** Log time of the command. */
   readonly time: LogTime;
   readonly result: Omit<ApplyResult, 'value'> & { readonly value: KeptValue };
 }
 
 /**
- * The last results of commands, by offset. A record without an op has the result *ok, entryOffset = its own offset*, which needs no
- * storing; so what is not here and not older than the oldest one evicted was such a record.
+ * The last results of commands, by offset. A record without an op has the result *ok, entryOffset = its own offset*, which is not stored.
+ * So an offset above `evictedThrough` that is missing here belongs to such a record.
  */
 export class ResultRing {
   /** Results for offsets up to here may have been evicted. */
@@ -99,7 +99,7 @@ export class ResultRing {
     ];
   }
 
-  /** Returns the results for a snapshot: the newest, as many as are kept for long. */
+  /** Returns the results for a snapshot: the newest, up to RESULTS_BYTES_MAX. */
   freeze(): { readonly evictedThrough: Offset; readonly results: readonly KeptResult[] } {
     const all = this.list();
     let first = all.length;

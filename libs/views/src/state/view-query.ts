@@ -38,11 +38,11 @@ export type {
 /** A piece of a watch. The source sends no more than a few until they are released. */
 export interface WatchChunk {
   readonly events: readonly WatchEventMessage[];
-  /** Where a reader that has these events goes on, if it asked for positions. */
+  /** The position at which a reader resumes after these events, if it asked for positions. */
   readonly position?: Offset;
-  /** With the first chunk: what changed since the position that the reader gave is not known here. It is a new reader's watch. */
+  /** True in the first chunk if the changes since the reader's position are unknown here, so that the watch starts afresh. */
   readonly isRestart?: boolean;
-  /** Call once when done with it: another may follow. */
+  /** Must be called once when the chunk is consumed, so that another can follow. */
   release(): void;
 }
 
@@ -53,7 +53,7 @@ type Answer<Name extends keyof Reads> = Awaited<ReturnType<Reads[Name]>>;
 
 export type ScanPage = Omit<Answer<'scan'>, 'position'>;
 export type HashScanPage = Omit<Answer<'scanHashes'>, 'position'>;
-/** Without `partition` the request is for all of them. */
+/** A request without `partition` covers all partitions. */
 export type ArchiveRequest = Omit<ArchiveRequestMessage, 'partition' | 'newestFirst'> &
   Partial<Pick<ArchiveRequestMessage, 'partition' | 'newestFirst'>>;
 
@@ -70,41 +70,41 @@ export interface CopiedStates {
 }
 
 /**
- * What operators ask of the hosts of views: snapshots, how far a rebuild is, a copy of a view. Rejects with TidelineErrors: `unknown-view`,
- * `unknown-partition`, `not-ready`, `not-found`.
+ * Operators' calls to view hosts: snapshots, rebuild progress, a copy of a view. They reject with the TidelineErrors `unknown-view`,
+ * `unknown-partition`, `not-ready` and `not-found`.
  */
 export type ViewUpkeep = Answers<Omit<typeof snapshotServiceV1, 'marks'>>;
 
 /**
- * How the gateway asks a materializer: by the calls of libs/wire (view-service-v1.ts, projection-service-v1.ts), which the materializer implements in
- * process, too. Rejects with TidelineErrors: `unknown-view`, `timeout` (did not reach the offset in time), `not-ready`.
+ * The gateway's port to a materializer, remote or in process: the calls of view-service-v1.ts and projection-service-v1.ts in libs/wire.
+ * They reject with the TidelineErrors `unknown-view`, `timeout` (the view did not reach the offset in time) and `not-ready`.
  */
 export interface ViewQuery extends Reads {
   /** The calls of operators; absent where they are not offered. */
   readonly upkeep?: ViewUpkeep;
-  /** Answers as `get`, where the view is in this process and has applied the offset already; null: ask `get`, which waits, or says what is wrong. */
+  /** A synchronous `get`, for a view in this process that has applied the offset. If it returns null, the caller uses `get`. */
   getNow?(request: Omit<Request<'get'>, 'timeoutMs'>): Answer<'get'> | null;
-  /** Answers as `readCommands`, when `getNow` could answer; null: ask `readCommands`. */
+  /** A synchronous `readCommands`, under the conditions of `getNow`. If it returns null, the caller uses `readCommands`. */
   readCommandsNow?(request: ReadCommandsRequest): Answer<'readCommands'> | null;
-  /** Returns entries for commands to be tried on, however large, when `getNow` could answer; null: ask `readCommands` for `copy-entry`. */
+  /** Returns entries of any size for a script, under the conditions of `getNow`. On null, the caller reads them with `copy-entry`. */
   copiesNow?(request: CopiesRequest): CopiedStates | null;
   /**
-   * Per partition: entries, live, changes, at the pace at which chunks are released. Ends with `too-slow` when more changes wait than the host
-   * keeps for a reader, and with an error that is `retriable` when it is to be begun anew.
+   * Emits a partition's current entries, then `live`, then changes, as fast as chunks are released. It fails with `too-slow` when more
+   * changes wait than the host keeps for a reader, and with a `retriable` error when the reader must subscribe again.
    *
-   * With `after`, chunks have positions, and the first comes at once. A position that was given goes on there: what was removed since comes first, and
-   * without `current` what was written since.
+   * With `after`, chunks have positions, and the first comes at once. A watch that resumes at a position first gets the removals since
+   * then, and without `current` also the writes since then.
    */
   watch(request: {
     readonly view: string;
     readonly partition: number;
     readonly prefix: Buffer;
-    /** False: `live` at once, without the current entries. Default true. */
+    /** If false, the watch begins with `live`, without the current entries. Default true. */
     readonly current?: boolean;
     /** A position of the partition, or null for a new reader that wants positions. */
     readonly after?: Offset | null;
   }): Observable<WatchChunk>;
-  /** `places`: numbers are those of these partitions alone; of all that the host has if it is not said. */
+  /** `places` restricts the figures to these partitions. By default they cover all partitions on the host. */
   projections(request?: {
     readonly places: readonly PartitionPlace[];
   }): ReturnType<Answers<typeof projectionServiceV1>['projections']>;

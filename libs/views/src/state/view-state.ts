@@ -24,7 +24,7 @@ const NO_BYTES = Buffer.alloc(0);
 
 const blocksOfEntries = new WeakMap<Entry, BlockedValue>();
 
-/** Returns the value of a large collection as it lies in memory, shared with what the view has now; to look at `value` puts it together. Undefined: the value is in one piece. */
+/** Returns the blocks of a large collection, shared with the view, or undefined for a value in one piece. `entry.value` joins them. */
 export const blocksOf = (entry: Entry): BlockedValue | undefined => blocksOfEntries.get(entry);
 
 const hex32 = (value: number): string => (value >>> 0).toString(16).padStart(8, '0');
@@ -32,16 +32,16 @@ const hex32 = (value: number): string => (value >>> 0).toString(16).padStart(8, 
 export interface ViewStateOptions {
   /** Results of commands that are kept; older ones are `result-evicted`. */
   readonly resultsMax?: number;
-  /** Entries go when they were neither written nor touched for so long; null: they stay. */
+  /** Entries expire when they were neither written nor touched for this long; null: no idle expiry. */
   readonly maxIdleMs?: number | null;
 }
 
-/** All there is to know about one partition of a map view: what a snapshot holds. */
+/** The whole state of one partition of a map view, as a snapshot holds it. */
 export class ViewState implements SlotContext {
   offset: Offset = asOffset(0);
   logTime: LogTime = asLogTime(0);
   malformedCount = 0;
-  /** Not in snapshots. */
+  /** Commands whose data type threw. This count is not in snapshots. */
   defectCount = 0;
   readonly contentTypes = new NameTable();
   readonly dataTypes = new NameTable();
@@ -51,7 +51,7 @@ export class ViewState implements SlotContext {
   readonly indexes = new Arena();
   readonly earliestExpiries = new EarliestSlots();
   readonly blocked = new BlockedEntries();
-  /** Scratch: the entry a slot was last asked for. */
+  /** The scratch cursor, on the entry that any slot loaded last. */
   readonly entry: StoredEntry;
   private readonly copies = new EntryCopies();
 
@@ -60,7 +60,7 @@ export class ViewState implements SlotContext {
     this.results = new ResultRing(resultsMax);
   }
 
-  /** Number of entries in memory; expired ones that were not removed yet are among them. */
+  /** Entries in memory, including expired ones that are not removed yet. */
   get entries(): number {
     let sum = 0;
     for (const slot of this.slots) if (slot) sum += slot.count;
@@ -80,7 +80,7 @@ export class ViewState implements SlotContext {
     return hex32(a) + hex32(b);
   }
 
-  /** The entry that is live at `time`, in the scratch: good until a slot is asked for another one. */
+  /** Returns the entry that is live at `time`, in the scratch. It is valid until any slot loads another entry. */
   read(key: Uint8Array, time: LogTime): StoredEntry | null {
     const hash = hashKey(key);
     const stored = this.slots[slotOf(hash)]?.lookUp(hash, key) ?? null;
@@ -91,7 +91,7 @@ export class ViewState implements SlotContext {
     return (this.slots[number] ??= this.newSlot(number));
   }
 
-  /** Empty, and not among `slots` yet. */
+  /** Returns an empty slot that is not in `slots` yet. */
   newSlot(number: number): Slot {
     return new Slot(number, this);
   }
@@ -101,14 +101,14 @@ export class ViewState implements SlotContext {
     this.slots[number] = null;
   }
 
-  /** Kept for entries and indexes to come. */
+  /** Bytes that the arenas keep for future entries and indexes. */
   get idleBytes(): number {
     return this.arena.idleBytes + this.indexes.idleBytes;
   }
 
   /**
-   * Gives memory back where much is idle: moves chunks out of the region that has the least, about so many bytes of them at most. Returns how many; 0:
-   * nothing is worth it, or snapshots are in the way.
+   * Frees memory when much is idle, by moving about `bytesMax` bytes of chunks out of the sparsest region. Returns the bytes moved, or 0 if
+   * there is nothing to gain or a snapshot holds the chunks.
    */
   compact(bytesMax: number): number {
     const moved = this.arena.compact((region) =>
@@ -129,13 +129,10 @@ export class ViewState implements SlotContext {
     return bytes;
   }
 
-  /**
-   * What is in the scratch, as an object to keep. Its buffers never change; nobody may write to them. `key`: the entry's, to be taken
-   * instead of a copy.
-   */
+  /** Returns the scratch entry as an object that may be kept. Its buffers are read-only and never change. `key` saves copying the key. */
   entryOf(stored: StoredEntry, withValue = true, key: Buffer | null = null): Entry {
     const { chunk, words, keyStart, keyEnd, valueStart, valueEnd } = stored;
-    // The bytes of an entry of this size are in a region of their own.
+    // Blocks never change, and neither does a large entry, which has a region of its own. So they are not copied.
     if (stored.isInBlocks && withValue) return this.blockedEntryOf(stored, key ?? Buffer.from(stored.key));
     if (stored.end - stored.start > SHARED_ENTRY_BYTES_MAX) return this.viewOf(stored, withValue);
     return this.describe(
@@ -145,7 +142,7 @@ export class ViewState implements SlotContext {
     );
   }
 
-  /** Returns the entry in the scratch without copying it: it is good until the view is next changed. */
+  /** Returns the scratch entry without copying it. The result is valid until the view changes. */
   viewOf(stored: StoredEntry, withValue = true): Entry {
     if (stored.isInBlocks && withValue) return this.blockedEntryOf(stored, stored.key);
     return this.describe(stored, stored.key, withValue ? stored.value : NO_BYTES);
@@ -156,7 +153,7 @@ export class ViewState implements SlotContext {
     return typeStart >= 0 ? chunk.toString('utf8', typeStart, typeEnd) : null;
   }
 
-  /** The value is put together only if somebody looks at it, whenever that is. */
+  /** The blocks are joined only when `value` is read, which is safe at any later time. */
   private blockedEntryOf(stored: StoredEntry, key: Buffer): Entry {
     const blocked = this.blocked.valueOf(stored);
     let value: Buffer | null = null;
@@ -183,17 +180,17 @@ export class ViewState implements SlotContext {
   }
 }
 
-/** Bytes that copies are cut from; one that is kept keeps as many. */
+/** Size of a pool that small copies are cut from. A retained copy retains its whole pool. */
 const POOL_BYTES = 32 * 1024;
 
-/** The class that `subarray` makes its buffers of, as ECMAScript has it said by the species. Made directly they take half of the time. */
+/** The class of the buffers that `subarray` returns (`Symbol.species`). Constructing them directly takes half the time. */
 const BufferPart = (
   Buffer as unknown as {
     readonly [Symbol.species]: new (memory: ArrayBufferLike, at: number, length: number) => Buffer;
   }
 )[Symbol.species];
 
-/** Copies of parts of arena chunks, for whoever reads. Small ones share a buffer, which is written once. */
+/** Copies parts of arena chunks for readers. Small copies share a pool, whose bytes are written only once. */
 class EntryCopies {
   private pool: ArrayBufferLike = new ArrayBuffer(0);
   private poolWords = new DataView(this.pool);
@@ -214,7 +211,7 @@ class EntryCopies {
   }
 
   private begin(): void {
-    // The pool has memory of its own, from its first byte on, that is not set to zeros first.
+    // `allocUnsafeSlow` gives an ArrayBuffer of its own that is not zero-filled.
     const { buffer } = Buffer.allocUnsafeSlow(POOL_BYTES);
     this.pool = buffer;
     this.poolWords = new DataView(buffer);

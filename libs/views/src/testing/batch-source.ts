@@ -4,7 +4,7 @@ import { BatchBuilder, ControlKind, encodeControlBatch, stampBatch, type RecordI
 /** Batches as a log would give them: stamped with rising offsets and log times. */
 export class BatchSource {
   nextOffset = 1;
-  /** One for all batches: it knows from the last how much room the next takes, so that making them leaves little garbage where turns are measured. */
+  /** The builder is reused, because it sizes each batch by the last. That leaves little garbage in tests that measure turns. */
   private readonly builder = new BatchBuilder(() => this.logTime);
 
   constructor(public logTime = 1_000_000) {}

@@ -2,7 +2,7 @@ import { assert, hashKey, slotOf } from '#kernel';
 import type { MapView } from '../map/map-view.js';
 import type { ViewState } from '../state/view-state.js';
 
-/** Where the entry of a key lies in the arena, the whole of it: writing there damages the view, as a bit that flipped would. */
+/** Returns the bytes of a key's entry in the arena. Writing to them damages the view, as a flipped bit would. */
 export const bytesInMemory = (view: MapView, key: Buffer): { whole: Buffer; key: Buffer; value: Buffer } => {
   const { state } = view as unknown as { state: ViewState };
   const hash = hashKey(key);

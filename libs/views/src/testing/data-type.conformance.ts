@@ -46,9 +46,7 @@ const effectOf = (
   return 'effect' in answer ? answer : { effect: 'none', result: answer };
 };
 
-/**
- * What any data type must do, whatever it is for. `words`: arguments that make sense to its commands, beside those that anyone would try.
- */
+/** The tests that every data type must pass. `words` are arguments that its commands understand, in addition to the generic ones. */
 export const dataTypeConformance = (type: DataType, words: readonly string[] = []): void => {
   const argument = fc.oneof(
     { weight: 9, arbitrary: fc.constantFrom(...ARGUMENTS, ...words).map((text) => Buffer.from(text)) },

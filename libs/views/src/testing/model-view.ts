@@ -35,7 +35,7 @@ export interface ModelViewOptions {
   readonly maxBytes?: number | null;
 }
 
-/** An entry of the model; when it expires follows from that and the view's idle time. */
+/** An entry of the model. Its expiry follows from these fields and the view's idle time. */
 interface ModelEntry {
   readonly key: Buffer;
   readonly value: Buffer;
@@ -58,7 +58,7 @@ export class ModelView {
   evictedCount = 0;
   /** Puts and deletes, as a listener of the view would see them. Expiry and eviction are not among them. */
   readonly changes: ViewChange[] = [];
-  /** Records to come of the transaction that have no effect. */
+  /** Records of the failed transaction that are still to be skipped. */
   private skipped = 0;
   private isContinued = false;
   private readonly map = new Map<string, ModelEntry>();
@@ -232,7 +232,7 @@ export class ModelView {
     return done(true);
   }
 
-  /** The least recently used go, one by one, while the live ones are too many or too large; the last one stays. */
+  /** Evicts the least recently used live entries while they exceed a limit. The last entry stays. */
   private makeRoom(): void {
     const { maxEntries = null, maxBytes = null } = this.options;
     if (maxEntries === null && maxBytes === null) return;
@@ -295,7 +295,7 @@ export class ModelView {
     return { entries, more: entries.length < found.length };
   }
 
-  /** Never evicted here. */
+  /** The model never evicts results. */
   results(range: { readonly firstOffset: Offset; readonly lastOffset: Offset }): readonly ApplyResult[] {
     const results: ApplyResult[] = [];
     for (let offset = range.firstOffset; offset <= range.lastOffset; offset = asOffset(offset + 1)) {

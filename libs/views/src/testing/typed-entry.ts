@@ -16,7 +16,7 @@ export type Argument = string | number | Uint8Array;
 const argumentBytes = (argument: Argument): Buffer =>
   typeof argument === 'object' ? Buffer.from(argument) : Buffer.from(String(argument));
 
-/** One key of a view with some data types, to try commands on. */
+/** One key of a view with some data types, for testing commands. */
 export class TypedEntry {
   readonly source = new BatchSource();
   readonly view: MapView;
@@ -28,7 +28,7 @@ export class TypedEntry {
     this.table = new CommandTable(dataTypes);
   }
 
-  /** Appended as a record of its own, and applied. */
+  /** Applies the command as a record of its own. */
   apply(name: string, args: readonly Argument[] = [], ttlMs?: number): ApplyResult {
     const offset = asOffset(this.source.nextOffset);
     const op = encodeOp(name, args.map(argumentBytes));

@@ -41,7 +41,7 @@ const conditionHolds = (condition: Buffer, { expiresAt }: CommandState, wanted: 
   return expiresAt === null || wanted < expiresAt;
 };
 
-/** A time that has passed ends the entry. */
+/** A time in the past expires the entry at once. */
 const expireAt = (
   state: CommandState | null,
   wanted: number,
@@ -52,7 +52,7 @@ const expireAt = (
     ? { effect: 'renew', expiresAt: asLogTime(Math.max(wanted, logTime)), result: result.integer(1) }
     : answer(result.integer(0));
 
-/** 1: it is there, and its idle time begins anew. */
+/** Restarts the entry's idle time. Returns 1 if the entry exists. */
 const touch: Write = {
   usage: 'key',
   apply: (state, _args, { expiresAt }) =>
@@ -61,7 +61,7 @@ const touch: Write = {
       : { effect: 'renew', ...(expiresAt !== null && { expiresAt }), result: result.integer(1) },
 };
 
-/** Milliseconds from the command's log time on, and perhaps conditions; 1: so it is. */
+/** Sets a time to live, counted from the command's log time. Returns 1 if the entry exists and the conditions hold. */
 const expire: Write = {
   usage: 'key milliseconds [NX|XX] [GT|LT]',
   validate: ([ttl, ...conditions]) =>
@@ -78,7 +78,7 @@ const pexpireat: Write = {
   apply: (state, [time, ...conditions], record) => expireAt(state, integerOf(time)!, conditions, record),
 };
 
-/** 1: it had a time to live, and has none any more. */
+/** Removes the time to live. Returns 1 if the entry had one. */
 const persist: Write = {
   usage: 'key',
   apply: (state) =>
@@ -94,7 +94,7 @@ const ofExpiry = (measure: (expiresAt: number, time: number) => number): Read =>
     result.integer(state === null ? -2 : state.expiresAt === null ? -1 : measure(state.expiresAt, time)),
 });
 
-/** Whether there is an entry, of what kind, and how long it lives: commands that every map view knows. All but `del` leave value, type and offset (ETag) as they are. */
+/** Commands on the existence, type and lifetime of any entry. All but `del` leave its value, type and offset (ETag) unchanged. */
 export const anyEntry: DataType = {
   name: '',
   readsInPlace: true,

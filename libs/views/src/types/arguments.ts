@@ -1,13 +1,13 @@
 import { reject } from './effects.js';
 import type { Problem } from './data-type.js';
 
-/** Arguments of commands are bytes; numbers among them are decimal text. One grammar for all types, so that no two types read a number differently. */
+/** Arguments of commands are bytes, and numbers are decimal text. All data types parse numbers with this one grammar. */
 
 const INTEGER = /^-?(0|[1-9]\d{0,15})$/;
 const DECIMAL = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,3})?$/i;
 const NUMBER_LENGTH_MAX = 512;
 
-/** A whole number of at most 2^53 − 1 either way; null: it is none. */
+/** Parses a safe integer. Returns null for any other text. */
 export const integerOf = (bytes: Buffer): number | null => {
   if (bytes.length === 0 || bytes.length > 17) return null;
   const text = bytes.toString('latin1');
@@ -16,7 +16,7 @@ export const integerOf = (bytes: Buffer): number | null => {
   return Number.isSafeInteger(value) ? value : null;
 };
 
-/** A finite double; null: it is none. Never −0. */
+/** Parses a finite double, never −0. Returns null for any other text. */
 export const decimalOf = (bytes: Buffer): number | null => {
   if (bytes.length === 0 || bytes.length > NUMBER_LENGTH_MAX) return null;
   const text = bytes.toString('latin1');
@@ -32,7 +32,7 @@ export const scoreOf = (bytes: Buffer): number | null => {
   return text === '-inf' || text === '-infinity' ? -Infinity : decimalOf(bytes);
 };
 
-/** A word of the command's grammar, whatever its case. */
+/** Whether the argument is this keyword, ignoring case. */
 export const isWord = (bytes: Buffer | undefined, word: string): boolean =>
   bytes !== undefined && bytes.length === word.length && bytes.toString('latin1').toLowerCase() === word;
 
@@ -41,7 +41,7 @@ export const integerProblem = (bytes: Buffer, name: string): Problem =>
     ? reject('not-an-integer', `${name} is a whole number of at most 2^53 − 1 either way`)
     : null;
 
-/** Complains like `integerProblem`, and about numbers that are not from `min` to `max`, which are `index-out-of-range`. */
+/** Checks like `integerProblem`, and rejects numbers outside `min` … `max` with `index-out-of-range`. */
 export const withinProblem = (bytes: Buffer, name: string, min: number, max = Number.MAX_SAFE_INTEGER): Problem => {
   const value = integerOf(bytes);
   if (value === null) return integerProblem(bytes, name);
@@ -56,7 +56,7 @@ export const decimalProblem = (bytes: Buffer, name: string): Problem =>
 export const scoreProblem = (bytes: Buffer, name: string): Problem =>
   scoreOf(bytes) === null ? reject('not-a-number', `${name} is a decimal number, inf or -inf`) : null;
 
-/** Complaints about arguments that are to be whole numbers. */
+/** Returns a validator for the arguments at these positions, which must be integers if present. */
 export const integersAt =
   (...named: readonly (readonly [at: number, name: string])[]) =>
   (args: readonly Buffer[]): Problem => {
@@ -67,7 +67,7 @@ export const integersAt =
     return null;
   };
 
-/** Positions start … stop, inclusive, from the end if negative, as positions `from` … `to`, exclusive, within the length. */
+/** Converts Redis's inclusive start … stop (negative: from the end) to `from` … `to`, exclusive and clamped to the length. */
 export const rangeOf = (startArg: Buffer, stopArg: Buffer, length: number): { from: number; to: number } => {
   const start = integerOf(startArg)!;
   const stop = integerOf(stopArg)!;
@@ -76,7 +76,7 @@ export const rangeOf = (startArg: Buffer, stopArg: Buffer, length: number): { fr
   return from < to ? { from, to } : { from: 0, to: 0 };
 };
 
-/** Returns the range within the bytes or bits of a string, where Redis takes an end before the first one for the first. */
+/** Works like `rangeOf` for the bytes or bits of a string, where Redis clamps an end before the first position to the first. */
 export const stringRangeOf = (startArg: Buffer, endArg: Buffer, length: number): { from: number; to: number } => {
   const start = integerOf(startArg)!;
   const end = integerOf(endArg)!;

@@ -34,13 +34,13 @@ export const BUILT_IN_COMMANDS = new CommandTable(BUILT_IN_TYPES);
 
 const commandOf = (name: string): Command | undefined => BUILT_IN_COMMANDS.find(name)?.command;
 
-/** Level of the cluster that a command needs; what is no command of a data type was always there. */
+/** Returns the cluster level that a command needs. An op that belongs to no data type needs the first level. */
 export const levelOfCommand = (name: string, args: readonly Buffer[]): number => {
   const { since = FIRST_PROGRAM.level } = commandOf(name) ?? {};
   return typeof since === 'number' ? since : since(args);
 };
 
-/** Tells whether a command only asks, and so need not be a record. */
+/** Whether a command is read-only, and so need not be a record. */
 export const isReadCommand = (name: string): boolean => {
   const command = commandOf(name);
   return command !== undefined && isRead(command);
@@ -56,13 +56,13 @@ export const hasLongResult = (op: Uint8Array): boolean => {
   return typeof takesContent === 'boolean' ? takesContent : takesContent(decodeOp(op).args);
 };
 
-/** Tells whether what a command's record does depends on entries under other keys. */
+/** Whether the effect of a command's record depends on entries under other keys. */
 export const isOnSeveralKeys = (name: string): boolean => {
   const command = commandOf(name);
   return name === ALSO || (command !== undefined && 'applyAll' in command);
 };
 
-/** Keys that a command works on beside its own. */
+/** Returns the keys that a command works on besides the record's own. */
 export const otherKeysOf = (name: string, args: readonly Buffer[]): readonly Buffer[] => {
   const { command, arity } = BUILT_IN_COMMANDS.find(name) ?? {};
   return command !== undefined && 'keys' in command && args.length >= arity!.min ? command.keys(args) : [];
@@ -70,10 +70,7 @@ export const otherKeysOf = (name: string, args: readonly Buffer[]): readonly Buf
 
 const NO_RECORD: CommandInput = { key: Buffer.alloc(0), value: null };
 
-/**
- * Finds what is wrong with a command whatever the entry is, so that it is rejected before it is appended. Null: nothing. Codes: `unknown-command`,
- * `bad-request`.
- */
+/** Validates a command without its entry, before it is appended. Returns null, or an error `unknown-command` or `bad-request`. */
 export const validateCommand = (
   op: string,
   args: readonly Buffer[],

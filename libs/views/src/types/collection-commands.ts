@@ -1,7 +1,7 @@
 import { elementsOf, HASH_ROW, LIST_ROW, rowOf, SET_ROW } from './row.js';
 import { SCORED_ROW, membersIn } from './sorted-set/scored-row.js';
 
-/** Arguments of one command are about so long together. */
+/** Approximate bytes of one command's arguments. */
 const COMMAND_BYTES = 256 * 1024;
 
 interface Refill {
@@ -26,7 +26,7 @@ const REFILLS: Readonly<Record<string, Refill>> = {
   },
 };
 
-/** Returns the commands that fill a collection of this state, for one that is too large for a single record; null: the type is none of a collection. */
+/** Returns commands that rebuild a collection that is too large for one record. Returns null if the type is not a collection. */
 export const commandsOfCollection = (
   dataType: string,
   value: Buffer,

@@ -6,12 +6,12 @@ import { reject } from './effects.js';
 import { elementsOf, HASH_ROW, rowOf, SET_ROW } from './row.js';
 import { SCORED_ROW, membersIn } from './sorted-set/scored-row.js';
 
-/** A collection up to this length comes as a whole. */
+/** A collection up to this length is returned in one page. */
 const WHOLE_BYTES_MAX = 4 * 1024 * 1024;
-/** A larger one comes in so many parts, each far below the longest result. Cursors are numbers of parts, so this stays as it is. */
+/** Pages of a larger collection, each far below the result limit. Cursors are page numbers, so this value must not change. */
 const PARTS = 16;
 
-/** Field or member of each item, and what belongs to it. */
+/** Returns each item's field or member, followed by its value or score. */
 const itemsOf = (state: CommandState): readonly (readonly [name: Buffer, ...Result[]])[] => {
   if (state.dataType === 'set') return elementsOf(rowOf(SET_ROW, state)).map((member) => [member]);
   if (state.dataType === 'sorted-set') {
@@ -22,8 +22,8 @@ const itemsOf = (state: CommandState): readonly (readonly [name: Buffer, ...Resu
 };
 
 /**
- * Answers with the next cursor, 0 at the end, and a list for each item. An item belongs to a part by its hash, so one that is there all the time comes exactly
- * once, whatever comes and goes.
+ * Answers with the next cursor (0 at the end) and a list for each item. Items are assigned to pages by hash, so an item that exists
+ * throughout the scan is returned exactly once.
  */
 const scanItems: Read = {
   usage: 'key type cursor',
@@ -47,7 +47,7 @@ const scanItems: Read = {
   },
 };
 
-/** How Redis clients scan the items of a collection. */
+/** The command behind Redis's HSCAN, SSCAN and ZSCAN. */
 export const collectionScan: DataType = {
   name: '',
   readsInPlace: true,

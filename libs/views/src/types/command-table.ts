@@ -15,8 +15,8 @@ import { scriptedEntry } from './steps/steps.js';
 import { arityOf, wrongArity } from './usage.js';
 
 /**
- * Puts the record's value as the state of a data type, which the argument names: how an entry that was exported comes back through the log. Who may
- * append batches may use it; gateways do not take it as a command, because a state that is none makes later commands on the entry fail.
+ * The command that restores an exported entry: it stores the record's value as a state of the named data type. Clients that may append
+ * batches can use it. Gateways do not accept it as a command, because an invalid state makes later commands on the entry fail.
  */
 const restoredEntry = (types: readonly DataType[]): DataType => {
   const names = new Set(
@@ -57,8 +57,8 @@ export class CommandTable implements Commands {
   }
 
   /**
-   * What is wrong with a command whatever the entry is, so that it can be rejected before it is appended. Null: nothing, or a defect of the
-   * type, which is the view's to report. Codes: `unknown-command` · `bad-request`, and finer ones.
+   * Validates a command without its entry, before it is appended. Codes: `unknown-command`, `bad-request`, and finer ones. Returns null if
+   * the command is valid, and also if the data type throws, which the view reports later.
    */
   check(name: string, args: readonly Buffer[], record: CommandInput): TidelineError | null {
     const found = this.commands.get(name);

@@ -49,7 +49,7 @@ const version: Read = {
   read: (state) => result.integer(state?.version ?? 0),
 };
 
-/** Conditional put and delete of plain entries, and the version that a condition may name: commands that every map view knows (op-v1.ts). */
+/** Conditional put and delete of plain entries, and the version that a condition may name. Every map view has them (op-v1.ts). */
 export const conditions: DataType = {
   name: '',
   readsInPlace: true,

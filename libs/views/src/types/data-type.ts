@@ -4,52 +4,52 @@ import type { BlockedValue } from '../memory/blocked-value.js';
 import type { Arity } from './usage.js';
 
 /**
- * A data type: commands that records carry as their op. Everything in it is a pure function of its arguments, or replicas differ: no
- * clock, no randomness, no state of its own, no iteration order that is not defined. State is bytes: what `put` returned the last time.
- * docs/data-types.md shows how to write one.
+ * A data type: commands that records carry as their op. Every command must be a pure function of its arguments, or replicas diverge: no
+ * clock, no randomness, no state of its own, no undefined iteration order. An entry's state is the bytes of its last `put`.
+ * docs/data-types.md shows how to write a data type.
  */
 export interface DataType {
-  /** Kept with the entries its commands make, and so part of the snapshot format: it never changes. '' as for entries `any`. */
+  /** The name is stored with entries and in snapshots, so it must never change. With '', `entries` defaults to `any`. */
   readonly name: string;
   /**
-   * Which entries its commands work on; others are `wrong-type`.
+   * The entries that the commands work on. Others give `wrong-type`.
    *
-   *     own (default)   those its own commands made; they carry its name
-   *     plain           those that a PUT makes, of no type, and so what a GET gives are the bytes a command left
-   *     any             all; what is put is a plain entry
+   *     own (default)   entries made by this type's commands, which carry its name
+   *     plain           untyped entries, as a PUT makes them; a GET returns the bytes that a command left
+   *     any             all entries; a put makes a plain entry
    */
   readonly entries?: 'own' | 'plain' | 'any';
-  /** Content type of the entries that the commands put, unless the record gives one. Null or left out: a plain entry keeps the one it has. */
+  /** Content type of the entries that the commands put, unless the record has one. If null or absent, a plain entry keeps its own. */
   readonly contentType?: string | null;
   readonly commands: Readonly<Record<string, Command>>;
-  /** Its commands never write to the bytes they are given, and so get those of the entry itself where they would get a copy. */
+  /** True if the commands never write to the bytes they are given. They then get the entry's own bytes instead of a copy. */
   readonly readsInPlace?: true;
-  /** False: the commands are not offered to Redis clients, because Redis has none of these names, or others. */
+  /** False hides the commands from Redis clients, because Redis lacks these names or gives them another meaning. */
   readonly isInRedis?: false;
 }
 
-/** A fault in the arguments of a command; null: there is none. Text alone is a `bad-request`. */
+/** A fault in a command's arguments, or null. A plain string is the message of a `bad-request`. */
 export type Problem = string | Rejection | null;
 
 interface Grammar {
   /** The key and the arguments: `key field value`, `key [count]`, `key member…`; the whole grammar is in usage.ts. */
   readonly usage: string;
   /**
-   * Level of the cluster that the command came with, or, of one that was there before, each new way to call it: LEVEL_OF in libs/kernel. Nodes of before would do
-   * something else, so gateways take it only when all know it. Left out: 0.1.0 has the command with all its arguments.
+   * The cluster level (LEVEL_OF in libs/kernel) that introduced the command, or this way of calling it. Older nodes would apply it
+   * differently, so gateways accept it only when all nodes have the level. If absent, 0.1.0 has the command with all its arguments.
    */
   readonly since?: number | ((args: readonly Buffer[]) => number);
-  /** Finds what is wrong with the arguments whatever the state is, before the command is appended and again when it is applied. */
+  /** Checks the arguments without the state, before the command is appended and again when it is applied. */
   validate?(args: readonly Buffer[], record: CommandInput): Problem;
 }
 
-/** A command that only asks. It is no record: the view answers it as it does a get. Where it is one nevertheless, it has no effect. */
+/** A read-only command. The view answers it like a get, without a record. If it is appended as a record, it has no effect. */
 export interface Read extends Grammar {
-  /** `state` is null when there is no live entry. Must not change what it is given, and must not throw (`internal` is the result if it does). */
+  /** `state` is null if there is no live entry. It must not change its arguments, and must not throw (the result is then `internal`). */
   read(state: CommandState | null, args: readonly Buffer[], at: ReadContext): Result | Rejection;
 }
 
-/** The circumstances in which a command asks. */
+/** The key and time of a read-only command. */
 export interface ReadContext {
   readonly key: Buffer;
   /** The log time at which the entry is live. */
@@ -57,24 +57,24 @@ export interface ReadContext {
 }
 
 interface Taking {
-  /** The result has what the entry held, and may be as long. So gateways append only a few such commands at a time. */
+  /** Whether the result contains the entry's content, and so may be large. Gateways keep only a few such commands in flight. */
   readonly takesContent?: boolean | ((args: readonly Buffer[]) => boolean);
 }
 
 /** A command that may change the entry under the record's key. */
 export interface Write extends Grammar, Taking {
-  /** `state` is null when there is no live entry. Must not change what it is given, and must not throw (`internal` is the result if it does). */
+  /** `state` is null if there is no live entry. It must not change its arguments, and must not throw (the result is then `internal`). */
   apply(state: CommandState | null, args: readonly Buffer[], record: CommandRecord): CommandEffect;
 }
 
 /**
- * A command on entries under several keys of one partition. As a record it has one of its own for each key of `keys` in front, whose op is `also`
- * (`recordsOfCommand`): so every entry is written by a record of its key.
+ * A command on several keys of one partition. Its record is preceded by one record with the op `also` for each of `keys`
+ * (`recordsOfCommand`), so that every entry is written by a record with its key.
  */
 export interface MultiKeyWrite extends Grammar, Taking {
-  /** Beside the record's own. */
+  /** Returns the keys besides the record's own. */
   keys(args: readonly Buffer[]): readonly Buffer[];
-  /** `states`: that of the record's key, then those of `keys`; the effects in the same order. Their results are not looked at. */
+  /** `states` and the effects are in the same order: the record's key, then `keys`. The results of the effects are ignored. */
   applyAll(
     states: readonly (CommandState | null)[],
     args: readonly Buffer[],
@@ -87,7 +87,7 @@ export interface MultiKeyEffect {
   readonly result: Result;
 }
 
-/** A command that only asks about entries under several keys of one partition. */
+/** A read-only command on several keys of one partition. */
 export interface MultiKeyRead extends Grammar {
   keys(args: readonly Buffer[]): readonly Buffer[];
   readAll(states: readonly (CommandState | null)[], args: readonly Buffer[], at: ReadContext): Result | Rejection;
@@ -100,15 +100,15 @@ export const isRead = (command: Command): command is Read | MultiKeyRead => 'rea
 /** The live entry under the record's key. */
 export interface CommandState {
   readonly value: Buffer;
-  /** The value of a large collection, for data types that work on its blocks; `value` is then put together when somebody looks at it. */
+  /** The value of a large collection, for data types that work on blocks. Reading `value` then joins the blocks. */
   readonly blocks?: BlockedValue | undefined;
   readonly offset: Offset;
   readonly logTime: LogTime;
-  /** Log time at which the entry's TTL ends; null: it has none. A view's idle time is not in it. */
+  /** Log time at which the entry's TTL ends; null: it has none. A view's idle limit is not included. */
   readonly expiresAt: LogTime | null;
   /** Offset of the last write or touch. */
   readonly version: Offset;
-  /** Name of its data type; '': it is plain. */
+  /** Name of the entry's data type; '' for a plain entry. */
   readonly dataType: string;
   readonly contentType: string | null;
 }
@@ -119,18 +119,18 @@ export interface CommandInput {
   readonly value: Buffer | null;
 }
 
-/** The record the command came with; the context of its application. */
+/** The record that carries the command, with its position in the log. */
 export interface CommandRecord extends CommandInput {
   readonly offset: Offset;
   readonly logTime: LogTime;
-  /** From the record's TTL; null: none given. */
+  /** The end of the record's TTL; null if it has none. */
   readonly expiresAt: LogTime | null;
 }
 
 export type CommandEffect =
   /**
-   * The entry gets this value; the record's expiry unless another is given. Where that is no expiry, a new entry, or one whose expiry the effect
-   * leaves out, gets the view's default.
+   * Stores the value. If `expiresAt` is absent, the entry gets the record's expiry. The view's default TTL applies when that leaves no
+   * expiry, and when `expiresAt` is null for a new entry.
    */
   | {
       readonly effect: 'put';
@@ -139,16 +139,16 @@ export type CommandEffect =
       readonly result?: Result;
       /** Name of the data type that the entry has from now on, '' for a plain one; left out: the command's own. */
       readonly dataType?: string;
-      /** Left out: that of the data type, or else the one that a plain entry has; where a command has several keys, none. */
+      /** If absent: the data type's content type, or else the one that a plain entry has. A multi-key command defaults to none. */
       readonly contentType?: string | null;
     }
-  /** The live entry stays as it is, but was used now and has this expiry; left out: the one it has. */
+  /** Marks the live entry as used now, and keeps its value. If `expiresAt` is absent, it keeps its expiry too. */
   | { readonly effect: 'renew'; readonly expiresAt?: LogTime | null; readonly result?: Result }
   | { readonly effect: 'delete'; readonly result?: Result }
   | { readonly effect: 'none'; readonly result?: Result }
   | Rejection;
 
-/** The command has no effect, and this instead of a result. */
+/** The error of a command that has no effect. */
 export interface Rejection {
   readonly effect: 'reject';
   readonly code: ErrorCode;
@@ -157,16 +157,16 @@ export interface Rejection {
 
 /** Largest value that a command may make of an entry; more is `record-too-large`. */
 export const COMPUTED_VALUE_BYTES_MAX = RECORD_BYTES_MAX;
-/** Largest collection, where the command's record allows more than `COMPUTED_VALUE_BYTES_MAX`: it must fit into an answer between nodes. */
+/** Size limit of a collection whose record allows large values. The collection must fit in one response between nodes. */
 export const COLLECTION_BYTES_MAX = 16 * 1024 * 1024;
 /** Data types whose entries lie in blocks when they are large. */
 const COLLECTIONS: ReadonlySet<string> = new Set(['hash', 'list', 'set', 'sorted-set']);
 
-/** Returns how many bytes a value may have that a command makes. `dataType`: of the entry afterwards. */
+/** Returns the size limit of a value that a command makes. `dataType` is the entry's type after the command. */
 export const valueBytesMax = ({ allowsLarge }: Op, dataType: string): number =>
   allowsLarge === true && COLLECTIONS.has(dataType) ? COLLECTION_BYTES_MAX : COMPUTED_VALUE_BYTES_MAX;
 
-/** Longest result, encoded. Longer ones are rejected: those of writes are kept in memory and in snapshots. */
+/** Limit on an encoded result. Longer results are rejected, because those of writes are kept in memory and in snapshots. */
 export const RESULT_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface FoundCommand {

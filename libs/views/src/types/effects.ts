@@ -38,7 +38,7 @@ class StateInBlocks implements CommandState {
   }
 }
 
-/** An entry with this value. Whoever changes a state makes it anew by this function, because `value` and `blocks` belong together. */
+/** Returns a state with this value. Use it to change a state, because `value` and `blocks` must match. */
 export const stateWith = (
   value: Buffer | BlockedValue,
   { offset, logTime, expiresAt, version, dataType, contentType }: Omit<CommandState, 'value' | 'blocks'>,
@@ -52,7 +52,7 @@ export const storedValueOf = (state: CommandState): Buffer | BlockedValue => sta
 
 export const reject = (code: ErrorCode, message: string): Rejection => ({ effect: 'reject', code, message });
 
-/** A double as decimal text: without an exponent, since not everybody who reads the value knows them. */
+/** Formats a double without an exponent, which not every reader of the value can parse. */
 export const decimalText = (value: number): string => {
   const text = String(value);
   const exponentAt = text.indexOf('e');

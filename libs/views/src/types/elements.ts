@@ -7,7 +7,7 @@ import { result, type Result } from '#wire';
  *     element            varint length, bytes       an item of a list or a set, and one of two of a hash
  */
 
-/** The varint at `at`: lengths and counts have at most 28 bits. */
+/** Reads the varint at `at`. Lengths and counts have at most 28 bits. */
 export const lengthBefore = (bytes: Buffer, at: number): number => {
   let byte = bytes[at];
   if (byte < 0x80) return byte;
@@ -20,7 +20,7 @@ export const lengthBefore = (bytes: Buffer, at: number): number => {
   return value;
 };
 
-/** Where the varint at `at` has ended, and so its element's bytes begin. */
+/** Returns the position after the varint at `at`, where the element's bytes begin. */
 export const elementStart = (bytes: Buffer, at: number): number => {
   let start = at;
   while (bytes[start++] >= 0x80);
@@ -33,11 +33,11 @@ export const elementEnd = (bytes: Buffer, at: number): number => {
   return length < 0x80 ? at + 1 + length : elementStart(bytes, at) + lengthBefore(bytes, at);
 };
 
-/** A view, not a copy. */
+/** Returns the element's bytes without copying them. */
 export const elementAt = (bytes: Buffer, at: number): Buffer =>
   bytes.subarray(elementStart(bytes, at), elementEnd(bytes, at));
 
-/** So many elements from `start` on. */
+/** Returns `count` elements from `start` on. */
 export const elementsFrom = (bytes: Buffer, start: number, count: number): Buffer[] => {
   const elements: Buffer[] = [];
   for (let at = start, i = 0; i < count; i++, at = elementEnd(bytes, at)) elements.push(elementAt(bytes, at));
@@ -57,7 +57,7 @@ export const packed = (elements: readonly Buffer[]): Buffer => {
   return bytes;
 };
 
-/** Bytes start … end against those of `other`: negative, 0 or positive, as they are ordered. */
+/** Compares the bytes start … end with `other`, as `Buffer.compare` does. */
 export const compareAt = (bytes: Buffer, start: number, end: number, other: Buffer): number => {
   const length = Math.min(end - start, other.length);
   for (let i = 0; i < length; i++) {
@@ -80,7 +80,7 @@ export const isAscending = (bytes: Buffer, first: number, second: number): boole
   return length < otherLength;
 };
 
-/** None twice, ascending. */
+/** Returns the keys in ascending order, without duplicates. */
 export const distinct = (keys: readonly Buffer[]): Buffer[] =>
   keys.length === 1
     ? [...keys]

@@ -2,12 +2,12 @@ import { SeededRng, randomBelow } from '#kernel';
 import type { Problem } from './data-type.js';
 import { integerOf, integerProblem, withinProblem } from './arguments.js';
 
-/** More is asked for with several commands. */
+/** Most items that one command chooses. */
 const CHOSEN_MAX = 1024 * 1024;
 
 /**
- * Commands that take something at random begin with a random number, which whoever sends them draws: so every replica takes the same. After it may come how
- * many; less than 0: as many, perhaps some of them twice.
+ * Validates a command that chooses at random. Its first argument is a seed drawn by the sender, so that every replica chooses the same
+ * items. A count may follow; a negative count allows repeats.
  */
 export const randomProblem = ([random, count]: readonly Buffer[], countMin: number): Problem =>
   integerProblem(random, 'random number') ??
@@ -15,7 +15,7 @@ export const randomProblem = ([random, count]: readonly Buffer[], countMin: numb
 
 export const REPEATED_MIN = -CHOSEN_MAX;
 
-/** Numbers below `length`: ascending and none twice, or, when `count` is negative, any. */
+/** Chooses indexes below `length`: ascending and distinct, or unordered with repeats if `count` is negative. */
 export const chosenOf = (length: number, random: Buffer, count: number): number[] => {
   const rng = new SeededRng(integerOf(random)!);
   if (length === 0) return [];

@@ -6,12 +6,12 @@ import { change } from './effects.js';
 import { compareAt, elementEnd, elementStart, elementsFrom, isAscending, lengthBefore } from './elements.js';
 
 /**
- * A row of items in the order of their type, the state of lists, sets, hashes and sorted sets:
+ * A row of items in the order of their type is the state of a list, set, hash or sorted set:
  *
  *     u8 version (1) · varint count · items
  *
- * A small row is one block, the bytes of the state. A large one lies in blocks of whole items, so that a change costs what it changes. Results of commands must not depend on where blocks
- * begin, since that differs from host to host.
+ * A small row is one block, the bytes of the state. A large one is cut into blocks of whole items, so that a change copies only the blocks
+ * it affects. Results of commands must not depend on block boundaries, which differ from host to host.
  */
 const VERSION = 1;
 const NO_ROW = Buffer.from([VERSION, 0]);
@@ -19,7 +19,7 @@ const NO_BYTES = Buffer.alloc(0);
 
 /** Nothing that users see depends on these sizes; tests make them small. */
 export const BLOCK_SIZES = {
-  /** Items of so many bytes together are in one block, and the state is those bytes. */
+  /** A row with up to this many bytes of items is one block. */
   packedBytesMax: 16 * 1024,
   /** A block is larger only if it has a single item. */
   blockBytesMax: 4 * 1024,
@@ -29,30 +29,29 @@ export const BLOCK_SIZES = {
 
 /** The form and the order of the items of a row. */
 export interface RowKind {
-  /** Elements that an item has, which are what the row counts. */
+  /** Elements per item. A row's `count` counts elements. */
   readonly elements: 1 | 2;
   /** Returns where the item ends that begins at `at`. */
   end(bytes: Buffer, at: number): number;
   /** Tells whether the item at `at` may come behind the one at `before`. */
   mayFollow(bytes: Buffer, before: number, at: number): boolean;
-  /** Makes what finds the items of a large row that are not looked for by their order; null: an item is there twice. */
+  /** Builds the secondary index of a large row. Returns null if an item is a duplicate. */
   readonly indexOf?: (blocks: readonly Block[]) => RowIndex | null;
 }
 
-/** Finds items of a large row. It never changes. */
+/** An immutable index that finds the items of a large row by something other than their order. */
 export interface RowIndex {
   readonly memoryBytes: number;
-  /** Both have items one after the other. */
+  /** Returns the index after a change. Each buffer is a run of whole items. */
   changed(removed: readonly Buffer[], added: readonly Buffer[]): RowIndex;
 }
 
 export interface Row {
   readonly kind: RowKind;
-  /** Items; of a hash elements, two a field. */
+  /** Number of elements. A hash has two per field. */
   readonly count: number;
-  /** There is always one. */
+  /** At least one block. */
   readonly blocks: readonly Block[];
-  /** Number of bytes that the items have. */
   readonly itemBytes: number;
   readonly index: RowIndex | null;
 }
@@ -77,7 +76,7 @@ class BlockedRow extends BlockedValue implements Row {
   }
 }
 
-/** Without an entry the row has no items. */
+/** Returns the row of a state, or an empty row if there is no entry. */
 export const rowOf = (kind: RowKind, state: Pick<CommandState, 'value' | 'blocks'> | null): Row => {
   if (state?.blocks instanceof BlockedRow) return state.blocks;
   const bytes = state?.value ?? NO_ROW;
@@ -93,11 +92,11 @@ export const rowOf = (kind: RowKind, state: Pick<CommandState, 'value' | 'blocks
 export interface Place {
   readonly block: number;
   readonly from: number;
-  /** Where `to` equals `from`, the item is not there, and would be in between. */
+  /** If `to` equals `from`, the item is absent, and this is its insertion point. */
   readonly to: number;
 }
 
-/** Returns the number of the first block for whose first item it does not hold. It holds for those of all blocks before it. */
+/** Returns the number of the first block for which `holds` is false, by binary search. It must be true for all earlier blocks. */
 export const firstBlockNot = ({ blocks }: Row, holds: (block: Block) => boolean): number => {
   let low = 0;
   let high = blocks.length;
@@ -111,10 +110,7 @@ export const firstBlockNot = ({ blocks }: Row, holds: (block: Block) => boolean)
 
 const ONE_KEY = [0];
 
-/**
- * Where each of the keys lies in a row whose items ascend by their first element; in the order of the keys. Each block is walked once at most, whatever
- * their number.
- */
+/** Returns the place of each key, in a row whose items ascend by their first element. Each block is walked at most once. */
 export const placesOf = (row: Row, keys: readonly Buffer[]): Place[] => {
   const order = keys.length === 1 ? ONE_KEY : [...keys.keys()].sort((a, b) => Buffer.compare(keys[a], keys[b]));
   const places: Place[] = [];
@@ -122,7 +118,7 @@ export const placesOf = (row: Row, keys: readonly Buffer[]): Place[] => {
   return places;
 };
 
-/** Finds the key at `first` of the order, and those after it that belong into the same block. Returns which one is next. */
+/** Finds the key at `first` of the order, and the following keys of the same block. Returns the next position in the order. */
 const findInBlock = (
   row: Row,
   keys: readonly Buffer[],
@@ -160,7 +156,7 @@ const findInBlock = (
   return next;
 };
 
-/** Returns where the item with this index begins; where the row has none, its end. */
+/** Returns the start of the item with this index, or the row's end if the index is beyond it. */
 export const placeAt = (
   { kind, blocks, count }: Row,
   index: number,
@@ -181,7 +177,7 @@ export const placeAt = (
   return { block, at };
 };
 
-/** Returns where the items with these indexes lie, which ascend. One walk, whatever their number. */
+/** Returns the places of the items with these ascending indexes, in one pass. */
 export const placesAt = ({ kind, blocks }: Row, indexes: readonly number[]): Place[] => {
   let block = 0;
   let before = 0;
@@ -199,7 +195,7 @@ export const placesAt = ({ kind, blocks }: Row, indexes: readonly number[]): Pla
   });
 };
 
-/** Reads the items with these indexes, in whatever order they come, and some perhaps again. */
+/** Reads the items with these indexes, which may be unordered and repeated. */
 export const readAt = <T>(row: Row, indexes: readonly number[], read: (bytes: Buffer, at: number) => T): T[] => {
   const ascending = [...new Set(indexes)].sort((a, b) => a - b);
   const places = placesAt(row, ascending);
@@ -214,11 +210,11 @@ export const itemsBefore = ({ blocks }: Row, block: number): number => {
   return items;
 };
 
-/** All elements: views, not copies. */
+/** Returns all elements without copying them. */
 export const elementsOf = ({ kind, blocks }: Row): Buffer[] =>
   blocks.flatMap(({ bytes, start, items }) => elementsFrom(bytes, start, items * kind.elements));
 
-/** The elements of a row of single elements, from one index to before another one. */
+/** Returns the elements with the indexes `from` … `to`, exclusive, in a row of single elements. */
 export const elementsBetween = (row: Row, from: number, to: number): Buffer[] => {
   const elements: Buffer[] = [];
   if (from >= to) return elements;
@@ -235,12 +231,12 @@ export const elementsBetween = (row: Row, from: number, to: number): Buffer[] =>
 
 /* ---- changing a row ---- */
 
-/** Bytes from … to of a block give way to others; where both are the same, these come in between. */
+/** Replaces the bytes `from` … `to` of a block with `insert`. If both are equal, it only inserts. */
 export interface Edit extends Place {
   readonly insert: Buffer | null;
 }
 
-/** The edits that take out the items from one index to before another one. */
+/** Returns the edits that remove the items with the indexes `from` … `to`, exclusive. */
 export const removal = (row: Row, from: number, to: number): Edit[] => {
   if (from >= to) return [];
   const first = placeAt(row, from);
@@ -292,7 +288,7 @@ const edited = (
   return made;
 };
 
-/** Blocks have memory of their own: what is cut from memory that others have, too, would keep all of it. */
+/** Each block has its own memory, because a slice of Node's buffer pool would retain the whole pool. */
 const allocateBlock = Buffer.allocUnsafeSlow;
 
 /** Cuts items into blocks of about the same size. */
@@ -317,7 +313,7 @@ const cut = (kind: RowKind, bytes: Buffer, start: number): Block[] => {
   return blocks;
 };
 
-/** Tells whether the bytes are such a row. Only a state that was restored from elsewhere may be none; it stays in one block, and so commands do the same to it on every host. */
+/** Whether the bytes are a valid row. Only a restored state can be invalid. It stays in one block, so all hosts treat it alike. */
 const isWellFormed = (kind: RowKind, bytes: Buffer, start: number, count: number): boolean => {
   let items = 0;
   let before = -1;
@@ -340,13 +336,13 @@ const inBlocks = (kind: RowKind, value: Buffer, count: number): Buffer | Blocked
   return index === null ? value : new BlockedRow(kind, count, blocks, value.length - start, index ?? null);
 };
 
-/** A block that has become smaller than this share of the largest takes in the next one, if both fit into one. */
+/** A block smaller than this share of `blockBytesMax` is merged with the next one, if both fit in one. */
 const JOINED_BELOW = 1 / 4;
 
 const changedBlocks = ({ kind, blocks: before }: Row, edits: readonly Edit[]): Block[] => {
   const { blockBytesMax } = BLOCK_SIZES;
   const blocks = before.slice();
-  // From the last to the first, so that the numbers of those to come stay right.
+  // Blocks are edited from last to first, so that the numbers of the remaining ones stay valid.
   for (let end = edits.length; end > 0;) {
     const { block } = edits[end - 1];
     let first = end - 1;
@@ -381,7 +377,7 @@ const changedRow = (row: Row, count: number, edits: readonly Edit[]): Buffer | B
   return new BlockedRow(kind, count, changedBlocks(row, edits), itemBytes, index?.changed(removed, added) ?? null);
 };
 
-/** The entry with these edits, rising and none into another; without items it is none. `count`: of the row afterwards. */
+/** Returns the effect of these edits, which ascend and do not overlap. `count` is the row's new count; 0 deletes the entry. */
 export const changeRow = (
   state: CommandState | null,
   record: CommandRecord,
@@ -395,10 +391,10 @@ export const changeRow = (
 /** Items of one element in the order in which they were put. */
 export const LIST_ROW: RowKind = { elements: 1, end: elementEnd, mayFollow: () => true };
 
-/** Elements that ascend by their bytes, none twice. */
+/** Distinct elements, ascending by their bytes. */
 export const SET_ROW: RowKind = { elements: 1, end: elementEnd, mayFollow: isAscending };
 
-/** Fields that ascend by their bytes, none twice, each with its value behind it. */
+/** Distinct fields, ascending by their bytes, each followed by its value. */
 export const HASH_ROW: RowKind = {
   elements: 2,
   end: (bytes, at) => elementEnd(bytes, elementEnd(bytes, at)),

@@ -20,15 +20,15 @@ export type CommandEntries = NonNullable<DataType['entries']>;
 
 export const entriesOf = (type: DataType): CommandEntries => type.entries ?? (type.name === '' ? 'any' : 'own');
 
-/** The entries that a command meets, whatever keeps them. */
+/** The entries that a command works on, in a view or in a script's copies. */
 export interface MetEntries {
-  /** Name of the data type of the entry under the command's key, '' if it is plain; null: there is none that is live. */
+  /** Data type of the entry under the command's key: '' if it is plain, null if there is no live entry. */
   readonly dataType: string | null;
   /** Returns the state of the entry under the command's key, then those under the other keys. */
   states(type: DataType, otherKeys: readonly Buffer[]): readonly (CommandState | null)[];
 }
 
-/** Does the work of a command whose arguments and entry are right; a defect of its type is told to `failed`, and rejects it on every host alike. */
+/** Checks a command's arguments and entry type, then calls `work`. If the data type throws, it calls `failed` and rejects. */
 export const runCommand = <Answer>(
   { type, command, arity }: FoundCommand,
   op: Op,
@@ -50,7 +50,7 @@ export const runCommand = <Answer>(
     if (problem !== null) return problem;
     return work(met.states(type, 'keys' in command ? command.keys(args) : NO_KEYS), args);
   } catch (error) {
-    // Commands are pure, so every host fails here; but the words of an engine's error may differ.
+    // Commands are pure, so every host fails here. The engine's error text may differ, so it is not in the result.
     failed(error);
     return reject('internal', `the data type failed on ${op.name}`);
   }

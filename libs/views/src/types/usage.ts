@@ -18,7 +18,7 @@ export const wordsOfUsage = (usage: string): string[] => {
   return words;
 };
 
-/** Number of arguments, inclusive. */
+/** Minimum and maximum number of arguments. */
 export interface Arity {
   readonly min: number;
   readonly max: number;

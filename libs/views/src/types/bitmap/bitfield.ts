@@ -16,7 +16,7 @@ interface Step {
   readonly overflow: (typeof OVERFLOWS)[number];
 }
 
-/** `get type at`, `set type at value`, `incrby type at n` and `overflow wrap|sat|fail`, which is for the steps after it. */
+/** Parses `get type at`, `set type at value`, `incrby type at n`, and `overflow wrap|sat|fail`, which applies to later steps. */
 const stepsOf = (args: readonly Buffer[]): Step[] | Problem => {
   const steps: Step[] = [];
   let overflow: Step['overflow'] = 'wrap';
@@ -69,7 +69,7 @@ const writeField = (bytes: Buffer, { at, bits }: Step, value: bigint): void => {
   }
 };
 
-/** The value as the field can have it; null: it does not fit, and nothing is to happen. */
+/** Applies the step's overflow rule to the value. Returns null if it does not fit and the rule is `fail`. */
 const fitted = (value: bigint, { bits, signed, overflow }: Step): bigint | null => {
   const size = 1n << BigInt(signed ? bits - 1 : bits);
   const [min, max] = signed ? [-size, size - 1n] : [0n, size - 1n];
@@ -79,7 +79,7 @@ const fitted = (value: bigint, { bits, signed, overflow }: Step): bigint | null 
   return signed ? BigInt.asIntN(bits, value) : BigInt.asUintN(bits, value);
 };
 
-/** Takes the steps, which change `bytes` in place, and returns their answers. Null: a number is beyond 2^53 − 1. */
+/** Runs the steps on `bytes` in place, and returns their answers, or null if a number is beyond 2^53 − 1. */
 const run = (bytes: Buffer, steps: readonly Step[]): Result[] | null => {
   const results: Result[] = [];
   for (const step of steps) {

@@ -44,7 +44,7 @@ const getbit: Read = {
   read: (state, [at]) => result.integer(state ? bitAt(state.value, integerOf(at)!) : 0),
 };
 
-/** First and last bit of `[start end [byte|bit]]` among the arguments from `at` on; exclusive end. */
+/** Parses `[start end [byte|bit]]` from argument `at` on into a range of bits with an exclusive end. */
 const bitRange = (args: readonly Buffer[], at: number, bytes: number): { from: number; to: number } => {
   const [start, end, unit] = args.slice(at);
   const bits = unit !== undefined && isWord(unit, 'bit');

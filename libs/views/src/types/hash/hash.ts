@@ -28,7 +28,7 @@ const valuesOf = (state: CommandState | null, fields: readonly Buffer[]): (Buffe
   return placesOf(row, fields).map((place) => valueAt(row, place));
 };
 
-/** Each field once, ascending; of one that is given several times the last value. */
+/** Returns each field once, ascending. A field that is given several times gets its last value. */
 const pairsOf = (args: readonly Buffer[]): [field: Buffer, value: Buffer][] => {
   if (args.length === PAIR) return [[args[0], args[1]]];
   const pairs = new Map<string, [Buffer, Buffer]>();
@@ -167,7 +167,7 @@ const hincrbyfloat: Write = {
   },
 };
 
-/** State: a row of elements, field and value in turn, ascending by the field's bytes. A hash without fields is no entry. */
+/** A hash is a row of alternating fields and values, ascending by the field's bytes. An empty hash is deleted. */
 export const hashType: DataType = {
   name: 'hash',
   contentType: 'application/vnd.tideline.hash',

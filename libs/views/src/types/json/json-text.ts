@@ -11,8 +11,8 @@ const UNSAFE = new Set(['__proto__', 'constructor', 'prototype']);
 export const isSafeMember = (name: string): boolean => !UNSAFE.has(name);
 
 /**
- * A value of JSON text, or what is wrong with it. Depth is looked at before it is parsed: how deep an engine can go before its stack ends is
- * not the same on every host.
+ * Parses JSON text, or returns its problem. Depth is checked before parsing, because the depth at which the engine's stack overflows
+ * differs from host to host.
  */
 export const parseJson = (bytes: Buffer): { readonly value: Json } | { readonly problem: string } => {
   if (!isUtf8(bytes)) return { problem: 'is not UTF-8' };
@@ -57,7 +57,7 @@ export const depthOfValue = (value: Json): number =>
     ? 0
     : 1 + Object.values(value).reduce<number>((deepest, one) => Math.max(deepest, depthOfValue(one)), 0);
 
-/** A JSON Pointer (RFC 6901) as its tokens: '' is the whole document, '/a/0' the first element of member a. Null: it is none. */
+/** Parses a JSON Pointer (RFC 6901) into tokens, or returns null. '' is the whole document, '/a/0' the first element of member a. */
 export const pointerOf = (bytes: Buffer): string[] | null => {
   if (!isUtf8(bytes)) return null;
   const text = bytes.toString();

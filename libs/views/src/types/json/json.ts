@@ -33,7 +33,7 @@ const valueProblem = (bytes: Buffer): string | null => {
   return 'problem' in parsed ? `the value ${parsed.problem}` : null;
 };
 
-/** An argument that was validated. */
+/** Parses an argument that was validated. */
 const valueOf = (bytes: Buffer): Json => {
   const parsed = parseJson(bytes);
   if ('problem' in parsed) throw new Error(parsed.problem);
@@ -42,7 +42,7 @@ const valueOf = (bytes: Buffer): Json => {
 
 const pathOf = (bytes: Buffer | undefined): string[] => (bytes === undefined ? [] : pointerOf(bytes)!);
 
-/** Puts the document, or says why it cannot be one. */
+/** Stores the document, or rejects it if it is nested too deeply. */
 const keep = (state: CommandState | null, record: CommandRecord, document: Json, result: Result): CommandEffect =>
   depthOfValue(document) > JSON_DEPTH_MAX
     ? reject('too-deep', `the document would be nested deeper than ${JSON_DEPTH_MAX}`)
@@ -53,7 +53,7 @@ const documentOf = (state: CommandState): { readonly value: Json } | Rejection =
   return 'problem' in parsed ? reject('wrong-type', `the entry is no JSON document: it ${parsed.problem}`) : parsed;
 };
 
-/** A command that asks for something in the document; undefined: there is none. */
+/** Makes a read-only command on the document, which is undefined if there is no entry. */
 const read = (
   usage: string,
   validate: Read['validate'],
@@ -68,7 +68,7 @@ const read = (
   },
 });
 
-/** A command that may change the document; undefined: there is none. */
+/** Makes a command that may change the document, which is undefined if there is no entry. */
 const command = (
   usage: string,
   validate: Write['validate'],
@@ -100,7 +100,7 @@ const get = read(
       : result.list(args.map((path) => valueResult(valueAt(document, pathOf(path))))),
 );
 
-/** `value` at the path, in place. False: its parent is not there, or an array that has no such place. */
+/** Sets `value` at the path, in place. Returns false if the parent is missing, or is an array without that index. */
 const place = (document: Json, path: readonly string[], value: Json): boolean => {
   const parent = valueAt(document, path.slice(0, -1));
   const last = path[path.length - 1];
@@ -129,7 +129,7 @@ const set = command(
   },
 );
 
-/** RFC 7386. */
+/** Applies a JSON Merge Patch (RFC 7386). */
 const patched = (target: Json | undefined, patch: Json): Json => {
   if (!isObject(patch)) return patch;
   const result: JsonObject = isObject(target) ? { ...target } : {};
@@ -209,7 +209,7 @@ const arrayAt = (document: Json | undefined, path: Buffer | undefined): Json[] |
   return Array.isArray(array) ? array : reject('wrong-type', `at the path is ${typeOf(array)}, not an array`);
 };
 
-/** A command of the array at a path, which `change` changes in place; unless it says `none`. */
+/** Makes a command on the array at a path. `change` changes the array in place, and returns `none` if it changed nothing. */
 const arrayCommand = (
   usage: string,
   validate: (args: readonly Buffer[]) => Problem,
@@ -238,7 +238,7 @@ const arrappend = arrayCommand(
   },
 );
 
-/** Before the index; from the end if negative; beyond the ends it is the end. */
+/** Inserts before the index, which counts from the end if negative, and is clamped to the array. */
 const arrinsert = arrayCommand(
   'key path index value…',
   ([, index, ...values]) => integerProblem(index, 'index') ?? valuesProblem(values),
@@ -284,7 +284,7 @@ const objkeys = read(
   },
 );
 
-/** The value is the document's JSON text: what is PUT as JSON is one, and a GET reads one. */
+/** The value is the document's JSON text, so a document can be written with PUT and read with GET. */
 export const jsonType: DataType = {
   name: 'json',
   entries: 'plain',

@@ -17,7 +17,7 @@ const step = fc.oneof(
 const slice = (list: readonly string[], start: number, stop: number): string[] =>
   list.filter((_, i) => i >= (start < 0 ? start + list.length : start) && i <= (stop < 0 ? stop + list.length : stop));
 
-/** As plainly as can be: the new list and the result. */
+/** The reference model, which returns the new list and the result. */
 const model = (list: readonly string[], name: string, args: readonly (string | number)[]): [string[], unknown] => {
   const texts = args.map(String);
   if (name.endsWith('x') && list.length === 0) return [[], 0];

@@ -65,7 +65,7 @@ const lrange: Read = {
   },
 };
 
-/** Returns where the element lies that an index means, from the end if it is negative; null: there is none. */
+/** Returns the place of the element at the index (negative: from the end), or null if there is none. */
 const placeOf = (row: Row, indexArg: Buffer): Place | null => {
   const asked = integerOf(indexArg)!;
   const index = asked < 0 ? asked + row.count : asked;
@@ -97,7 +97,7 @@ const lset: Write = {
   },
 };
 
-/** Where the elements lie that are equal to this one, from the left, `max` at most. */
+/** Returns edits that remove the first `max` elements equal to this one. */
 const equalTo = ({ blocks }: Row, element: Buffer, max: number): Edit[] => {
   const found: Edit[] = [];
   for (const [block, { bytes, start }] of blocks.entries()) {
@@ -129,7 +129,7 @@ const linsert: Write = {
   },
 };
 
-/** count > 0: so many from the left; < 0: from the right; 0: all. */
+/** A positive count removes that many matches from the left, a negative one from the right, and 0 removes all. */
 const lrem: Write = {
   usage: 'key count element',
   validate: integersAt([0, 'count']),
@@ -180,7 +180,6 @@ const lposProblem = (args: readonly Buffer[]): Problem => {
   return (count && withinProblem(count, 'count', 0)) ?? (maxlen && withinProblem(maxlen, 'maxlen', 0)) ?? null;
 };
 
-/** `element [rank n] [count n] [maxlen n]`, as in Redis. */
 const lpos: Read = {
   usage: 'key element [RANK rank] [COUNT matches] [MAXLEN length]',
   validate: ([, ...options]) => lposProblem(options),
@@ -210,7 +209,7 @@ const lpos: Read = {
   },
 };
 
-/** State: a row of elements, in order. A list without elements is no entry. */
+/** A list is a row of elements, in order. An empty list is deleted. */
 export const listType: DataType = {
   name: 'list',
   contentType: 'application/vnd.tideline.list',

@@ -84,7 +84,7 @@ const srandmember: Read = {
   },
 };
 
-/** State: a row of elements, ascending by bytes, none twice. A set without members is no entry. */
+/** A set is a row of distinct elements, ascending by their bytes. An empty set is deleted. */
 export const setType: DataType = {
   name: 'set',
   contentType: 'application/vnd.tideline.set',

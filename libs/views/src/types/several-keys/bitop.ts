@@ -14,7 +14,7 @@ const OPERATIONS = {
 const operationOf = (word: Buffer) =>
   (Object.keys(OPERATIONS) as (keyof typeof OPERATIONS)[]).find((name) => isWord(word, name));
 
-/** A string that is shorter than the longest is as if zeros followed. */
+/** Shorter strings are padded with zeros to the length of the longest. */
 const combined = (name: keyof typeof OPERATIONS, sources: readonly (CommandState | null)[]): Buffer => {
   const length = Math.max(...sources.map((state) => state?.value.length ?? 0));
   const value = Buffer.alloc(length);
@@ -26,7 +26,7 @@ const combined = (name: keyof typeof OPERATIONS, sources: readonly (CommandState
   return value;
 };
 
-/** `and|or|xor|not key…`; the record's key is where the result goes. */
+/** The record's key is the destination. */
 export const bitop: MultiKeyWrite = {
   usage: 'destination AND|OR|XOR|NOT key…',
   validate: ([word, ...keys]) => {

@@ -2,10 +2,7 @@ import type { Problem } from '../data-type.js';
 import { integerOf, withinProblem } from '../arguments.js';
 import { reject } from '../effects.js';
 
-/**
- * Arguments that begin with a number of keys, then have these keys and options. `own`: 1 where the record's key is the first of those counted, 0 where the
- * result goes there.
- */
+/** Splits `numkeys key… options…`. `own` is 1 if the record's key is the first counted key, and 0 if it is the destination. */
 export const countedKeys = (
   args: readonly Buffer[],
   own: 0 | 1,

@@ -9,7 +9,7 @@ import { NOTHING, asType, typeProblem } from './typed-state.js';
 
 const ONE = Buffer.from('1');
 
-/** `number of keys · other keys … · end [count n]`: pops from the first collection that is there, the record's key being the first. */
+/** Pops from the first collection that exists. The record's key is the first of the keys. */
 const popFirst = (type: DataType, ends: Readonly<Record<string, string>>): MultiKeyWrite => ({
   usage: `numkeys key… ${Object.keys(ends).join('|').toUpperCase()} [COUNT count]`,
   takesContent: true,
@@ -42,7 +42,7 @@ const popFirst = (type: DataType, ends: Readonly<Record<string, string>>): Multi
   },
 });
 
-/** Pairs stay pairs here, in every version of Redis's protocol. */
+/** Converts pairs to nested lists, which this reply has in both RESP2 and RESP3. */
 const itemsOf = (popped: Result): Result =>
   popped.tag === 'pairs' ? result.list(popped.value.map((pair) => result.list(pair))) : popped;
 

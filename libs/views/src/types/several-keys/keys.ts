@@ -4,7 +4,7 @@ import { isWord } from '../arguments.js';
 import { reject, storedValueOf } from '../effects.js';
 import { NOTHING } from './typed-state.js';
 
-/** Puts the entry under another key, with all that it has. */
+/** Returns the effect that stores a copy of the entry, with its expiry and types. */
 const copyOf = (state: CommandState): CommandEffect => {
   const { expiresAt, dataType, contentType } = state;
   return { effect: 'put', value: storedValueOf(state), expiresAt, dataType, contentType };
@@ -21,7 +21,6 @@ const renamed = (onlyIfFree: boolean): MultiKeyWrite => ({
   },
 });
 
-/** `to [replace]` */
 const copy: MultiKeyWrite = {
   usage: 'source destination [REPLACE]',
   validate: ([to, word], { key }) => {
@@ -46,7 +45,7 @@ const msetnx: MultiKeyWrite = {
     const free = states.every((state) => state === null);
     const values = everySecond(args, 0);
     const keys = [key, ...everySecond(args, 1)];
-    // A key may be there several times, and then the last value counts.
+    // If a key is given several times, its last value counts.
     const valueOf = (one: Buffer): Buffer => values[keys.findLastIndex((other) => other.equals(one))];
     const effects = keys.map((one): CommandEffect =>
       free ? { effect: 'put', value: valueOf(one), dataType: '', contentType: null } : NOTHING,
@@ -55,5 +54,5 @@ const msetnx: MultiKeyWrite = {
   },
 };
 
-/** Entries of any type. */
+/** Multi-key commands on entries of any type. */
 export const keyCommands = { rename: renamed(false), renamenx: renamed(true), copy, msetnx };

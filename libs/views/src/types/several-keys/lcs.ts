@@ -4,7 +4,7 @@ import { integerOf, integerProblem, isWord } from '../arguments.js';
 import { reject } from '../effects.js';
 import { typeProblem } from './typed-state.js';
 
-/** Bytes of one string times those of the other: as many numbers are worked out, some 10 ms. */
+/** Limit on the product of the strings' lengths, which is the size of the table. Filling it takes about 10 ms. */
 const CELLS_MAX = 4 * 1024 * 1024;
 const NO_BYTES = Buffer.alloc(0);
 
@@ -30,7 +30,7 @@ const optionsOf = (args: readonly Buffer[]): Options | Problem => {
   return options.len && options.idx ? 'len does not go with idx, which has the length too' : options;
 };
 
-/** Equal bytes that follow each other in both strings: their last places, and how many. */
+/** A run of equal bytes in both strings: its last position in each, and its length. */
 interface Match {
   readonly a: number;
   readonly b: number;

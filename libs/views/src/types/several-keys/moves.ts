@@ -45,7 +45,6 @@ const move = (
 
 const isSide = (word: Buffer): boolean => isWord(word, 'left') || isWord(word, 'right');
 
-/** `to left|right left|right` */
 const lmove: MultiKeyWrite = {
   usage: 'source destination LEFT|RIGHT LEFT|RIGHT',
   takesContent: true,
@@ -62,7 +61,6 @@ const rpoplpush: MultiKeyWrite = {
   applyAll: (states, [key], record) => move(states, { key, left: false, right: false }, record),
 };
 
-/** `to member` */
 const smove: MultiKeyWrite = {
   usage: 'source destination member',
   keys: ([to]) => [to],
@@ -78,5 +76,5 @@ const smove: MultiKeyWrite = {
   },
 };
 
-/** Elements go from one collection to another. */
+/** Commands that move an element from one collection to another. */
 export const moveCommands = { lmove, rpoplpush, smove };

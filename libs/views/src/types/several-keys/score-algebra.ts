@@ -54,7 +54,7 @@ const optionsOf = (args: readonly Buffer[], keys: number, operation: Operation):
   return { weights, aggregate, withScores };
 };
 
-/** Infinity less infinity is 0 in Redis. */
+/** Redis takes infinity minus infinity as 0. */
 const orZero = (score: number): number => (Number.isNaN(score) ? 0 : score + 0);
 
 /** Members of a set have the score 1. */
@@ -114,7 +114,7 @@ const read = (operation: Operation): MultiKeyRead => ({
   },
 });
 
-/** A sorted set of these members alone, under the record's key. */
+/** Stores exactly these members as a sorted set under the record's key. */
 const stored = (
   members: readonly ScoredMember[],
   sources: readonly (CommandState | null)[],
@@ -126,7 +126,7 @@ const stored = (
   return { effects: [effect, ...sources.map(() => NOTHING)], result: result.integer(members.length) };
 };
 
-/** The record's key is where the result goes. */
+/** The record's key is the destination. */
 const store = (operation: Operation): MultiKeyWrite => ({
   usage: `destination numkeys key…${operation === 'diff' ? '' : ` ${SCORES}`}`,
   validate: (args) => problemOf(args, 0, operation),
@@ -139,7 +139,7 @@ const store = (operation: Operation): MultiKeyWrite => ({
   },
 });
 
-/** `source start stop [byscore|bylex] [rev] [limit offset n]`; the record's key is where the result goes. */
+/** The record's key is the destination. */
 const zrangestore: MultiKeyWrite = {
   usage: 'destination source min max [BYSCORE|BYLEX] [REV] [LIMIT offset count]',
   validate: ([, ...range]) =>

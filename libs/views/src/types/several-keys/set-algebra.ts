@@ -29,7 +29,7 @@ const read = (combine: Combine): MultiKeyRead => ({
   readAll: (states) => typeProblem(states, 'set') ?? result.set(elementResults(combine(states.map(membersOf)))),
 });
 
-/** The record's key is where the result goes. */
+/** The record's key is the destination. */
 const store = (combine: Combine): MultiKeyWrite => ({
   usage: 'destination key…',
   keys: (args) => args,
@@ -45,7 +45,7 @@ const store = (combine: Combine): MultiKeyWrite => ({
   },
 });
 
-/** `number of keys · other keys … · [limit n]`: how many members are in all collections, the record's key being the first. */
+/** Counts the members that are in all collections. The record's key is the first of the keys. */
 export const intersectionSize = (
   types: readonly string[],
   sizeOf: (states: readonly (CommandState | null)[]) => number,

@@ -1,7 +1,7 @@
 import type { CommandEffect, CommandState, Rejection } from '../data-type.js';
 import { reject } from '../effects.js';
 
-/** Commands on several keys look at entries of any type: the first that is of none of these types is `wrong-type`. */
+/** Returns `wrong-type` for the first entry of none of these types. Multi-key commands accept any entry, and check types with this. */
 export const typeProblem = (
   states: readonly (CommandState | null)[],
   ...types: readonly string[]

@@ -8,7 +8,7 @@ const MEMBER_BYTES = 16;
 const HASH_BITS = 32;
 
 interface Bucket {
-  /** Hash and score of each member in turn, in no order. */
+  /** Alternating hash and score of each member, unordered. */
   readonly numbers: Float64Array;
   /** Number of leading bits that the hashes of all its members have in common. */
   readonly depth: number;
@@ -31,7 +31,7 @@ const withMember = ({ numbers, depth }: Bucket, hash: number, score: number): Bu
 const withoutMember = (bucket: Bucket, hash: number, score: number): Bucket => {
   const { numbers, depth } = bucket;
   const fewer = numbers.slice(0, -2);
-  // The last one takes its place.
+  // The last member fills the gap.
   const at = placeOf(bucket, hash, score);
   if (at < fewer.length) fewer.set(numbers.subarray(-2), at);
   return { numbers: fewer, depth };
@@ -43,7 +43,7 @@ const withOtherScore = (bucket: Bucket, hash: number, before: number, score: num
   return { numbers, depth: bucket.depth };
 };
 
-/** Parts the members of a bucket by the next bit of their hashes. */
+/** Splits a bucket by the next bit of its hashes. */
 const halves = ({ numbers, depth }: Bucket): [Bucket, Bucket] => {
   const parts: [number[], number[]] = [[], []];
   for (let i = 0; i < numbers.length; i += 2) {
@@ -56,8 +56,8 @@ const halves = ({ numbers, depth }: Bucket): [Bucket, Bucket] => {
 };
 
 /**
- * Finds the scores that a member of a large sorted set may have, by its hash: the order of the set then tells which item it is. This is extendible hashing: the first `depth` bits of
- * a hash lead through the directory to its bucket, which neighbouring places may share.
+ * Maps a member's hash to its candidate scores in a large sorted set. The set's order then finds the item. The index uses extendible
+ * hashing: the first `depth` bits of a hash select a directory element, and neighbouring elements may share a bucket.
  */
 export class MemberIndex implements RowIndex {
   private constructor(
@@ -66,7 +66,7 @@ export class MemberIndex implements RowIndex {
     private readonly members: number,
   ) {}
 
-  /** Null: a member is there twice. */
+  /** Returns null if a member is a duplicate. */
   static of(blocks: readonly Block[]): MemberIndex | null {
     const members = blocks.reduce((sum, { items }) => sum + items, 0);
     const depth = Math.max(1, Math.ceil(Math.log2((2 * members) / BLOCK_SIZES.bucketMembersMax)));
@@ -97,7 +97,7 @@ export class MemberIndex implements RowIndex {
     return this.members * MEMBER_BYTES;
   }
 
-  /** Scores of other members with the same hash may be among them. */
+  /** Returns the member's score, and those of other members with the same hash. */
   scoresOf(member: Buffer): number[] {
     const hash = hashKey(member);
     const { numbers } = this.directory[hash >>> (HASH_BITS - this.depth)];
@@ -109,14 +109,14 @@ export class MemberIndex implements RowIndex {
   changed(removed: readonly Buffer[], added: readonly Buffer[]): MemberIndex {
     let { depth, members } = this;
     let directory = this.directory.slice();
-    /** Puts the bucket in all places that lead to it. */
+    /** Stores the bucket in all directory elements that lead to it. */
     const put = (hash: number, bucket: Bucket): void => {
       const shared = depth - bucket.depth;
       const first = ((hash >>> (HASH_BITS - depth)) >>> shared) << shared;
       directory.fill(bucket, first, first + 2 ** shared);
     };
     const bucketOf = (hash: number): Bucket => directory[hash >>> (HASH_BITS - depth)];
-    // Most members only get another score.
+    // Most changes only give a member another score, so a removal waits for a matching addition.
     const scoresRemoved = new Map<number, number>();
     for (const { hash, score } of hashedScores(removed)) {
       const twin = scoresRemoved.get(hash);
@@ -158,7 +158,7 @@ const hashedScores = (runs: readonly Buffer[]): { readonly hash: number; readonl
     return found;
   });
 
-/** Tells whether a member is there twice. `hashes`: of the members, in their order. */
+/** Whether any member is a duplicate. `hashes` has the members' hashes, in order. */
 const hasTwins = (blocks: readonly Block[], hashes: Uint32Array): boolean => {
   const ascending = hashes.slice().sort();
   const repeated = new Set(ascending.filter((hash, i) => i > 0 && hash === ascending[i - 1]));

@@ -5,12 +5,12 @@ import type { Block } from '../../memory/blocked-value.js';
 import { firstBlockNot, itemsBefore, placeAt, type Row } from '../row.js';
 import { ScoredItems, type ScoredMember } from './scored-items.js';
 
-/** A range goes by positions, by scores, or by the bytes of members whose scores are all the same. */
+/** A range is given by ranks, by scores, or by the bytes of members whose scores are all equal. */
 export type RangeKind = 'rank' | 'score' | 'lex';
 
-/** Items that lie together. */
+/** A run of adjacent items. */
 export interface Span {
-  /** Rank of the first one. */
+  /** Rank of the first item. */
   readonly from: number;
   readonly count: number;
 }
@@ -22,7 +22,7 @@ const scoreBound = (bytes: Buffer): { readonly score: number; readonly exclusive
   return score === null ? null : { score, exclusive };
 };
 
-/** One of members: `-`, `+`, or `[` or `(` and bytes, with them or without. */
+/** A bound of a range of members is `-`, `+`, `[` and bytes (inclusive), or `(` and bytes (exclusive). */
 const isLexBound = (bytes: Buffer): boolean =>
   (bytes.length === 1 && (bytes[0] === 0x2d || bytes[0] === 0x2b)) || bytes[0] === 0x5b || bytes[0] === 0x28;
 
@@ -58,7 +58,7 @@ const sideOf = (kind: 'score' | 'lex', bound: Buffer, lower: boolean): Side => {
   };
 };
 
-/** Returns how many items are before the first for which it holds. It must hold for all after that one. */
+/** Returns the rank of the first item for which `holds` is true. It must be true for all later items. */
 const rankWhere = (row: Row, holds: Side): number => {
   const isBefore = (block: Block): boolean => {
     const first = new ScoredItems(block);
@@ -71,7 +71,7 @@ const rankWhere = (row: Row, holds: Side): number => {
   return itemsBefore(row, block) + (holds(item) ? item.index : row.blocks[block].items);
 };
 
-/** Looks at all items: members are in the order of their bytes only where their scores are the same. */
+/** Scans all items, because members are in byte order only among equal scores. */
 const spanByLooking = ({ blocks }: Row, isFrom: Side, isUpTo: Side): Span => {
   let from = 0;
   let count = 0;
@@ -93,7 +93,7 @@ const hasOneScore = ({ blocks }: Row): boolean => {
   return first.score === last.score;
 };
 
-/** `reverse`: ranks count from the highest. */
+/** With `reverse`, ranks count from the highest score. */
 export const spanOf = (row: Row, kind: RangeKind, min: Buffer, max: Buffer, reverse = false): Span => {
   if (kind === 'rank') {
     const { from, to } = rangeOf(min, max, row.count);
@@ -125,7 +125,7 @@ export interface RangeOptions {
   readonly limit: readonly [offset: Buffer, count: Buffer] | null;
 }
 
-/** Reads the options after the bounds of a range; null: they do not go together. */
+/** Parses the options after the bounds of a range. Returns null if they are invalid or conflict. */
 export const rangeOptions = (args: readonly Buffer[], given: Partial<RangeOptions>): RangeOptions | null => {
   let { kind = 'rank', reverse = false } = given;
   const isFixed = given.kind !== undefined || given.reverse !== undefined;

@@ -16,11 +16,11 @@ export interface ScoredMember {
   readonly score: number;
 }
 
-/** Walks the items of a block: `next()`, then `at`, `end`, `index` and `score` are those of an item. */
+/** A cursor over the items of a block. After `next()`, the fields `at`, `end`, `index` and `score` describe an item. */
 export class ScoredItems {
   at: number;
   end: number;
-  /** Place of the item among those of the block. */
+  /** Index of the item in its block. */
   index = -1;
   private readonly bytes: Buffer;
   private readonly words: DataView;
@@ -52,17 +52,16 @@ export class ScoredItems {
     return elementStart(this.bytes, this.at + SCORE_BYTES);
   }
 
-  /** Hash of the member. */
   get hash(): number {
     return hashKey(this.bytes, this.memberStart, this.end);
   }
 
-  /** Against the item's member, as bytes are ordered. */
+  /** Compares the item's member with this one, by bytes. */
   compareMember(member: Buffer): number {
     return compareAt(this.bytes, this.memberStart, this.end, member);
   }
 
-  /** Against the item, in the order of the set. */
+  /** Compares the item with this one, in the order of the set. */
   compare({ member, score }: ScoredMember): number {
     const own = this.score;
     return own === score ? this.compareMember(member) : own < score ? -1 : 1;

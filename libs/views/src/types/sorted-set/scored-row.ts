@@ -15,23 +15,22 @@ export const SCORED_ROW: RowKind = {
   indexOf: (blocks) => MemberIndex.of(blocks),
 };
 
-/** Where an item lies, and what it says. */
+/** The place and score of an item. */
 export interface FoundItem {
   readonly block: number;
   readonly from: number;
   readonly to: number;
-  /** Place among the items of its block. */
+  /** Index of the item in its block. */
   readonly index: number;
   readonly score: number;
 }
 
-/** Returns how many items are before it. */
 export const rankOf = (row: Row, { block, index }: FoundItem): number => itemsBefore(row, block) + index;
 
 const MARKS = 4096;
 const markOf = (length: number, last: number): number => (length * 257 + last) & (MARKS - 1);
 
-/** The items of some members; those that are not there are left out. */
+/** Returns the items of those members that exist, by the member's latin1 text. */
 export const itemsOf = (row: Row, members: readonly Buffer[]): Map<string, FoundItem> => {
   const { index } = row;
   if (!(index instanceof MemberIndex)) return itemsOfBlock(row, members);
@@ -45,7 +44,7 @@ export const itemsOf = (row: Row, members: readonly Buffer[]): Map<string, Found
   return found;
 };
 
-/** Looks through a row of one block. Most items are told apart by their length and last byte. */
+/** Scans a row of one block. Length and last byte rule out most items without a comparison. */
 const itemsOfBlock = ({ blocks }: Row, members: readonly Buffer[]): Map<string, FoundItem> => {
   const marks = new Uint8Array(MARKS);
   const wanted = new Set<string>();
@@ -64,7 +63,7 @@ const itemsOfBlock = ({ blocks }: Row, members: readonly Buffer[]): Map<string, 
   return found;
 };
 
-/** Where the item lies; where `to` equals `from`, it is not there, and would be in between. */
+/** Returns the item's place. If `to` equals `from`, the item is absent, and this is its insertion point. */
 const placeOf = (row: Row, scored: ScoredMember): FoundItem => {
   const { blocks } = row;
   const { member, score } = scored;
@@ -104,7 +103,7 @@ export const membersIn = ({ blocks }: Pick<Row, 'blocks'>): ScoredMember[] => {
   return members;
 };
 
-/** Returns the edits that put members, of which none is there twice, where they belong; without regard to what else is taken out. */
+/** Returns the edits that insert distinct members in order. Positions refer to the row before any removal. */
 export const insertions = (row: Row, members: readonly ScoredMember[]): Edit[] => {
   const ascending = ordered(members);
   if (row.blocks.length > 1) {

@@ -33,7 +33,7 @@ export const membersResult = (members: readonly ScoredMember[], withScores: bool
     ? result.pairs(members.map(({ member, score }) => [result.bytes(member), result.double(score)]))
     : result.list(members.map(({ member }) => result.bytes(member)));
 
-/** `changed`: scores of members that are new or had another. */
+/** `changed` has the members that are new or get another score. */
 const putScores = (
   state: CommandState | null,
   record: CommandRecord,
@@ -111,7 +111,7 @@ const zadd: Write = {
       else updated++;
       changed.set(name, { member, score });
     }
-    // A member that came back to the score it had.
+    // A member that ends with its old score is unchanged.
     for (const [name, { score }] of changed) if (found.get(name)?.score === score) changed.delete(name);
     const made = flags.has('incr')
       ? last === null
@@ -178,7 +178,7 @@ const rank = (reverse: boolean): Read => ({
 const boundsOf = ({ kind, reverse }: RangeOptions, [first, second]: readonly Buffer[]): [Buffer, Buffer] =>
   reverse && kind !== 'rank' ? [second, first] : [first, second];
 
-/** `start stop …`; `given`: what the command's name says already. */
+/** Validates `start stop …`. `given` has the options that the command's name implies. */
 export const rangeProblem = ([first, second, ...rest]: readonly Buffer[], given: Partial<RangeOptions>): Problem => {
   const options = rangeOptions(rest, given);
   if (options === null) return reject('syntax', 'what comes after the range does not go together');
@@ -277,7 +277,7 @@ const zrandmember: Read = {
   },
 };
 
-/** State: a row of members with their scores (scored-row.ts). A set without members is no entry. */
+/** A sorted set is a row of members with their scores (scored-row.ts). An empty set is deleted. */
 export const sortedSetType: DataType = {
   name: 'sorted-set',
   contentType: 'application/vnd.tideline.sorted-set',

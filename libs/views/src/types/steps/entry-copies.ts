@@ -21,14 +21,14 @@ import { encodeStep, takeStep, type Step, type SteppedEntry } from './step.js';
 /** An entry as it was read, and as the commands since then have left it. */
 interface Copy extends SteppedEntry {
   readonly key: Buffer;
-  /** When it was read. */
+  /** The entry's version when it was read. */
   readonly version: number;
   readonly steps: readonly Step[];
 }
 
 /** Where entries are copied from. */
 export interface CopySource {
-  /** Adds copies of the entries at once. False: that takes time. */
+  /** Adds copies of the entries synchronously. Returns false if they must be fetched instead. */
   copyNow(keys: readonly Buffer[], copies: EntryCopies): boolean;
 }
 
@@ -39,7 +39,7 @@ export class MissingCopy extends Error {
   }
 }
 
-/** Not in the log yet; no command looks at it. */
+/** The offset of a record that is not in the log yet. No command reads it. */
 const NO_OFFSET = asOffset(Number.MAX_SAFE_INTEGER);
 
 const LEFT = Buffer.from('left');
@@ -64,7 +64,7 @@ export const copiedState = (copied: Result): CommandState | null => {
   };
 };
 
-/** Entries of one partition on which commands are tried before they are in the log: with the data types and the checks of a map view. */
+/** Copies of one partition's entries, on which a script's commands run before they are appended, as they would in a map view. */
 export class EntryCopies {
   private readonly copies = new Map<string, Copy>();
   private readonly offsets = new Set<number>();
@@ -73,14 +73,14 @@ export class EntryCopies {
 
   constructor(
     private readonly commands: Commands,
-    /** The log time at which the copies were made. It stands still. */
+    /** The log time at which the copies were made. It does not advance. */
     readonly time: LogTime,
     private readonly source: CopySource | null = null,
     /** Collections may have more than 1 MiB. */
     private readonly allowsLarge = false,
   ) {}
 
-  /** `state`: of the entry at this offset of the view; null: there was none. */
+  /** `state` is the entry at this offset of the view, or null if there was none. */
   add(key: Buffer, state: CommandState | null, offset: number): void {
     this.offsets.add(offset);
     const version = state?.version ?? 0;
@@ -91,7 +91,7 @@ export class EntryCopies {
     return [...this.copies.values()].map(({ key }) => key);
   }
 
-  /** All were copied from the same state of the view. */
+  /** Whether all entries were copied at the same offset of the view. */
   get isOfOneOffset(): boolean {
     return this.offsets.size < 2;
   }
@@ -113,7 +113,7 @@ export class EntryCopies {
     return this.copies.get(name)!;
   }
 
-  /** @throws MissingCopy with all that are */
+  /** @throws MissingCopy with all missing keys */
   private check(keys: readonly Buffer[]): void {
     const missing = keys.filter((key) => !this.copies.has(textOf(key)));
     if (missing.length > 0 && !this.source?.copyNow(missing, this)) throw new MissingCopy(missing);
@@ -128,12 +128,12 @@ export class EntryCopies {
     return this.apply({ key, op: encodeOp(name, args) });
   }
 
-  /** Does to the copies what a view would do on this record. @throws MissingCopy */
+  /** Applies the record to the copies as a view would. @throws MissingCopy */
   apply({ key, ...given }: Step & { readonly key: Buffer }): ApplyResult {
     const step = given.op !== undefined && this.allowsLarge ? { ...given, op: allowLarge(given.op) } : given;
     const op = step.op === undefined ? null : decodeOp(step.op);
     if (op !== null) {
-      // Stands in front of a command on several keys, which does its work.
+      // An ALSO record has no effect itself; the multi-key command after it does the work.
       if (op.name === ALSO) return resultOf({ effect: 'none' });
       if (op.name === 'lmove') return this.move(key, op.args);
       if (op.name === 'rpoplpush') return this.move(key, [op.args[0], RIGHT, LEFT]);
@@ -148,7 +148,7 @@ export class EntryCopies {
     return resultOf(effect);
   }
 
-  /** Moves an element by a pop and a push: two long lists would be stored as a whole. */
+  /** Moves an element by a pop and a push, because as a multi-key command it would store both lists whole. */
   private move(source: Buffer, [destination, from, to]: readonly Buffer[]): ApplyResult {
     this.check([source, destination]);
     const length = this.read({ key: source, name: 'llen', args: [] });
@@ -200,7 +200,7 @@ export class EntryCopies {
     return resultOf(made);
   }
 
-  /** The entry is stored as the command on several keys leaves it. */
+  /** Stores the effect of a multi-key command on one entry as single-key steps. */
   private leave(key: Buffer, effect: CommandEffect): void {
     if (effect.effect === 'delete') this.apply({ key, value: null });
     if (effect.effect !== 'put') return;
@@ -220,12 +220,12 @@ export class EntryCopies {
     this.copies.set(name, copy);
   }
 
-  /** Remembers the copies, so that everything done from now on can be taken back. */
+  /** Sets the point to which `revert` returns. */
   mark(): void {
     this.before = new Map();
   }
 
-  /** Takes back what was done since the last `mark`. */
+  /** Undoes the changes since the last `mark`. */
   revert(): void {
     for (const [name, copy] of this.before) this.copies.set(name, copy);
     this.mark();
@@ -247,7 +247,7 @@ export class EntryCopies {
   }
 }
 
-/** Data types that fail are reported by the views that have the record. */
+/** A data type's defect is ignored here, because the views that apply the record report it. */
 const ignored = (): void => undefined;
 
 const resultOf = (effect: CommandEffect): ApplyResult => {

@@ -5,7 +5,7 @@ import { answer, reject, stateWith, storedValueOf } from '../effects.js';
 import { checkAnswer, checkEffect, runCommand } from '../run-command.js';
 
 /**
- * One change of an entry among several that a single record makes, as a record of its own would: a command, a value that is put, or, with neither, a delete.
+ * One of several changes that a single record makes to an entry: a command, a put of a value, or, with neither, a delete.
  *
  *     step = u8 flags (1 op · 2 value · 4 time to live · 8 content type)
  *            [u64 time to live in milliseconds] [varint length, content type] [varint length, op] [value to the end]
@@ -52,9 +52,9 @@ export const decodeStep = (bytes: Buffer): Step => {
 
 /** An entry after some steps. */
 export interface SteppedEntry {
-  /** Null: there is none. */
+  /** Null if there is no entry. */
   readonly state: CommandState | null;
-  /** Nothing has said when it expires, so it is for the view's default to say. */
+  /** True if no step has set the expiry, so that the view's default TTL applies. */
   readonly expiresByDefault: boolean;
 }
 
@@ -63,7 +63,7 @@ export interface SteppedAnswer extends SteppedEntry {
   readonly effect: CommandEffect;
 }
 
-/** `record`: the one that has the steps, or will have them; value and time to live are those of the step. */
+/** `record` is the record that carries the steps. The step's value and time to live replace the record's. */
 export const takeStep = (
   commands: Commands,
   entry: SteppedEntry,
@@ -96,7 +96,7 @@ export const takeStep = (
   return changed(entry, effect, own, made);
 };
 
-/** The entry after an effect, as a map view would have it. `made`: what the effect leaves out. */
+/** Returns the entry after an effect, as a map view would have it. `made` has defaults for fields that the effect omits. */
 const changed = (
   { state, expiresByDefault }: SteppedEntry,
   effect: CommandEffect,

@@ -11,7 +11,7 @@ const KEYS = ['a', 'b', 'c'].map((key) => Buffer.from(key));
 const key = fc.constantFrom(...KEYS.map(String));
 const word = fc.constantFrom('1', '2.5', 'x', 'long '.repeat(20));
 
-/** Commands that meet each other's entries, those on several keys among them. */
+/** Commands that work on each other's entries, including multi-key commands. */
 const command = fc.oneof(
   fc.tuple(
     fc.constantFrom('append', 'rpush', 'lpush', 'sadd', 'incrby', 'setnx', 'getset', 'zincrby'),
@@ -55,7 +55,7 @@ class Entries {
     return copies;
   }
 
-  /** Without offsets and times, which depend on how many records there were. */
+  /** The entries without offsets and times, which depend on the number of records. */
   get content(): unknown {
     return this.copies()
       .keys.map((each) => this.view.get(each, this.view.logTime))

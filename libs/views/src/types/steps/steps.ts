@@ -5,8 +5,8 @@ import type { Commands, DataType, Read, Write } from '../data-type.js';
 import { decodeStep, takeStep, type SteppedEntry } from './step.js';
 
 /**
- * All that a script did to an entry, which is stored once. Whoever appends it has tried the steps on a copy (entry-copies.ts), and a guard in front of it makes
- * sure that the entry is still the one that was copied.
+ * Applies all of a script's changes to an entry, and stores the entry once. The gateway has run the steps on a copy (entry-copies.ts), and
+ * a guard record in front makes sure that the entry has not changed since.
  */
 const stepsOf = (commands: Commands): Write => ({
   usage: 'key step…',
@@ -44,7 +44,7 @@ const stepsOf = (commands: Commands): Write => ({
   },
 });
 
-/** Everything that a command can know of an entry. An entry that is not there has no list. */
+/** Returns all fields of the entry's CommandState, or a null list if there is no entry. */
 const copyEntry: Read = {
   usage: 'key',
   since: LEVEL_OF.scripts,

@@ -16,7 +16,7 @@ const LENGTH_BYTES = 4;
 
 export interface StoredStream {
   readonly lastId: StreamId;
-  /** Deleted ones are among them. */
+  /** Entries ever added, deleted ones included. */
   readonly added: number;
   readonly count: number;
   /** The entries as they are stored. */
@@ -38,7 +38,7 @@ export const storedStreamOf = (state: CommandState | null): StoredStream => {
   return { lastId, added: reader.u64(), count: reader.u32(), body: state.value.subarray(HEAD_BYTES) };
 };
 
-/** `parts`: entries as they are stored. */
+/** `parts` are encoded entries. */
 export const streamBytes = ({ lastId, added, count }: Omit<StoredStream, 'body'>, parts: readonly Buffer[]): Buffer => {
   const writer = new ByteWriter(HEAD_BYTES + parts.reduce((sum, { length }) => sum + length, 0));
   writer.u8(VERSION).u64(lastId.ms).u64(lastId.seq).u64(added).u32(count);

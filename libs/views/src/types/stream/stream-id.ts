@@ -1,4 +1,4 @@
-/** Place of an entry in a stream: `milliseconds-number`. */
+/** The id of a stream's entry: `milliseconds-number`. */
 export interface StreamId {
   readonly ms: number;
   readonly seq: number;
@@ -9,7 +9,7 @@ export const LAST_ID: StreamId = { ms: Number.MAX_SAFE_INTEGER, seq: Number.MAX_
 
 const ID = /^(\d{1,16})(?:-(\d{1,16}))?$/;
 
-/** Null: it is none. `seq`: where only milliseconds are given. */
+/** Parses an id, or returns null. `seq` is the default for an id that has only milliseconds. */
 export const streamIdOf = (text: string, seq: number): StreamId | null => {
   const match = ID.exec(text);
   if (match === null) return null;
@@ -21,7 +21,7 @@ export const compareIds = (one: StreamId, other: StreamId): number => one.ms - o
 
 export const textOfId = ({ ms, seq }: StreamId): string => `${ms}-${seq}`;
 
-/** An end of a range: `-`, `+`, an id, or `(` and an id that does not belong to it. Null: it is none. */
+/** Parses a bound of a range: `-`, `+`, an id, or `(` and an exclusive id. Returns null if it is invalid. */
 export const boundOf = (argument: Buffer, end: 'start' | 'end'): StreamId | null => {
   const text = argument.toString('latin1');
   if (text === '-') return FIRST_ID;

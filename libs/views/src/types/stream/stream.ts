@@ -15,7 +15,7 @@ import {
 } from './stored-stream.js';
 import { FIRST_ID, LAST_ID, boundOf, compareIds, streamIdOf, textOfId, type StreamId } from './stream-id.js';
 
-/** With `~` a stream keeps no more of its newest entries, whatever was asked for: each change writes the whole entry. */
+/** With `~`, a stream keeps at most this many bytes whatever the threshold, because each change rewrites the whole entry. */
 const ABOUT_BYTES_MAX = 64 * 1024;
 
 const since = LEVEL_OF.scripts;
@@ -24,16 +24,16 @@ const invalidId = reject('bad-request', 'no id of a stream');
 const bytesOfId = (id: StreamId): Result => result.bytes(Buffer.from(textOfId(id)));
 
 interface Trimming {
-  /** Entries that stay; Infinity: any. */
+  /** Most entries kept; Infinity: no limit. */
   readonly countMax: number;
-  /** The first entry that stays: all before it go. */
+  /** Entries with lower ids are removed. */
   readonly firstId: StreamId;
   readonly isAbout: boolean;
 }
 
 const NO_TRIMMING: Trimming = { countMax: Infinity, firstId: FIRST_ID, isAbout: false };
 
-/** `maxlen|minid [=|~] threshold [limit count]` at the beginning of the arguments, and how many these are. */
+/** Parses a leading `maxlen|minid [=|~] threshold [limit count]`, and returns how many arguments it took. */
 const trimmingOf = (args: readonly Buffer[]): { trimming: Trimming; length: number } | Problem => {
   const isLength = isWord(args[0], 'maxlen');
   if (!isLength && !isWord(args[0], 'minid')) return { trimming: NO_TRIMMING, length: 0 };
@@ -58,7 +58,7 @@ const trimmingOf = (args: readonly Buffer[]): { trimming: Trimming; length: numb
 const isTrimming = (parsed: ReturnType<typeof trimmingOf>): parsed is { trimming: Trimming; length: number } =>
   typeof parsed === 'object' && parsed !== null && 'trimming' in parsed;
 
-/** Where the entries begin that stay, and how many go. `newBytes`: of one that is about to come. */
+/** Returns the start of the kept entries, and the number removed. `newBytes` is the size of an entry about to be added. */
 const trimmed = (
   { body, count }: StoredStream,
   trimming: Trimming,
@@ -79,7 +79,7 @@ const trimmed = (
   return { from, removed };
 };
 
-/** `*`: of the time at which the record was written; `*ms`: of a time that the sender gives. Always above the last one. */
+/** `*` uses the record's log time, and `*ms` a time from the sender. Both give an id above the last one. */
 const nextId = (given: string, { ms, seq }: StreamId, record: CommandRecord): StreamId | null => {
   if (given.startsWith('*')) {
     const now = given === '*' ? record.logTime : Number(given.slice(1));
@@ -210,7 +210,7 @@ const range = (reverse: boolean): Read => ({
   },
 });
 
-/** XINFO STREAM tells length, last id, entries ever added, first and last entry. */
+/** Returns the fields of XINFO STREAM: length, last id, entries ever added, first and last entry. */
 const xinfo: Read = {
   usage: 'key',
   since,

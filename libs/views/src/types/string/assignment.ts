@@ -13,7 +13,7 @@ interface Options {
   readonly time: Buffer | null;
 }
 
-/** Null: there is a word that is none of them, or there twice. */
+/** Returns null if a word is unknown or repeated. */
 const optionsOf = (args: readonly Buffer[]): Options | null => {
   const words = new Set<Word>();
   let time: Buffer | null = null;
@@ -40,7 +40,7 @@ const optionsProblem = (args: readonly Buffer[]): Problem => {
 const notPlain = (state: CommandState): CommandEffect =>
   reject('wrong-type', `the entry is a ${state.dataType}, and get gives plain ones`);
 
-/** The record's TTL counts, as in a PUT; `pxat` says instead when the entry expires. Null: the condition did not hold. */
+/** The record's TTL applies, as in a PUT, or else `pxat` gives the expiry. The result is null if the condition did not hold. */
 const set: Write = {
   usage: 'key value [NX|XX] [GET] [KEEPTTL] [PXAT time]',
   takesContent: ([, ...options]) => options.some((word) => isWord(word, 'get')),
@@ -71,5 +71,5 @@ const setnx: Write = {
   apply: (state, [value]) => (state ? answer(result.integer(0)) : { effect: 'put', value, result: result.integer(1) }),
 };
 
-/** Makes a plain entry of whatever is there, as a PUT does. */
+/** Commands that replace an entry of any type with a plain one, as a PUT does. */
 export const assignment: DataType = { name: '', readsInPlace: true, commands: { set, setnx } };

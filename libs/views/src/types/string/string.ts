@@ -23,7 +23,7 @@ const getdel: Write = {
   apply: (state) => (state ? { effect: 'delete', result: result.bytes(state.value) } : answer(result.none)),
 };
 
-/** The record's TTL, a time after `pxat`, or none with `persist`; otherwise the entry keeps its own. */
+/** Sets the expiry from the record's TTL or from `pxat`, or removes it with `persist`. Otherwise the entry keeps its own. */
 const getex: Write = {
   usage: 'key [PERSIST|PXAT time]',
   takesContent: true,
@@ -85,7 +85,7 @@ const setrange: Write = {
   },
 };
 
-/** Bytes: the entry's value itself, and so what PUT writes and GET reads. */
+/** A string is the entry's value itself, which PUT writes and GET reads. */
 export const stringType: DataType = {
   name: 'string',
   entries: 'plain',
