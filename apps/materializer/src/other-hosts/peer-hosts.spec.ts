@@ -9,7 +9,6 @@ import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js'
 import { bytesInMemory } from '../../../../libs/views/src/testing/index.js';
 import type { DigestMismatch } from '../view-events.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
-import type { HostedView } from '../partition/hosted-view.js';
 import { PeerHosts } from './peer-hosts.js';
 import { serveViewQuery } from '../serve-view-query.js';
 import { SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -129,8 +128,7 @@ const start = async (settings: { readonly view?: { readonly maxEntries?: number 
 type World = Awaited<ReturnType<typeof start>>;
 
 /** The first partition of a host, for a test that damages its memory. */
-const inside = ({ views }: Host): HostedPartition =>
-  (views as unknown as { views: Map<string, HostedView> }).views.get(VIEW)!.partitions[0]!;
+const inside = ({ views }: Host): HostedPartition => views.hosted.get(VIEW)!.partitions[0]!;
 
 const slotOfKey = (key: string): number => slotOf(hashKey(Buffer.from(key)));
 
