@@ -8,12 +8,12 @@ export class LimitedLines {
   private readonly seen = new Set<string>();
   private minute = -1;
   private lines = 0;
-  private untold = 0;
+  private suppressed = 0;
 
   constructor(
     private readonly clock: Clock,
     private readonly write: (line: string) => void,
-    private readonly textOfUntold: (count: number) => string,
+    private readonly textOfSuppressed: (count: number) => string,
   ) {}
 
   add(subject: string, line: string): void {
@@ -22,12 +22,12 @@ export class LimitedLines {
     if (this.seen.size > REMEMBERED_MAX) this.seen.delete(this.seen.values().next().value!);
     const minute = Math.floor(this.clock.monotonicMs() / 60_000);
     if (minute !== this.minute) {
-      if (this.untold > 0) this.write(this.textOfUntold(this.untold));
+      if (this.suppressed > 0) this.write(this.textOfSuppressed(this.suppressed));
       this.minute = minute;
-      this.lines = this.untold = 0;
+      this.lines = this.suppressed = 0;
     }
     if (this.lines === LINES_PER_MINUTE) {
-      this.untold++;
+      this.suppressed++;
       return;
     }
     this.lines++;

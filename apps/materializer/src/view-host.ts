@@ -56,7 +56,7 @@ import { viewReportOf } from './reads/view-stats.js';
  * The budget per turn of the event loop for background work: applying, expiring and sorting keys. All views share it, so a request waits at
  * most this long plus one step.
  */
-const TURN_SHARE_MS = 4;
+const TURN_BUDGET_MS = 4;
 
 export interface ViewHostOptions {
   readonly log: CommandLog;
@@ -106,13 +106,13 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   private described: ReadonlyMap<string, TopicDescription> = new Map();
   private nodes: readonly NodeDescription[] = [];
   /** Partitions whose snapshots are being removed, by `keyOf`. */
-  private readonly leaving = new Set<string>();
+  private readonly discarding = new Set<string>();
   private closed = false;
 
   constructor(private readonly options: ViewHostOptions) {
     const { log, archive, snapshots, clock, scheduler } = options;
     const { peers = null } = snapshots ?? {};
-    const share = new TurnBudget(options, TURN_SHARE_MS);
+    const share = new TurnBudget(options, TURN_BUDGET_MS);
     const views = new HostedViews(log, clock);
     super(views, { clock, scheduler, share, archive: new ArchiveReader(archive) });
     const { events } = this;
@@ -142,12 +142,13 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
         const { clusterId, nodes, topics } = description;
         this.described = new Map(topics.map((topic) => [logTopicOf(clusterId, topic).id, topic]));
         this.nodes = nodes;
-        if (options.node !== undefined) peers?.follow(this.hostsBeside(topics.flatMap(({ partitions }) => partitions)));
+        if (options.node !== undefined)
+          peers?.follow(this.otherHostsOf(topics.flatMap(({ partitions }) => partitions)));
         for (const view of views.values()) this.place(view);
       }),
     );
     this.subscription.add(log.topicChanges.subscribe((topics) => this.follow(topics)));
-    this.subscription.add(options.cluster?.changes.subscribe((description) => this.forgetDeleted(description)));
+    this.subscription.add(options.cluster?.changes.subscribe((description) => this.removeLeftovers(description)));
     this.digestCheck =
       snapshots?.digestIntervalMs === undefined
         ? null
@@ -179,7 +180,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
       if (!isDeleted || view.definition !== null) continue;
       this.closeView(view, unknownTopic(view.topic));
       for (const partition of view.partitions.keys())
-        void this.forget({ ...view, view: view.name, partition: asPartitionId(partition) });
+        void this.removeFilesAndArchive({ ...view, view: view.name, partition: asPartitionId(partition) });
     }
     for (const [name, topic] of wanted) {
       const open = views.get(name);
@@ -200,11 +201,11 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   }
 
   /** Removes the files of topics that were deleted while this host was down, or whose removal was interrupted. */
-  private forgetDeleted(description: ClusterDescription): void {
+  private removeLeftovers(description: ClusterDescription): void {
     const open = new Set([...this.hosted.values()].map(({ topicId }) => topicId));
     for (const source of this.options.snapshots?.store.sources() ?? []) {
-      if (!open.has(source.topicId) && wasDeleted(source.topicId, description)) void this.forget(source);
-      else if (this.hasLeft(source)) void this.leave(source);
+      if (!open.has(source.topicId) && wasDeleted(source.topicId, description)) void this.removeFilesAndArchive(source);
+      else if (this.hasMovedAway(source)) void this.discardMoved(source);
     }
   }
 
@@ -212,16 +213,16 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
    * Whether the partition moved to other hosts while this one was down. Only this node's own metadata are trusted: another node's
    * description may predate the partition's return, and these snapshots may be the only ones.
    */
-  private hasLeft(source: SnapshotSource): boolean {
+  private hasMovedAway(source: SnapshotSource): boolean {
     const { cluster, node } = this.options;
     return cluster?.describe().node === node && this.placeOf(source) === 'elsewhere';
   }
 
   /** Removes the files and the archive that the view of a deleted topic has left. */
-  private async forget(source: SnapshotSource): Promise<void> {
+  private async removeFilesAndArchive(source: SnapshotSource): Promise<void> {
     const { archive, events } = this.parts;
     await this.rounds?.settled();
-    // The snapshot folder is removed last, because its presence makes `forgetDeleted` retry.
+    // The snapshot folder is removed last, because its presence makes `removeLeftovers` retry.
     try {
       await archive?.remove(archiveNameOf(source));
       await this.options.snapshots?.store.discardAll(source);
@@ -256,7 +257,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
       const start = view.starts.get(partition) ?? null;
       if (place === 'elsewhere' && start !== null) {
         closePartition(view, partition, elsewhere(view.name, partition));
-        void this.leave(start.source);
+        void this.discardMoved(start.source);
       } else if (place === 'here' || place === 'coming') {
         if (start === null) this.openPartition(view, partition);
         else start.isComing = place === 'coming';
@@ -275,7 +276,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   }
 
   /** Returns the addresses of the other hosts of those partitions that this node hosts too. */
-  private hostsBeside(partitions: readonly PartitionDescription[]): string[] {
+  private otherHostsOf(partitions: readonly PartitionDescription[]): string[] {
     const { node } = this.options;
     if (node === undefined) return [];
     const ids = partitions
@@ -287,13 +288,13 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   }
 
   /** Removes the snapshots of a partition that has moved to another host. */
-  private async leave(source: SnapshotSource): Promise<void> {
+  private async discardMoved(source: SnapshotSource): Promise<void> {
     const key = keyOf(source);
-    if (this.leaving.has(key)) return;
-    this.leaving.add(key);
+    if (this.discarding.has(key)) return;
+    this.discarding.add(key);
     await this.rounds?.settled();
     await this.options.snapshots?.store.discardAll(source);
-    this.leaving.delete(key);
+    this.discarding.delete(key);
     // The partition may have been placed here again meanwhile.
     const view = this.hosted.get(source.view);
     if (view !== undefined && !this.closed) this.place(view);
@@ -302,7 +303,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   private openPartition(hosted: HostedView, partition: number): void {
     const { name, topic, settings, shared } = hosted;
     const source = { topicId: hosted.topicId, view: name, partition: asPartitionId(partition) };
-    if (this.leaving.has(keyOf(source))) return;
+    if (this.discarding.has(keyOf(source))) return;
     const { store = null, peers = null } = this.options.snapshots ?? {};
     const { parts, loads } = this;
     const { events } = parts;
@@ -316,7 +317,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
       events.next({ type: 'snapshot-failed', view: name, partition, error });
     const sources = new StartSources({ ...parts, topic, shared, source, mapOptions, store, peers, loads, report });
     const { archive, ...rest } = parts;
-    const hosts = (): string[] => this.hostsBeside([this.described.get(source.topicId)!.partitions[partition]]);
+    const hosts = (): string[] => this.otherHostsOf([this.described.get(source.topicId)!.partitions[partition]]);
     const copy =
       settings.archive === true && archive && store && peers
         ? new ArchiveCopy({ ...rest, source, archive, store, peers, hosts, pages: this.pages })

@@ -8,9 +8,9 @@ const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 5_000;
 
 /** Errors of an unreachable server: the SQLSTATE classes for connection, resources, and start or stop, and Node's network codes. */
-const AWAY = /^(08|53|57)\w{3}$|^(ECONN|EHOST|ENET|EPIPE|ETIMEDOUT|EAI_AGAIN|ENOTFOUND)/;
+const UNREACHABLE_CODES = /^(08|53|57)\w{3}$|^(ECONN|EHOST|ENET|EPIPE|ETIMEDOUT|EAI_AGAIN|ENOTFOUND)/;
 /** Messages of pg that come without a code. */
-const AWAY_WORDS = /timeout|Connection terminated/;
+const UNREACHABLE_MESSAGES = /timeout|Connection terminated/;
 
 export interface CatalogOpening {
   readonly url: string;
@@ -27,15 +27,17 @@ export const openOrAwait = async (opening: CatalogOpening): Promise<Catalog> => 
   try {
     return await opening.open(opening.url);
   } catch (error) {
-    if (!isAway(error)) throw error;
+    if (!isUnreachable(error)) throw error;
     opening.report(`${(error as Error).message}; views wait for it`);
     return new AwaitedCatalog(opening, error as Error);
   }
 };
 
-const isAway = (error: unknown): boolean => {
+const isUnreachable = (error: unknown): boolean => {
   const { cause } = error as { readonly cause?: { readonly code?: unknown; readonly message?: unknown } };
-  return typeof cause?.code === 'string' ? AWAY.test(cause.code) : AWAY_WORDS.test(String(cause?.message));
+  return typeof cause?.code === 'string'
+    ? UNREACHABLE_CODES.test(cause.code)
+    : UNREACHABLE_MESSAGES.test(String(cause?.message));
 };
 
 /** Retries opening the catalog. Meanwhile snapshot calls and archive writes wait, and archive reads are rejected. */
@@ -44,9 +46,9 @@ class AwaitedCatalog implements Catalog {
   private catalog: Catalog | null = null;
   private closed = false;
   private cancelRetry: () => void = () => undefined;
-  private settle!: { resolve: (catalog: Catalog) => void; reject: (error: Error) => void };
+  private resolvers!: { resolve: (catalog: Catalog) => void; reject: (error: Error) => void };
   private readonly opened = new Promise<Catalog>((resolve, reject) => {
-    this.settle = { resolve, reject };
+    this.resolvers = { resolve, reject };
   });
 
   constructor(
@@ -71,22 +73,22 @@ class AwaitedCatalog implements Catalog {
   readonly archive: Archive = {
     write: async (entries, refused) => (await this.opened).archive.write(entries, refused),
     remove: async (view) => (await this.opened).archive.remove(view),
-    query: async (query) => this.now().archive.query(query),
-    latest: async (view, key) => this.now().archive.latest(view, key),
+    query: async (query) => this.openOrThrow().archive.query(query),
+    latest: async (view, key) => this.openOrThrow().archive.latest(view, key),
   };
 
   async ping(): Promise<void> {
-    await this.now().ping();
+    await this.openOrThrow().ping();
   }
 
   async close(): Promise<void> {
     this.closed = true;
     this.cancelRetry();
-    this.settle.reject(new TidelineError('shutting-down', 'the catalog is closed'));
+    this.resolvers.reject(new TidelineError('shutting-down', 'the catalog is closed'));
     await this.catalog?.close();
   }
 
-  private now(): Catalog {
+  private openOrThrow(): Catalog {
     if (this.catalog === null) throw this.lastError;
     return this.catalog;
   }
@@ -103,7 +105,7 @@ class AwaitedCatalog implements Catalog {
       if (this.closed) return await catalog.close();
       this.catalog = catalog;
       report(`the catalog ${this.url} is open`);
-      this.settle.resolve(catalog);
+      this.resolvers.resolve(catalog);
     } catch (error) {
       if (this.closed) return;
       if ((error as Error).message !== this.lastError.message) report((error as Error).message);

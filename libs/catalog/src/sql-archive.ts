@@ -81,7 +81,7 @@ export class SqlArchive implements Archive {
         return done.written;
       },
       (cause: unknown) => {
-        throw inOurWords('written', cause);
+        throw toArchiveError('written', cause);
       },
     );
   }
@@ -122,7 +122,7 @@ export class SqlArchive implements Archive {
   }
 
   query(query: ArchiveQuery): Promise<ArchivePage> {
-    return inWords('read', () => this.#query(query));
+    return withArchiveErrors('read', () => this.#query(query));
   }
 
   async #query(query: ArchiveQuery): Promise<ArchivePage> {
@@ -160,14 +160,14 @@ export class SqlArchive implements Archive {
       .createQueryBuilder()
       .delete()
       .where(`view = :view AND (partition, "offset", key_digest) IN (${some.getQuery()})`, { view });
-    await inWords('written', async () => {
+    await withArchiveErrors('written', async () => {
       while (((await remove.execute()).affected ?? 0) > 0) await new Promise(setImmediate);
     });
   }
 
   async latest(view: string, key: Uint8Array): Promise<ArchivedEntry | undefined> {
     const select = this.#select(view, key).orderBy('archive.offset', 'DESC').limit(1);
-    const [row] = await inWords('read', () => select.getMany());
+    const [row] = await withArchiveErrors('read', () => select.getMany());
     return row ? entryOf(row) : undefined;
   }
 
@@ -211,7 +211,7 @@ export class SqlArchive implements Archive {
 const FULL = new Set(['SQLITE_FULL', '53100']);
 
 /** Converts a database error to a TidelineError (`storage-full` | `not-ready`). TidelineErrors and RangeErrors pass unchanged. */
-function inOurWords(done: 'read' | 'written', cause: unknown): Error {
+function toArchiveError(done: 'read' | 'written', cause: unknown): Error {
   if (isTidelineError(cause) || cause instanceof RangeError) return cause;
   const { code, message } = cause as { readonly code?: string; readonly message?: string };
   return new TidelineError(
@@ -221,12 +221,12 @@ function inOurWords(done: 'read' | 'written', cause: unknown): Error {
   );
 }
 
-/** Runs `work`, and converts its errors with `inOurWords`. */
-async function inWords<T>(done: 'read' | 'written', work: () => Promise<T>): Promise<T> {
+/** Runs `work`, and converts its errors with `toArchiveError`. */
+async function withArchiveErrors<T>(done: 'read' | 'written', work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (cause) {
-    throw inOurWords(done, cause);
+    throw toArchiveError(done, cause);
   }
 }
 
@@ -240,7 +240,7 @@ function sqliteRows(dataSource: DataSource): ArchiveRows {
 }
 
 function postgresRows(dataSource: DataSource): ArchiveRows {
-  const turns = new ConcurrencyLimit(POSTGRES_WRITES_MAX);
+  const writeLimit = new ConcurrencyLimit(POSTGRES_WRITES_MAX);
   const insertRows = async (rows: readonly ArchiveParameters[]): Promise<number> =>
     (await dataSource.query<unknown[]>(POSTGRES_INSERT, columnsOf(rows))).length;
   const insertEach = async (rows: readonly ArchiveParameters[]): Promise<Inserted> => {
@@ -258,7 +258,7 @@ function postgresRows(dataSource: DataSource): ArchiveRows {
   return {
     entriesMax: TRANSACTION_ENTRIES_MAX,
     insert: (entries, archivedAt) =>
-      turns.take(async () => {
+      writeLimit.take(async () => {
         const rows = inOrder(entries.map((entry) => parametersOf(entry, archivedAt)));
         try {
           return { written: await insertRows(rows), refused: [] };

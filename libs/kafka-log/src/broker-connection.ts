@@ -23,20 +23,20 @@ const CLIENT_ID = 'tideline';
 
 export type RequestFor<A extends AnyApi> = Parameters<A['request']['write']>[1];
 
-interface Question {
+interface PendingRequest {
   readonly api: AnyApi;
   readonly version: number;
   readonly correlationId: number;
   readonly resolve: (answer: never) => void;
   readonly reject: (error: TidelineError) => void;
-  readonly forgetTimeout: () => void;
+  readonly cancelTimeout: () => void;
 }
 
 /** A connection to one broker, which answers requests in the order in which they came. */
 export class BrokerConnection {
   private readonly frames = new FrameReader();
   /** Requests without an answer, the oldest first. */
-  private readonly questions: Question[] = [];
+  private readonly pending: PendingRequest[] = [];
   private versions: ReadonlyMap<number, readonly [first: number, last: number]> = new Map();
   private correlationId = 0;
   private closedBy: TidelineError | null = null;
@@ -64,7 +64,9 @@ export class BrokerConnection {
         ? connectPlain({ host, port, noDelay: true, keepAlive: true })
         : connectTls({ ...tls, host, port, ...(isIP(host) === 0 && { servername: host }) }).setNoDelay();
     const connection = new BrokerConnection(socket, address, scheduler);
-    const late = scheduler.after(CONNECT_TIMEOUT_MS, () => connection.close(lost(address, 'it does not answer')));
+    const cancelConnectTimeout = scheduler.after(CONNECT_TIMEOUT_MS, () =>
+      connection.close(lost(address, 'it does not answer')),
+    );
     try {
       const { apiKeys } = await connection.send(apiVersions, 0, {});
       connection.versions = new Map(apiKeys.map((each) => [each.apiKey, [each.minVersion, each.maxVersion]]));
@@ -74,7 +76,7 @@ export class BrokerConnection {
       connection.close(toTidelineError(error));
       throw error;
     } finally {
-      late();
+      cancelConnectTimeout();
     }
   }
 
@@ -122,12 +124,12 @@ export class BrokerConnection {
     if (this.closedBy !== null) return Promise.reject(this.closedBy);
     return new Promise((resolve, reject) => {
       // Responses come in order, so a timeout closes the connection: no later response could arrive.
-      const forgetTimeout =
+      const cancelTimeout =
         timeoutMs === null
           ? () => undefined
           : this.scheduler.after(timeoutMs, () => this.close(lost(this.address, 'it does not answer')));
       const correlationId = this.correlationId++ & 0x7fffffff;
-      this.questions.push({ api, version, correlationId, resolve, reject, forgetTimeout });
+      this.pending.push({ api, version, correlationId, resolve, reject, cancelTimeout });
       const header = { version, correlationId, clientId: CLIENT_ID };
       this.socket.write(writeRequest(api as Api<unknown, unknown, unknown, never>, header, request));
     });
@@ -138,12 +140,12 @@ export class BrokerConnection {
     try {
       for (;;) {
         const frame = this.frames.next(ANSWER_BYTES_MAX);
-        if (frame === null || this.questions.length === 0) return;
-        const { api, version, correlationId: asked, resolve, forgetTimeout } = this.questions[0];
+        if (frame === null || this.pending.length === 0) return;
+        const { api, version, correlationId: asked, resolve, cancelTimeout } = this.pending[0];
         const { correlationId, value } = readResponse(api, version, frame);
         if (correlationId !== asked) throw new Error(`answer ${correlationId} to request ${asked}`);
-        this.questions.shift();
-        forgetTimeout();
+        this.pending.shift();
+        cancelTimeout();
         resolve(value as never);
       }
     } catch (error) {
@@ -155,8 +157,8 @@ export class BrokerConnection {
     if (this.closedBy !== null) return;
     this.closedBy = why;
     this.socket.destroy();
-    for (const { reject, forgetTimeout } of this.questions.splice(0)) {
-      forgetTimeout();
+    for (const { reject, cancelTimeout } of this.pending.splice(0)) {
+      cancelTimeout();
       reject(why);
     }
     for (const listener of this.closeListeners) listener();

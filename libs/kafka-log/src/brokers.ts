@@ -11,7 +11,7 @@ const ANSWER_TIMEOUT_MS = 5_000;
  * The use of a connection. A broker answers one connection's requests in order, and some of them block. So there are separate connections
  * for fetches of lagging partitions, long-polling fetches, immediate requests, and writes.
  */
-export type Purpose = 'backlog' | 'news' | 'questions' | 'writes';
+export type Purpose = 'backlog' | 'long-poll' | 'immediate' | 'writes';
 
 export type TopicMetadata = ResponseOf<typeof metadata>['topics'][number];
 
@@ -41,7 +41,7 @@ export class Brokers {
     request: RequestFor<A>,
     versionMin: number = api.versions[0],
   ): Promise<ResponseOf<A>> {
-    const known = [...this.addresses].map(([id, address]) => ({ key: `${id}/questions`, address }));
+    const known = [...this.addresses].map(([id, address]) => ({ key: `${id}/immediate`, address }));
     const seeds = this.access.seeds.map((address) => ({ key: `${address.host}:${address.port}`, address }));
     let failure = new TidelineError('connection-lost', 'no broker is known');
     for (const { key, address } of [...known, ...seeds]) {

@@ -21,7 +21,7 @@ import {
   type RecordHeader,
   type RecordInput,
 } from '#wire';
-import { standsForItself, type Documents, type KeyAndValue } from './schemas/documents.js';
+import { staysUnchanged, type Documents, type KeyAndValue } from './schemas/documents.js';
 
 /** Kafka's offsets start at 0, and Tideline's at 1, because 0 means "none". */
 export const offsetOfKafka = (offset: number): Offset => asOffset(offset + 1);
@@ -121,7 +121,7 @@ export class CommittedRecords {
 
   private addRecord(cursor: KafkaRecordCursor, builder: BatchBuilder): void {
     const { bytes, keyStart, keyEnd } = cursor;
-    if (cursor.headerCount === 0 && standsForItself(bytes, keyStart) && standsForItself(bytes, cursor.valueStart)) {
+    if (cursor.headerCount === 0 && staysUnchanged(bytes, keyStart) && staysUnchanged(bytes, cursor.valueStart)) {
       if (keyStart >= 0) this.checkPlace(bytes, keyStart, keyEnd);
       builder.addPlaced(cursor);
       return;

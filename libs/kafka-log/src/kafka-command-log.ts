@@ -136,7 +136,7 @@ export class KafkaCommandLog implements CommandLog {
   ): Promise<FetchResult> {
     const topic = await this.topicList.find(target);
     const { partition } = target;
-    const connection = await this.brokers.connection(topic.leaders[partition], 'questions');
+    const connection = await this.brokers.connection(topic.leaders[partition], 'immediate');
     const asked = { partition, fetchOffset: kafkaOffsetOf(from), partitionMaxBytes: maxBytes };
     const { topics } = await connection.ask(
       fetch,

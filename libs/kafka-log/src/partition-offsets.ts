@@ -51,7 +51,7 @@ export class PartitionOffsets {
       topics: [{ topicId: uuid, partitions: [asked] }],
     };
     try {
-      const connection = await this.brokers.connection(leaders[partition], 'questions');
+      const connection = await this.brokers.connection(leaders[partition], 'immediate');
       const limits = { versionMin: FETCH_VERSION_MIN, timeoutMs: ANSWER_TIMEOUT_MS };
       const { topics } = await connection.ask(fetch, request, limits);
       const answer = topics[0]?.partitions[0];
@@ -75,7 +75,7 @@ export class PartitionOffsets {
     const { partition } = target;
     const { name } = logTopic;
     try {
-      const connection = await this.brokers.connection(leaders[partition], 'questions');
+      const connection = await this.brokers.connection(leaders[partition], 'immediate');
       const limits = { timeoutMs: ANSWER_TIMEOUT_MS };
       const partitions = [{ partition, timestamp }];
       const [offsets, now] = await Promise.all([

@@ -10,7 +10,7 @@ import type { KafkaTopic, Topics } from './topics.js';
 /** Fetch names topics by id since Kafka 3.1, which distinguishes a recreated topic. */
 export const FETCH_VERSION_MIN = 13;
 /** Duration of a long poll for new records. A partition that is added meanwhile waits for it to end. */
-const NEWS_WAIT_MS = 500;
+const LONG_POLL_MS = 500;
 const ANSWER_TIMEOUT_MS = 10_000;
 const RETRY_MS = 100;
 /** Bytes per partition in a response. Converting this much blocks the event loop for some milliseconds. */
@@ -23,10 +23,10 @@ type PartitionAnswer = ResponseOf<typeof fetch>['topics'][number]['partitions'][
 class PartitionTail {
   isBehind = true;
   /** True while the tail is in a pending Fetch request. */
-  isAsked = false;
+  isInFlight = false;
   private heldBytes = 0;
   /** Wall-clock time of the broker's last response for this partition. */
-  private heardAtMs: number;
+  private lastResponseAtMs: number;
   /** Offsets between the last stable offset and the high watermark, which an open transaction hides. */
   hiddenRecords = 0;
   /** The broker's authorization error, or null if reading is allowed. */
@@ -42,7 +42,7 @@ class PartitionTail {
     private readonly tails: PartitionTails,
     private readonly clock: Clock,
   ) {
-    this.heardAtMs = clock.wallMs();
+    this.lastResponseAtMs = clock.wallMs();
     this.records = new CommittedRecords(clock, tails.documents, { partition, partitions: topic.logTopic.partitions });
   }
 
@@ -57,8 +57,8 @@ class PartitionTail {
   /** @throws (rejects) TidelineError for records that are damaged */
   async take(answer: PartitionAnswer): Promise<void> {
     const { shared, name } = this.topic.logTopic;
-    const silentMs = this.clock.wallMs() - this.heardAtMs;
-    this.heardAtMs += silentMs;
+    const silentMs = this.clock.wallMs() - this.lastResponseAtMs;
+    this.lastResponseAtMs += silentMs;
     if (silentMs > (shared?.snapshotAgeMsMax ?? Infinity)) {
       const message = `deletions of topic ${name} may have disappeared while nothing was heard of it`;
       this.fail(new TidelineError('offset-out-of-range', message));
@@ -125,10 +125,10 @@ export class PartitionTails {
 
   /** Resumes fetching for a tail that has credit. */
   wake(tail: PartitionTail): void {
-    if (tail.isAsked || tail.bytesMax <= 0 || !this.tails.has(tail)) return;
+    if (tail.isInFlight || tail.bytesMax <= 0 || !this.tails.has(tail)) return;
     const leader = this.leaderOf(tail);
     if (leader === null) return;
-    void this.run(leader, 'news');
+    void this.run(leader, 'long-poll');
     void this.run(leader, 'backlog');
   }
 
@@ -183,7 +183,7 @@ export class PartitionTails {
         await this.topics.refresh();
         await pause(this.time.scheduler, RETRY_MS);
       } finally {
-        for (const tail of tails) tail.isAsked = false;
+        for (const tail of tails) tail.isInFlight = false;
       }
     }
     this.busy.delete(key);
@@ -194,18 +194,18 @@ export class PartitionTails {
   /** Returns the tails for the next request, each partition once. During a long poll, the other request takes the tails that missed it. */
   private choose(broker: number, purpose: Purpose): PartitionTail[] {
     const chosen = new Map<string, PartitionTail>();
-    const newsAreAsked = this.busy.has(`${broker}/news`);
+    const isLongPolling = this.busy.has(`${broker}/long-poll`);
     for (const tail of this.tails) {
-      if (tail.isAsked || tail.bytesMax <= 0 || chosen.has(tail.place) || this.leaderOf(tail) !== broker) continue;
-      if (purpose === 'news' ? !tail.isBehind : tail.isBehind || newsAreAsked) chosen.set(tail.place, tail);
+      if (tail.isInFlight || tail.bytesMax <= 0 || chosen.has(tail.place) || this.leaderOf(tail) !== broker) continue;
+      if (purpose === 'long-poll' ? !tail.isBehind : tail.isBehind || isLongPolling) chosen.set(tail.place, tail);
     }
     const tails = [...chosen.values()];
-    for (const tail of tails) tail.isAsked = true;
+    for (const tail of tails) tail.isInFlight = true;
     return tails;
   }
 
   private async fetch(broker: number, purpose: Purpose, tails: readonly PartitionTail[]): Promise<void> {
-    const maxWaitMs = tails.some(({ isBehind }) => isBehind) ? 0 : NEWS_WAIT_MS;
+    const maxWaitMs = tails.some(({ isBehind }) => isBehind) ? 0 : LONG_POLL_MS;
     const byTopic = new Map<string, PartitionTail[]>();
     for (const tail of tails) {
       const { id } = tail.topic.logTopic;

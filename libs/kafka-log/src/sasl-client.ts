@@ -32,7 +32,7 @@ const scram = async ({ mechanism, username, password }: SaslAccount, exchange: S
   const challenge = (await exchange(Buffer.from(`n,,${bare}`))).toString();
   const [, fullNonce = '', salt = '', rounds = '0'] = /^r=([^,]+),s=([^,]+),i=(\d{1,9})/.exec(challenge) ?? [];
   const iterations = Number(rounds);
-  if (!fullNonce.startsWith(nonce) || iterations < 1 || iterations > ITERATIONS_MAX) throw notKnown();
+  if (!fullNonce.startsWith(nonce) || iterations < 1 || iterations > ITERATIONS_MAX) throw brokerNotVerified();
   const length = createHash(algorithm).digest().length;
   const salted = pbkdf2Sync(password, Buffer.from(salt, 'base64'), iterations, length, algorithm);
   const clientKey = hmac(salted, 'Client Key');
@@ -43,8 +43,8 @@ const scram = async ({ mechanism, username, password }: SaslAccount, exchange: S
   const answer = (await exchange(Buffer.from(`${withoutProof},p=${proof}`))).toString();
   const shown = Buffer.from(/^v=([^,]+)/.exec(answer)?.[1] ?? '', 'base64');
   const expected = hmac(hmac(salted, 'Server Key'), signed);
-  if (shown.length !== expected.length || !timingSafeEqual(shown, expected)) throw notKnown();
+  if (shown.length !== expected.length || !timingSafeEqual(shown, expected)) throw brokerNotVerified();
 };
 
-const notKnown = (): TidelineError =>
+const brokerNotVerified = (): TidelineError =>
   new TidelineError('unauthorized', 'the broker could not prove that it knows the password of this user');

@@ -18,7 +18,7 @@ const REFRESH_MS = 5_000;
 const URGENT_REFRESH_MS = 200;
 /** Kafka's default of `delete.retention.ms`, for topics whose settings this node may not read. */
 const DELETIONS_KEPT_MS = 24 * 3_600_000;
-const NOBODY = -1;
+const NO_LEADER = -1;
 
 /** A topic as the brokers describe it now. */
 export interface KafkaTopic {
@@ -72,7 +72,7 @@ export class Topics {
         const isUrgent =
           this.problems.has('') ||
           [...this.problems.keys()].some((name) => this.known.has(name)) ||
-          [...this.known.values()].some(({ leaders }) => leaders.includes(NOBODY));
+          [...this.known.values()].some(({ leaders }) => leaders.includes(NO_LEADER));
         this.stopPolling = this.scheduler.after(isUrgent ? URGENT_REFRESH_MS : REFRESH_MS, () => void this.refresh());
         this.onRefresh();
       });
@@ -109,7 +109,7 @@ export class Topics {
     // Keys stay where they were when partitions are added.
     const before = this.known.get(name!)?.logTopic;
     if (before?.id === id && before.partitions < partitions.length) this.scattered.add(id);
-    const leaders = Array.from(partitions, () => NOBODY);
+    const leaders = Array.from(partitions, () => NO_LEADER);
     for (const { partition, leaderId } of partitions) leaders[partition] = leaderId;
     const view = { kind: 'map', ...VIEW_DEFAULTS, defaultTtlMs: retentionMs } as const;
     const shared = { snapshotAgeMsMax: isCompacted ? deletionsKeptMs : null, isAnyPlace: this.scattered.has(id) };

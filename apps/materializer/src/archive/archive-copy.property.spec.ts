@@ -50,7 +50,7 @@ class Trouble {
       case 4:
         return this.trim();
       case 5:
-        disks[name].archive.takesNothing = randomChance(rng, 0.5);
+        disks[name].archive.rejectsWrites = randomChance(rng, 0.5);
         return undefined;
       case 6:
         disks[name].archive.pages = randomChance(rng, 0.5) ? randomBelow(rng, 3) : Infinity;
@@ -134,7 +134,7 @@ class Trouble {
     const { world } = this;
     world.network.heal();
     for (const name of NAMES) {
-      Object.assign(world.disks[name].archive, { takesNothing: false, pages: Infinity });
+      Object.assign(world.disks[name].archive, { rejectsWrites: false, pages: Infinity });
       if (!this.up.has(name)) await this.start(name);
     }
     await world.time.advance(60_000);

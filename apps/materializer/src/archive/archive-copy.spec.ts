@@ -64,7 +64,7 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     const { time, host, append, snapshot, trim, archived, disks } = world;
     const one = await host('one');
     const two = await host('two');
-    disks.two.archive.takesNothing = true;
+    disks.two.archive.rejectsWrites = true;
     await append(put('waits', '1', 500));
     await time.advance(60_000);
     await append(put('live', '1'));
@@ -73,7 +73,7 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     const [{ logTime, archivedUntil }] = await disks.two.catalog.list();
     expect(logTime - archivedUntil!).toBeGreaterThan(50_000);
     await two.crash();
-    disks.two.archive.takesNothing = false;
+    disks.two.archive.rejectsWrites = false;
     await append(put('live', '2'));
     await time.advance(10);
     await trim(await snapshot(one));
@@ -188,7 +188,7 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     await time.advance(10);
     await snapshot(two);
     await two.crash();
-    disks.three.archive.takesNothing = true;
+    disks.three.archive.rejectsWrites = true;
     await append(put('skipped', '1', 500));
     await time.advance(3000);
     await append(put('live', '1'));
@@ -202,7 +202,7 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
       `three:7420: view ${VIEW}, partition 0 has entries on their way to its archive`,
     );
     expect(await archived('two')).toEqual([]);
-    disks.three.archive.takesNothing = false;
+    disks.three.archive.rejectsWrites = false;
     await time.advance(40_000);
     expect(again.views.hosted.archiveCopies).toEqual([]);
     expect(await archived('two')).toEqual([expect.stringContaining('skipped=1')]);
@@ -242,7 +242,7 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     const { time, host, disks, append, snapshot, archived } = world;
     const one = await host('one');
     const two = await host('two');
-    disks.two.archive.takesNothing = true;
+    disks.two.archive.rejectsWrites = true;
     await append(put('waits', '1', 500));
     await time.advance(3000);
     await append(put('live', '1'));
@@ -251,7 +251,7 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     await time.until(two.views.upkeep.restoreSnapshots({ view: VIEW, partition: 0, offset: asOffset(offset) }));
     await time.advance(100);
     await one.crash();
-    disks.two.archive.takesNothing = false;
+    disks.two.archive.rejectsWrites = false;
     await time.advance(40_000);
     expect(two.views.hosted.archiveCopies).toHaveLength(1);
     await host('one');
@@ -310,11 +310,11 @@ test('what a host has of a topic that was deleted while it was down is removed w
   const { id: topicId } = log.topics[0];
   log.cluster.topics = [];
   await time.until(log.refresh());
-  disks.one.archive.takesNothing = true;
+  disks.one.archive.rejectsWrites = true;
   const again = await host('one');
   await again.crash();
   expect(disks.one.fileSystem.existsSync(`/snapshots/${topicId}/${VIEW}-0`)).toBe(true);
-  disks.one.archive.takesNothing = false;
+  disks.one.archive.rejectsWrites = false;
   await host('one');
   expect((await disks.one.archive.query({ view: archiveNameOf({ topicId, view: VIEW }), limit: 10 })).entries).toEqual(
     [],

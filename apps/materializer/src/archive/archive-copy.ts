@@ -24,7 +24,7 @@ export const COPIED_PAGE_BYTES_MAX = 256 * 1024;
 /** The timeout is long, because the serving host's catalog may be a remote database. */
 const PAGE_TIMEOUT_MS = 10_000;
 /** Longest pause after a page. A pause lasts as long as the page took, so the serving host keeps half of its time for other work. */
-const REST_MS_MAX = 1_000;
+const PAUSE_MS_MAX = 1_000;
 const RETRY = { minMs: 100, maxMs: 5_000 };
 
 export interface ArchiveCopyOptions {
@@ -78,7 +78,7 @@ export class ArchiveCopy {
 
   private async run(): Promise<void> {
     this.isRunning = true;
-    this.tell('what other archives have and this one lacks is copied');
+    this.report('what other archives have and this one lacks is copied');
     for (let failures = 0; !this.isComplete && !this.closed;) {
       try {
         await this.copyAll();
@@ -98,7 +98,8 @@ export class ArchiveCopy {
     const problems: string[] = [];
     for (const address of this.options.hosts()) {
       try {
-        if (await this.copyFrom(address, { end, isWhole: true })) return this.finish(end, 'the archive is complete');
+        if (await this.copyFrom(address, { end, onlyIfComplete: true }))
+          return this.finish(end, 'the archive is complete');
         incomplete.push(address);
       } catch (thrown) {
         if (this.closed) return;
@@ -106,14 +107,14 @@ export class ArchiveCopy {
       }
     }
     if (problems.length > 0) throw new TidelineError('not-ready', problems.join('; '));
-    for (const address of incomplete) await this.copyFrom(address, { end, isWhole: false });
+    for (const address of incomplete) await this.copyFrom(address, { end, onlyIfComplete: false });
     this.finish(end, 'no host has a complete archive, and this one has now what there is');
   }
 
-  /** With `isWhole`, it copies only from a complete archive, and returns false for an incomplete one. */
+  /** With `onlyIfComplete`, it copies only from a complete archive, and returns false for an incomplete one. */
   private async copyFrom(
     address: string,
-    { end, isWhole }: { readonly end: Position; readonly isWhole: boolean },
+    { end, onlyIfComplete }: { readonly end: Position; readonly onlyIfComplete: boolean },
   ): Promise<boolean> {
     const request = {
       ...this.source,
@@ -123,7 +124,7 @@ export class ArchiveCopy {
     };
     let cursor: string | null = null;
     do {
-      const page: ArchivedEntriesPage | null = await this.copyPage(address, { ...request, cursor }, isWhole);
+      const page: ArchivedEntriesPage | null = await this.copyPage(address, { ...request, cursor }, onlyIfComplete);
       if (page === null) return false;
       ({ cursor } = page);
     } while (cursor !== null);
@@ -133,22 +134,22 @@ export class ArchiveCopy {
   private copyPage(
     address: string,
     request: ArchivedEntriesRequest,
-    isWhole: boolean,
+    onlyIfComplete: boolean,
   ): Promise<ArchivedEntriesPage | null> {
     const { pages, clock, peers, store } = this.options;
     return pages.take(async () => {
       const beganMs = clock.monotonicMs();
       const page = await peers.ask(address, archiveServiceV1.archivedEntries, request, PAGE_TIMEOUT_MS);
       if (this.closed) throw new TidelineError('shutting-down', 'the view is closed');
-      if (isWhole && !page.isComplete) return null;
+      if (onlyIfComplete && !page.isComplete) return null;
       // If the other host's snapshot is in this host's catalog, both share one database, and so one archive.
       if (page.snapshot !== null && (await store.isListed(this.source, page.snapshot)))
         return { ...page, cursor: null };
       await this.archive(page.entries);
       // Entries of later pages were removed at that time or later.
-      if (isWhole) this.archivedUntil = page.entries.at(-1)?.expiresAt ?? this.archivedUntil;
+      if (onlyIfComplete) this.archivedUntil = page.entries.at(-1)?.expiresAt ?? this.archivedUntil;
       this.problem = null;
-      await pause(this.options.scheduler, Math.min(REST_MS_MAX, clock.monotonicMs() - beganMs));
+      await pause(this.options.scheduler, Math.min(PAUSE_MS_MAX, clock.monotonicMs() - beganMs));
       return page;
     });
   }
@@ -176,10 +177,10 @@ export class ArchiveCopy {
     if (this.end !== end) return;
     this.archivedUntil = null;
     this.problem = null;
-    this.tell(`${what}; ${this.copied} entries were copied`);
+    this.report(`${what}; ${this.copied} entries were copied`);
   }
 
-  private tell(text: string): void {
+  private report(text: string): void {
     const { view, partition } = this.source;
     this.options.events.next({ type: 'archive-copying', view, partition, text });
   }

@@ -60,11 +60,11 @@ export class ArchiveWriter {
     this.isScheduled = true;
     this.options.share.run((left) => {
       this.isScheduled = false;
-      if (!this.closed) this.doSome(left);
+      if (!this.closed) this.step(left);
     });
   }
 
-  private doSome(left: MsLeft): void {
+  private step(left: MsLeft): void {
     const { source, view, events } = this.options;
     if (this.archived !== null) {
       const count = view.archived(this.archived);

@@ -94,7 +94,7 @@ export class DigestCheck {
   /** Returns false if the slot is damaged and the view was withdrawn. */
   private checkSlot(hosted: HostedPartition, start: PartitionStart, slot: number): boolean {
     if (hosted.view.matchesDigest(slot)) return true;
-    this.tell(hosted, { offset: hosted.view.offset, hosts: 1, verdict: 'memory' });
+    this.reportMismatch(hosted, { offset: hosted.view.offset, hosts: 1, verdict: 'memory' });
     start.withdraw('its memory was damaged');
     return false;
   }
@@ -102,12 +102,12 @@ export class DigestCheck {
   /** Checks all slots within the turn budget. Returns false if the view is damaged or no longer served. */
   private async checkMemory(hosted: HostedPartition, start: PartitionStart): Promise<boolean> {
     for (let slot = 0; slot < SLOTS; slot++) {
-      const isSound = await new Promise<boolean>((resolve) => {
+      const isIntact = await new Promise<boolean>((resolve) => {
         this.options.share.run(() =>
           resolve(!this.closed && start.served === hosted && this.checkSlot(hosted, start, slot)),
         );
       });
-      if (!isSound) return false;
+      if (!isIntact) return false;
     }
     return true;
   }
@@ -144,22 +144,25 @@ export class DigestCheck {
     if (comparison.differences === 0 && !(await this.checkMemory(hosted, start))) return;
     comparison.differences++;
     const digests = [own.get(offset)!, ...common.filter((mark) => mark.offset === offset).map(({ digest }) => digest)];
-    const isMostHosts = (digest: string): boolean =>
+    const hasMajority = (digest: string): boolean =>
       2 * digests.filter((other) => other === digest).length > digests.length;
     const hosts = digests.length;
-    if (isMostHosts(digests[0])) {
-      if (comparison.differences === 1) this.tell(hosted, { offset, hosts, verdict: 'majority' });
-    } else if (digests.some(isMostHosts)) {
-      this.tell(hosted, { offset, hosts, verdict: 'minority' });
+    if (hasMajority(digests[0])) {
+      if (comparison.differences === 1) this.reportMismatch(hosted, { offset, hosts, verdict: 'majority' });
+    } else if (digests.some(hasMajority)) {
+      this.reportMismatch(hosted, { offset, hosts, verdict: 'minority' });
       await this.options.store.rejectAfter(hosted.source, comparison.agreedOffset, 'most hosts have another digest');
       if (start.served === hosted) start.withdraw('most hosts have another digest');
     } else if (comparison.differences === UNDECIDED_COMPARISONS) {
-      this.tell(hosted, { offset, hosts, verdict: 'undecided' });
+      this.reportMismatch(hosted, { offset, hosts, verdict: 'undecided' });
       void start.open({ notAfter: comparison.agreedOffset });
     }
   }
 
-  private tell({ source }: HostedPartition, mismatch: Omit<DigestMismatch, 'type' | 'view' | 'partition'>): void {
+  private reportMismatch(
+    { source }: HostedPartition,
+    mismatch: Omit<DigestMismatch, 'type' | 'view' | 'partition'>,
+  ): void {
     this.options.events.next({ type: 'mismatch', view: source.view, partition: source.partition, ...mismatch });
   }
 

@@ -6,7 +6,7 @@ import { after, turnOf } from '../partition/scheduled.js';
 /** Minimum time between two removals of expired entries. */
 const INTERVAL_MS = 100;
 /** An idle view is polled this often, to free memory that a snapshot or the archive was holding. */
-const REST_MS_MAX = 5_000;
+const IDLE_POLL_MS = 5_000;
 /** Expiry heap items examined between two clock checks. */
 const EXPIRE_STEP = 50;
 /** Bytes scanned for dead entries between two clock checks. */
@@ -38,7 +38,7 @@ export const expireEntries = (
   const someRemoved = turnOf(share).pipe(map(removeSome));
   const allRemoved = someRemoved.pipe(expand((isMore) => (isMore ? someRemoved : EMPTY)));
   const untilNextIsDue = (): Observable<void> =>
-    after(scheduler, Math.min(Math.max(partition.askForTime(), INTERVAL_MS), REST_MS_MAX));
+    after(scheduler, Math.min(Math.max(partition.askForTime(), INTERVAL_MS), IDLE_POLL_MS));
   return partition.applied.pipe(
     startWith(view.offset),
     audit(() => after(scheduler, INTERVAL_MS)),

@@ -16,8 +16,8 @@ import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { ViewEvent } from '../view-events.js';
 
 /** Longest pause of a view while its archive queue drains. After that, the snapshot is skipped. */
-const SETTLE_MS_MAX = 2000;
-const SETTLE_LOOK_MS = 5;
+const DRAIN_MS_MAX = 2000;
+const DRAIN_POLL_MS = 5;
 /**
  * A snapshot is due by log size only after this multiple of the view's size at its last snapshot. Writing an entry costs about a quarter of
  * applying one, so snapshots are a tenth of the work for a constantly written view of any size. A restart replays at most this multiple of
@@ -28,7 +28,7 @@ const LOG_BYTES_PER_VIEW_BYTE = 2;
 const LOG_PART_WHILE_PACED = 1 / 2;
 
 /** Interval of the check for snapshots that still hold data which retention must remove. */
-const FORGET_LOOK_MS = 5_000;
+const RETENTION_POLL_MS = 5_000;
 
 export interface SnapshotRoundsOptions {
   readonly store: SnapshotStore;
@@ -55,37 +55,37 @@ export class SnapshotRounds {
   private readonly partitions = new Set<HostedPartition>();
   private readonly queued = new Set<HostedPartition>();
   /** Number of snapshots that a caller is waiting for. */
-  private waited = 0;
+  private awaitedCount = 0;
   private untilMs = Number.POSITIVE_INFINITY;
   private cancelNext: (() => void) | null = null;
-  private cancelForgetting: () => void = () => undefined;
+  private cancelRetentionCheck: () => void = () => undefined;
   /** Monotonic time at which a snapshot or a time record was last requested for a partition's retention. */
-  private readonly forgotAtMs = new WeakMap<HostedPartition, number>();
+  private readonly retentionRequestedAtMs = new WeakMap<HostedPartition, number>();
   private closed = false;
 
   constructor(private readonly options: SnapshotRoundsOptions) {
     this.schedule();
-    this.scheduleForgetting();
+    this.scheduleRetentionCheck();
   }
 
-  private scheduleForgetting(): void {
+  private scheduleRetentionCheck(): void {
     if (this.closed) return;
-    this.cancelForgetting = this.options.scheduler.after(FORGET_LOOK_MS, () => {
-      for (const hosted of this.partitions) this.forget(hosted);
-      this.scheduleForgetting();
+    this.cancelRetentionCheck = this.options.scheduler.after(RETENTION_POLL_MS, () => {
+      for (const hosted of this.partitions) this.checkRetention(hosted);
+      this.scheduleRetentionCheck();
     });
   }
 
-  private forget(hosted: HostedPartition): void {
+  private checkRetention(hosted: HostedPartition): void {
     const { store, clock, intervalMs, retentionOf } = this.options;
     const { source, backlog, view } = hosted;
     const retention = retentionOf(source.topicId);
     const ageMs = retention === null ? null : segmentAgeMsOf(retention);
     if (ageMs === null || hosted.haltedError !== null || store.hasForgotten(source, backlog.recordsOffset)) return;
     const nowMs = clock.monotonicMs();
-    const lastMs = this.forgotAtMs.get(hosted);
+    const lastMs = this.retentionRequestedAtMs.get(hosted);
     if (lastMs !== undefined && nowMs - lastMs < Math.min(intervalMs, ageMs)) return;
-    this.forgotAtMs.set(hosted, nowMs);
+    this.retentionRequestedAtMs.set(hosted, nowMs);
     if (view.offset > hosted.snapshotOffset) this.request(hosted);
     // There is only one snapshot per offset, so a time record must advance the offset first.
     else if (backlog.commitOffset === view.offset) hosted.askForTimeRecord();
@@ -142,10 +142,10 @@ export class SnapshotRounds {
   /** Writes an unpaced snapshot after the queued ones. Returns null if nothing changed or it was cancelled. Rejects if writing fails. */
   async take(hosted: HostedPartition): Promise<SnapshotEntry | null> {
     const before = this.queue;
-    this.waited++;
+    this.awaitedCount++;
     const written = before.then(() => this.write(hosted, 'at once'));
     const over = (): void => {
-      this.waited--;
+      this.awaitedCount--;
     };
     this.queue = written.then(over, over);
     return written;
@@ -157,16 +157,17 @@ export class SnapshotRounds {
     // A view that was withdrawn may hold wrong entries.
     const cancelled = (): boolean => this.closed || hosted.isClosed || clock.monotonicMs() >= this.untilMs;
     // A completed archive also needs a new snapshot, or a restart would copy the archive again.
-    const isNews = view.offset > hosted.snapshotOffset || hosted.isArchiveComplete !== hosted.snapshotArchiveComplete;
-    if (cancelled() || !isNews) return null;
+    const hasChanged =
+      view.offset > hosted.snapshotOffset || hosted.isArchiveComplete !== hosted.snapshotArchiveComplete;
+    if (cancelled() || !hasChanged) return null;
     // Entries in the archive queue are in no snapshot, so the queue must be empty before the log may be trimmed. Under constant eviction it
     // empties only if applying is paused.
     backlog.pause('snapshot');
     try {
-      const settleUntil = clock.monotonicMs() + SETTLE_MS_MAX;
+      const drainUntil = clock.monotonicMs() + DRAIN_MS_MAX;
       while (view.archiveQueueBytes > 0) {
-        if (cancelled() || clock.monotonicMs() >= settleUntil || archiver?.lastError) return null;
-        await pause(scheduler, SETTLE_LOOK_MS);
+        if (cancelled() || clock.monotonicMs() >= drainUntil || archiver?.lastError) return null;
+        await pause(scheduler, DRAIN_POLL_MS);
       }
     } finally {
       // The snapshot begins in this turn, before anything more is applied.
@@ -183,7 +184,7 @@ export class SnapshotRounds {
             applied: () => view.offset,
             hurries: () =>
               this.closed ||
-              this.waited > 0 ||
+              this.awaitedCount > 0 ||
               Number.isFinite(this.untilMs) ||
               backlog.appliedBytes - appliedBytes > this.dueBytes(bytes) * LOG_PART_WHILE_PACED,
           })
@@ -218,7 +219,7 @@ export class SnapshotRounds {
   close(): void {
     this.closed = true;
     this.cancelNext?.();
-    this.cancelForgetting();
+    this.cancelRetentionCheck();
   }
 }
 

@@ -107,7 +107,7 @@ export class HostedPartition implements LogReader {
       this.pauseWhenFull();
       this.waiters.reached(offset);
       if (this.haltedError !== null) this.waiters.failAll(this.haltedError);
-      this.tellEvicted();
+      this.reportEvicted();
     });
   }
 
@@ -133,7 +133,7 @@ export class HostedPartition implements LogReader {
     }
   }
 
-  private tellEvicted(): void {
+  private reportEvicted(): void {
     const { evictedCount } = this.view;
     const count = evictedCount - this.evictedCount;
     this.evictedCount = evictedCount;

@@ -53,7 +53,7 @@ export type PauseReason = 'archive' | 'halt' | 'snapshot' | 'memory';
 export class Backlog {
   private chunks: TailChunk[] = [];
   /** Number of leading chunks that are applied. They are dropped in bulk, since shifting tens of thousands one by one is slow. */
-  private passed = 0;
+  private appliedChunks = 0;
   /** Bytes of the next chunk that are applied. */
   private at = 0;
   private knownCommit = 0;
@@ -74,7 +74,7 @@ export class Backlog {
   }
 
   get isEmpty(): boolean {
-    return this.passed === this.chunks.length;
+    return this.appliedChunks === this.chunks.length;
   }
 
   add(chunk: TailChunk): void {
@@ -100,7 +100,7 @@ export class Backlog {
 
   /** Applies about `STEP_BYTES` of the next chunk. Returns false if the view ran out of time. */
   private applyStep(left: MsLeft): boolean {
-    const chunk = this.chunks[this.passed];
+    const chunk = this.chunks[this.appliedChunks];
     const until = endOfBatches(chunk.batches, this.at, STEP_BYTES);
     const batches = chunk.batches.subarray(this.at, until);
     if (batches.length > 0) {
@@ -112,9 +112,9 @@ export class Backlog {
     this.at = until;
     if (until === chunk.batches.length) {
       this.at = 0;
-      if (++this.passed * 2 > this.chunks.length) {
-        this.chunks = this.chunks.slice(this.passed);
-        this.passed = 0;
+      if (++this.appliedChunks * 2 > this.chunks.length) {
+        this.chunks = this.chunks.slice(this.appliedChunks);
+        this.appliedChunks = 0;
       }
       chunk.release();
     }
@@ -122,9 +122,9 @@ export class Backlog {
   }
 
   clear(): void {
-    const waiting = this.chunks.slice(this.passed);
+    const waiting = this.chunks.slice(this.appliedChunks);
     this.chunks = [];
-    this.passed = this.at = 0;
+    this.appliedChunks = this.at = 0;
     for (const chunk of waiting) chunk.release();
   }
 }

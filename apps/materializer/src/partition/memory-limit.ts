@@ -1,14 +1,14 @@
 import { TidelineError, formatByteSize, type Clock } from '#kernel';
 
 /** Minimum time between two sums of all views' bytes. */
-const LOOK_EVERY_MS = 100;
+const MEASURE_EVERY_MS = 100;
 
 /**
  * The memory limit for views of shared topics. Other producers write those topics, so their writes cannot be rejected. At the limit these
  * views stop applying, so that the operating system does not kill the process.
  */
 export class MemoryLimit {
-  private lookedAtMs = -Infinity;
+  private measuredAtMs = -Infinity;
   private bytes = 0;
 
   constructor(
@@ -21,8 +21,8 @@ export class MemoryLimit {
   /** The error to report while the limit is reached, or else null. */
   get error(): TidelineError | null {
     const now = this.clock.monotonicMs();
-    if (now - this.lookedAtMs >= LOOK_EVERY_MS) {
-      this.lookedAtMs = now;
+    if (now - this.measuredAtMs >= MEASURE_EVERY_MS) {
+      this.measuredAtMs = now;
       this.bytes = this.bytesMax === Infinity ? 0 : this.views.bytes;
     }
     if (this.bytes < this.bytesMax) return null;

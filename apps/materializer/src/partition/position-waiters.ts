@@ -44,21 +44,21 @@ export class PositionWaiters {
   /** Everything up to `offset` is applied. */
   reached(offset: Offset): void {
     if (this.lowest > offset) return;
-    this.settle((waiter) => waiter.offset <= offset, null);
+    this.completeWhere((waiter) => waiter.offset <= offset, null);
   }
 
   failAll(error: TidelineError): void {
-    this.settle(() => true, error);
+    this.completeWhere(() => true, error);
     this.cancelSweep?.();
     this.cancelSweep = null;
   }
 
-  private settle(settled: (waiter: Waiter) => boolean, error: TidelineError | null): void {
+  private completeWhere(isDone: (waiter: Waiter) => boolean, error: TidelineError | null): void {
     const all = this.waiters;
     this.waiters = [];
     this.lowest = Number.POSITIVE_INFINITY;
     for (const waiter of all) {
-      if (settled(waiter)) {
+      if (isDone(waiter)) {
         waiter.done(error);
         continue;
       }
@@ -70,7 +70,7 @@ export class PositionWaiters {
   private readonly sweep = (): void => {
     this.cancelSweep = null;
     const now = this.clock.monotonicMs();
-    this.settle(
+    this.completeWhere(
       (waiter) => waiter.deadlineMs <= now,
       new TidelineError('timeout', 'the view did not reach the offset in time', { outcome: 'unknown' }),
     );

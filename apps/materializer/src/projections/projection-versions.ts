@@ -60,22 +60,23 @@ export class ProjectionVersions {
    */
   change(definitions: readonly ProjectionDefinition[]): void {
     const byName = versionsByName(definitions);
-    for (const view of this.views) if (byName.get(view.name)?.[0].topic !== view.definitions[0].topic) this.shut(view);
+    for (const view of this.views)
+      if (byName.get(view.name)?.[0].topic !== view.definitions[0].topic) this.closeVersions(view);
     this.views = [...byName].map(([name, versions]) => {
       const view = this.views.find((each) => each.name === name);
       if (view === undefined || view.newest === null) return projectedView(name, versions);
-      if (view.definitions[0].id !== versions[0].id) this.succeed(view, versions);
+      if (view.definitions[0].id !== versions[0].id) this.buildSuccessor(view, versions);
       return view;
     });
     this.follow(this.topics);
   }
 
   /** Builds the view's new class while the current one keeps serving. */
-  private succeed(view: ProjectedView, versions: readonly ProjectionDefinition[]): void {
+  private buildSuccessor(view: ProjectedView, versions: readonly ProjectionDefinition[]): void {
     const { host } = this;
     const served = view.caughtUp ? view.newest : view.older;
     view.definitions = versions;
-    if (served === null) return this.shut(view);
+    if (served === null) return this.closeVersions(view);
     if (served !== view.newest) host.closeVersion(view.newest!, true);
     view.caughtUp = served.name === versions[0].id;
     view.newest = served;
@@ -95,7 +96,7 @@ export class ProjectionVersions {
       const rejection = rejectionOf(definition, topic, topics);
       view.rejection = rejection;
       // A topic that was deleted and made again is another one.
-      if (rejection !== '' || (view.newest !== null && view.newest.topicId !== topic!.id)) this.shut(view);
+      if (rejection !== '' || (view.newest !== null && view.newest.topicId !== topic!.id)) this.closeVersions(view);
       if (rejection !== '') continue;
       if (view.newest === null) {
         view.newest = this.host.openVersion(definition, topic!);
@@ -105,7 +106,7 @@ export class ProjectionVersions {
     }
   }
 
-  private shut(view: ProjectedView): void {
+  private closeVersions(view: ProjectedView): void {
     const { host } = this;
     if (view.newest) host.closeVersion(view.newest, false);
     if (view.older) host.closeVersion(view.older, false);
@@ -126,8 +127,8 @@ export class ProjectionVersions {
       );
     for (;;) {
       // Once the previous targets are reached, the log ends are polled again.
-      const there = view.targets !== null && reached(0);
-      if (partitions().length === newest.starts.size && (view.targets === null || there)) {
+      const hasReachedTargets = view.targets !== null && reached(0);
+      if (partitions().length === newest.starts.size && (view.targets === null || hasReachedTargets)) {
         view.began ??= { ms: clock.monotonicMs(), offset: appliedBy(partitions()) };
         const barriers = await Promise.all(
           [...newest.starts.keys()].map(async (partition) => {
@@ -139,7 +140,7 @@ export class ProjectionVersions {
         if (barriers !== null) {
           view.targets = new Map(barriers);
           for (const hosted of partitions()) hosted.logEnd ??= view.targets.get(hosted.partition) ?? null;
-          if (there && reached(SWAP_LAG_RECORDS_MAX)) break;
+          if (hasReachedTargets && reached(SWAP_LAG_RECORDS_MAX)) break;
         }
       }
       await pause(scheduler, PROGRESS_MS);

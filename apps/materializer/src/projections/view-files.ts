@@ -6,7 +6,7 @@ import { ProjectionDefinition, isView, type ViewType } from '#views';
 import { ViewModules, editionOf, isModuleFile, type ViewModule } from './view-modules.js';
 
 /** Debounce delay of a reload, since an editor writes a file in several steps. */
-const SETTLED_MS = 100;
+const DEBOUNCE_MS = 100;
 
 export interface ViewFilesFollower {
   changed(definitions: readonly ProjectionDefinition[]): void;
@@ -82,7 +82,7 @@ export class ViewFiles {
     };
     const reloadSoon = (): void => {
       this.cancelReload();
-      this.cancelReload = systemScheduler.after(SETTLED_MS, reload);
+      this.cancelReload = systemScheduler.after(DEBOUNCE_MS, reload);
     };
     this.watchFolders(reloadSoon);
   }

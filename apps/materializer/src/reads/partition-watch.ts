@@ -47,7 +47,7 @@ export const watchPartition = (
     let head = 0;
     let waitingBytes = 0;
     /** The last position sent; null if the reader wants none, or none was sent yet. */
-    let told: Offset | null = null;
+    let sentPosition: Offset | null = null;
     const resumedFrom = resume?.after ?? null;
     const missed =
       resume === undefined || resumedFrom === null ? [] : missedSince(view, resume.recent, resumedFrom, options);
@@ -59,16 +59,16 @@ export const watchPartition = (
     /** Returns the offset up to which all changes have been sent. */
     const position = (): Offset => (head < waiting.length ? waiting[head].after : view.offset);
     /** Last key of the pages so far; undefined: all have been read. */
-    let passed: Buffer | null | undefined = current ? null : undefined;
+    let lastKeySent: Buffer | null | undefined = current ? null : undefined;
     let unreleased = 0;
     let scheduled = false;
     let failure: TidelineError | null = null;
-    let over = false;
+    let isEnded = false;
 
     const take = (change: ViewChange): void => {
-      if (over || failure !== null) return;
+      if (isEnded || failure !== null) return;
       const key = change.type === 'put' ? change.entry.key : change.key;
-      const isToCome = passed !== undefined && (passed === null || Buffer.compare(key, passed) > 0);
+      const isToCome = lastKeySent !== undefined && (lastKeySent === null || Buffer.compare(key, lastKeySent) > 0);
       // A resuming reader may hold an entry that no later page shows, so it gets removals of later keys too.
       if (isToCome && (change.type === 'put' || resumedFrom === null)) return;
       const event: WatchEvent =
@@ -86,11 +86,11 @@ export const watchPartition = (
     };
 
     const schedule = (): void => {
-      if (scheduled || over || (unreleased >= CHUNKS_UNRELEASED_MAX && failure === null)) return;
+      if (scheduled || isEnded || (unreleased >= CHUNKS_UNRELEASED_MAX && failure === null)) return;
       scheduled = true;
       scheduler.defer(() => {
         scheduled = false;
-        if (!over) send();
+        if (!isEnded) send();
       });
     };
 
@@ -102,26 +102,26 @@ export const watchPartition = (
         return;
       }
       if (unreleased >= CHUNKS_UNRELEASED_MAX) return;
-      if (resume !== undefined && told === null) {
-        give([]);
+      if (resume !== undefined && sentPosition === null) {
+        emit([]);
         return;
       }
-      if (head === waiting.length && passed !== undefined && !view.prepareScan(PREPARED_KEYS)) {
+      if (head === waiting.length && lastKeySent !== undefined && !view.prepareScan(PREPARED_KEYS)) {
         schedule();
         return;
       }
-      const events = head < waiting.length ? changes() : passed === undefined ? [] : page(passed);
-      if (events.length > 0) give(events);
+      const events = head < waiting.length ? changes() : lastKeySent === undefined ? [] : page(lastKeySent);
+      if (events.length > 0) emit(events);
     };
 
-    const give = (events: readonly WatchEvent[]): void => {
+    const emit = (events: readonly WatchEvent[]): void => {
       unreleased++;
       let released = false;
-      const isFirst = told === null;
-      if (resume !== undefined) told = position();
+      const isFirst = sentPosition === null;
+      if (resume !== undefined) sentPosition = position();
       subscriber.next({
         events,
-        ...(told !== null && { position: told, isRestart: isFirst && isRestart }),
+        ...(sentPosition !== null && { position: sentPosition, isRestart: isFirst && isRestart }),
         release: () => {
           if (released) return;
           released = true;
@@ -158,32 +158,32 @@ export const watchPartition = (
         time: view.logTime,
       });
       const events: WatchEvent[] = entries.map((entry) => ({ type: 'put', partition, entry }));
-      passed = more ? entries[entries.length - 1].key : undefined;
+      lastKeySent = more ? entries[entries.length - 1].key : undefined;
       if (!more) events.push({ type: 'live', partition, offset: view.offset });
       return events;
     };
 
     /** Changes under other prefixes move the position, too. */
-    const tellPosition = (): void => {
-      cancelPosition = scheduler.after(POSITION_INTERVAL_MS, tellPosition);
-      const isIdle = unreleased === 0 && head === waiting.length && passed === undefined;
-      if (isIdle && told !== null && told < view.offset) give([]);
+    const sendPositionIfIdle = (): void => {
+      cancelPosition = scheduler.after(POSITION_INTERVAL_MS, sendPositionIfIdle);
+      const isIdle = unreleased === 0 && head === waiting.length && lastKeySent === undefined;
+      if (isIdle && sentPosition !== null && sentPosition < view.offset) emit([]);
     };
-    let cancelPosition = resume === undefined ? undefined : scheduler.after(POSITION_INTERVAL_MS, tellPosition);
+    let cancelPosition = resume === undefined ? undefined : scheduler.after(POSITION_INTERVAL_MS, sendPositionIfIdle);
     const stopListening = view.onChange(take, prefix);
-    const forget = options.opened((why) => {
-      if (over) return;
+    const unregister = options.opened((why) => {
+      if (isEnded) return;
       failure ??= why;
       stop();
       subscriber.error(failure);
     });
     const stop = (): void => {
-      over = true;
+      isEnded = true;
       waiting = [];
       stopListening();
       stopKeeping?.();
       cancelPosition?.();
-      forget();
+      unregister();
     };
     schedule();
     return stop;

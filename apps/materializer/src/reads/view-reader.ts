@@ -29,7 +29,7 @@ import { answersAt, copiesAt, removedEntryAt, entryAt, foundAt, noDataTypes } fr
 /** Keys sorted for a scan between two clock checks. */
 const SCAN_STEP_KEYS = 100;
 
-type Asked<
+type RequestOf<
   Method extends
     | 'get'
     | 'readCommands'
@@ -59,7 +59,7 @@ export class ViewReader implements ViewQuery {
   ) {}
 
   /** Calls `read` when the partition has applied `offset`, synchronously if it has already. */
-  private when<T>(
+  private readWhenApplied<T>(
     request: {
       readonly view: string;
       readonly partition: number;
@@ -92,27 +92,27 @@ export class ViewReader implements ViewQuery {
           untilMs ??= now + request.timeoutMs;
           hosted.waiters.add(offset, untilMs - now, (error) => {
             if (error !== null && error !== REPLACED) reject(error);
-            else settle();
+            else attemptOrReject();
           });
         }
       };
-      const settle = (): void => {
+      const attemptOrReject = (): void => {
         try {
           attempt();
         } catch (error) {
           reject(error as Error);
         }
       };
-      settle();
+      attemptOrReject();
     });
   }
 
-  get(request: Asked<'get'>): ReturnType<ViewQuery['get']> {
-    return this.when(request, request.at.offset, (hosted) => entryAt(hosted, request));
+  get(request: RequestOf<'get'>): ReturnType<ViewQuery['get']> {
+    return this.readWhenApplied(request, request.at.offset, (hosted) => entryAt(hosted, request));
   }
 
-  async getOrRemoved(request: Asked<'getOrRemoved'>): ReturnType<ViewQuery['getOrRemoved']> {
-    const { source, isArchiveComplete, ...read } = await this.when(request, request.at.offset, (hosted) => {
+  async getOrRemoved(request: RequestOf<'getOrRemoved'>): ReturnType<ViewQuery['getOrRemoved']> {
+    const { source, isArchiveComplete, ...read } = await this.readWhenApplied(request, request.at.offset, (hosted) => {
       const { entry, position } = entryAt(hosted, request);
       const removed = entry === null ? removedEntryAt(hosted, request) : null;
       return { source: hosted.source, isArchiveComplete: hosted.isArchiveComplete, entry, removed, position };
@@ -122,23 +122,23 @@ export class ViewReader implements ViewQuery {
     return { ...read, removed: await this.reading.archive.latest(source, request.key, isArchiveComplete) };
   }
 
-  getMany(request: Asked<'getMany'>): ReturnType<ViewQuery['getMany']> {
-    return this.when(request, request.at.offset, (hosted) => foundAt(hosted, request));
+  getMany(request: RequestOf<'getMany'>): ReturnType<ViewQuery['getMany']> {
+    return this.readWhenApplied(request, request.at.offset, (hosted) => foundAt(hosted, request));
   }
 
-  getNow(request: Omit<Asked<'get'>, 'timeoutMs'>): ReturnType<NonNullable<ViewQuery['getNow']>> {
+  getNow(request: Omit<RequestOf<'get'>, 'timeoutMs'>): ReturnType<NonNullable<ViewQuery['getNow']>> {
     const hosted = this.readyFor(request);
     return hosted === null ? null : entryAt(hosted, request);
   }
 
   /** Returns the partition if it can answer synchronously. Returns null for projections, and for partitions that lag or are being built. */
-  private readyFor({ view, partition, at }: Omit<Asked<'get'>, 'timeoutMs' | 'key'>): HostedPartition | null {
+  private readyFor({ view, partition, at }: Omit<RequestOf<'get'>, 'timeoutMs' | 'key'>): HostedPartition | null {
     const hosted = this.hosted.get(view)?.partitions[partition] ?? null;
     return hosted === null || hosted.projection !== null || hosted.view.offset < at.offset ? null : hosted;
   }
 
-  readCommands(request: Asked<'readCommands'>): ReturnType<ViewQuery['readCommands']> {
-    return this.when(request, request.at.offset, (hosted) => answersAt(hosted, request));
+  readCommands(request: RequestOf<'readCommands'>): ReturnType<ViewQuery['readCommands']> {
+    return this.readWhenApplied(request, request.at.offset, (hosted) => answersAt(hosted, request));
   }
 
   readCommandsNow(request: ReadCommandsRequest): ReturnType<NonNullable<ViewQuery['readCommandsNow']>> {
@@ -151,34 +151,34 @@ export class ViewReader implements ViewQuery {
     return hosted && copiesAt(hosted, request);
   }
 
-  async scan(request: Asked<'scan'>): ReturnType<ViewQuery['scan']> {
+  async scan(request: RequestOf<'scan'>): ReturnType<ViewQuery['scan']> {
     await this.prepareScan(request);
-    return this.when(request, request.at.offset, (hosted) => {
+    return this.readWhenApplied(request, request.at.offset, (hosted) => {
       const { view, projection, position } = hosted;
       const { entries, more } = (projection ?? view).scan({ ...request, time: request.at.time ?? view.logTime });
       return { entries, more, position };
     });
   }
 
-  scanHashes(request: Asked<'scanHashes'>): ReturnType<ViewQuery['scanHashes']> {
-    return this.when(request, request.at.offset, ({ view, projection, position }) => {
+  scanHashes(request: RequestOf<'scanHashes'>): ReturnType<ViewQuery['scanHashes']> {
+    return this.readWhenApplied(request, request.at.offset, ({ view, projection, position }) => {
       if (projection !== null) throw noDataTypes(request.view);
       return { ...view.scanHashes({ ...request, time: request.at.time ?? view.logTime }), position };
     });
   }
 
   /** Sorts a view's keys in slices before its first scan, which takes seconds for a large view. */
-  private async prepareScan({ view: name, partition }: Asked<'scan'>): Promise<void> {
+  private async prepareScan({ view: name, partition }: RequestOf<'scan'>): Promise<void> {
     const prepare = (): boolean => {
       const { view, projection } = this.hosted.partition(name, partition);
       return (projection ?? view).prepareScan(SCAN_STEP_KEYS);
     };
     if (prepare()) return;
-    while (await this.inShare((left) => repeatWithin(left, () => !prepare())));
+    while (await this.inTurnBudget((left) => repeatWithin(left, () => !prepare())));
   }
 
   /** Runs the step in a turn that has time for it, and returns its result. */
-  private inShare<T>(step: (left: MsLeft) => T): Promise<T> {
+  private inTurnBudget<T>(step: (left: MsLeft) => T): Promise<T> {
     return new Promise((resolve, reject) => {
       this.reading.share.run((left) => {
         try {
@@ -190,24 +190,24 @@ export class ViewReader implements ViewQuery {
     });
   }
 
-  results(request: Asked<'results'>): ReturnType<ViewQuery['results']> {
-    return this.when(request, request.lastOffset, ({ view, position }) => ({
+  results(request: RequestOf<'results'>): ReturnType<ViewQuery['results']> {
+    return this.readWhenApplied(request, request.lastOffset, ({ view, position }) => ({
       results: view.results(request),
       position,
     }));
   }
 
-  lookup(request: Asked<'lookup'>): ReturnType<ViewQuery['lookup']> {
+  lookup(request: RequestOf<'lookup'>): ReturnType<ViewQuery['lookup']> {
     const { at, index } = request;
-    return this.when(request, at.offset, ({ view, projection, position }) => {
+    return this.readWhenApplied(request, at.offset, ({ view, projection, position }) => {
       if (projection === null) throw unknownIndex([], index);
       const { entries, more } = projection.lookup({ ...request, time: at.time ?? view.logTime });
       return { entries, more, position };
     });
   }
 
-  parked(request: Asked<'parked'>): ReturnType<ViewQuery['parked']> {
-    return this.when(request, request.at.offset, ({ projection, position }) => {
+  parked(request: RequestOf<'parked'>): ReturnType<ViewQuery['parked']> {
+    return this.readWhenApplied(request, request.at.offset, ({ projection, position }) => {
       const page = projection?.parkedEvents(request) ?? { events: [], more: false };
       return { ...page, position };
     });
@@ -217,7 +217,7 @@ export class ViewReader implements ViewQuery {
     return Promise.resolve(this.hosted.projected.descriptions(request?.places));
   }
 
-  watch({ view: name, partition, prefix, current, after }: Asked<'watch'>): Observable<WatchChunk> {
+  watch({ view: name, partition, prefix, current, after }: RequestOf<'watch'>): Observable<WatchChunk> {
     return new Observable((subscriber) => {
       const { view, projection, watches, recentChanges: recent } = this.hosted.partition(name, partition);
       const opened = (end: (why: TidelineError) => void): (() => void) => {

@@ -86,7 +86,7 @@ export class SnapshotStore {
     return before === 0 || (offsets.length >= Math.min(2, this.options.kept) && offsets.at(-1)! >= before);
   }
 
-  private learn(folder: string, entries: readonly SnapshotEntry[]): void {
+  private cacheOffsets(folder: string, entries: readonly SnapshotEntry[]): void {
     const good = entries.filter((entry) => entry.verified && isOfFolder(entry, folder));
     this.known.set(
       folder,
@@ -111,7 +111,7 @@ export class SnapshotStore {
       // The snapshot belongs to a deleted topic with the same name, or to another cluster.
       if (!isOfFolder(entry, folder)) await catalog.remove(entry).catch(() => false);
     }
-    this.learn(folder, entries);
+    this.cacheOffsets(folder, entries);
     return entries
       .filter((entry) => isOfFolder(entry, folder))
       .map((entry) => ({ ...entry, path: join(folder, basename(entry.path)) }));
@@ -264,10 +264,10 @@ export class SnapshotStore {
         if (cancelled()) return null;
         if (file.bytes === 0) await this.turn();
         checksum = crc32(block, checksum);
-        await settled((callback) => file.append(block, callback));
+        await diskCall((callback) => file.append(block, callback));
         await pace?.rest();
       }
-      await settled((callback) => file.sync(callback));
+      await diskCall((callback) => file.sync(callback));
       const readBack = await this.checksumOf(path, cancelled, pace);
       if (readBack === null) return null;
       if (readBack !== checksum) throw new TidelineError('storage-damaged', `${path} reads back otherwise`);
@@ -295,7 +295,7 @@ export class SnapshotStore {
     try {
       for (let at = 0; at < file.bytes; at += READ_BYTES) {
         if (cancelled()) return null;
-        await settled((callback) => file.read(at, READ_BYTES, add, callback));
+        await diskCall((callback) => file.read(at, READ_BYTES, add, callback));
         await pace?.rest();
       }
     } finally {
@@ -310,7 +310,7 @@ export class SnapshotStore {
     const slot = this.slot(source);
     await catalog.keepNewest(slot, kept);
     const entries = await catalog.list(slot);
-    this.learn(folder, entries);
+    this.cacheOffsets(folder, entries);
     const names = new Set(entries.map(({ offset }) => fileName(offset)));
     for (const name of fileSystem.readdirSync(folder)) {
       const path = join(folder, name);
@@ -321,7 +321,7 @@ export class SnapshotStore {
   /** Deletes the file if it exists. It is asynchronous, because deleting half a gigabyte takes 0.1 s. */
   private async unlink(path: string): Promise<void> {
     try {
-      await settled((callback) => this.options.fileSystem.unlink(path, callback));
+      await diskCall((callback) => this.options.fileSystem.unlink(path, callback));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
@@ -394,7 +394,7 @@ const nameOf = ({ view, partition }: SnapshotSource): string => `view ${view}, p
 
 const fileName = (offset: number): string => `${String(offset).padStart(20, '0')}.snap`;
 
-const settled = (start: (callback: DiskCallback) => void): Promise<void> =>
+const diskCall = (start: (callback: DiskCallback) => void): Promise<void> =>
   new Promise((resolve, reject) => {
     start((error) => (error === null ? resolve() : reject(error)));
   });
@@ -409,7 +409,7 @@ const readExactly = async (file: LargeFileReader, position: number, length: numb
   const copy = (lent: Buffer): void => {
     bytes = Buffer.from(lent);
   };
-  await settled((callback) => file.read(position, length, copy, callback));
+  await diskCall((callback) => file.read(position, length, copy, callback));
   if (bytes.length !== length)
     throw new TidelineError('storage-damaged', `the snapshot ends before byte ${position + length}`);
   return bytes;

@@ -21,26 +21,26 @@ export type Name = (typeof NAMES)[number];
 export const addressOf = (name: string): string => `${name}:7420`;
 
 /** An archive that can reject writes or reads, and records the queries made for other hosts. */
-export class WilfulArchive extends InMemoryArchive {
-  takesNothing = false;
-  givesNothing = false;
+export class FailingArchive extends InMemoryArchive {
+  rejectsWrites = false;
+  rejectsReads = false;
   /** Pages that it still gives to other hosts. */
   pages = Infinity;
   readonly asked: ArchiveQuery[] = [];
 
   override async write(entries: readonly ArchiveEntry[]): Promise<number> {
-    if (this.takesNothing) throw new TidelineError('not-ready', 'the archive takes nothing');
+    if (this.rejectsWrites) throw new TidelineError('not-ready', 'the archive takes nothing');
     return super.write(entries);
   }
 
   override async remove(view: string): Promise<void> {
-    if (this.takesNothing) throw new TidelineError('not-ready', 'the archive takes nothing');
+    if (this.rejectsWrites) throw new TidelineError('not-ready', 'the archive takes nothing');
     return super.remove(view);
   }
 
   override async query(query: ArchiveQuery): Promise<ArchivePage> {
     const forAnother = query.partition !== undefined;
-    if (this.givesNothing || (forAnother && this.pages-- <= 0)) {
+    if (this.rejectsReads || (forAnother && this.pages-- <= 0)) {
       throw new TidelineError('not-ready', 'the archive gives nothing');
     }
     if (forAnother) this.asked.push(query);
@@ -51,7 +51,7 @@ export class WilfulArchive extends InMemoryArchive {
 export const diskOf = (time: VirtualTime) => ({
   fileSystem: new MemoryFileSystem(time),
   catalog: new InMemorySnapshotCatalog(),
-  archive: new WilfulArchive(time),
+  archive: new FailingArchive(time),
 });
 export type Disk = ReturnType<typeof diskOf>;
 

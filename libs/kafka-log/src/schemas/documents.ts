@@ -43,7 +43,12 @@ export class Documents {
     const document = found === undefined ? undefined : rowOf(found);
     return {
       key: keyDocument === undefined ? key : keyOf(keyDocument),
-      value: document === undefined ? value : document === null ? null : Buffer.from(JSON.stringify(document, plain)),
+      value:
+        document === undefined
+          ? value
+          : document === null
+            ? null
+            : Buffer.from(JSON.stringify(document, bytesAsBase64)),
       isDocument: document !== undefined && document !== null,
     };
   }
@@ -70,7 +75,7 @@ const ENVELOPE_LETTERS = ['s', 'b'].map((letter) => letter.charCodeAt(0));
 const LETTER_AT = 2;
 
 /** Whether the key or value at `start` (−1: null) certainly stays unchanged. It runs for every record, so it does not allocate. */
-export const standsForItself = (bytes: Uint8Array, start: number): boolean => {
+export const staysUnchanged = (bytes: Uint8Array, start: number): boolean => {
   if (start < 0) return true;
   const first = bytes[start];
   return first !== 0 && (first !== OBJECT_BEGIN || !ENVELOPE_LETTERS.includes(bytes[start + LETTER_AT]));
@@ -92,11 +97,11 @@ const rowOf = (document: unknown): unknown => {
 const keyOf = (document: unknown): Buffer => {
   const members = typeof document === 'object' && document !== null ? Object.values(document) : [];
   const key = members.length === 1 ? members[0] : document;
-  return Buffer.from(typeof key === 'string' ? key : JSON.stringify(key, plain));
+  return Buffer.from(typeof key === 'string' ? key : JSON.stringify(key, bytesAsBase64));
 };
 
 /** A JSON replacer that writes bytes as Base64. */
-function plain(this: unknown, name: string, value: unknown): unknown {
+function bytesAsBase64(this: unknown, name: string, value: unknown): unknown {
   const given = (this as Record<string, unknown>)[name];
   return given instanceof Uint8Array ? Buffer.from(given).toString('base64') : value;
 }

@@ -19,7 +19,7 @@ import {
 import { NO_TOPIC_ID } from './data.js';
 
 /** Kafka's value for authorized operations that are omitted. */
-const OPERATIONS_NOT_TOLD = -(2 ** 31);
+const OPERATIONS_OMITTED = -(2 ** 31);
 
 export const metadata = api({
   key: 3,
@@ -54,10 +54,10 @@ export const metadata = api({
             offlineReplicas: since(5, array(int32), []),
           }),
         ),
-        topicAuthorizedOperations: since(8, int32, OPERATIONS_NOT_TOLD),
+        topicAuthorizedOperations: since(8, int32, OPERATIONS_OMITTED),
       }),
     ),
-    clusterAuthorizedOperations: between(8, 10, int32, OPERATIONS_NOT_TOLD),
+    clusterAuthorizedOperations: between(8, 10, int32, OPERATIONS_OMITTED),
   }),
 });
 
@@ -221,7 +221,7 @@ export const describeCluster = api({
     clusterId: string,
     controllerId: int32,
     brokers: array(struct({ brokerId: int32, host: string, port: int32, rack: nullableString })),
-    clusterAuthorizedOperations: withDefault(int32, OPERATIONS_NOT_TOLD),
+    clusterAuthorizedOperations: withDefault(int32, OPERATIONS_OMITTED),
   }),
 });
 

@@ -33,17 +33,17 @@ export class ChangeListeners {
   }
 
   put(entry: Entry): void {
-    this.tell(entry.key, { type: 'put', entry });
+    this.notify(entry.key, { type: 'put', entry });
   }
 
   deleted(key: Buffer, offset: Offset): void {
     const own = Buffer.from(key);
-    this.tell(own, { type: 'delete', key: own, offset });
+    this.notify(own, { type: 'delete', key: own, offset });
   }
 
   expired(key: Buffer, offset: Offset, evicted = false): void {
     const own = Buffer.from(key);
-    this.tell(own, { type: 'expire', key: own, offset, evicted });
+    this.notify(own, { type: 'expire', key: own, offset, evicted });
   }
 
   /** Throws the first error that a listener has thrown since the last call. It is called after all notifications. */
@@ -58,7 +58,7 @@ export class ChangeListeners {
     this.listeners = this.listeners.filter((other) => other !== item);
   }
 
-  private tell(key: Buffer, change: ViewChange): void {
+  private notify(key: Buffer, change: ViewChange): void {
     for (const item of this.listeners) {
       if (!startsWith(key, item.prefix)) continue;
       try {

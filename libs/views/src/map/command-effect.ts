@@ -12,7 +12,7 @@ import {
   type Rejection,
 } from '../types/data-type.js';
 import { reject, stateWith } from '../types/effects.js';
-import { checkAnswer, checkEffect, runCommand, type MetEntries } from '../types/run-command.js';
+import { checkAnswer, checkEffect, runCommand, type CommandEntrySource } from '../types/run-command.js';
 import type { BlockedValue } from '../memory/blocked-value.js';
 import { SHARED_ENTRY_BYTES_MAX } from '../memory/slot.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
@@ -116,7 +116,7 @@ const run = <Answer>(
   work: (states: readonly (CommandState | null)[], args: readonly Buffer[]) => Answer,
 ): Answer | Rejection => {
   const { live, names } = target;
-  const met: MetEntries = {
+  const source: CommandEntrySource = {
     dataType: live === null ? null : live.dataType < 0 ? '' : names[live.dataType],
     states: (type, otherKeys) => {
       const stateOf = (entry: StoredEntry | null): CommandState | null =>
@@ -126,7 +126,7 @@ const run = <Answer>(
       return states;
     },
   };
-  return runCommand(found, op, record, met, failed, work);
+  return runCommand(found, op, record, source, failed, work);
 };
 
 /** The bytes of an entry with a chunk of its own never change, so results may refer to them. Smaller values are copied. */

@@ -72,16 +72,16 @@ export class EntryWriter {
     draft.contentType = contentType;
     draft.typeStart = draft.typeEnd = -1;
     if (cursor.headerCount > 0) this.readContentType(cursor);
-    if (bucket >= 0 && (this.removals.archives || this.changes.any)) this.leaveExpired(slot, bucket);
+    if (bucket >= 0 && (this.removals.archives || this.changes.any)) this.reportIfExpired(slot, bucket);
     if (this.limit !== null && bucket >= 0) this.limit.leave(slot.load(bucket));
     const now = slot.put(bucket, draft);
     if (bucket < 0) this.scans.add(cursor);
-    this.entered(slot, now, hash);
+    this.afterStoring(slot, now, hash);
     if (this.limit !== null && this.limit.exceeded) this.makeRoom(this.limit);
   }
 
   /** Adds the entry that was just stored in the bucket to the size limit, and notifies the listeners. */
-  private entered(slot: Slot, bucket: number, hash: number): void {
+  private afterStoring(slot: Slot, bucket: number, hash: number): void {
     if (this.limit === null && !this.changes.any) return;
     const stored = slot.load(bucket);
     this.limit?.enter(hash, stored);
@@ -95,7 +95,7 @@ export class EntryWriter {
     draft.hash = hash;
     draft.bytes = draft.valueBytes = old.chunk;
     draft.words = old.words;
-    draft.ofArena = true;
+    draft.isInArena = true;
     draft.keyStart = old.keyStart;
     draft.keyEnd = old.keyEnd;
     draft.valueStart = old.valueStart;
@@ -110,7 +110,7 @@ export class EntryWriter {
     draft.dataType = old.dataType;
     draft.computed = (old.flags & EntryFlag.Computed) !== 0;
     this.limit?.leave(old);
-    this.entered(slot, slot.put(bucket, draft), hash);
+    this.afterStoring(slot, slot.put(bucket, draft), hash);
   }
 
   remove(slot: Slot, bucket: number, offset: Offset): void {
@@ -162,7 +162,7 @@ export class EntryWriter {
   }
 
   /** Archives and reports an expired entry that is about to be overwritten, like any other expired entry. */
-  private leaveExpired(slot: Slot, bucket: number): void {
+  private reportIfExpired(slot: Slot, bucket: number): void {
     const old = slot.load(bucket);
     if (old.expiresAt > this.draft.logTime) return;
     if (this.removals.archives) this.removals.push(this.state.viewOf(old));

@@ -52,7 +52,7 @@ export interface MadeValue {
 /** Bytes applied between two checks for dead bytes. */
 const RECLAIM_INTERVAL_BYTES = 64 * 1024;
 /** Bytes scanned for reclaiming per byte written. At least a quarter of a scanned chunk is dead. */
-const RECLAIM_LOOKED_PER_WRITTEN = 4;
+const RECLAIM_SCANNED_PER_WRITTEN = 4;
 /** Dead bytes a view may have whatever its size, before it reclaims by itself. */
 const DEAD_BYTES_ALLOWED = 1024 * 1024;
 
@@ -194,7 +194,7 @@ export class MapView {
       draft.expiresAt = ttlMs === null ? -1 : time + ttlMs;
       draft.dataType = -1;
       draft.computed = isComputed;
-      draft.ofArena = false;
+      draft.isInArena = false;
       writer.words = null;
       const place = { bytes: key, keyStart: 0, keyEnd: key.length, offset, headerCount: 0, headersStart: 0 };
       writer.put(slot, bucket, hash, place, writer.numberOfContentType(contentType));
@@ -265,7 +265,7 @@ export class MapView {
     draft.expiresAt = ttlMs < 0 ? -1 : logTime + ttlMs;
     draft.dataType = -1;
     draft.computed = false;
-    draft.ofArena = false;
+    draft.isInArena = false;
     writer.put(slot, bucket, hash, cursor);
   }
 
@@ -406,20 +406,20 @@ export class MapView {
    */
   reclaim(bytesMax: number): number {
     const { slots } = this.state;
-    let looked = 0;
-    for (let idle = 0; idle < slots.length && looked < bytesMax;) {
-      const bytes = slots[this.reclaimSlot]?.reclaim(bytesMax - looked) ?? 0;
-      looked += bytes;
+    let scanned = 0;
+    for (let idle = 0; idle < slots.length && scanned < bytesMax;) {
+      const bytes = slots[this.reclaimSlot]?.reclaim(bytesMax - scanned) ?? 0;
+      scanned += bytes;
       if (bytes > 0) continue;
       this.reclaimSlot = (this.reclaimSlot + 1) % slots.length;
       idle++;
     }
-    return looked > 0 ? looked : this.state.compact(bytesMax);
+    return scanned > 0 ? scanned : this.state.compact(bytesMax);
   }
 
   /** Reclaims at least as much as was written, so that dead bytes stay bounded even if the host never calls `reclaim`. */
   private reclaimOwnGarbage(): void {
-    const budget = this.bytesSinceReclaim * RECLAIM_LOOKED_PER_WRITTEN;
+    const budget = this.bytesSinceReclaim * RECLAIM_SCANNED_PER_WRITTEN;
     this.bytesSinceReclaim = 0;
     let dead = 0;
     let live = 0;

@@ -113,7 +113,7 @@ describe('memory of entries that are gone', () => {
         for (const key of ofOneSlot.slice(first, first + randomBelow(rng, 60))) write(key);
         const looked = view.reclaim(STEP_BYTES);
         expect(looked).toBeLessThan(STEP_BYTES + ENTRY_BYTES_MAX);
-        if (slot['leaving'] > 0) steps++;
+        if (slot['reclaimingChunk'] > 0) steps++;
         if (frozen === null && randomChance(rng, 0.05)) frozen = view.freeze()[Symbol.iterator]();
         else if (frozen !== null && randomChance(rng, 0.1)) {
           restOf(frozen);
@@ -176,7 +176,7 @@ describe('memory of entries that are gone', () => {
     // The snapshot has not written this slot yet.
     const slot = view['state'].slots[15 * STAYS_EVERY]!;
     const regions = slot['chunks'].filter(({ length }) => length > 0).map(({ region }) => region);
-    expect(regions.map((region) => slot.leaveRegion(region, Infinity))).toContain(-1);
+    expect(regions.map((region) => slot.moveOutOfRegion(region, Infinity))).toContain(-1);
     const written = Buffer.concat([first, restOf(blocks)]);
     expect(contents(restoreMapView([written]))).toEqual(contents(restoreMapView([whole])));
     expect(regionBytes(view)).toBeGreaterThan(KEPT_BYTES);
@@ -223,7 +223,7 @@ describe('memory of entries that are gone', () => {
     // Another region gets free space.
     const held = Array.from({ length: 8 }, () => indexes.allocate(1.5 * MIB));
     for (const chunk of held.slice(0, -1)) indexes.free(chunk);
-    for (const slot of slots) expect(slot?.leaveIndexRegion(region) ?? 0).toBeGreaterThanOrEqual(0);
+    for (const slot of slots) expect(slot?.moveIndexOutOfRegion(region) ?? 0).toBeGreaterThanOrEqual(0);
     expect(indexes.bytes[region]).toHaveLength(0);
     expect(contents(view)).toEqual(contents(untouched));
     // The index grows in its new region.

@@ -83,7 +83,7 @@ export class RecordCommands {
   /** Records of the failed transaction that are still to be skipped. */
   private skipped = 0;
   /** The ALSO records of this batch, which name the other keys of the multi-key command that follows them. */
-  private readonly also: RecordPlace[] = [];
+  private readonly alsoRecords: RecordPlace[] = [];
 
   constructor(
     private readonly state: ViewState,
@@ -104,7 +104,7 @@ export class RecordCommands {
   /** `isContinued` is true if the batch continues the transaction of the previous batch. */
   beginBatch(isContinued: boolean): void {
     if (!isContinued) this.skipped = 0;
-    this.also.length = 0;
+    this.alsoRecords.length = 0;
   }
 
   apply(cursor: RecordCursor, logTime: number): void {
@@ -129,7 +129,7 @@ export class RecordCommands {
       return;
     }
     if (op.name === ALSO) {
-      this.also.push(placeOf(cursor));
+      this.alsoRecords.push(placeOf(cursor));
       return;
     }
     const found = this.commands.find(op.name);
@@ -156,7 +156,7 @@ export class RecordCommands {
     const bytesBefore = bytesOf(live);
 
     const target = this.targetOf(live, asLogTime(logTime));
-    const effect = effectOf(found, op, record, target, (error) => this.defectOf(op, offset, error));
+    const effect = effectOf(found, op, record, target, (error) => this.reportDefect(op, offset, error));
     if (effect.effect === 'reject') {
       state.results.add(offset, offset, rejected(effect.code, effect.message, liveOffset));
       return;
@@ -168,7 +168,7 @@ export class RecordCommands {
       const number = given == null ? contentType : this.writer.numberOfContentType(given);
       this.writer.put(slot, bucket, hash, cursor, number);
       entryOffset = offset;
-      this.lookAtSize(record.key, bytesBefore, effect, valueBytesMax(op, effect.dataType ?? type.name));
+      this.reportIfNearlyFull(record.key, bytesBefore, effect, valueBytesMax(op, effect.dataType ?? type.name));
     } else if (effect.effect === 'renew') {
       this.writer.renew(slot, bucket, hash, offset, effect.expiresAt);
     } else if (effect.effect === 'delete') {
@@ -198,14 +198,14 @@ export class RecordCommands {
 
   /** Applies a multi-key command. Each entry is changed at the offset of the record that carries its key. */
   private applyToKeys(cursor: RecordCursor, op: Op, found: FoundCommand, record: CommandRecord): void {
-    const { state, also } = this;
+    const { state, alsoRecords } = this;
     const { offset, logTime } = record;
     const liveOffset = asOffset(this.state.read(record.key, logTime)?.offset ?? 0);
     const target = this.targetOf(this.state.read(record.key, logTime), logTime);
-    const made = effectsOf(found, op, record, target, (error) => this.defectOf(op, offset, error));
+    const made = effectsOf(found, op, record, target, (error) => this.reportDefect(op, offset, error));
     const others = 'effect' in made ? [] : made.effects.slice(1);
-    const places = others.length === 0 ? [] : also.slice(-others.length);
-    also.length = 0;
+    const places = others.length === 0 ? [] : alsoRecords.slice(-others.length);
+    alsoRecords.length = 0;
     if ('effect' in made) {
       state.results.add(offset, offset, rejected(made.code, made.message, liveOffset));
       return;
@@ -239,10 +239,10 @@ export class RecordCommands {
     this.draftEffect(effect, record, isLive, -1);
     this.writer.put(slot, bucket, hash, place, this.writer.numberOfContentType(effect.contentType ?? ''));
     const bytesMax = valueBytesMax(op, effect.dataType ?? '');
-    this.lookAtSize(bytes.subarray(keyStart, keyEnd), bytesBefore, effect, bytesMax);
+    this.reportIfNearlyFull(bytes.subarray(keyStart, keyEnd), bytesBefore, effect, bytesMax);
   }
 
-  private lookAtSize(key: Buffer, before: number, { value }: PutEffect, bytesMax: number): void {
+  private reportIfNearlyFull(key: Buffer, before: number, { value }: PutEffect, bytesMax: number): void {
     const nearlyFull = NEARLY_FULL * bytesMax;
     if (value.length > nearlyFull && before <= nearlyFull)
       this.onNearlyFull?.(Buffer.from(key), value.length, bytesMax);
@@ -295,7 +295,7 @@ export class RecordCommands {
           ? -1
           : this.state.dataTypes.numberOf(effect.dataType);
     draft.computed = effect.value !== record.value;
-    draft.ofArena = false;
+    draft.isInArena = false;
   }
 
   /** Returns the answers of read-only commands at `time`. Commands that write are rejected with `bad-request`. */
@@ -325,13 +325,13 @@ export class RecordCommands {
     const live = this.state.read(key, time);
     const liveOffset = asOffset(live === null ? 0 : live.offset);
     const target = this.targetOf(live, time);
-    const answer = answerOf(found, op, { key, time }, target, (error) => this.defectOf(op, state.offset, error));
+    const answer = answerOf(found, op, { key, time }, target, (error) => this.reportDefect(op, state.offset, error));
     return 'effect' in answer
       ? rejected(answer.code, answer.message, liveOffset)
       : { ok: true, code: '', message: '', value: answer, entryOffset: liveOffset };
   }
 
-  private defectOf(op: Op, offset: Offset, error: unknown): void {
+  private reportDefect(op: Op, offset: Offset, error: unknown): void {
     this.state.defectCount++;
     this.onDefect?.(error, { name: op.name, offset });
   }

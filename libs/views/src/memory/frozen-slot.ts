@@ -21,11 +21,11 @@ export interface CapturedChunk {
   readonly start: number;
   readonly end: number;
   /** Starts of the live entries; null if all entries were live. */
-  readonly living: EntryStarts | null;
+  readonly liveStarts: EntryStarts | null;
 }
 
 /** An entry whose value is in blocks, in its snapshot form: the bytes before the value, the blocks, and the bytes after it. */
-export class BlockedWhole {
+export class CapturedBlockedEntry {
   private readonly before: Buffer;
   private readonly after: Buffer;
   /** Bytes of the entry in the arena. */
@@ -63,7 +63,7 @@ export class BlockedWhole {
 export interface CapturedEntries {
   readonly chunks: readonly CapturedChunk[];
   /** Entries whose values are in blocks. The chunks do not list them as live. */
-  readonly blocked: readonly BlockedWhole[];
+  readonly blocked: readonly CapturedBlockedEntry[];
 }
 
 /** A bit for each position of a chunk at which an entry may begin. */
@@ -117,7 +117,7 @@ export class FrozenSlot {
   private captured: CapturedEntries | null = null;
   /** The position at which `next` continues: a chunk, and a number of bytes from its start. */
   private chunk = 0;
-  private passed = 0;
+  private chunkPosition = 0;
   private released = false;
 
   constructor(private readonly slot: CapturedSlot) {
@@ -140,20 +140,20 @@ export class FrozenSlot {
   }
 
   /** Entries whose values are in blocks. `next` does not yield them. */
-  get blocked(): readonly BlockedWhole[] {
+  get blocked(): readonly CapturedBlockedEntry[] {
     return this.entries.blocked;
   }
 
   /** Moves `run` to the next run of live entries, at most one chunk long. Returns false at the end. */
   next(run: EntryRun): boolean {
     const { chunks } = this.entries;
-    for (; this.chunk < chunks.length; this.chunk++, this.passed = 0) {
+    for (; this.chunk < chunks.length; this.chunk++, this.chunkPosition = 0) {
       const chunk = chunks[this.chunk];
-      const from = chunk.start + this.passed;
-      const start = chunk.living === null ? from : this.pass(chunk, from, chunk.living, false);
+      const from = chunk.start + this.chunkPosition;
+      const start = chunk.liveStarts === null ? from : this.skip(chunk, from, chunk.liveStarts, false);
       if (start === chunk.end) continue;
-      const end = chunk.living === null ? chunk.end : this.pass(chunk, start, chunk.living, true);
-      this.passed = end - chunk.start;
+      const end = chunk.liveStarts === null ? chunk.end : this.skip(chunk, start, chunk.liveStarts, true);
+      this.chunkPosition = end - chunk.start;
       run.bytes = chunk.bytes;
       run.start = start;
       run.end = end;
@@ -163,9 +163,9 @@ export class FrozenSlot {
   }
 
   /** Skips live entries if `alive`, or else dead ones, starting at `from`. Returns the position after them. */
-  private pass({ bytes, start, end }: CapturedChunk, from: number, living: EntryStarts, alive: boolean): number {
+  private skip({ bytes, start, end }: CapturedChunk, from: number, liveStarts: EntryStarts, alive: boolean): number {
     let at = from;
-    while (at < end && living.has((at - start) / ENTRY_ALIGNMENT) === alive) at = this.entry.read(bytes, at).end;
+    while (at < end && liveStarts.has((at - start) / ENTRY_ALIGNMENT) === alive) at = this.entry.read(bytes, at).end;
     return at;
   }
 

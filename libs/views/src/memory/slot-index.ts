@@ -214,7 +214,7 @@ export class SlotIndex {
   }
 
   /** Moves the index out of this region of `indexes`. Returns the bytes moved, 0 if it is elsewhere, or −1 if there is no room. */
-  leaveIndexRegion(region: number): number {
+  moveIndexOutOfRegion(region: number): number {
     const { indexes, indexChunk: chunk } = this;
     if (chunk.region !== region) return 0;
     const moved = indexes.allocateElsewhere(chunk.length, region);

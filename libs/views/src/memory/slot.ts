@@ -3,7 +3,7 @@ import { NO_CHUNK, type ArenaChunk } from './arena.js';
 import type { BlockedEntries } from './blocked-entries.js';
 import { bucketOfLocation, emptyBucket } from './bucket-table.js';
 import { ExpiryHeap } from './expiry-heap.js';
-import { BlockedWhole, EntryStarts, FrozenSlot, type CapturedEntries } from './frozen-slot.js';
+import { CapturedBlockedEntry, EntryStarts, FrozenSlot, type CapturedEntries } from './frozen-slot.js';
 import { POSITION_BITS, POSITION_MASK, SlotIndex, type SlotContext } from './slot-index.js';
 import { type StoredEntry, copyBytes, digestLaneB, ENTRY_ALIGNMENT, type EntryDraft } from './stored-entry.js';
 
@@ -34,11 +34,11 @@ export class Slot extends SlotIndex {
   /** Number of snapshots still being written. The chunks that they hold must not change. */
   private frozen = 0;
   /** Number of the chunk whose live entries are being moved out; 0: none. */
-  private leaving = 0;
+  private reclaimingChunk = 0;
   /** Bytes of that chunk scanned so far. */
-  private leftTo = 0;
+  private reclaimedTo = 0;
   /** Chunks to be freed once no snapshot is being written. */
-  private parked: ArenaChunk[] = [];
+  private chunksToFree: ArenaChunk[] = [];
   /** Whether the expiry heap may have become too large since it was last tidied. */
   private expiriesChanged = false;
   /** Bytes of entries in the index. */
@@ -95,7 +95,7 @@ export class Slot extends SlotIndex {
     let oldSize = 0;
     if (to >= 0) {
       const old = this.load(to);
-      this.leave(draft.hash, old, old.expiresAt > draft.logTime);
+      this.removeFromTotals(draft.hash, old, old.expiresAt > draft.logTime);
       oldExpiry = old.expiresAt;
       oldLocation = this.index[this.indexStart + 2 * to + 1];
       oldSize = old.end - old.start;
@@ -104,7 +104,7 @@ export class Slot extends SlotIndex {
       to = emptyBucket(this.index, this.indexStart, this.buckets, draft.hash);
       this.count++;
     }
-    const inPlace = oldSize === size && this.frozen === 0 && size <= SHARED_ENTRY_BYTES_MAX && !draft.ofArena;
+    const inPlace = oldSize === size && this.frozen === 0 && size <= SHARED_ENTRY_BYTES_MAX && !draft.isInArena;
     const location = inPlace ? oldLocation : this.allocate(size);
     const ofHead = !inPlace && size <= SHARED_ENTRY_BYTES_MAX;
     const chunk = ofHead ? this.head : this.chunks[location >>> POSITION_BITS];
@@ -116,7 +116,7 @@ export class Slot extends SlotIndex {
       // The old entry is dropped last, because the draft may lie in its chunk.
       if (oldSize > 0) this.drop(oldLocation, oldSize);
     }
-    if (draft.blocks === null) this.enter(draft.hash, draft.offset, draft.digestLaneA());
+    if (draft.blocks === null) this.addToDigest(draft.hash, draft.offset, draft.digestLaneA());
     draft.blocks = null;
     const expiresAt = this.entry.expiryOf(draft);
     if (expiresAt !== Infinity) {
@@ -135,7 +135,7 @@ export class Slot extends SlotIndex {
   remove(bucket: number, alive: boolean): void {
     if (this.uncaptured !== null) this.captureAll();
     const old = this.load(bucket);
-    this.leave(this.index[this.indexStart + 2 * bucket], old, alive);
+    this.removeFromTotals(this.index[this.indexStart + 2 * bucket], old, alive);
     this.drop(this.index[this.indexStart + 2 * bucket + 1], old.end - old.start);
     this.vacateBucket(bucket);
     this.expiriesChanged = true;
@@ -148,11 +148,11 @@ export class Slot extends SlotIndex {
    */
   reclaim(bytesMax: number): number {
     if (this.deadBytes === 0) return 0;
-    if (this.leaving === 0) this.beginToLeave();
-    return this.leaving === 0 ? 0 : this.leaveChunk(bytesMax);
+    if (this.reclaimingChunk === 0) this.chooseChunkToReclaim();
+    return this.reclaimingChunk === 0 ? 0 : this.moveLiveEntries(bytesMax);
   }
 
-  private beginToLeave(): void {
+  private chooseChunkToReclaim(): void {
     let victim = 0;
     for (let n = 1; n < this.chunks.length; n++) {
       if (n !== this.headNumber && this.chunks[n].dead > this.chunks[victim].dead) victim = n;
@@ -164,15 +164,15 @@ export class Slot extends SlotIndex {
       victim = headNumber;
       this.closeHead();
     }
-    this.leaving = victim;
-    this.leftTo = 0;
+    this.reclaimingChunk = victim;
+    this.reclaimedTo = 0;
   }
 
-  private leaveChunk(bytesMax: number): number {
-    const { entry, leaving: number } = this;
+  private moveLiveEntries(bytesMax: number): number {
+    const { entry, reclaimingChunk: number } = this;
     const chunk = this.chunks[number];
     const { bytes, words, start, used } = chunk;
-    const from = start + this.leftTo;
+    const from = start + this.reclaimedTo;
     const until = Math.min(from + bytesMax, start + used);
     let at = from;
     let moved = 0;
@@ -187,7 +187,7 @@ export class Slot extends SlotIndex {
       this.index[this.indexStart + 2 * bucket + 1] = this.copyIn(entry);
       moved += entry.end - entry.start;
     }
-    this.leftTo = at - start;
+    this.reclaimedTo = at - start;
     chunk.dead += moved;
     this.deadBytes += moved;
     if (chunk.dead === used) this.releaseDead(number);
@@ -210,7 +210,7 @@ export class Slot extends SlotIndex {
    * Moves whole chunks out of the arena region until about `bytesMax` bytes are moved. Returns the bytes moved, 0 if the slot has no chunk
    * there, or −1 if a snapshot still needs the chunk or no other region has room.
    */
-  leaveRegion(region: number, bytesMax: number): number {
+  moveOutOfRegion(region: number, bytesMax: number): number {
     const { arena } = this;
     let bytes = 0;
     for (let number = 1; number < this.chunks.length && bytes < bytesMax; number++) {
@@ -235,7 +235,7 @@ export class Slot extends SlotIndex {
   dispose(): void {
     if (this.uncaptured !== null) this.captureAll();
     for (const number of this.blockedNumbers) this.blocked.remove(number, true);
-    for (const chunk of this.chunks) if (chunk !== NO_CHUNK) this.giveBack(chunk);
+    for (const chunk of this.chunks) if (chunk !== NO_CHUNK) this.freeChunk(chunk);
     this.indexes.free(this.indexChunk);
     this.expiries.clear();
   }
@@ -260,30 +260,32 @@ export class Slot extends SlotIndex {
   /** Capturing is almost free if no entry is dead or in blocks. */
   private capture(): CapturedEntries {
     const { index, indexStart } = this;
-    const living = this.chunks.map(({ used, dead }) => (dead === 0 ? null : new EntryStarts(used / ENTRY_ALIGNMENT)));
+    const liveStarts = this.chunks.map(({ used, dead }) =>
+      dead === 0 ? null : new EntryStarts(used / ENTRY_ALIGNMENT),
+    );
     const blockedAt: number[] = [];
     const blocked = [...this.blockedNumbers].map((number) => {
       const { hash, usedAt, value } = this.blocked.entry(number);
       const bucket = this.findUsedAt(hash, usedAt);
       const location = index[indexStart + 2 * bucket + 1];
       blockedAt.push(location);
-      living[location >>> POSITION_BITS] ??= new EntryStarts(
+      liveStarts[location >>> POSITION_BITS] ??= new EntryStarts(
         this.chunks[location >>> POSITION_BITS].used / ENTRY_ALIGNMENT,
       );
-      return new BlockedWhole(this.load(bucket), value);
+      return new CapturedBlockedEntry(this.load(bucket), value);
     });
-    if (living.some((starts) => starts !== null)) {
+    if (liveStarts.some((starts) => starts !== null)) {
       for (let bucket = 0; bucket < this.buckets; bucket++) {
         const location = index[indexStart + 2 * bucket + 1];
-        if (location !== 0) living[location >>> POSITION_BITS]?.add(location & POSITION_MASK);
+        if (location !== 0) liveStarts[location >>> POSITION_BITS]?.add(location & POSITION_MASK);
       }
     }
-    for (const location of blockedAt) living[location >>> POSITION_BITS]!.delete(location & POSITION_MASK);
+    for (const location of blockedAt) liveStarts[location >>> POSITION_BITS]!.delete(location & POSITION_MASK);
     const chunks = this.chunks.map(({ bytes, start, used }, n) => ({
       bytes,
       start,
       end: start + used,
-      living: living[n],
+      liveStarts: liveStarts[n],
     }));
     return { chunks, blocked };
   }
@@ -312,12 +314,12 @@ export class Slot extends SlotIndex {
     this.chunks[number] = NO_CHUNK;
     this.freeNumbers.push(number);
     if (number === this.headNumber) this.closeHead();
-    if (number === this.leaving) this.leaving = 0;
-    this.giveBack(chunk);
+    if (number === this.reclaimingChunk) this.reclaimingChunk = 0;
+    this.freeChunk(chunk);
   }
 
-  private giveBack(chunk: ArenaChunk): void {
-    if (this.frozen > 0) this.parked.push(chunk);
+  private freeChunk(chunk: ArenaChunk): void {
+    if (this.frozen > 0) this.chunksToFree.push(chunk);
     else this.arena.free(chunk);
   }
 
@@ -327,8 +329,8 @@ export class Slot extends SlotIndex {
     const waiting = this.uncaptured?.filter((other) => other !== frozen) ?? [];
     this.uncaptured = waiting.length > 0 ? waiting : null;
     if (this.frozen > 0) return;
-    for (const chunk of this.parked) this.arena.free(chunk);
-    this.parked = [];
+    for (const chunk of this.chunksToFree) this.arena.free(chunk);
+    this.chunksToFree = [];
   }
 
   /* ---- loading a snapshot ---- */
@@ -347,7 +349,7 @@ export class Slot extends SlotIndex {
   }
 
   /** Discards the last bytes that were appended. */
-  takeBack(bytes: number): void {
+  discardAppended(bytes: number): void {
     this.head.used -= bytes;
   }
 
@@ -366,7 +368,7 @@ export class Slot extends SlotIndex {
       this.expiring++;
       this.expiries.push(entry.expiresAt, hash);
     }
-    this.enter(hash, entry.offset, entry.digestLaneA(hash));
+    this.addToDigest(hash, entry.offset, entry.digestLaneA(hash));
     return true;
   }
 
@@ -385,24 +387,24 @@ export class Slot extends SlotIndex {
   }
 
   /** Adds an entry to the digest. */
-  private enter(hash: number, offset: number, laneA: number): void {
+  private addToDigest(hash: number, offset: number, laneA: number): void {
     this.entry.newestOffset = offset;
     this.entry.newestLaneA = laneA;
     this.digestA = (this.digestA + laneA) | 0;
     this.digestB = (this.digestB + digestLaneB(hash, offset, laneA)) | 0;
   }
 
-  private leave(hash: number, entry: StoredEntry, alive: boolean): void {
+  private removeFromTotals(hash: number, entry: StoredEntry, alive: boolean): void {
     if (entry.isInBlocks) {
       this.blockedNumbers.delete(entry.blockedNumber);
       this.blocked.remove(entry.blockedNumber, alive);
-    } else this.leaveDigest(hash, entry, alive);
+    } else this.removeFromDigest(hash, entry, alive);
     if (entry.expiresAt === Infinity) return;
     this.expiring--;
     this.expiriesChanged = true;
   }
 
-  private leaveDigest(hash: number, entry: StoredEntry, alive: boolean): void {
+  private removeFromDigest(hash: number, entry: StoredEntry, alive: boolean): void {
     // The newest entry's lane is cached, because a collection is changed repeatedly and its checksum is the slowest part.
     const a = entry.offset === this.entry.newestOffset ? this.entry.newestLaneA : entry.digestLaneA(hash);
     const b = digestLaneB(hash, entry.offset, a);

@@ -84,7 +84,7 @@ export class EntryDraft {
   dataType = -1;
   computed = false;
   /** Whether the key or value is in an arena chunk, perhaps in the very entry that this one replaces. */
-  ofArena = false;
+  isInArena = false;
   /** The value, if it is in blocks; `valueBytes` and its bounds are then ignored. Storing the entry resets it to null. */
   blocks: BlockedValue | null = null;
   private readonly reference = Buffer.alloc(BLOCKED_REFERENCE_BYTES);

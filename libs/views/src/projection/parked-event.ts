@@ -58,7 +58,7 @@ export const encodeParked = (
 };
 
 /** Returns a copy of the parked event with one more attempt counted, and with that attempt's error. */
-export const triedAgain = (parked: Buffer, error: string): Buffer => {
+export const withFailedAttempt = (parked: Buffer, error: string): Buffer => {
   const bytes = Buffer.from(parked);
   bytes.fill(0, 0, ERROR_BYTES);
   writeError(bytes, error);

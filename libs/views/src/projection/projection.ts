@@ -22,7 +22,7 @@ import {
   encodeDirectory,
   encodeParked,
   parkedKey,
-  triedAgain,
+  withFailedAttempt,
 } from './parked-event.js';
 import { REPLAY_TYPE, decodeReplay } from './replay-command.js';
 import { StateIndexes } from './state-index.js';
@@ -190,7 +190,7 @@ export class Projection {
     if (!definition.takes(type)) return false;
     const read = eventOf(cursor, { partition: this.partition, logTime });
     const error = 'problem' in read ? read.problem : this.apply(read.event, cursor.offset, logTime);
-    if (error !== null) this.setAside(error, logTime);
+    if (error !== null) this.parkOrHalt(error, logTime);
     return true;
   }
 
@@ -217,7 +217,7 @@ export class Projection {
 
   /* ---- events that could not be applied ---- */
 
-  private setAside(error: string, logTime: LogTime): void {
+  private parkOrHalt(error: string, logTime: LogTime): void {
     const { cursor, definition } = this;
     const { offset } = cursor;
     if (definition.onError === 'halt') {
@@ -231,10 +231,10 @@ export class Projection {
     }
     this.parkedBytes += value.length;
     this.map.set(parkedKey(offset), { value, isComputed: false }, { offset, logTime });
-    this.keepDirectory([...this.parked, offset], offset, logTime);
+    this.storeDirectory([...this.parked, offset], offset, logTime);
   }
 
-  private keepDirectory(offsets: Offset[], offset: Offset, logTime: LogTime): void {
+  private storeDirectory(offsets: Offset[], offset: Offset, logTime: LogTime): void {
     this.parked = offsets;
     const directory = offsets.length === 0 ? null : { value: encodeDirectory(offsets), isComputed: false };
     this.map.set(PARKED_DIRECTORY_KEY, directory, { offset, logTime });
@@ -258,11 +258,15 @@ export class Projection {
         this.parkedBytes -= value.length;
         this.map.set(parkedKey(one), null, { offset, logTime });
       } else {
-        this.map.set(parkedKey(one), { value: triedAgain(value, error), isComputed: false }, { offset, logTime });
+        this.map.set(
+          parkedKey(one),
+          { value: withFailedAttempt(value, error), isComputed: false },
+          { offset, logTime },
+        );
       }
     }
     if (done.size > 0) {
-      this.keepDirectory(
+      this.storeDirectory(
         this.parked.filter((one) => !done.has(one)),
         offset,
         logTime,

@@ -12,7 +12,6 @@ const END = '\0\0';
 
 /** A set of strings, sorted by UTF-16 unit. */
 class SortedTexts {
-  size = 0;
   private readonly blocks: string[][] = [];
 
   add(text: string): void {
@@ -23,7 +22,6 @@ class SortedTexts {
     const at = lowerBound(block, text);
     if (block[at] === text) return;
     block.splice(at, 0, text);
-    this.size++;
     if (block.length <= BLOCK_ITEMS_MAX) return;
     blocks.splice(
       number + 1,
@@ -39,7 +37,6 @@ class SortedTexts {
     const at = lowerBound(block, text);
     if (block[at] !== text) return;
     block.splice(at, 1);
-    this.size--;
     if (block.length === 0) this.blocks.splice(number, 1);
   }
 
@@ -90,7 +87,7 @@ export class StateIndexes {
   /** For each key, its items in all indexes, as a flat list of pairs: index number, prefix. */
   private readonly indexed = new Map<string, readonly (number | string)[]>();
 
-  constructor(readonly names: readonly string[]) {
+  constructor(names: readonly string[]) {
     this.sets = names.map((name) => {
       const set = new SortedTexts();
       this.byName.set(name, set);

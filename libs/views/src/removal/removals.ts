@@ -82,7 +82,7 @@ export class Removals {
     assert(this.queue === null, 'an entry would go before its archive has it');
     const until = Math.min(request.until, this.state.logTime);
     let removed = 0;
-    for (let looked = 0; looked < request.max && this.state.earliestExpiries.earliest <= until; looked++) {
+    for (let scanned = 0; scanned < request.max && this.state.earliestExpiries.earliest <= until; scanned++) {
       const due = this.nextDue();
       if (due.bucket < 0) continue;
       this.remove(due.slot, due.bucket);

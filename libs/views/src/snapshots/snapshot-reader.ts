@@ -112,7 +112,7 @@ class SlotReader {
       const hash = hashKey(body, entry.keyStart, entry.keyEnd);
       if (slotOf(hash) !== slot.number) damaged('an entry is in the wrong slot');
       if (appended !== NOT_APPENDED && entry.end - at > SHARED_ENTRY_BYTES_MAX) {
-        slot.takeBack(body.length - at);
+        slot.discardAppended(body.length - at);
         appended = NOT_APPENDED;
       }
       const isNew = appended === NOT_APPENDED ? slot.insert(hash) : slot.adopt(hash, appended + at / ENTRY_ALIGNMENT);
@@ -210,7 +210,7 @@ export class SnapshotReader {
 
 /** Streams the live entries of a snapshot, for an export. */
 export class SnapshotEntries {
-  private readonly reader = new SnapshotReader({}, (slot, state) => this.give(slot, state));
+  private readonly reader = new SnapshotReader({}, (slot, state) => this.emitEntries(slot, state));
 
   /** `take` is called with one slot's entries at a time, unordered. They are valid only during the call. */
   constructor(private readonly take: (entries: readonly ExportedEntry[]) => void) {}
@@ -225,7 +225,7 @@ export class SnapshotEntries {
     this.reader.finish();
   }
 
-  private give(slot: Slot, state: ViewState): void {
+  private emitEntries(slot: Slot, state: ViewState): void {
     const entries: ExportedEntry[] = [];
     slot.forEach((_hash, stored) => {
       if (stored.expiresAt <= state.logTime) return;

@@ -164,15 +164,15 @@ export class SectionReader {
   /** The buffer that all bodies reuse. */
   private memory = NO_BYTES;
   /** Bytes of the current section received so far. */
-  private got = 0;
+  private received = 0;
 
   /** Returns the bytes consumed, which are all of the piece unless `visit` returns false. */
   push(piece: Uint8Array, visit: (kind: number, body: Buffer) => boolean | void): number {
     let at = 0;
     while (at < piece.length) {
-      if (this.got < SECTION_HEAD_BYTES) {
+      if (this.received < SECTION_HEAD_BYTES) {
         at = this.copy(piece, at, this.head, 0);
-        if (this.got < SECTION_HEAD_BYTES) continue;
+        if (this.received < SECTION_HEAD_BYTES) continue;
         const length = readU32(this.head, 0);
         if (length > SECTION_BYTES_MAX) damaged(`a section of ${length} bytes`);
         if (length > this.memory.length) this.memory = Buffer.allocUnsafeSlow(length);
@@ -181,15 +181,15 @@ export class SectionReader {
       }
       const body = this.body!;
       const bodyEnd = SECTION_HEAD_BYTES + body.length;
-      if (this.got < bodyEnd) {
+      if (this.received < bodyEnd) {
         at = this.copy(piece, at, body, SECTION_HEAD_BYTES);
         continue;
       }
       at = this.copy(piece, at, this.crc, bodyEnd);
-      if (this.got < bodyEnd + CRC_BYTES) continue;
+      if (this.received < bodyEnd + CRC_BYTES) continue;
       if (crc32(body, crc32(this.head.subarray(4))) !== readU32(this.crc, 0)) damaged('a checksum does not match');
       this.body = null;
-      this.got = 0;
+      this.received = 0;
       if (visit(this.head[4], body) === false) break;
     }
     return at;
@@ -197,10 +197,10 @@ export class SectionReader {
 
   /** Continues to fill `to`, which starts at `base` of the section. Returns the next position in the piece. */
   private copy(piece: Uint8Array, start: number, to: Buffer, base: number): number {
-    const have = this.got - base;
+    const have = this.received - base;
     const end = Math.min(piece.length, start + to.length - have);
     to.set(piece.subarray(start, end), have);
-    this.got += end - start;
+    this.received += end - start;
     return end;
   }
 }

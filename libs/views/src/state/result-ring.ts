@@ -122,7 +122,7 @@ export class ResultRing {
     for (let offset = firstOffset; offset <= lastOffset; offset = asOffset(offset + 1)) {
       while (at < this.size && this.at(at).lastOffset < offset) at++;
       const kept = at < this.size ? this.at(at) : undefined;
-      results.push(kept && kept.firstOffset <= offset ? given(kept) : { ...OK, entryOffset: offset });
+      results.push(kept && kept.firstOffset <= offset ? decodedResult(kept) : { ...OK, entryOffset: offset });
     }
     return results;
   }
@@ -160,7 +160,7 @@ const keptValue = (value: Result | null): KeptValue => {
 
 const bytesOf = (value: KeptValue): number => (Buffer.isBuffer(value) ? value.length : 0);
 
-const given = ({ result }: KeptResult): ApplyResult => {
+const decodedResult = ({ result }: KeptResult): ApplyResult => {
   const { value } = result;
   return Buffer.isBuffer(value) ? { ...result, value: decodeResult(value) } : (result as ApplyResult);
 };

@@ -53,7 +53,7 @@ export class ViewState implements SlotContext {
   readonly blocked = new BlockedEntries();
   /** The scratch cursor, on the entry that any slot loaded last. */
   readonly entry: StoredEntry;
-  private readonly copies = new EntryCopies();
+  private readonly copies = new CopyPool();
 
   constructor({ resultsMax = RESULTS_MAX, maxIdleMs }: ViewStateOptions = {}) {
     this.entry = new StoredEntry(maxIdleMs ?? Infinity);
@@ -112,10 +112,10 @@ export class ViewState implements SlotContext {
    */
   compact(bytesMax: number): number {
     const moved = this.arena.compact((region) =>
-      this.moveSome(bytesMax, (slot, bytes) => slot.leaveRegion(region, bytes)),
+      this.moveSome(bytesMax, (slot, bytes) => slot.moveOutOfRegion(region, bytes)),
     );
     if (moved > 0) return moved;
-    return this.indexes.compact((region) => this.moveSome(bytesMax, (slot) => slot.leaveIndexRegion(region)));
+    return this.indexes.compact((region) => this.moveSome(bytesMax, (slot) => slot.moveIndexOutOfRegion(region)));
   }
 
   private moveSome(bytesMax: number, move: (slot: Slot, bytesMax: number) => number): number {
@@ -191,7 +191,7 @@ const BufferPart = (
 )[Symbol.species];
 
 /** Copies parts of arena chunks for readers. Small copies share a pool, whose bytes are written only once. */
-class EntryCopies {
+class CopyPool {
   private pool: ArrayBufferLike = new ArrayBuffer(0);
   private poolWords = new DataView(this.pool);
   private used = 0;

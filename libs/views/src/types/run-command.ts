@@ -21,7 +21,7 @@ export type CommandEntries = NonNullable<DataType['entries']>;
 export const entriesOf = (type: DataType): CommandEntries => type.entries ?? (type.name === '' ? 'any' : 'own');
 
 /** The entries that a command works on, in a view or in a script's copies. */
-export interface MetEntries {
+export interface CommandEntrySource {
   /** Data type of the entry under the command's key: '' if it is plain, null if there is no live entry. */
   readonly dataType: string | null;
   /** Returns the state of the entry under the command's key, then those under the other keys. */
@@ -33,22 +33,22 @@ export const runCommand = <Answer>(
   { type, command, arity }: FoundCommand,
   op: Op,
   record: CommandInput,
-  met: MetEntries,
+  source: CommandEntrySource,
   failed: (error: unknown) => void,
   work: (states: readonly (CommandState | null)[], args: readonly Buffer[]) => Answer,
 ): Answer | Rejection => {
   if (op.args.length < arity.min || op.args.length > arity.max)
     return reject('bad-request', wrongArity(op.name, arity, op.args.length));
   const entries = entriesOf(type);
-  if (met.dataType !== null && entries !== 'any' && met.dataType !== (entries === 'own' ? type.name : '')) {
-    const held = met.dataType === '' ? 'plain' : `a ${met.dataType}`;
+  if (source.dataType !== null && entries !== 'any' && source.dataType !== (entries === 'own' ? type.name : '')) {
+    const held = source.dataType === '' ? 'plain' : `a ${source.dataType}`;
     return reject('wrong-type', `${op.name} is not for this entry, which is ${held}`);
   }
   const args = type.readsInPlace ? op.args : op.args.map((arg) => Buffer.from(arg));
   try {
     const problem = rejectionOf(command.validate?.(args, record));
     if (problem !== null) return problem;
-    return work(met.states(type, 'keys' in command ? command.keys(args) : NO_KEYS), args);
+    return work(source.states(type, 'keys' in command ? command.keys(args) : NO_KEYS), args);
   } catch (error) {
     // Commands are pure, so every host fails here. The engine's error text may differ, so it is not in the result.
     failed(error);

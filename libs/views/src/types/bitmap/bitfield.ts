@@ -7,7 +7,7 @@ const OVERFLOWS = ['wrap', 'sat', 'fail'] as const;
 
 /** One step of a bitfield command. */
 interface Step {
-  readonly does: 'get' | 'set' | 'incrby';
+  readonly operation: 'get' | 'set' | 'incrby';
   readonly signed: boolean;
   readonly bits: number;
   /** Position of the field's highest bit in the string. */
@@ -28,9 +28,9 @@ const stepsOf = (args: readonly Buffer[]): Step[] | Problem => {
       i += 2;
       continue;
     }
-    const does = (['get', 'set', 'incrby'] as const).find((word) => isWord(args[i], word));
-    const length = does === 'get' ? 3 : 4;
-    if (does === undefined || i + length > args.length)
+    const operation = (['get', 'set', 'incrby'] as const).find((word) => isWord(args[i], word));
+    const length = operation === 'get' ? 3 : 4;
+    if (operation === undefined || i + length > args.length)
       return reject('syntax', 'a step is get, set, incrby or overflow, with what belongs to it');
     const [, type, place, value] = args.slice(i, i + length);
     const [, sign, digits] = /^([iu])([1-9]\d?)$/.exec(type.toString('latin1')) ?? [];
@@ -47,7 +47,7 @@ const stepsOf = (args: readonly Buffer[]): Step[] | Problem => {
     const problem = value === undefined ? null : integerProblem(value, 'value');
     if (problem !== null) return problem;
     const by = value === undefined ? 0n : BigInt(integerOf(value)!);
-    steps.push({ does, signed: sign === 'i', bits, at, by, overflow });
+    steps.push({ operation, signed: sign === 'i', bits, at, by, overflow });
     i += length;
   }
   return steps;
@@ -84,16 +84,17 @@ const run = (bytes: Buffer, steps: readonly Step[]): Result[] | null => {
   const results: Result[] = [];
   for (const step of steps) {
     const old = readField(bytes, step);
-    let told: bigint | null = old;
-    if (step.does !== 'get') {
-      const isUnsignedSet = step.does === 'set' && !step.signed;
-      const wanted = step.does === 'incrby' ? old + step.by : isUnsignedSet ? BigInt.asUintN(64, step.by) : step.by;
+    let reply: bigint | null = old;
+    if (step.operation !== 'get') {
+      const isUnsignedSet = step.operation === 'set' && !step.signed;
+      const wanted =
+        step.operation === 'incrby' ? old + step.by : isUnsignedSet ? BigInt.asUintN(64, step.by) : step.by;
       const value = fitted(wanted, step);
       if (value !== null) writeField(bytes, step, value);
-      told = value === null || step.does === 'incrby' ? value : old;
+      reply = value === null || step.operation === 'incrby' ? value : old;
     }
-    if (told !== null && !Number.isSafeInteger(Number(told))) return null;
-    results.push(told === null ? result.none : result.integer(Number(told)));
+    if (reply !== null && !Number.isSafeInteger(Number(reply))) return null;
+    results.push(reply === null ? result.none : result.integer(Number(reply)));
   }
   return results;
 };
@@ -111,7 +112,7 @@ export const bitfield: Write = {
   validate: stepsProblem,
   apply: (state, args, record) => {
     const steps = stepsOf(args) as Step[];
-    const writes = steps.filter(({ does }) => does !== 'get');
+    const writes = steps.filter(({ operation }) => operation !== 'get');
     const old = state?.value ?? NO_BYTES;
     const length = Math.max(old.length, ...writes.map(({ at, bits }) => Math.ceil((at + bits) / 8)));
     const value = Buffer.alloc(length);
@@ -126,7 +127,9 @@ export const bitfieldRo: Read = {
   usage: 'key [GET type offset]…',
   validate: (args) =>
     stepsProblem(args) ??
-    ((stepsOf(args) as Step[]).every(({ does }) => does === 'get') ? null : 'bitfield_ro has steps of get alone'),
+    ((stepsOf(args) as Step[]).every(({ operation }) => operation === 'get')
+      ? null
+      : 'bitfield_ro has steps of get alone'),
   read: (state, args) => {
     const results = run(state?.value ?? NO_BYTES, stepsOf(args) as Step[]);
     return results === null ? tooLarge() : result.list(results);

@@ -191,11 +191,11 @@ const lpos: Read = {
     const row = rowOf(LIST_ROW, state);
     const { blocks, count: length } = row;
     const wanted = numberOf(options.count, 1) || Infinity;
-    const looked = Math.min(length, numberOf(options.maxlen, 0) || Infinity);
-    const first = rank < 0 ? length - looked : 0;
+    const scanned = Math.min(length, numberOf(options.maxlen, 0) || Infinity);
+    const first = rank < 0 ? length - scanned : 0;
     const matches: number[] = [];
     let { block, at } = placeAt(row, first);
-    for (let i = first; i < first + looked; i++) {
+    for (let i = first; i < first + scanned; i++) {
       if (at === blocks[block].bytes.length) at = blocks[++block].start;
       const { bytes } = blocks[block];
       const to = elementEnd(bytes, at);

@@ -6,9 +6,9 @@ export const typeProblem = (
   states: readonly (CommandState | null)[],
   ...types: readonly string[]
 ): Rejection | null => {
-  const stranger = states.find((state) => state !== null && !types.includes(state.dataType));
-  if (!stranger) return null;
-  return reject('wrong-type', `one of the entries is ${stranger.dataType === '' ? 'plain' : `a ${stranger.dataType}`}`);
+  const mismatch = states.find((state) => state !== null && !types.includes(state.dataType));
+  if (!mismatch) return null;
+  return reject('wrong-type', `one of the entries is ${mismatch.dataType === '' ? 'plain' : `a ${mismatch.dataType}`}`);
 };
 
 /** Gives the entry that the effect puts this data type. */

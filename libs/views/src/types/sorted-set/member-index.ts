@@ -79,7 +79,7 @@ export class MemberIndex implements RowIndex {
         counts[hashes[number] >>> (HASH_BITS - depth)]++;
       }
     }
-    if (hasTwins(blocks, hashes)) return null;
+    if (hasDuplicates(blocks, hashes)) return null;
     const directory = Array.from(counts, (count): Bucket => ({ numbers: new Float64Array(2 * count), depth }));
     number = 0;
     for (const block of blocks) {
@@ -119,8 +119,8 @@ export class MemberIndex implements RowIndex {
     // Most changes only give a member another score, so a removal waits for a matching addition.
     const scoresRemoved = new Map<number, number>();
     for (const { hash, score } of hashedScores(removed)) {
-      const twin = scoresRemoved.get(hash);
-      if (twin !== undefined) put(hash, withoutMember(bucketOf(hash), hash, twin));
+      const sameHashScore = scoresRemoved.get(hash);
+      if (sameHashScore !== undefined) put(hash, withoutMember(bucketOf(hash), hash, sameHashScore));
       scoresRemoved.set(hash, score);
       members--;
     }
@@ -159,7 +159,7 @@ const hashedScores = (runs: readonly Buffer[]): { readonly hash: number; readonl
   });
 
 /** Whether any member is a duplicate. `hashes` has the members' hashes, in order. */
-const hasTwins = (blocks: readonly Block[], hashes: Uint32Array): boolean => {
+const hasDuplicates = (blocks: readonly Block[], hashes: Uint32Array): boolean => {
   const ascending = hashes.slice().sort();
   const repeated = new Set(ascending.filter((hash, i) => i > 0 && hash === ascending[i - 1]));
   if (repeated.size === 0) return false;

@@ -72,7 +72,7 @@ const rankWhere = (row: Row, holds: Side): number => {
 };
 
 /** Scans all items, because members are in byte order only among equal scores. */
-const spanByLooking = ({ blocks }: Row, isFrom: Side, isUpTo: Side): Span => {
+const spanByScanning = ({ blocks }: Row, isFrom: Side, isUpTo: Side): Span => {
   let from = 0;
   let count = 0;
   for (const block of blocks) {
@@ -101,7 +101,7 @@ export const spanOf = (row: Row, kind: RangeKind, min: Buffer, max: Buffer, reve
   }
   const isFrom = sideOf(kind, min, true);
   const isUpTo = sideOf(kind, max, false);
-  if (row.blocks.length === 1 || (kind === 'lex' && !hasOneScore(row))) return spanByLooking(row, isFrom, isUpTo);
+  if (row.blocks.length === 1 || (kind === 'lex' && !hasOneScore(row))) return spanByScanning(row, isFrom, isUpTo);
   const from = rankWhere(row, isFrom);
   return { from, count: Math.max(0, rankWhere(row, (item) => !isUpTo(item)) - from) };
 };

@@ -109,12 +109,12 @@ export class EntryCopies {
     const name = textOf(key);
     const copy = this.copies.get(name);
     if (copy !== undefined) return copy;
-    this.check([key]);
+    this.ensureCopied([key]);
     return this.copies.get(name)!;
   }
 
   /** @throws MissingCopy with all missing keys */
-  private check(keys: readonly Buffer[]): void {
+  private ensureCopied(keys: readonly Buffer[]): void {
     const missing = keys.filter((key) => !this.copies.has(textOf(key)));
     if (missing.length > 0 && !this.source?.copyNow(missing, this)) throw new MissingCopy(missing);
   }
@@ -150,7 +150,7 @@ export class EntryCopies {
 
   /** Moves an element by a pop and a push, because as a multi-key command it would store both lists whole. */
   private move(source: Buffer, [destination, from, to]: readonly Buffer[]): ApplyResult {
-    this.check([source, destination]);
+    this.ensureCopied([source, destination]);
     const length = this.read({ key: source, name: 'llen', args: [] });
     if (!length.ok) return length;
     if (length.value?.tag === 'integer' && length.value.value === 0) return resultOf(answer(result.none));
@@ -168,17 +168,17 @@ export class EntryCopies {
   private applyToKeys(key: Buffer, found: FoundCommand, op: Op): ApplyResult {
     const { command } = found;
     let keys: readonly Buffer[] = [key];
-    const met = {
+    const entries = {
       dataType: this.at(key).state?.dataType ?? null,
       states: (_type: unknown, others: readonly Buffer[]) => {
         keys = [key, ...others];
         return keys.map((each) => this.at(each).state);
       },
     };
-    if ('keys' in command) this.check([key, ...command.keys(op.args)]);
+    if ('keys' in command) this.ensureCopied([key, ...command.keys(op.args)]);
     const record = this.recordOf(key);
     let effects: readonly CommandEffect[] = [];
-    const made = runCommand(found, op, record, met, ignored, (states, given): CommandEffect | Rejection => {
+    const made = runCommand(found, op, record, entries, ignored, (states, given): CommandEffect | Rejection => {
       if ('readAll' in command) {
         const read = checkAnswer(command.readAll(states, given, { key, time: this.time }));
         return 'effect' in read ? read : answer(read);
@@ -195,13 +195,13 @@ export class EntryCopies {
     });
     if (made.effect === 'reject') return resultOf(made);
     // The entry of the command's own key comes last, as in a view.
-    for (const i of [...effects.keys()].slice(1)) this.leave(keys[i], effects[i]);
-    if (effects.length > 0) this.leave(key, effects[0]);
+    for (const i of [...effects.keys()].slice(1)) this.storeEffect(keys[i], effects[i]);
+    if (effects.length > 0) this.storeEffect(key, effects[0]);
     return resultOf(made);
   }
 
   /** Stores the effect of a multi-key command on one entry as single-key steps. */
-  private leave(key: Buffer, effect: CommandEffect): void {
+  private storeEffect(key: Buffer, effect: CommandEffect): void {
     if (effect.effect === 'delete') this.apply({ key, value: null });
     if (effect.effect !== 'put') return;
     const { value, dataType = '', expiresAt = null, contentType } = effect;

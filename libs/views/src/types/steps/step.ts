@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter, TidelineError, asLogTime, type LogTime } from '
 import { decodeOp } from '#wire';
 import type { CommandEffect, CommandRecord, CommandState, Commands, Rejection } from '../data-type.js';
 import { answer, reject, stateWith, storedValueOf } from '../effects.js';
-import { checkAnswer, checkEffect, runCommand } from '../run-command.js';
+import { checkAnswer, checkEffect, entriesOf, runCommand } from '../run-command.js';
 
 /**
  * One of several changes that a single record makes to an entry: a command, a put of a value, or, with neither, a delete.
@@ -82,8 +82,8 @@ export const takeStep = (
   const { name } = decoded;
   const found = commands.find(name);
   if (found === undefined) return { ...entry, effect: reject('unknown-command', `no command ${name.slice(0, 64)}`) };
-  const met = { dataType: entry.state?.dataType ?? null, states: () => [entry.state] };
-  const effect = runCommand(found, decoded, own, met, failed, ([state], checkedArgs): CommandEffect | Rejection => {
+  const source = { dataType: entry.state?.dataType ?? null, states: () => [entry.state] };
+  const effect = runCommand(found, decoded, own, source, failed, ([state], checkedArgs): CommandEffect | Rejection => {
     const { command } = found;
     if ('apply' in command) return checkEffect(command.apply(state, checkedArgs, own), state !== null, found, decoded);
     if (!('read' in command)) return reject('bad-request', `${name} is no step: it has several keys`);
@@ -91,7 +91,7 @@ export const takeStep = (
     return 'effect' in read ? read : answer(read);
   });
   const { type } = found;
-  const isOwn = (type.entries ?? (type.name === '' ? 'any' : 'own')) === 'own';
+  const isOwn = entriesOf(type) === 'own';
   const made = { dataType: isOwn ? type.name : '', contentType: contentType ?? type.contentType ?? undefined };
   return changed(entry, effect, own, made);
 };

@@ -16,7 +16,7 @@ import {
 import { FIRST_ID, LAST_ID, boundOf, compareIds, streamIdOf, textOfId, type StreamId } from './stream-id.js';
 
 /** With `~`, a stream keeps at most this many bytes whatever the threshold, because each change rewrites the whole entry. */
-const ABOUT_BYTES_MAX = 64 * 1024;
+const APPROXIMATE_BYTES_MAX = 64 * 1024;
 
 const since = LEVEL_OF.scripts;
 
@@ -28,31 +28,31 @@ interface Trimming {
   readonly countMax: number;
   /** Entries with lower ids are removed. */
   readonly firstId: StreamId;
-  readonly isAbout: boolean;
+  readonly isApproximate: boolean;
 }
 
-const NO_TRIMMING: Trimming = { countMax: Infinity, firstId: FIRST_ID, isAbout: false };
+const NO_TRIMMING: Trimming = { countMax: Infinity, firstId: FIRST_ID, isApproximate: false };
 
 /** Parses a leading `maxlen|minid [=|~] threshold [limit count]`, and returns how many arguments it took. */
 const trimmingOf = (args: readonly Buffer[]): { trimming: Trimming; length: number } | Problem => {
   const isLength = isWord(args[0], 'maxlen');
   if (!isLength && !isWord(args[0], 'minid')) return { trimming: NO_TRIMMING, length: 0 };
-  const isAbout = isWord(args[1], '~');
-  let length = isAbout || isWord(args[1], '=') ? 2 : 1;
+  const isApproximate = isWord(args[1], '~');
+  let length = isApproximate || isWord(args[1], '=') ? 2 : 1;
   const threshold = args[length++];
   if (threshold === undefined) return reject('syntax', 'a threshold is missing');
   if (isWord(args[length], 'limit')) {
     const problem = args[length + 1] === undefined ? reject('syntax', 'a count is missing') : null;
-    if (problem !== null || !isAbout) return problem ?? reject('syntax', 'limit goes with ~');
+    if (problem !== null || !isApproximate) return problem ?? reject('syntax', 'limit goes with ~');
     length += 2;
   }
   if (isLength) {
     const problem = withinProblem(threshold, 'maxlen', 0);
     if (problem !== null) return problem;
-    return { trimming: { countMax: integerOf(threshold)!, firstId: FIRST_ID, isAbout }, length };
+    return { trimming: { countMax: integerOf(threshold)!, firstId: FIRST_ID, isApproximate }, length };
   }
   const firstId = streamIdOf(threshold.toString('latin1'), 0);
-  return firstId === null ? invalidId : { trimming: { countMax: Infinity, firstId, isAbout }, length };
+  return firstId === null ? invalidId : { trimming: { countMax: Infinity, firstId, isApproximate }, length };
 };
 
 const isTrimming = (parsed: ReturnType<typeof trimmingOf>): parsed is { trimming: Trimming; length: number } =>
@@ -64,8 +64,8 @@ const trimmed = (
   trimming: Trimming,
   newBytes = 0,
 ): { from: number; removed: number } => {
-  const { countMax, firstId, isAbout } = trimming;
-  const bytesMax = isAbout ? ABOUT_BYTES_MAX - newBytes : Infinity;
+  const { countMax, firstId, isApproximate } = trimming;
+  const bytesMax = isApproximate ? APPROXIMATE_BYTES_MAX - newBytes : Infinity;
   const countNow = count + (newBytes > 0 ? 1 : 0);
   let from = 0;
   let removed = 0;
@@ -93,15 +93,15 @@ const nextId = (given: string, { ms, seq }: StreamId, record: CommandRecord): St
 const NEW_ID = /^(\*\d{0,15}|\d{1,15}-\*|\d{1,16}(-\d{1,16})?)$/;
 
 interface Addition {
-  readonly isKeptOut: boolean;
+  readonly noMkStream: boolean;
   readonly trimming: Trimming;
   readonly id: string;
   readonly elements: readonly Buffer[];
 }
 
 const additionOf = (args: readonly Buffer[]): Addition | Problem => {
-  const isKeptOut = isWord(args[0], 'nomkstream');
-  const rest = isKeptOut ? args.slice(1) : args;
+  const noMkStream = isWord(args[0], 'nomkstream');
+  const rest = noMkStream ? args.slice(1) : args;
   const parsed = trimmingOf(rest);
   if (!isTrimming(parsed)) return parsed;
   const [given, ...elements] = rest.slice(parsed.length);
@@ -111,7 +111,7 @@ const additionOf = (args: readonly Buffer[]): Addition | Problem => {
   const id = given.toString('latin1');
   if (!NEW_ID.test(id)) return invalidId;
   if (/^0+(-0+)?$/.test(id)) return reject('bad-request', 'an id is above 0-0');
-  return { isKeptOut, trimming: parsed.trimming, id, elements };
+  return { noMkStream, trimming: parsed.trimming, id, elements };
 };
 
 const isAddition = (parsed: ReturnType<typeof additionOf>): parsed is Addition =>
@@ -127,7 +127,7 @@ const xadd: Write = {
   apply: (state, args, record): CommandEffect => {
     const parsed = additionOf(args);
     if (!isAddition(parsed)) return invalidId;
-    if (state === null && parsed.isKeptOut) return answer(result.none);
+    if (state === null && parsed.noMkStream) return answer(result.none);
     const stream = storedStreamOf(state);
     const id = nextId(parsed.id, stream.lastId, record);
     if (id === null) return invalidId;
