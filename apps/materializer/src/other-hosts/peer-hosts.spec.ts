@@ -195,7 +195,8 @@ describe('a host that starts', () => {
     await two.crash();
     // The view is not served before the leader has reported the log's end, which leaves time to inspect it.
     const { barrier } = log;
-    log.barrier = () => Promise.reject(new TidelineError('no-leader', 'not yet'));
+    const noLeader = () => Promise.reject(new TidelineError('no-leader', 'not yet'));
+    log.barrier = noLeader;
     const again = await host('two', { settle: false });
     const sources = new Set<string>();
     const look = async (each: Host): Promise<void> => {
@@ -213,7 +214,10 @@ describe('a host that starts', () => {
     await fill(2000, 9000);
     await time.until(one.views.upkeep.createSnapshots({ view: VIEW, partition: null }));
     sources.clear();
+    log.barrier = noLeader;
     const third = await host('two', { settle: false });
+    await look(third);
+    log.barrier = barrier;
     await look(third);
     expect([...sources][0]).toContain('on one:7420');
     expect(await sizeOf(world, third)).toEqual(await sizeOf(world, one));
