@@ -3,27 +3,27 @@ import type { Transport } from '#net';
 import type { ProducerOptions } from './producer/batching-producer.js';
 
 export interface TidelineClientOptions {
-  /** host:port of the native service of one or more nodes (normally port 7401); the others are found from there. */
+  /** `host:port` of the native service (normally port 7401) of one or more nodes. The client discovers the other nodes from these. */
   readonly addresses: readonly string[];
-  /** The name of a user with its password, or a token, for a cluster that has users. */
+  /** The user name, for a cluster that has users. Give `password` with it, or give a `token`. */
   readonly user?: string;
   readonly password?: string;
   readonly token?: string;
-  /** Turns TLS on for a cluster that has certificates; `ca` is their authority if Node does not trust it already. */
+  /** Turns TLS on. `ca` is the certificate authority of the cluster, if Node does not trust it already. */
   readonly tls?: boolean | { readonly ca: string | Buffer };
-  /** Refuse a cluster of another id. Default: any. */
+  /** The expected cluster id. A cluster with another id fails with `cluster-mismatch`. Default: any cluster. */
   readonly clusterId?: string;
-  /** Whole time of a request, ms, retries included, and how long `connect` waits for a node that is being started. Default 10,000. */
+  /** Time limit of a request, ms, retries included. If it is set, `connect` waits this long for a starting node. Default 10,000. */
   readonly timeoutMs?: number;
-  /** Time to reach one gateway, ms. Default 2,000. */
+  /** Time limit for connecting to one node, ms. Default 2,000. */
   readonly connectTimeoutMs?: number;
   /** Interval at which the description of the cluster is refreshed, ms. Default 5,000. */
   readonly pollMs?: number;
-  /** Named in the server's logs. */
+  /** The name of this client in the server's logs. Default `tideline-client`. */
   readonly name?: string;
-  /** Batching, pipelining and the limits of what waits. */
+  /** Batching, pipelining and the limits of the write queue. */
   readonly producer?: Omit<ProducerOptions, 'timeoutMs' | 'clock' | 'scheduler'>;
-  /** Ports, for tests. */
+  /** The transport, clock, scheduler and random numbers can be replaced in tests. */
   readonly transport?: Transport;
   readonly clock?: Clock;
   readonly scheduler?: Scheduler;

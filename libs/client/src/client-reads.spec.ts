@@ -435,7 +435,7 @@ describe('reading the log', () => {
     const bytes = held.reduce((sum, chunk) => sum + chunk.batches.length, 0);
     expect(bytes).toBeGreaterThanOrEqual(50_000);
     expect(bytes).toBeLessThanOrEqual(2 * 50_000 + 20_000);
-    // Once it lets go, everything comes, once.
+    // Once the batches are released, every record arrives exactly once.
     for (let at = 0; at < held.length; at++) {
       held[at].release();
       await time.advance(500);

@@ -8,38 +8,37 @@ export interface ViewDescription {
   /** The topic that the view is built from. */
   readonly topic: string;
   readonly kind: 'map' | 'projection';
-  /** Null when the host that was asked does not serve it. */
+  /** Null if the node that answered does not serve the view. */
   readonly stats: ViewStatsMessage | null;
   readonly projection: ProjectionMessage | null;
 }
 
-/** A record to append. */
 export interface RecordToAppend {
   readonly key?: KeyInput | null;
-  /** null or absent: a tombstone. */
+  /** Null or absent makes the record a tombstone. */
   readonly value?: ValueInput | null;
-  /** A list: several headers of one name. */
+  /** An array gives several headers with the same name. */
   readonly headers?: Readonly<Record<string, string | Uint8Array | readonly (string | Uint8Array)[]>>;
-  /** Lifetime in a view, ms from the log time of the record. */
+  /** Time to live in a view, ms from the log time of the record. */
   readonly ttlMs?: number;
   /** Event type, for projections and filters. */
   readonly type?: string;
-  /** ms since the epoch; default: now. */
+  /** The record's timestamp, ms since the epoch. Default: now. */
   readonly timestamp?: number;
-  /** A command of a data type instead of a put; what it gives is not told: see `command`. */
+  /** A data type's command to apply instead of a put. `append` does not return its result; `TidelineClient.command` does. */
   readonly op?: { readonly name: string; readonly args: readonly Uint8Array[] };
 }
 
 export interface AppendOptions {
   /** Default `quorum`: durable on a majority. */
   readonly acks?: ProducerAcks;
-  /** Default: by the hash of each record's key; records without one go by that of the idempotency key, or take turns, call by call. */
+  /** Default: the hash of each record's key. Keyless records use the hash of the idempotency key, or else go round robin by call. */
   readonly partition?: number;
   /** A call that is repeated with the same key takes effect once and gets the same answer, also through REST. */
   readonly idempotencyKey?: string;
 }
 
-/** Records of one call in one partition: offsets firstOffset … lastOffset, in the order given. More than 16 MiB have several ranges. */
+/** The offsets of one call's records in one partition, in the order given. More than 16 MiB of records give several ranges. */
 export interface AppendedRange {
   readonly partition: number;
   readonly firstOffset: number;
@@ -52,7 +51,7 @@ export interface Written {
 }
 
 export interface SetOptions {
-  /** Lifetime, ms from the moment the log takes it. Default: for ever. */
+  /** Time to live, ms from the log time of the record. Default: no expiry. */
   readonly ttlMs?: number;
   /** Writes only if the entry was last written at this offset. */
   readonly ifOffset?: number;
@@ -61,22 +60,25 @@ export interface SetOptions {
   /** Writes only if there is an entry. */
   readonly ifPresent?: boolean;
   readonly contentType?: string;
-  /** Default `quorum`, with a condition always `applied`. */
+  /** Default `quorum`. A write with a condition always uses `applied`. */
   readonly acks?: ProducerAcks;
 }
 
 export type DeleteOptions = Pick<SetOptions, 'ifOffset' | 'ifPresent' | 'acks'>;
 
 /**
- * linearizable: sees every write acknowledged before the read began · session: sees this client's own writes · bounded: at most maxLagMs
- * behind · stale: whatever the nearest host has.
+ * How current a read must be.
+ * - `linearizable` sees every write that was acknowledged before the read began.
+ * - `session` sees this client's own writes.
+ * - `bounded` is at most `maxLagMs` behind.
+ * - `stale` takes the state of the nearest host.
  */
 export type Consistency = 'linearizable' | 'session' | 'bounded' | 'stale';
 
 export interface ReadOptions {
-  /** Default: as the topic says, `linearizable` unless it was set. Whatever it is, a client sees its own writes, and nothing goes back. */
+  /** Default: the topic's setting, normally `linearizable`. A client always sees its own writes, and its reads are monotonic. */
   readonly consistency?: Consistency;
-  /** The most that a `bounded` read may be behind, ms. Default 1,000. */
+  /** The greatest lag of a `bounded` read, ms. Default: the topic's setting, or else 1,000. */
   readonly maxLagMs?: number;
   /** An offset that the read must see, besides what this client has written and seen. */
   readonly minOffset?: number;
@@ -85,47 +87,47 @@ export interface ReadOptions {
 
 export interface ScanOptions extends ReadOptions {
   readonly prefix?: KeyInput;
-  /** Instead of a prefix: the states to which an index of a projection gives this value. */
+  /** Selects the entries of a projection that have this value in the named index. It cannot be combined with `prefix`. */
   readonly index?: { readonly name: string; readonly value: string | number | boolean };
-  /** Exclusive lower bound: the last key of the page before. */
+  /** Exclusive lower bound: the last key of the previous page. */
   readonly after?: KeyInput;
-  /** Entries of one page, 1 … 10,000. Default 100. */
+  /** Maximum entries in one page, 1 … 10,000. Default 100. */
   readonly limit?: number;
-  /** Bytes of one page. Default 1 MiB. */
+  /** Maximum bytes in one page. Default 1 MiB. */
   readonly bytesMax?: number;
-  /** false: keys only, values are empty. Default true. */
+  /** False returns the keys with empty values. Default true. */
   readonly values?: boolean;
-  /** Default: all, merged by key. */
+  /** Default: all partitions, merged by key. */
   readonly partition?: number;
 }
 
 export interface ArchiveOptions {
   /** Default: all keys. */
   readonly key?: KeyInput;
-  /** Expired at this time or later: a Date, ms since the epoch, or text such as `2026-03-01T09:00Z` and `2h ago`. */
+  /** The earliest expiry time, inclusive: a Date, ms since the epoch, or text such as `2026-03-01T09:00Z` or `2h ago`. */
   readonly from?: Date | number | string;
-  /** Expired before this time. */
+  /** The latest expiry time, exclusive, in the same forms as `from`. */
   readonly to?: Date | number | string;
-  /** Returns the entries that expired last first. */
+  /** Returns the most recently expired entries first. */
   readonly newestFirst?: boolean;
-  /** Entries in all. Default: all. */
+  /** Maximum entries over all pages. Default: no limit. */
   readonly limit?: number;
   readonly timeoutMs?: number;
 }
 
 export interface ScanPage {
-  /** Ascending by key bytes. */
+  /** The entries in ascending order of their key bytes. */
   readonly entries: readonly ViewEntry[];
   /** True if there may be more entries after the last one. */
   readonly more: boolean;
 }
 
-/** `offset`: of its record; of a command that only asks, up to where the view had applied. */
+/** `offset` is the offset of the command's record. For a read-only command it is the last offset that the view had applied. */
 export interface CommandResult<Result = unknown> extends Written {
   readonly result: Result;
 }
 
-/** Commands on entries of one partition, which take effect in one step; where a condition does not hold, none does. */
+/** Commands on entries of one partition, applied atomically. If any condition fails, no command takes effect. */
 export interface Transaction {
   readonly conditions?: readonly ({ readonly key: KeyInput } & Pick<
     SetOptions,
@@ -138,7 +140,7 @@ export interface Transaction {
 }
 
 export interface TransactionResult extends AppendedRange {
-  /** The result of each command, or the reason why its entry did not allow it; the others have taken effect nevertheless. */
+  /** The result or error of each command. A command that fails does not keep the other commands from taking effect. */
   readonly results: readonly (
     | { readonly ok: true; readonly result: unknown }
     | { readonly ok: false; readonly error: TidelineError }

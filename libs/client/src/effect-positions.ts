@@ -7,17 +7,18 @@ import { keyBytes } from './values.js';
 import { toBuffer } from './record-inputs.js';
 
 /**
- * A transaction that takes effect once for its record, whoever handles that record and how often: it stores the record's offset together with its effect, in
- * an entry `consumed/GROUP/TOPIC ID/PARTITION/…` of the view. Resolves with null where the effect is there already. One for each record and partition of a view.
+ * Runs a transaction exactly once for a consumed record, however often and to whichever consumer the record is delivered. The record's
+ * offset is stored atomically with the effect, in the view's entry `consumed/GROUP/TOPIC ID/PARTITION/…`. Resolves with null if the effect
+ * has been applied already. A record may have one transaction for each partition of a view.
  */
 export type RecordTransaction = (view: string, transaction: Transaction) => Promise<TransactionResult | null>;
 
-/** How far the effects in one partition of a view have come. */
+/** A consumer's progress in one source partition, as stored in one partition of a view. */
 interface Position {
   readonly key: string;
-  /** The last record whose effect is there; 0: none. */
+  /** Offset of the last record whose effect has been applied; 0 if none. */
   consumed: number;
-  /** The offset at which the entry was written; null: there is none. */
+  /** The offset at which the entry was written; null if the entry does not exist. */
   writtenAt: number | null;
 }
 
@@ -26,7 +27,7 @@ interface Parts {
   readonly router: Pick<GatewayRouter, 'topic'>;
 }
 
-/** Remembers the positions of the effects of one consumer, and stores them with each. */
+/** Caches the positions of one consumer, and stores the new position in the same transaction as each effect. */
 export class EffectPositions {
   private readonly known = new Map<string, Position>();
 

@@ -10,59 +10,59 @@ import type { TidelineClient } from './tideline-client.js';
 export interface ConsumeOptions {
   /** Consumers that name the same group share the partitions of the topic. */
   readonly group: string;
-  /** Where a partition begins of which the group has committed nothing. Default `earliest`. */
+  /** The start position in a partition for which the group has no committed offset. Default `earliest`. */
   readonly from?: 'earliest' | 'latest';
-  /** Ends the consumer when the handlers that run have ended. */
+  /** Stops the consumer once its running handlers have finished. */
   readonly signal?: AbortSignal;
-  /** A consumer that is silent for so long loses its partitions to the others, ms. Default 10,000. */
+  /** Time without a heartbeat after which the group reassigns this consumer's partitions, ms. Default 10,000. */
   readonly sessionTimeoutMs?: number;
-  /** The time that handlers have to end when the partitions are shared out anew, ms. Default 60,000. */
+  /** Time that running handlers have to finish during a rebalance, ms. Default 60,000. */
   readonly rebalanceTimeoutMs?: number;
 }
 
 export interface ConsumedRecord {
   readonly topic: string;
-  /** Aborts when the partition goes to another consumer: the handler may end early, and the record comes again there. */
+  /** Aborts on a rebalance or when the consumer stops. A handler may then throw, and the record is delivered again. */
   readonly signal: AbortSignal;
-  /** Makes a change once, however often the record comes: see RecordTransaction. */
+  /** Applies a change exactly once, however often the record is delivered. See {@link RecordTransaction}. */
   readonly transaction: RecordTransaction;
 }
 
-/** Records of one partition come one after the other; those of several at the same time. */
+/** Handles one record. The records of one partition are handled in sequence, and different partitions concurrently. */
 export type RecordHandler = (record: TailRecord, context: ConsumedRecord) => unknown;
 
 export interface ConsumerParts {
   readonly client: Pick<TidelineClient, 'tail' | 'get' | 'transaction' | 'endOffset'>;
   readonly router: GatewayRouter;
   readonly clock: Clock;
-  /** The program, as people know it. */
+  /** The client id that the group shows for this member. */
   readonly name: string;
 }
 
 type Partition = GroupAssignment['partitions'][number];
 
 const COMMIT_EVERY_MS = 500;
-/** Heartbeats in the time after which a silent consumer is given up. */
+/** Heartbeats per session timeout. */
 const HEARTBEATS = 4;
-/** Errors after which the partitions belong to others. */
+/** Errors that mean that this member has lost its partitions. */
 const LOST: readonly string[] = ['unknown-member', 'stale-generation', 'fenced-member'];
 
-/** Partitions that the consumer has until they are shared out anew. */
+/** This member's work in one generation of the group, from a join to the next rebalance. */
 interface Round {
   readonly generation: number;
-  /** Ends the reading. */
+  /** Stops the partition readers. */
   readonly ending: AbortController;
   readonly ended: Promise<unknown>;
-  /** The next offset of each partition whose records have been dealt with. */
+  /** The next offset to commit, by partition. */
   readonly done: Map<number, number>;
 }
 
 /**
  * One member of a consumer group:
  *
- *     join ──► read its partitions, commit, heartbeat ──shared out anew──► let the handlers end, commit ──► join …
+ *     join ──► read its partitions, commit, heartbeat ──rebalance──► let the handlers finish, commit ──► join …
  *
- * An offset is committed when the handler is done with the record before it. So after a crash some records come again, and none is left out.
+ * An offset is committed after its record has been handled. After a crash, records may be delivered again, but none is skipped.
  */
 export class GroupConsumer {
   private readonly member = randomUUID();
@@ -78,7 +78,7 @@ export class GroupConsumer {
     this.positions = new EffectPositions(parts, options.group);
   }
 
-  /** Resolves when the signal has aborted or the client is closed. Rejects with what the handler throws, or what no other gateway could mend. */
+  /** Resolves when the signal aborts or the client is closed. Rejects with the handler's error, or with a non-retriable error. */
   async run(): Promise<void> {
     let round: Round | null = null;
     try {
@@ -119,7 +119,7 @@ export class GroupConsumer {
         return await this.parts.router.ask(gatewayServiceV1.joinGroup, request, null);
       } catch (thrown) {
         const error = toTidelineError(thrown);
-        // The others have not joined yet, or nobody coordinates at the moment.
+        // The join is retried while other members are still joining or the group has no coordinator.
         if (this.isOver) return { generation: 0, partitions: [] };
         if (error.code !== 'rebalancing' && !error.retriable) throw error;
       }
@@ -133,7 +133,7 @@ export class GroupConsumer {
     this.options.signal?.addEventListener('abort', stop, { once: true });
     const readers = partitions.map((partition) =>
       this.read(partition, ending.signal, done).catch((error: unknown) => {
-        // A handler that gives up because the partition goes elsewhere has not failed.
+        // A handler that throws after its signal has aborted has not failed.
         if (!ending.signal.aborted) this.failure ??= { error };
         ending.abort();
       }),
@@ -147,7 +147,7 @@ export class GroupConsumer {
     const { topic, handle } = this;
     let from: number | 'earliest' = offset ?? 'earliest';
     if (offset === null && this.options.from === 'latest') {
-      // It is committed, or whoever has the partition next would begin later and leave out what came meanwhile.
+      // The start is committed. Otherwise the partition's next owner would start at a later end and skip records.
       done.set(partition, (from = await client.endOffset(topic, partition)));
     }
     for (;;) {
@@ -161,14 +161,14 @@ export class GroupConsumer {
         return;
       } catch (error) {
         const start = isTidelineError(error, 'offset-out-of-range') ? error.details['logStartOffset'] : null;
-        // Records that the group has not read yet are not kept any more: it goes on with the oldest one.
+        // Retention has removed unread records, so the consumer continues with the oldest record.
         if (typeof start !== 'number' || typeof from !== 'number' || start <= from) throw error;
         from = start;
       }
     }
   }
 
-  /** Commits and says that it is there until the round is over. Resolves with whether its partitions are still this consumer's. */
+  /** Commits and sends heartbeats until the round ends. Resolves with whether this consumer still owns its partitions. */
   private async keep(round: Round): Promise<boolean> {
     const { clock, router } = this.parts;
     const { group, sessionTimeoutMs = 10_000 } = this.options;
@@ -186,7 +186,7 @@ export class GroupConsumer {
           committed = next;
           heardMs = nowMs;
         }
-        // Only this answer says that the partitions are to be shared out anew.
+        // Commits do not replace heartbeats: only a heartbeat's answer announces a rebalance.
         if (nowMs - askMs < sessionTimeoutMs / HEARTBEATS) continue;
         await router.ask(gatewayServiceV1.groupHeartbeat, heartbeat, null, { timeoutMs: sessionTimeoutMs });
         askMs = heardMs = nowMs;
@@ -195,7 +195,7 @@ export class GroupConsumer {
         if (error.code === 'rebalancing') return true;
         if (LOST.includes(error.code)) return false;
         if (!error.retriable) throw error;
-        // The other members have the partitions by now.
+        // The session has expired, so other members own the partitions by now.
         if (clock.monotonicMs() - heardMs >= sessionTimeoutMs) return false;
       }
     }
@@ -210,13 +210,13 @@ export class GroupConsumer {
     await this.parts.router.ask(gatewayServiceV1.commitOffsets, request, null);
   }
 
-  /** Where the last commit fails, the records after the one before come again. */
+  /** The final commit of a round may fail: the records since the previous commit are then delivered again. */
   private forgive(thrown: unknown): void {
     const { code, retriable } = toTidelineError(thrown);
     if (!retriable && code !== 'rebalancing' && !LOST.includes(code)) throw thrown;
   }
 
-  /** The others need not wait until this one is missed. */
+  /** Leaves the group, so that it rebalances without waiting for the session timeout. */
   private async leave(): Promise<void> {
     const request = { group: this.options.group, member: this.member };
     await this.parts.router.ask(gatewayServiceV1.leaveGroup, request, null).catch(() => undefined);

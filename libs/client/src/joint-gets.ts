@@ -3,7 +3,7 @@ import type { FoundEntryMessage } from '#wire';
 import type { AppendTarget } from './producer/append-port.js';
 import { ViewEntry } from './values.js';
 
-/** The consistencies of which all gets of one partition can share a barrier. */
+/** The consistency levels at which gets of one partition can share a barrier. */
 export type JointConsistency = 'linearizable' | 'session' | 'stale';
 
 const CONSISTENCIES: readonly JointConsistency[] = ['linearizable', 'session', 'stale'];
@@ -13,10 +13,10 @@ export interface JointGetsReader {
   readonly options: {
     readonly clock: Clock;
     readonly scheduler: Scheduler;
-    /** Time for a get in all, also for one that is sent again alone. */
+    /** Total time limit of a get, ms, including a second request for its key alone. */
     readonly timeoutMs: number;
   };
-  /** Asks for 2 … GET_KEYS_MAX keys of one partition. An entry is null where there is none, and undefined if it did not fit in the answer. */
+  /** Gets 2 … GET_KEYS_MAX keys of one partition. An entry is null if it does not exist, undefined if it did not fit in the answer. */
   getTogether(
     target: AppendTarget,
     keys: readonly Buffer[],
@@ -43,8 +43,8 @@ interface Gathering {
 }
 
 /**
- * Sends the gets of one turn of the event loop that go to the same partition with the same consistency as one request, with one barrier and one
- * answer. A get without company is sent alone, and so is one whose entry did not fit in the joint answer.
+ * Combines the gets of one event-loop turn that have the same partition and consistency into one request with one barrier. A single get is
+ * sent alone, and so is a get whose entry did not fit in the combined answer.
  */
 export class JointGets {
   /** The gets that wait to be sent, by view, then by partition and consistency. */

@@ -60,7 +60,7 @@ export const recordInput = (record: RecordToAppend): RecordInput =>
  */
 export const bytesOfRecord = (record: RecordToAppend): number => recordBytes(recordInput(record));
 
-/** Bytes already, and so taken as it is: an object less for each record of a large batch. */
+/** True if the record consists of bytes already. It is then used as it is, which saves one object per record. */
 const isEncoded = (record: RecordToAppend): record is RecordToAppend & RecordInput =>
   record.headers === undefined && record.op === undefined && isBytesOrNone(record.key) && isBytesOrNone(record.value);
 
@@ -68,7 +68,7 @@ const isBytesOrNone = (field: unknown): boolean => field instanceof Uint8Array |
 
 const encodedRecord = (record: RecordToAppend): RecordInput => {
   const { key, value, headers, ttlMs, type, timestamp, op } = record;
-  // Bytes may be those of an entry that an earlier version stored under an empty key, and that is brought back.
+  // An empty key is allowed as bytes, so that an entry that an earlier version stored under it can be restored.
   if (key === '' && (op ?? value ?? null) !== null) throw emptyKey();
   const list = Object.entries(headers ?? {}).flatMap(([name, texts]) =>
     [texts].flat().map((text) => ({ name, value: typeof text === 'string' ? Buffer.from(text) : text })),
@@ -85,7 +85,7 @@ const encodedRecord = (record: RecordToAppend): RecordInput => {
   };
 };
 
-/** Returns the records of a transaction as they stand in the log. The first one is the guard if there are conditions. */
+/** Returns the log records of a transaction. The first one is the guard if there are conditions. */
 export const transactionRecords = ({
   conditions = [],
   commands,

@@ -19,43 +19,46 @@ import { openResumingStream, untilAborted } from './resuming-stream.js';
 export const TAIL_CREDIT_BYTES = 1024 * 1024;
 
 /**
- * The start of a tail: `earliest`, the oldest record kept · `latest`, after the newest · an offset (of one partition) · a time (log time), also as text such as
- * `2026-03-01T09:00Z` or `2h ago` · an offset for each partition, by its number (the others from the earliest).
+ * The start of a tail.
+ * - `earliest`: the oldest retained record. `latest`: the next record to be committed.
+ * - A number: an offset, for a tail of one partition.
+ * - A Date, or text such as `2026-03-01T09:00Z` or `2h ago`: a log time.
+ * - A Map from partition to offset. Partitions that it lacks start at `earliest`.
  */
 export type TailFrom = string | number | Date | ReadonlyMap<number, number>;
 
 export interface TailOptions {
   /** Default `latest`. */
   readonly from?: TailFrom;
-  /** Default: all of them, merged; order holds within a partition. */
+  /** Default: all partitions, merged. Records are ordered only within a partition. */
   readonly partition?: number;
-  /** Bytes on their way or not yet taken, per partition. Default 1 MiB. */
+  /** Flow-control window: bytes in flight or not yet consumed, per partition. Default 1 MiB. */
   readonly creditBytes?: number;
   /** Ends the tail at once, without an error. */
   readonly signal?: AbortSignal;
 }
 
-/** A record as a tail gives it. Bytes are views into the received batch: copy what is kept for long. */
+/** A record from a tail. Its buffers share memory with the received batch, so copy any that you keep for long. */
 export interface TailRecord extends LogRecord {
   readonly partition: number;
 }
 
-/** `partition:offset`: what to remember of a record to go on after it (from offset + 1). */
+/** Returns a record's position as `partition:offset`. To continue after the record, tail from `offset + 1`. */
 export const positionOf = (record: TailRecord): string => `${record.partition}:${record.offset}`;
 
 /** Whole batches as they are in the log, control batches included. */
 export interface TailBatches {
   readonly partition: number;
-  /** The first may begin before the offset asked for. */
+  /** The encoded batches. The first one may begin before the requested offset. */
   readonly batches: Buffer;
-  /** The offset at which a tail goes on after these batches. */
+  /** The offset at which to continue after these batches. */
   readonly nextOffset: number;
   readonly commitOffset: number;
-  /** Call once when done: gives its bytes back as credit. */
+  /** Returns the bytes to the flow-control window. Call it once the batches are processed. */
   release(): void;
 }
 
-/** Tails of a topic's partitions, merged as they come. Each goes on by itself at another gateway, exactly where it was. */
+/** Tails a topic's partitions and merges them in order of arrival. After a disconnect, each resumes at its exact offset. */
 export const tailBatches = (
   context: { readonly router: GatewayRouter; readonly rng: Rng },
   topicName: string,
@@ -98,10 +101,10 @@ const tailPartition = (
         position = nextOffset;
         subscriber.next({ partition, batches, nextOffset, commitOffset, release });
       },
-      // Closing the client ends all partitions' streams: the first that hears of it speaks for the rest.
+      // Closing the client ends the streams of all partitions, so the first one may complete the whole tail.
       closed: () => subscriber.complete(),
       failed: (error) => {
-        // The log was trimmed: the earliest is a later one.
+        // A tail from `earliest` restarts at the log's first offset if retention has trimmed the log.
         const start = error.details['logStartOffset'];
         const asked = options.from === 'earliest' || (options.from instanceof Map && !options.from.has(partition));
         if (
@@ -145,7 +148,7 @@ const startsOf = async (
   );
 };
 
-/** A tail from here begins at the first offset that the log still has. */
+/** The first offset of an untrimmed log. `tailPartition` moves it forward if the log has been trimmed. */
 const EARLIEST = asOffset(1);
 
 const startOf = async (
@@ -170,8 +173,9 @@ const startOf = async (
 };
 
 /**
- * Records of a topic, as an Observable and for `for await`. Both go on at another gateway after any disconnect, without loss or repetition.
- * They end when the client is closed. Errors for good only: `unknown-topic` · `unknown-partition` · `offset-out-of-range`
+ * The records of a topic, as an Observable and for `for await`. After a disconnect the tail resumes at another node, without loss or
+ * duplicates. It ends when the client is closed.
+ * Only permanent errors are reported: `unknown-topic` · `unknown-partition` · `offset-out-of-range`
  */
 export class RecordTail extends ItemStream<TailRecord> {
   constructor(batches: (options: TailOptions) => Observable<TailBatches>, options: TailOptions) {
@@ -188,7 +192,7 @@ export class RecordTail extends ItemStream<TailRecord> {
   }
 }
 
-/** The first batch may begin before the offset asked for: its earlier records are not part of the answer. */
+/** Returns the first offset to deliver, by partition. The first batch may begin before it. */
 const beginOf = ({ from }: TailOptions): ((partition: number) => number) => {
   if (typeof from === 'number') return () => from;
   if (from instanceof Map) return (partition) => (from as ReadonlyMap<number, number>).get(partition) ?? 0;

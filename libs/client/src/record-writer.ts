@@ -73,7 +73,7 @@ export class RecordWriter {
     records: RecordToAppend | readonly RecordToAppend[],
     options: AppendOptions,
   ): Promise<readonly AppendedRange[]> {
-    // No pause when the topic is known: calls keep the order they were made in.
+    // With a known topic nothing is awaited before the records are queued, so calls keep their order.
     const description = this.router.topicIfKnown(topic);
     if (description === undefined) return this.afterLookUp(topic, () => this.append(topic, records, options));
     const inputs = (Array.isArray(records) ? (records as readonly RecordToAppend[]) : [records as RecordToAppend]).map(
@@ -117,7 +117,7 @@ export class RecordWriter {
     return ranges;
   }
 
-  /** Looks up a topic that is not known yet, then writes. The look-up takes some of the write's time. */
+  /** Looks up a topic that is not known yet, then writes. The look-up counts towards the write's timeout. */
   private async afterLookUp<T>(topic: string, write: () => Promise<T>): Promise<T> {
     const deadline = this.clock.monotonicMs() + this.timeoutMs;
     await this.router.topic(topic, 'write');
@@ -226,8 +226,8 @@ export class RecordWriter {
   }
 
   /**
-   * Appends one record to the partition of its key. If the topic is known the record is taken before this returns, so that calls keep their
-   * order. `answer` gets the result of the view if `acks` is `applied`, else null.
+   * Appends one record to the partition of its key. If the topic is known, the record is queued before this returns, so that calls keep
+   * their order. `answer` gets the result of the view if `acks` is `applied`, else null.
    */
   submit<Answer>(
     view: string,
@@ -268,8 +268,8 @@ export class RecordWriter {
   }
 
   /**
-   * Names the writer in a cluster with users; the gateway checks the name. A gateway of 0.1.0 would append a command that not all nodes know, and they would differ.
-   * @throws TidelineError `unsupported-version`
+   * Adds the user's name, which the gateway verifies, and checks that all nodes know the record's command. A 0.1.0 gateway would append an
+   * unknown command, and the nodes' views would diverge. @throws TidelineError `unsupported-version`
    */
   private prepare(record: RecordInput): RecordInput {
     const { description } = this.router;

@@ -3,7 +3,7 @@ import { commandsOfCollection } from '#views';
 import { RESTORE_ENTRY, type ExportedEntry } from '#wire';
 import type { RecordToAppend } from './client-requests.js';
 
-/** The record that brings an exported entry back, with what is left of its time to live; null: it has expired. */
+/** Returns the record that restores an exported entry with its remaining time to live, or null if the entry has expired. */
 export const restoredRecord = (entry: ExportedEntry, nowMs: number): RecordToAppend | null => {
   const { key, value, expiresAt, contentType, dataType } = entry;
   if (expiresAt !== null && expiresAt <= nowMs) return null;
@@ -16,7 +16,7 @@ export const restoredRecord = (entry: ExportedEntry, nowMs: number): RecordToApp
   };
 };
 
-/** The records that bring an exported collection back which is too large for one: they remove what is there, and fill it anew. Null: it is no collection, or has expired. */
+/** Restores an exported collection too large for one record, as a delete and refilling commands. Null if expired or not a collection. */
 export const refillingRecords = (entry: ExportedEntry, nowMs: number): readonly RecordToAppend[] | null => {
   const { key, value, expiresAt, dataType } = entry;
   if (expiresAt !== null && expiresAt <= nowMs) return null;

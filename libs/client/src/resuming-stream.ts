@@ -9,16 +9,16 @@ export interface ResumingStreamOptions<Item> {
   readonly router: GatewayRouter;
   readonly rng: Rng;
   readonly call: Pick<StreamCall<unknown, Item>, 'method' | 'decodeItem'>;
-  /** The request that goes on where the last item left off; asked each time the stream is opened. */
+  /** Builds the request that resumes after the last item. It is called each time the stream is opened. */
   readonly request: (level: number) => Pieces;
   readonly creditBytes: number;
   /** `release` gives the item's bytes back as credit; calling it again does nothing. */
   readonly item: (item: Item, release: () => void) => void;
-  /** The stream has been opened again; what comes next answers a new request. */
+  /** Called when the stream has been reopened. The following items answer a new request. */
   readonly reopened?: () => void;
-  /** The stream has ended, because the error would be the same at every gateway. */
+  /** Called when the stream ends with an error that is not retriable. */
   readonly failed: (error: TidelineError) => void;
-  /** The stream has ended, because the client is closed. */
+  /** Called when the stream ends because the client is closed. */
   readonly closed: () => void;
 }
 
@@ -29,10 +29,9 @@ export const untilAborted =
     signal ? source.pipe(takeUntil(defer(() => (signal.aborted ? of(null) : fromEvent(signal, 'abort'))))) : source;
 
 /**
- * A stream from whichever gateway there is. When one breaks off the next is asked, with a request that says where to go on.
- *
- * Credit: a new stream is opened while less than creditBytes of items are unreleased; at most twice creditBytes and an item are held
- * however often it moves. Returns a function that stops it.
+ * Opens a stream at any gateway, and resumes it at another one when it breaks. Returns a function that stops the stream.
+ * ¶ The stream is reopened only while fewer than `creditBytes` are unreleased. So at most twice `creditBytes` plus one item are held,
+ * however often it moves.
  */
 export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): (() => void) => {
   const { router, call, creditBytes } = options;
@@ -86,7 +85,7 @@ export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): 
         {
           item: (payload) => received(payload, level),
           end: (error) => {
-            // A gateway that ends a live stream without an error is going away as well.
+            // A gateway that ends a live stream without an error is shutting down, so it is avoided, too.
             avoided.add(gateway);
             brokenOff(error ?? new TidelineError('shutting-down', 'the gateway ended the stream'));
           },
@@ -117,7 +116,7 @@ export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): 
       if (released) return;
       released = true;
       heldBytes -= bytes;
-      // Credit of a stream that has ended is nobody's: its grant does nothing.
+      // A grant to a stream that has ended does nothing.
       from?.grant(bytes);
       if (!waitsForRelease || heldBytes >= creditBytes) return;
       waitsForRelease = false;

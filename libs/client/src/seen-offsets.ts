@@ -3,13 +3,13 @@ import type { AppendTarget } from './producer/append-port.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 
 interface SeenTopic {
-  /** Group of the first partition, which tells the topic from a later one of its name. */
+  /** Group of the first partition, which distinguishes the topic from a later topic of the same name. */
   readonly group: number;
   /** The highest offset seen, by partition. */
   readonly offsets: number[];
 }
 
-/** The highest offset of each partition that this client has written or seen. Each read names it, so nothing goes back, whichever gateway answers. */
+/** The highest offset of each partition that this client has written or read. Reads send it, so they are monotonic across gateways. */
 export class SeenOffsets {
   private readonly topics = new Map<string, SeenTopic>();
 
@@ -29,7 +29,7 @@ export class SeenOffsets {
     return seen.offsets.flatMap((offset, partition) => (offset > NO_OFFSET ? [{ partition, offset }] : []));
   }
 
-  /** 0 when there is none. */
+  /** Returns 0 if the client has seen no offset of the partition. */
   offsetOf({ topic, partition }: AppendTarget): number {
     const seen = this.topics.get(topic);
     if (seen === undefined || seen.group !== this.router.topicIfKnown(topic)?.partitions[0].group) return NO_OFFSET;

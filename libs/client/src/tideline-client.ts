@@ -66,18 +66,17 @@ import { TypedView } from './typed-view.js';
 import { ArchivedViewEntry, ViewEntry, keyBytes, type KeyInput, type ValueInput } from './values.js';
 import { watchView, type ViewWatchEvent, type WatchOptions } from './view-watch.js';
 
-/** Time to look for a node before `connect` may say that nothing listens, ms. */
+/** Time that `connect` tries to reach a node before it checks whether anything listens, ms. */
 const DESERTED_MS = 100;
 const ARCHIVE_PAGE = 1000;
-/** A fetch may wait on the server for as long; then it is asked again. */
+/** The longest time that a fetch may wait on the server. */
 const FETCH_WAIT_MS_MAX = 60_000;
 
 /**
- * A client of a Tideline cluster over the native protocol. Safe for any number of concurrent calls, which is also how it is fast: writes
- * made in one turn of the event loop share a batch.
- *
- * Every failed write carries an `outcome`: `rejected` has not and will not take effect, `unknown` may. Writes of `quorum` and `applied`
- * are retried across leader changes and lost connections and take effect once.
+ * A client of a Tideline cluster over the native protocol. Any number of calls may run concurrently, and that is the fast way to use it:
+ * writes made in one turn of the event loop share a batch.
+ * ¶ The error of a failed write has an `outcome`: a `rejected` write never takes effect, and an `unknown` one may. Writes with acks
+ * `quorum` or `applied` are retried across leader changes and lost connections, and take effect once.
  */
 export class TidelineClient {
   private readonly producer: BatchingProducer<GatewayAppendResponse>;
@@ -128,9 +127,9 @@ export class TidelineClient {
   }
 
   /**
-   * Finds the cluster: resolves as soon as one of the addresses has described it.
-   * Errors: `bad-option` · `connection-lost` (nobody answered within timeoutMs; where nothing listens it is said within a second, unless timeoutMs is given) ·
-   * `cluster-mismatch`
+   * Connects to a cluster. Resolves as soon as one of the addresses answers. If nothing listens at any address, it fails within a second,
+   * unless `timeoutMs` is set: then it waits that long for a node to start.
+   * Errors: `bad-option` · `connection-lost` (no node answered in time) · `cluster-mismatch`
    */
   static async connect(options: TidelineClientOptions): Promise<TidelineClient> {
     if (options.addresses.length === 0) throw new TidelineError('bad-option', 'addresses: at least one is needed');
@@ -149,7 +148,7 @@ export class TidelineClient {
     return client;
   }
 
-  /** Waits for a cluster. A caller that gives a timeout may be waiting for a node that is being started; others are told soon that there is none. */
+  /** Waits for the first description of the cluster. With `failFast`, it rejects early if nothing listens at any address. */
   private async reach(isHasty: boolean): Promise<void> {
     const deadlineMs = this.clock.monotonicMs() + this.timeoutMs;
     if (isHasty) {
@@ -168,11 +167,12 @@ export class TidelineClient {
   /* ---- writing ---- */
 
   /**
-   * Appends records; those of one partition stay together, in order. Resolves with a range per partition, ascending.
-   * More than 16 MiB for one partition go as several batches, one after the other, each with its range; with an idempotency key they are refused.
-   * A failure of one partition or batch is the failure of the call though others may be in.
-   * Errors: `unknown-topic` · `unknown-partition` · `record-too-large` · `key-too-large` · `request-too-large` · `overloaded` (too much waits:
-   * slow down) · `no-leader` · `timeout` (outcome unknown) …
+   * Appends records and resolves with one range per partition, in ascending order. The records of one partition stay together, in order.
+   * More than 16 MiB for one partition are sent as consecutive batches, each with its own range, or rejected if there is an idempotency
+   * key.
+   * The call fails if any partition or batch fails, although other batches may have been appended.
+   * Errors: `unknown-topic` · `unknown-partition` · `record-too-large` · `key-too-large` · `request-too-large` · `overloaded` (the queue is
+   * full: slow down) · `no-leader` · `timeout` (outcome unknown) …
    */
   append(
     topic: string,
@@ -183,9 +183,9 @@ export class TidelineClient {
   }
 
   /**
-   * Appends one record without a promise: `done` is called once, after this returns. For loops that write very much; `flush()` and
-   * `pendingRecords` go with it. The topic must be known already (`connect` and `topic()` see to that).
-   * @throws TidelineError as `append`, for what is refused at once; `done` is then not called
+   * Appends one record with a callback instead of a promise, for high-volume loops; see also `flush` and `pendingRecords`. `done` is called
+   * once, after this returns. The topic must be known from `connect`, `createTopic` or `describeTopic`.
+   * @throws TidelineError as `append`, if the record is rejected before it is queued; `done` is then not called
    */
   send(
     topic: string,
@@ -196,35 +196,35 @@ export class TidelineClient {
     this.writer.send(topic, record, options, done);
   }
 
-  /** Records taken and not yet answered. */
+  /** Number of records that are queued or in flight. */
   get pendingRecords(): number {
     return this.producer.pendingRecords;
   }
 
-  /** Resolves when everything taken so far has its answer. */
+  /** Resolves when no record is pending. It never rejects: each write reports its own error. */
   flush(): Promise<void> {
     return this.producer.flush();
   }
 
   /**
-   * Sets an entry of a map view. Resolves when it is committed; with a condition, when it has been applied.
-   * Errors: as `append`; `condition-failed` (details.offset: the entry's, 0 for none) · `wrong-type`
+   * Sets an entry of a map view. Resolves when the write is committed or, if it has a condition, applied.
+   * Errors: as `append` · `condition-failed` (`details.offset` is the entry's offset, 0 if there is no entry) · `wrong-type`
    */
   set(view: string, key: KeyInput, value: ValueInput, options: SetOptions = NO_OPTIONS): Promise<Written> {
     const acks = isConditional(options) ? 'applied' : (options.acks ?? 'quorum');
     return this.writer.submit(view, acks, () => setRecord(key, value, options), asWritten);
   }
 
-  /** Deletes an entry; without a condition also when there is none. Errors: as `set` */
+  /** Deletes an entry. Without a condition, it also succeeds if there is no entry. Errors: as `set` */
   del(view: string, key: KeyInput, options: DeleteOptions = {}): Promise<Written> {
     const acks = isConditional(options) ? 'applied' : (options.acks ?? 'quorum');
     return this.writer.submit(view, acks, () => deleteRecord(key, options), asWritten);
   }
 
   /**
-   * Runs a command of a data type (`incrby`, `hset` …) on an entry; resolves with its result when it has been applied.
-   * Arguments are text, numbers as their decimal text, or bytes. Options are for commands that only ask. `Result` is what the command is documented to give.
-   * Errors: as `append`; `unknown-command` · `wrong-type` · `bad-request` · those of the data type, such as `not-an-integer`
+   * Runs a command of a data type (`incrby`, `hset` …) on an entry, and resolves with its result. Arguments are text, bytes, or numbers,
+   * which are sent as decimal text. Only read-only commands take `options`. `Result` is the command's documented result type.
+   * Errors: as `append` · `unknown-command` · `wrong-type` · `bad-request` · the data type's own, such as `not-an-integer`
    */
   async command<Result = unknown>(
     view: string,
@@ -243,8 +243,8 @@ export class TidelineClient {
   }
 
   /**
-   * Several commands as one step, if all conditions hold. Errors: `condition-failed` (nothing has taken effect) · `cross-partition` (the keys are not
-   * all in one) · as `append`
+   * Applies several commands atomically, if all conditions hold.
+   * Errors: as `append` · `condition-failed` (nothing has taken effect) · `cross-partition` (the keys are in different partitions)
    */
   transaction(view: string, transaction: Transaction): Promise<TransactionResult> {
     return this.writer.transaction(view, transaction);
@@ -253,25 +253,25 @@ export class TidelineClient {
   /* ---- reading ---- */
 
   /**
-   * The entry under a key; null when there is none or it has expired. Gets of one turn of the event loop share a request, unless they have
-   * options beyond `consistency`.
-   * Errors: `unknown-view` · `no-leader` · `timeout` (the view did not get there in time) …
+   * Resolves with the entry under a key, or null if there is none or it has expired. Gets made in one turn of the event loop share a
+   * request, unless they are `bounded` or have `minOffset` or `timeoutMs`.
+   * Errors: `unknown-view` · `no-leader` · `timeout` (the view did not catch up in time) …
    */
   get(view: string, key: KeyInput, options: ReadOptions = NO_READ_OPTIONS): Promise<ViewEntry | null> {
     return this.reader.get(view, key, options);
   }
 
-  /** Returns one page of entries in the order of their keys. Go on with `after` = the last key while `more`. Errors: as `get` */
+  /** Reads one page of entries in key order. While `more` is true, pass the last key as `after` for the next page. Errors: as `get` */
   scan(view: string, options: ScanOptions = {}): Promise<ScanPage> {
     return this.reader.scan(view, options);
   }
 
-  /** The view of this name as one of JSON values of a type: `client.view<Order>('orders').get('o1')`. Asks nothing. */
+  /** Returns a typed handle on a view of JSON values, without I/O: `client.view<Order>('orders').get('o1')`. */
   view<Value = unknown>(name: string): TypedView<Value> {
     return new TypedView(this, name);
   }
 
-  /** The views there are, as a host has them: how far, how large; of a projection its version, and how far the next one is. */
+  /** Lists the views with their position and size on one host. A projection also has its version and the progress of its next version. */
   async views(): Promise<readonly ViewDescription[]> {
     const [stats, projections] = await Promise.all([
       this.router.ask(gatewayServiceV1.views, () => undefined, null, {}),
@@ -291,8 +291,8 @@ export class TidelineClient {
   }
 
   /**
-   * What has expired, or had to make room, and is in the view's archive, in the order in which it went, page by page. Nothing for a view
-   * without an archive. Errors: as `get`; those of the archive's database
+   * Iterates over the expired and evicted entries in a view's archive, in the order of their removal. A view without an archive yields
+   * nothing. Errors: as `get` · errors of the archive's database
    */
   async *archive(view: string, options: ArchiveOptions = {}): AsyncGenerator<ArchivedViewEntry, void, undefined> {
     const { key, from, to, newestFirst = false } = options;
@@ -320,7 +320,7 @@ export class TidelineClient {
     }
   }
 
-  /** All entries under a prefix, page by page. What is written meanwhile may or may not be among them. */
+  /** Iterates over all matching entries in key order, fetching page by page. Concurrent writes may or may not be included. */
   async *entries(view: string, options: ScanOptions = {}): AsyncGenerator<ViewEntry, void, undefined> {
     let { after } = options;
     for (;;) {
@@ -332,15 +332,15 @@ export class TidelineClient {
   }
 
   /**
-   * Records of one partition from an offset on, 0 for the start of the log; waits up to maxWaitMs for the first (default 0, at most 60,000).
-   * Errors: `unknown-topic` · `offset-out-of-range`
+   * Reads the records of one partition from offset `from`, where 0 means the start of the log. Waits up to `maxWaitMs` for the first record
+   * (default 0, at most 60,000). Errors: `unknown-topic` · `offset-out-of-range`
    */
   async fetch(
     topic: string,
     options: {
       readonly from: number;
       readonly partition?: number;
-      /** Default 1 MiB; at least one batch comes whatever its size. */
+      /** Default 1 MiB. At least one batch is returned, whatever its size. */
       readonly maxBytes?: number;
       readonly maxWaitMs?: number;
     },
@@ -373,14 +373,14 @@ export class TidelineClient {
     return { records, nextOffset, commitOffset, logStartOffset };
   }
 
-  /** Records as they are committed; see RecordTail. Nothing is asked before it is subscribed to or iterated. */
+  /** Streams records as they are committed: see {@link RecordTail}. Nothing is requested until the tail is subscribed to or iterated. */
   tail(topic: string, options: TailOptions = {}): RecordTail {
     return new RecordTail((given) => this.tailBatches(topic, given), options);
   }
 
   /**
-   * Gives the handler the records of a topic, shared with all other consumers of the group, each at least once. Resolves when the signal has aborted or the client
-   * is closed; rejects with what the handler throws: the record then comes again, here or at another consumer.
+   * Consumes a topic as a member of a consumer group, with at-least-once delivery. Resolves when the signal aborts or the client is closed.
+   * If the handler throws, the call rejects with that error, and the record is delivered again to the partition's next consumer.
    * Errors: `unknown-topic` · `forbidden` · `inconsistent-protocol`
    */
   async consume(topic: string, options: ConsumeOptions, handler: RecordHandler): Promise<void> {
@@ -389,26 +389,27 @@ export class TidelineClient {
     await new GroupConsumer({ client: this, router, clock, name }, topic, options, handler).run();
   }
 
-  /** Tails a topic batch by batch, for those who move bytes or decode themselves. Each item must be released. The options are those of `tail`. */
+  /** Like `tail`, but emits encoded batches, for callers that forward or decode the bytes themselves. Each item must be released. */
   tailBatches(topic: string, options: TailOptions = {}): Observable<TailBatches> {
     return tailBatches({ router: this.router, rng: this.rng }, topic, options);
   }
 
   /**
-   * Entries of a view, then `live`, then changes, as an Observable and for `for await`. After a disconnect it says `restart` and begins again with the entries.
-   * Ends when the client is closed. Errors for good only: `unknown-view`
+   * Streams a view's entries, then a `live` event for each partition, then the changes, as an Observable and for `for await`. After a
+   * disconnect it emits `restart` and sends the entries again. It ends when the client is closed. Only permanent errors are reported:
+   * `unknown-view`
    */
   watch(view: string, options: WatchOptions = {}): ItemStream<ViewWatchEvent> {
     return watchView({ router: this.router, rng: this.rng }, view, options);
   }
 
-  /** Offset after the newest committed record of a partition. */
+  /** Resolves with the offset after the newest committed record of a partition. */
   async endOffset(topic: string, partition = 0): Promise<number> {
     const target = { topic, partition };
     return (await this.router.ask(gatewayServiceV1.barrier, target, target)).offset + 1;
   }
 
-  /** First offset whose log time is not before the time. */
+  /** Resolves with the first offset whose log time is at or after `time`, a Date or text such as `2h ago`. */
   async offsetAtTime(topic: string, time: Date | string, partition = 0): Promise<number> {
     const target = { topic, partition };
     return this.router.ask(
@@ -419,7 +420,7 @@ export class TidelineClient {
   }
 
   /**
-   * Resolves when the topic takes writes, also when it is there already with these settings.
+   * Creates a topic, and resolves when it accepts writes. It also succeeds if the topic exists with the same settings.
    * Errors: `topic-exists` (with other settings) · `bad-request`
    */
   async createTopic(name: string, given: GivenTopicSettings = {}): Promise<TopicDescriptionMessage> {
@@ -429,7 +430,7 @@ export class TidelineClient {
     return this.describeTopic(name);
   }
 
-  /** Changes the number of copies, the retention and the regions; a setting that is left out stays. Errors: `unknown-topic` · `bad-request` */
+  /** Changes a topic's settings. A setting that is left out keeps its value. Errors: `unknown-topic` · `bad-request` */
   async alterTopic(name: string, changes: TopicChanges): Promise<TopicDescriptionMessage> {
     const { copies = null, retention = null, regions = null, spread = null, reads = null } = changes;
     await this.router.ask(gatewayServiceV1.alterTopic, { name, copies, retention, regions, spread, reads }, null);
@@ -438,25 +439,25 @@ export class TidelineClient {
 
   /** Deletes a topic with its records, its views and their archives. Errors: `unknown-topic` */
   async deleteTopic(name: string): Promise<void> {
-    // When the answer is lost, the name may belong to another topic by the time of a second attempt.
+    // The request is not retried after a lost answer: by then the name may belong to a new topic.
     await this.router.ask(gatewayServiceV1.deleteTopic, { name }, null, { repeatable: false });
     await this.describe();
   }
 
-  /** Describes the topic as it is now. Errors: `unknown-topic` */
+  /** Fetches the current description of a topic. Errors: `unknown-topic` */
   async describeTopic(name: string): Promise<TopicDescriptionMessage> {
     const topic = (await this.describe()).topics.find((each) => each.name === name);
     if (topic) return topic;
     throw unknownTopic(name);
   }
 
-  /** First and last offset of what is committed of a partition. Errors: `unknown-topic` · `unknown-partition` · `no-leader` */
+  /** Resolves with the first and last committed offsets of a partition. Errors: `unknown-topic` · `unknown-partition` · `no-leader` */
   async extent(topic: string, partition = 0): Promise<{ readonly firstOffset: number; readonly lastOffset: number }> {
     const target = { topic, partition };
     return this.router.ask(gatewayServiceV1.extent, target, target);
   }
 
-  /** Nodes, topics, partitions and leaders, asked for now. */
+  /** Fetches the current description of the cluster: its nodes, topics, partitions and leaders. */
   describe(): Promise<ClusterDescriptionMessage> {
     return this.router.describe();
   }
@@ -467,7 +468,7 @@ export class TidelineClient {
     return this.router.description;
   }
 
-  /** Takes no more writes, waits for those it has (at most timeoutMs and a little), ends tails, disconnects. */
+  /** Rejects new writes, waits for pending ones (for about `timeoutMs` at most), ends tails and watches, and disconnects. */
   close(): Promise<void> {
     this.closing ??= this.producer.close().then(() => this.router.close());
     return this.closing;

@@ -7,9 +7,9 @@ import type { ViewWatchEvent, WatchOptions } from './view-watch.js';
 export interface TypedEntry<Value> {
   readonly key: string;
   readonly value: Value;
-  /** Offset of the record that last wrote it: what `ifOffset` compares with. */
+  /** Offset of the record that last wrote the entry. `ifOffset` is compared with it. */
   readonly offset: number;
-  /** Log time from which on it is gone, ms since the epoch; null: never. */
+  /** Log time at which the entry expires, ms since the epoch; null if it never expires. */
   readonly expiresAt: number | null;
 }
 
@@ -21,8 +21,8 @@ export type TypedWatchEvent<Value> =
 type ViewClient = Pick<TidelineClient, 'get' | 'set' | 'del' | 'entries' | 'watch'>;
 
 /**
- * A view whose keys are text and whose values are JSON of one type, which nothing checks: a projection, or a topic's map view. Errors are those of the
- * client's methods of the same names, and `malformed-json` where a value is not JSON.
+ * A projection or map view with text keys and JSON values of one type. The type is not checked at run time. Methods fail like the client's
+ * methods of the same names, and with `malformed-json` if a value is not JSON.
  */
 export class TypedView<Value> {
   constructor(
@@ -30,12 +30,12 @@ export class TypedView<Value> {
     readonly name: string,
   ) {}
 
-  /** Null: there is no entry. */
+  /** Resolves with the value, or null if there is no entry. */
   async get(key: string, options?: ReadOptions): Promise<Value | null> {
     return (await this.entry(key, options))?.value ?? null;
   }
 
-  /** The value with its offset and lifetime. */
+  /** Resolves with the value, its offset and its expiry time, or null if there is no entry. */
   async entry(key: string, options?: ReadOptions): Promise<TypedEntry<Value> | null> {
     const found = await this.client.get(this.name, key, options);
     return found === null ? null : typed(found);
@@ -49,12 +49,12 @@ export class TypedView<Value> {
     return this.client.del(this.name, key, options);
   }
 
-  /** All entries in the order of their keys, read page by page. */
+  /** Iterates over all entries in key order, fetching page by page. */
   async *entries(options?: ScanOptions): AsyncGenerator<TypedEntry<Value>, void, undefined> {
     for await (const entry of this.client.entries(this.name, options)) yield typed(entry);
   }
 
-  /** The states to which an index of the projection gives this value. */
+  /** Iterates over the entries of a projection that have this value in the named index. */
   lookup(
     index: string,
     value: string | number | boolean,

@@ -1,7 +1,7 @@
 import { TidelineError } from '#kernel';
 import type { ArchivedEntryMessage, FoundEntryMessage } from '#wire';
 
-/** Text is stored as UTF-8, bytes as they are; `json(x)` as JSON with its content type. */
+/** A value to write. Text is stored as UTF-8, bytes as they are, and `json(x)` as JSON with its content type. */
 export type ValueInput = string | Uint8Array | TypedValue;
 export type KeyInput = string | Uint8Array;
 
@@ -13,7 +13,7 @@ export class TypedValue {
   ) {}
 }
 
-/** The value as JSON, content type application/json. @throws TidelineError `bad-request` for what has no JSON (undefined, functions, cycles) */
+/** Encodes a value as `application/json`. @throws TidelineError `bad-request` for undefined, functions and cycles */
 export const json = (value: unknown): TypedValue => {
   let text: string | undefined;
   try {
@@ -27,12 +27,12 @@ export const json = (value: unknown): TypedValue => {
 
 export const keyBytes = (key: KeyInput): Uint8Array => (typeof key === 'string' ? Buffer.from(key) : key);
 
-/** Text up to this length is a key's most of the time. */
+/** Longest key that is encoded into the shared scratch buffer. Most keys are shorter. */
 const PASSING_CHARS_MAX = 64;
 const passing = Buffer.alloc(PASSING_CHARS_MAX);
 const passingOfLength = Array.from({ length: PASSING_CHARS_MAX + 1 }, (_, length) => passing.subarray(0, length));
 
-/** Returns the key's bytes for a caller that copies them at once: the next call writes short ASCII keys over them. */
+/** Returns the key's bytes, which the caller must copy at once: short ASCII keys share one buffer that the next call overwrites. */
 export const passingKeyBytes = (key: KeyInput): Uint8Array => {
   if (typeof key !== 'string') return key;
   const { length } = key;
@@ -54,11 +54,11 @@ export class ViewEntry {
   /** The value as it was stored. */
   readonly value: Buffer;
   readonly contentType: string | null;
-  /** Offset of the record that last wrote it: what `ifOffset` compares with. */
+  /** Offset of the record that last wrote the entry. `ifOffset` is compared with it. */
   readonly offset: number;
   /** Log time of that record, ms since the epoch. */
   readonly logTime: number;
-  /** Log time from which on it is gone, ms since the epoch; null: never. */
+  /** Log time at which the entry expires, ms since the epoch; null if it never expires. */
   readonly expiresAt: number | null;
 
   constructor(entry: FoundEntryMessage, key: Buffer) {
@@ -78,7 +78,7 @@ export class ViewEntry {
     return this.value.toString();
   }
 
-  /** @throws TidelineError `malformed-json` */
+  /** Parses the value as JSON. @throws TidelineError `malformed-json` */
   json<T = unknown>(): T {
     try {
       return JSON.parse(this.value.toString()) as T;
@@ -88,12 +88,12 @@ export class ViewEntry {
   }
 }
 
-/** An entry that is in the archive of a view. `expiresAt` is when it went. */
+/** An entry in the archive of a view. `expiresAt` is the time of its removal from the view. */
 export class ArchivedViewEntry extends ViewEntry {
   readonly partition: number;
-  /** When it was archived, ms since the epoch. */
+  /** Time at which the entry was archived, ms since the epoch. */
   readonly archivedAt: number;
-  /** The entry had to make room while it was alive. */
+  /** True if the entry was evicted to make room, false if it expired. */
   readonly evicted: boolean;
 
   constructor(entry: ArchivedEntryMessage) {

@@ -17,7 +17,7 @@ import type { GatewayRouter } from './routing/gateway-router.js';
 import { ViewEntry, keyBytes, type KeyInput } from './values.js';
 
 const SCAN_LIMIT_MAX = 10_000;
-/** The most that one answer to joint gets holds. Entries beyond it are asked for again, each by itself. */
+/** Size limit of one answer to joint gets. Entries that do not fit are requested again one by one. */
 const JOINT_ANSWER_BYTES_MAX = 256 * 1024;
 const READ_LAG_MS = 1_000;
 
@@ -129,7 +129,7 @@ export class ViewReader {
     command: { readonly key: Buffer; readonly name: string; readonly args: readonly Buffer[] },
     options: ReadOptions,
   ): Promise<CommandResult<Result>> {
-    // The answer does not say the partition. What is no topic is refused below.
+    // The answer does not name the partition, so the topic is looked up. An unknown view fails in the request below.
     if (this.router.topicIfKnown(view) === undefined) await this.router.topic(view).catch(() => undefined);
     const target = this.writer.targetIfKnown(view, command.key);
     const { results, position } = await this.router.ask(
@@ -153,7 +153,7 @@ export class ViewReader {
     return this.router.topicIfKnown(view)?.reads ?? LINEARIZABLE_READS;
   }
 
-  /** Gateways before level 3 heed the offset of one partition alone: a session read of all of them becomes a linearizable one. */
+  /** Gateways before level 3 honour only one partition's offset, so a session read of all partitions is made linearizable. */
   private readOf(
     view: string,
     options: ReadOptions,
@@ -178,7 +178,7 @@ export class ViewReader {
   }
 }
 
-/** Returns null when the options ask for a request of the read's own. */
+/** Returns null if the options require a request for this read alone. */
 const jointConsistencyOf = (options: ReadOptions, reads: TopicReads): JointConsistency | null => {
   const { consistency = reads.consistency, minOffset, timeoutMs } = options;
   return consistency === 'bounded' || minOffset !== undefined || timeoutMs !== undefined ? null : consistency;

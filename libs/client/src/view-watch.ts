@@ -10,9 +10,9 @@ const WATCH_CREDIT_BYTES = 1024 * 1024;
 
 export interface WatchOptions {
   readonly prefix?: KeyInput;
-  /** Default: all of them. */
+  /** Default: all partitions. */
   readonly partition?: number;
-  /** Bytes on their way. Default 1 MiB. */
+  /** Flow-control window: bytes in flight or not yet consumed. Default 1 MiB. */
   readonly creditBytes?: number;
   /** Ends the watch at once, without an error. */
   readonly signal?: AbortSignal;
@@ -21,9 +21,9 @@ export interface WatchOptions {
 export type ViewWatchEvent =
   | { readonly type: 'put'; readonly partition: number; readonly entry: ViewEntry }
   | { readonly type: 'delete' | 'expire'; readonly partition: number; readonly key: Buffer; readonly offset: number }
-  /** The partition's entries have been sent; from here on changes. */
+  /** All existing entries of the partition have been sent. Its further events are changes. */
   | { readonly type: 'live'; readonly partition: number; readonly offset: number }
-  /** The connection was lost: forget what was known, the entries follow again. */
+  /** The connection was lost. Discard the entries received so far: all entries are sent again. */
   | { readonly type: 'restart' };
 
 export const watchView = (

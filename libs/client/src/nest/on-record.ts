@@ -24,8 +24,8 @@ interface Subscription {
 }
 
 /**
- * Gives a method of a provider or controller the records of a topic, shared with all instances of the application that name the same group: see
- * TidelineClient.consume. When the method throws, the record comes again after a pause.
+ * Makes a provider's or controller's method consume a topic. Application instances with the same group share the partitions: see
+ * TidelineClient.consume. When the method throws, the record is delivered again after a pause.
  *
  *     @OnRecord('orders', { group: 'billing' })
  *     async bill(record: TailRecord, { transaction }: ConsumedRecord): Promise<void> {}
@@ -33,7 +33,7 @@ interface Subscription {
 export const OnRecord = (topic: string, options: OnRecordOptions): CustomDecorator =>
   SetMetadata<string, Subscription>(ON_RECORD, { topic, options });
 
-/** Runs the methods marked with OnRecord while the application does. */
+/** Runs a consumer for each method marked with OnRecord, from bootstrap to shutdown. */
 @Injectable()
 export class RecordConsumers implements OnApplicationBootstrap, BeforeApplicationShutdown {
   private readonly logger = new Logger('TidelineModule');
@@ -59,7 +59,7 @@ export class RecordConsumers implements OnApplicationBootstrap, BeforeApplicatio
     );
   }
 
-  /** The handlers that run end before the client is closed. */
+  /** Waits for the running handlers before the client is closed. */
   async beforeApplicationShutdown(): Promise<void> {
     this.stopping.abort();
     await Promise.all(this.running);
@@ -75,7 +75,7 @@ export class RecordConsumers implements OnApplicationBootstrap, BeforeApplicatio
       };
       try {
         await this.client.consume(topic, { ...options, signal }, handle);
-        // It ends by itself when the client is closed.
+        // `consume` resolves only when the application stops or the client is closed.
         return;
       } catch (error) {
         const { message, stack } = error as Error;

@@ -31,8 +31,8 @@ const clientProvider: FactoryProvider<TidelineClient> = {
 };
 
 /**
- * Gives a Nest application a connected TidelineClient to inject. The application starts when a cluster has answered; on shutdown the
- * client is closed after the modules that use it: writes it has taken are waited for.
+ * Gives a Nest application a connected TidelineClient to inject. The application starts when a cluster has answered; on shutdown the client
+ * is closed after the modules that use it, and waits for its pending writes.
  *
  *     imports: [TidelineModule.forRoot({ addresses: ['127.0.0.1:7401'] })]
  *     constructor(private readonly tideline: TidelineClient) {}

@@ -1,8 +1,10 @@
 import type { LogTime, Offset } from '#kernel';
 
 /**
- * quorum: durable on a majority; `leader` is taken and means the same · applied: quorum, and the answer carries what the view made of each
- * record · none: answered without waiting, with offsets 0, whatever becomes of the record.
+ * When a write is acknowledged.
+ * - `quorum`: when it is durable on a majority. `leader` is accepted and means the same.
+ * - `applied`: when the view has applied it, too. The answer carries the result of each record.
+ * - `none`: at once, with offset 0. A later failure is not reported.
  */
 export type ProducerAcks = 'none' | 'leader' | 'quorum' | 'applied';
 
@@ -16,7 +18,7 @@ export interface AppendReceipt {
   readonly firstOffset: Offset;
   readonly lastOffset: Offset;
   readonly logTime: LogTime;
-  /** The batch had been appended before, by an attempt whose answer got lost. */
+  /** True if an earlier attempt, whose answer was lost, had appended the batch. */
   readonly duplicate: boolean;
 }
 
@@ -26,18 +28,17 @@ export type BatchAcks = Exclude<ProducerAcks, 'none' | 'leader'>;
 export interface BatchOptions {
   readonly acks: BatchAcks;
   readonly timeoutMs: number;
-  /** Called before the receipt comes, if by then nobody looks at the batch any more: its memory may be used again. */
+  /** Called before the receipt if the port no longer refers to the batch, so that its memory may be reused. */
   readonly released?: () => void;
 }
 
 /**
- * The way by which a producer appends: a connection to gateways in the SDK, the command log itself in a gateway.
- *
- * It follows leaders and repeats what may be repeated, until `timeoutMs`; errors are final and say by their outcome whether the batch may
- * still be in the log. Batches of one session may be given while others are under way; the log puts them in order by their sequence.
+ * The destination of a producer's batches: the gateway connections in a client, the command log in a gateway.
+ * ¶ The port follows leaders and retries until `timeoutMs`. Its errors are final, and their outcome says whether the batch may be in the
+ * log. Several batches of one session may be in flight; the log orders them by sequence number.
  */
 export interface AppendPort<Receipt extends AppendReceipt = AppendReceipt> {
-  /** Set if the port tells when batches are released. Any other port may keep their bytes for good, as a log does. */
+  /** Set if the port calls `released`. Any other port may keep a batch's bytes indefinitely, as a log does. */
   readonly releasesBatches?: true;
   append(target: AppendTarget, batch: Buffer, options: BatchOptions): Promise<Receipt>;
   /** Rejects with `method-not-allowed` when the log has no sessions. */

@@ -15,26 +15,26 @@ import { recordBytes } from './record-limits.js';
 import { ReusedMemory } from './reused-memory.js';
 
 export interface ProducerOptions {
-  /** A batch is sealed before it grows beyond this. Default 1 MiB. */
+  /** Size at which a batch is closed and the next one begins, bytes. Default 1 MiB. */
   readonly batchBytesMax?: number;
-  /** Default 16,384. */
+  /** Number of records at which a batch is closed. Default 16,384. */
   readonly batchRecordsMax?: number;
   /** Batches in flight to one partition, at most 8. Default 7. */
   readonly inflightBatchesMax?: number;
-  /** While a batch is in flight the next goes out beside it only from this size on. Default 32 KiB. */
+  /** Bytes that a batch needs to be sent while another batch is in flight. Default 32 KiB. */
   readonly pipelineBytesMin?: number;
-  /** Records taken and not yet answered; then `overloaded`. Default 200,000. */
+  /** Maximum unacknowledged records. Further writes fail with `overloaded`. Default 200,000. */
   readonly queuedRecordsMax?: number;
-  /** Bytes of them. Default 64 MiB. */
+  /** Maximum bytes of unacknowledged records. Further writes fail with `overloaded`. Default 64 MiB. */
   readonly queuedBytesMax?: number;
-  /** Time from taking a record to its answer, ms. Default 10,000. */
+  /** Time limit from queueing a record to its acknowledgement, ms. Default 10,000. */
   readonly timeoutMs?: number;
   readonly clock?: Clock;
   readonly scheduler?: Scheduler;
 }
 
 interface SharedProducerOptions extends ProducerOptions {
-  /** The callers are clients elsewhere, who write again some time after their answer: see ReturningCallers. Default false. */
+  /** True if the callers are remote clients, which write again shortly after their answer: see ReturningCallers. Default false. */
   readonly awaitsCallers?: boolean;
 }
 
@@ -42,15 +42,15 @@ interface SharedProducerOptions extends ProducerOptions {
 const SENT: AppendReceipt = { firstOffset: NO_OFFSET, lastOffset: NO_OFFSET, logTime: asLogTime(0), duplicate: false };
 
 /**
- * The write path of a gateway and of the SDK: gathers the records of many callers into one batch per partition and keeps their order.
- * Records go through a session: each takes effect once, also when a leader fails in between. Where the log has no sessions, a write whose
- * answer got lost is `unknown`.
+ * The write path of a gateway and of the client: gathers the records of many callers into one batch per partition, in order. Records are
+ * sent in a session, so each takes effect once, even across a leader failure. If the log has no sessions, a write whose answer was lost has
+ * the outcome `unknown`.
  */
 export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
   /** The lanes by topic, then by partition. */
   private readonly lanes = new Map<string, (ProducerLane<Receipt> | undefined)[]>();
   private readonly options: Required<SharedProducerOptions>;
-  /** Memory that all lanes reuse. Undefined if the port may keep batches: then each gets memory of its own. */
+  /** Memory that all lanes reuse. Undefined if the port may keep batches; each batch is then allocated anew. */
   private readonly memory: BatchMemory | undefined;
   private queuedRecords = 0;
   private queuedBytes = 0;
@@ -78,7 +78,7 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
     };
   }
 
-  /** Records taken and not yet answered. */
+  /** Number of records that are queued or in flight. */
   get pendingRecords(): number {
     return this.queuedRecords;
   }
@@ -88,8 +88,8 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
   }
 
   /**
-   * Takes one record; `done` gets the receipt of its batch and the record's index in it. The record's bytes are copied before this returns.
-   * @throws TidelineError `overloaded` · `key-too-large` · `record-too-large` · `bad-request` · `shutting-down`: not taken, `done` is not called
+   * Queues a copy of one record. `done` gets the receipt of its batch and the record's index in the batch.
+   * @throws TidelineError `overloaded` · `key-too-large` · `record-too-large` · `bad-request` · `shutting-down`; `done` is then not called
    */
   send(target: AppendTarget, record: RecordInput, acks: ProducerAcks, done: AppendCompletion<Receipt>): void {
     const bytes = recordBytes(record);
@@ -98,8 +98,8 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
   }
 
   /**
-   * Takes several records that stay together: one batch, consecutive offsets, all or none.
-   * @throws as `send`, and `request-too-large`; `bad-request` for none at all
+   * Queues several records atomically: they go in one batch and get consecutive offsets.
+   * @throws TidelineError as `send` · `request-too-large` · `bad-request` for an empty list
    */
   sendAll(
     target: AppendTarget,
@@ -119,7 +119,7 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
     this.count(records.length, this.lane(target).add(records, this.asked(acks, bytes), this.answered(acks, done)));
   }
 
-  /** Resolves when everything taken so far has its answer. Never rejects: each caller hears of its own. */
+  /** Resolves when no record is pending. It never rejects: errors go to the callback of each record. */
   flush(): Promise<void> {
     if (this.queuedRecords === 0) return Promise.resolve();
     return new Promise((resolve) => {
@@ -127,7 +127,7 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
     });
   }
 
-  /** Takes no more records and waits for what it has. */
+  /** Rejects further records and waits for the pending ones. */
   close(): Promise<void> {
     this.closed = true;
     return this.flush();
@@ -146,10 +146,10 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
     return { acks: acks === 'applied' ? 'applied' : 'quorum', bytes };
   }
 
-  /** Returns the callback for when the batch has its answer; with acks `none` the caller is told at the end of the turn. */
+  /** Returns the callback for the batch's answer. With acks `none`, `done` is called at the end of this turn instead. */
   private answered(acks: ProducerAcks, done: AppendCompletion<Receipt>): AppendCompletion<Receipt> {
     if (acks !== 'none') return done;
-    // Only `applied` asks for more than a place in the log.
+    // The cast is safe: only acks `applied` uses the fields that `Receipt` adds.
     this.options.scheduler.defer(() => done(null, SENT as Receipt, 0));
     return () => undefined;
   }

@@ -4,15 +4,15 @@ import { hasLongResult } from '#views';
 import type { AppendPort, AppendReceipt, AppendTarget, BatchAcks } from './append-port.js';
 import { ReturningCallers } from './returning-callers.js';
 
-/** Called once, never before the call that took it returns. `index`: of the caller's first record in the batch. */
+/** Called once, never before `send` has returned. `index` is the position of the caller's first record in the batch. */
 export type AppendCompletion<Receipt> = (error: TidelineError | null, receipt: Receipt | null, index: number) => void;
 
-/** A batch moves to a new session at most so often before its callers are told. */
+/** Sessions in which a batch is tried before it fails. */
 const SESSIONS_TRIED_MAX = 3;
 const REOPEN_PAUSE_MS = 50;
-/** Commands of a batch whose results may be long: with the results of these, one each of the longest entries, an answer fits in a frame. */
+/** Commands with long results in one batch. This many results of the largest entry size still fit in one frame. */
 const LONG_RESULTS_MAX = 12;
-/** Room for the first batch of a lane. */
+/** Initial capacity of a lane's first batch. */
 const FIRST_BATCH_BYTES = 4096;
 
 export interface LaneOptions {
@@ -25,19 +25,19 @@ export interface LaneOptions {
   readonly scheduler: Scheduler;
   readonly awaitsCallers: boolean;
   readonly memory: BatchMemory | undefined;
-  /** Records and bytes of a batch that has ended, either way. */
+  /** Called with the size of each batch that has succeeded or failed. */
   readonly ended: (records: number, bytes: number) => void;
 }
 
 interface Session {
   readonly id: number;
   lastSequence: number;
-  /** A batch of it has failed: no more are numbered in it. */
+  /** True once a batch of the session has failed. A retired session gets no more batches. */
   retired: boolean;
 }
 
 interface Batch<Receipt> {
-  /** Number of the batch in the order of first sending, which batches keep when they move to a new session. */
+  /** Position in the order of sending, which batches keep when they move to a new session. */
   order: number;
   bytes: Buffer;
   readonly acks: BatchAcks;
@@ -46,7 +46,7 @@ interface Batch<Receipt> {
   readonly completions: AppendCompletion<Receipt>[];
   readonly indexes: number[];
   sessionsTried: number;
-  /** The port does not look at the bytes any more. */
+  /** True once the port no longer refers to `bytes`. */
   released: boolean;
 }
 
@@ -58,13 +58,13 @@ interface Batch<Receipt> {
  *                                   ▲            │
  *                                   └─ resend ◄──┘ session expired, or the batch before it failed; nothing in doubt
  *
- * Group commit: what comes while a batch is in flight joins the next. A second batch goes out beside the first only when
+ * Group commit: records that arrive while a batch is in flight join the next one. A second batch is sent early only when
  * pipelineBytesMin have gathered, so small commands gather and large ones stream. Nothing waits for a clock: an idle lane sends at
- * the end of the turn. Only where `awaitsCallers` is set, it gives those who were just answered a moment (returning-callers.ts).
+ * the end of the turn. Only with `awaitsCallers` does it wait briefly for the callers that were just answered (returning-callers.ts).
  *
- * Exactly once: batches of a session are numbered 1, 2, 3 … when they are sent. As soon as one fails its session is retired: what is in
- * flight ends by itself (a batch after a gap can never be appended), and only then a new session begins. A number is never
- * used for a second batch, so a late copy of a batch that was given up cannot be taken for another one.
+ * Exactly once: batches of a session are numbered 1, 2, 3 … when they are sent. As soon as one fails its session is retired: the batches in
+ * flight finish (a batch after a gap can never be appended), and only then a new session begins. A number is never
+ * used for a second batch, so a late copy of a batch that has failed cannot be taken for another one.
  */
 export class ProducerLane<Receipt extends AppendReceipt> {
   private readonly builder: BatchBuilder;
@@ -81,7 +81,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
   private sent = 0;
   private session: Session | null = null;
   private opening = false;
-  /** True with a session: several batches are in flight, and each takes effect once. False without: one batch at a time, never sent twice when in doubt. */
+  /** True if the log has sessions. Without them, one batch is in flight at a time, and a batch in doubt is never sent again. */
   private exactlyOnce = true;
   private scheduled = false;
   private readonly returning: ReturningCallers | null;
@@ -95,7 +95,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     this.returning = options.awaitsCallers ? new ReturningCallers(options, () => this.schedule()) : null;
   }
 
-  /** Adds records that stay together in one batch. `bytes`: an upper bound of theirs. Returns the bytes they take. */
+  /** Adds records that stay together in one batch. `options.bytes` is an upper bound of their size. Returns their encoded size. */
   add(
     records: readonly RecordInput[] | RecordInput,
     options: { readonly acks: BatchAcks; readonly bytes: number },
@@ -204,13 +204,13 @@ export class ProducerLane<Receipt extends AppendReceipt> {
           this.pump();
           return;
         }
-        // None of the batches has been sent in this session, whatever became of the request for it.
+        // The batches have not been sent in this session, so they are rejected whatever the outcome of `openSession` was.
         const rejection = new TidelineError(error.code, error.message, {
           outcome: 'rejected',
           cause: error,
           details: error.details,
         });
-        // A full disk does not empty itself within an append's time.
+        // A full disk is unlikely to clear within the timeout of an append.
         const mayRetry = error.retriable && error.code !== 'storage-full';
         if (this.builder.recordCount > 0) this.sealed.push(this.seal());
         const kept: Batch<Receipt>[] = [];
@@ -237,7 +237,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     const { session } = this;
     if (session) {
       assert(!session.retired, 'a retired session numbers no batches');
-      // An earlier session's bytes may still be in a socket or a log.
+      // The batch is copied, because a socket or a log may still hold the bytes with the earlier session.
       if (batch.sessionsTried > 0) batch.bytes = Buffer.from(batch.bytes);
       batch.sessionsTried++;
       setBatchSession(batch.bytes, { low: session.id, high: 0, sequence: ++session.lastSequence });
@@ -291,7 +291,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
       try {
         completions[i](error, receipt, indexes[i]);
       } catch (thrown) {
-        // The defect of one caller must not reach the next one. It surfaces on its own.
+        // A callback that throws must not keep the next one from running. Its error is rethrown as an uncaught exception.
         this.options.scheduler.defer(() => {
           throw thrown;
         });

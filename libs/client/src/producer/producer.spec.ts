@@ -344,7 +344,7 @@ describe('exactly once', () => {
     await time.settle();
     send('c');
     await time.settle();
-    // a: appended or not, nobody knows; b and c found a gap, for certain.
+    // The outcome of a is unknown. b and c were rejected because of the gap.
     port.held[0].fail(lost());
     await time.settle();
     port.held[1].fail(new TidelineError('sequence-gap', 'a is missing'));
@@ -507,7 +507,7 @@ describe('the end', () => {
 describe('memory of batches', () => {
   const large = { value: Buffer.alloc(60_000, 7) };
 
-  /** Answers when told to, and says of a batch that it is released if it is to. */
+  /** A port that answers on the test's command, and optionally reports the batch as released. */
   class ReleasingPort implements AppendPort {
     readonly releasesBatches = true;
     readonly batches: { readonly bytes: Buffer; readonly copy: Buffer; answer: (released: boolean) => void }[] = [];
@@ -518,7 +518,7 @@ describe('memory of batches', () => {
       return new Promise((resolve) => {
         const copy = Buffer.from(batch);
         const answer = (released: boolean): void => {
-          // Until it is released it is what it was.
+          // A batch is unchanged until it is released.
           expect(batch.equals(copy)).toBe(true);
           if (released) options.released!();
           resolve(this.log.append(Buffer.from(copy)));
@@ -545,7 +545,7 @@ describe('memory of batches', () => {
 
   test('is used again once the port has released it, and not before', async () => {
     const { port, time, batch } = releasing();
-    // From the second batch on they begin with room for one more of their size.
+    // From the second batch on, a batch starts with twice the room that the previous one needed.
     await batch();
     port.batches.pop()!.answer(false);
     await time.settle();
@@ -558,7 +558,7 @@ describe('memory of batches', () => {
     await batch();
     await batch();
     expect(port.batches.length).toBe(4);
-    // Memory that was never released is not used again; that of the other batch was free for one of the two.
+    // Memory that was never released is not reused. The released batch's memory was free for one of the two later batches.
     const later = [port.batches[2], port.batches[3]].map(({ bytes }) => bytes.buffer);
     expect(later).toContain(port.batches[0].bytes.buffer);
     expect(later).not.toContain(port.batches[1].bytes.buffer);

@@ -6,8 +6,8 @@ const RECORD_OVERHEAD_BYTES = 48;
 const HEADER_OVERHEAD_BYTES = 8;
 
 /**
- * Checks a record as the server will and gives an upper bound of what it takes. Nothing may pass here that is refused there: its whole
- * batch would be, with the records of others.
+ * Validates a record as the server will, and returns an upper bound of its encoded size. The checks must be as strict as the server's,
+ * which rejects a whole batch, with other callers' records, for one bad record.
  * @throws TidelineError `key-too-large` · `record-too-large` · `bad-request`
  */
 export const recordBytes = (record: RecordInput): number => {
@@ -36,7 +36,7 @@ export const recordBytes = (record: RecordInput): number => {
   return bytes;
 };
 
-/** The records in order, in as few lists as have no more than so many bytes each. @throws as `recordBytes`, before any is given */
+/** Splits the records, in order, into as few lists of at most `bytesMax` as possible. @throws as `recordBytes` */
 export const batchesWithin = (
   bytesMax: number,
   records: readonly RecordInput[],

@@ -1,10 +1,10 @@
 import type { Clock, Scheduler } from '#kernel';
 
-/** A batch waits at most so long for callers who were just answered. */
+/** The longest time that a batch waits for callers that were just answered. */
 const WAIT_MS = 1;
-/** Callers who have not written again by then do other things first. */
+/** Callers that have not written again within this time are no longer expected. */
 const RETURN_MS_MAX = 5;
-/** So many batches do not wait after one that waited in vain. */
+/** Batches that are sent without waiting after a wait was in vain. */
 const BATCHES_SKIPPED = 16;
 
 /**
@@ -17,12 +17,12 @@ const BATCHES_SKIPPED = 16;
  * A caller who is alone never waits.
  */
 export class ReturningCallers {
-  /** The callers of the last batch and those who waited when it ended. */
+  /** Number of callers of the last batch, plus the callers that were queued when it ended. */
   private expected = 0;
   private endedMs = 0;
-  /** Callers of the batch that waits. */
+  /** Number of callers in the waiting batch. */
   private present = 0;
-  /** Batches that end before one waits again. */
+  /** Batches still to be sent without waiting. */
   private skipped = 0;
   private cancelWait: (() => void) | null = null;
 
@@ -31,7 +31,7 @@ export class ReturningCallers {
     private readonly waitEnded: () => void,
   ) {}
 
-  /** No batch is in flight any more: the last one had `answered` callers, and `waiting` others are there for the next one. */
+  /** Notes that no batch is in flight: the last batch had `answered` callers, and `waiting` callers are queued for the next. */
   batchEnded(answered: number, waiting: number): void {
     if (this.skipped > 0) this.skipped--;
     else {
@@ -40,7 +40,7 @@ export class ReturningCallers {
     }
   }
 
-  /** Whether a batch with so many callers is to wait for more. `waitEnded` is called when it has waited long enough. */
+  /** Returns whether a batch with this number of callers should wait for more. `waitEnded` is called when the wait times out. */
   areAwaited(callers: number): boolean {
     if (callers >= this.expected || this.time.clock.monotonicMs() - this.endedMs > RETURN_MS_MAX) {
       this.stop();

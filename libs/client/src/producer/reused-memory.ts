@@ -2,24 +2,24 @@ import type { BatchMemory } from '#wire';
 
 /** Smaller buffers are not worth keeping, because V8 makes and collects them cheaply. */
 const KEPT_BYTES_MIN = 32 * 1024;
-/** The most bytes that are kept in all. */
+/** The maximum total size of the kept buffers. */
 const KEPT_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * Memory of batches that were answered, for the next ones. Large buffers are what V8 counts before it collects all of its heap; whoever writes
- * without end makes some hundred megabytes of them a second.
+ * A pool of the buffers of acknowledged batches. Allocating large buffers triggers V8's full collections, and a busy producer
+ * would allocate some hundred megabytes of them a second.
  *
  *     take ─► gathered, sent, answered ─► give ─┐
  *      ▲ └──────(never answered: left to V8)    │
  *      └────────────────────────────────────────┘
  */
 export class ReusedMemory implements BatchMemory {
-  /** The newest last: it may still be in the processor's cache. */
+  /** The newest buffer is last and is reused first, because it may still be in the CPU cache. */
   private readonly kept: Buffer[] = [];
   private keptBytes = 0;
 
   take(bytes: number): Buffer {
-    // The memory is never of Node's pool: `give` takes the whole buffer under a batch, which would have the bytes of others, too.
+    // Node's shared pool is avoided: `give` keeps the whole ArrayBuffer under a batch, which would include unrelated data.
     if (bytes < KEPT_BYTES_MIN) return Buffer.allocUnsafeSlow(bytes);
     const at = this.kept.findLastIndex((memory) => memory.length >= bytes);
     // Lengths are powers of two, so that the memory of one batch fits another.

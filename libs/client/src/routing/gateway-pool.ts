@@ -12,14 +12,14 @@ import {
 import { ask, type Connection, type Hello, type Transport } from '#net';
 import { RecordUser, gatewayLoginV1, type ClusterDescriptionMessage } from '#wire';
 
-/** A gateway that could not be reached is left alone for this long, ms, doubling with each failure. */
+/** Backoff after a gateway could not be reached, ms. It doubles with each failure. */
 const COOL_DOWN_MS_MIN = 50;
 const COOL_DOWN_MS_MAX = 2_000;
 
-/** Time for the answer to credentials, which the gateway delays after wrong ones. */
+/** Time limit of a login. The gateway delays its answer after wrong credentials. */
 const LOGIN_TIMEOUT_MS = 10_000;
 
-/** Node's error codes for a host without such a port, a host without a way to it, and a name without a host. */
+/** Node's error codes for a closed port, an unreachable host and an unknown host name. */
 const NOTHING_THERE: ReadonlySet<unknown> = new Set([
   'ECONNREFUSED',
   'EHOSTUNREACH',
@@ -29,7 +29,7 @@ const NOTHING_THERE: ReadonlySet<unknown> = new Set([
   'EAI_AGAIN',
 ]);
 
-/** Node tries all addresses of a name, and then gives their errors together. */
+/** Node tries all addresses of a host name and reports their errors as one AggregateError. */
 const saysNothingThere = (cause: unknown): boolean =>
   cause instanceof AggregateError
     ? cause.errors.every(saysNothingThere)
@@ -40,10 +40,10 @@ export interface ClientCredentials {
   readonly secret: string;
 }
 
-/** A gateway with its address. It connects when it is needed. */
+/** One gateway and the connection to it, which is opened on demand. */
 export class Gateway {
   connection: Connection | null = null;
-  /** NO_NODE until it has said hello or another one has described it. */
+  /** NO_NODE until the gateway's hello or a cluster description names its node. */
   node: NodeId = NO_NODE;
   private dialling: Promise<Connection> | null = null;
   private failures = 0;
@@ -67,7 +67,7 @@ export class Gateway {
     return this.connection?.isOpen === true;
   }
 
-  /** False while the gateway is left alone after a failure. */
+  /** False during the backoff after a failure. */
   get isPromising(): boolean {
     return this.isOpen || this.options.clock.monotonicMs() >= this.notBeforeMs;
   }
@@ -109,7 +109,7 @@ export class Gateway {
     return connection;
   }
 
-  /** Leaves the gateway alone for a while, after it did not answer. */
+  /** Starts or extends the backoff after the gateway did not answer. */
   avoid(): void {
     const pauseMs = retryDelayMs(this.failures++, { minMs: COOL_DOWN_MS_MIN, maxMs: COOL_DOWN_MS_MAX });
     this.notBeforeMs = this.options.clock.monotonicMs() + pauseMs;
@@ -122,12 +122,12 @@ export class Gateway {
   }
 }
 
-/** The gateways a client knows: those it was given, and those that the cluster has described. */
+/** The gateways that a client knows: the seed addresses, and the nodes in the cluster's description. */
 export class GatewayPool {
   private readonly byAddress = new Map<string, Gateway>();
   private readonly byNode = new Map<NodeId, Gateway>();
   private closed = false;
-  /** The user of this client, as the gateways said last; null if the cluster has no users. */
+  /** The user of this client according to the latest login; null if the cluster has no users. */
   user: RecordUser | null = null;
   private readonly loggedIn = (name: string): void => {
     if (name !== (this.user?.name ?? '')) this.user = name === '' ? null : new RecordUser(name);
@@ -147,7 +147,7 @@ export class GatewayPool {
     for (const address of options.seeds) this.at(address);
   }
 
-  /** Tries all addresses at once. Resolves with the first one's error if nothing listens at any of them, and with null as soon as one answers. */
+  /** Dials all addresses at once. Resolves with the first address's error if nothing listens at any of them, else with null. */
   async desertion(): Promise<TidelineError | null> {
     try {
       await Promise.any([...this.byAddress.values()].map((gateway) => gateway.connect()));
@@ -167,12 +167,11 @@ export class GatewayPool {
     return gateway;
   }
 
-  /** Whether the gateway's address is one that the client was given. */
   wasGiven({ address }: Gateway): boolean {
     return this.options.seeds.includes(address);
   }
 
-  /** Takes in what `from` says of the cluster. Gateways that are not in it any more, and were not given, are let go. */
+  /** Updates the pool from a description that `from` sent. Gateways that are neither described nor seeds are closed. */
   learn(description: ClusterDescriptionMessage, from: Gateway): void {
     const wanted = new Set(this.options.seeds);
     wanted.add(from.address);
@@ -185,7 +184,7 @@ export class GatewayPool {
       gateway.node = node.id;
       this.byNode.set(node.id, gateway);
     }
-    // The describing node is reached, by whatever address that was: no second connection by the one it calls its own.
+    // The open connection to the describing node is kept, even if that node advertises another address.
     if (description.node !== NO_NODE && from.isOpen) {
       from.node = description.node;
       this.byNode.set(description.node, from);
@@ -198,8 +197,8 @@ export class GatewayPool {
   }
 
   /**
-   * The gateway to ask: the first of `preferred` that can be expected to answer, else one that is connected, else any; `avoided` only when
-   * there is no other.
+   * Chooses a gateway: the first of `preferred` that is not in backoff, else a connected one, else any. A gateway in `avoided` is chosen
+   * only if there is no other.
    */
   choose(preferred: readonly NodeId[], avoided: Pick<ReadonlySet<Gateway>, 'has'>): Gateway {
     if (this.closed) throw new TidelineError('shutting-down', 'the client is closed');

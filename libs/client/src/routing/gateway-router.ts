@@ -26,7 +26,7 @@ import type { Gateway, GatewayPool } from './gateway-pool.js';
 
 /** Time for one attempt at a repeatable request, ms. After it another gateway is asked. */
 export const ATTEMPT_TIMEOUT_MS = 4_000;
-/** The gateway is given a little less than this side waits, so that its answer, and not a timeout, ends the request. */
+/** The gateway gets a slightly shorter timeout than the client, so that its answer arrives before the client times out. */
 const answerWithinMs = (waitMs: number): number => Math.max(1, Math.floor(waitMs - Math.min(100, waitMs / 10)));
 
 export interface RouterOptions {
@@ -38,34 +38,34 @@ export interface RouterOptions {
   readonly pollMs: number;
 }
 
-/** The next gateway would say the same. */
+/** Retriable errors that are not retried, because any other gateway would answer the same. */
 const FINAL_CODES: ReadonlySet<string> = new Set(['storage-full', 'too-old']);
 
 interface Call<Request, Response> {
   readonly call: RequestCall<Request, Response, never>;
-  /** Given what the gateway may take, ms. */
+  /** Builds the request from the time that the gateway may take, ms. */
   readonly request: (timeoutMs: number) => Request;
-  /** Nodes to prefer, the best first; asked before each attempt. */
+  /** Returns the preferred nodes, the best first. It is called before each attempt. */
   readonly prefer: () => readonly NodeId[];
-  /** An attempt whose outcome is unknown may be repeated. */
+  /** True if an attempt whose outcome is unknown may be repeated. */
   readonly repeatable: boolean;
   readonly timeoutMs: number;
-  /** Longest one attempt may take. */
+  /** Time limit of one attempt, ms. */
   readonly attemptTimeoutMs?: number;
-  /** The kind of a read, which two gateways may be asked: questions of one kind usually take equally long. */
+  /** Set for reads that may be hedged to a second gateway. Reads of one kind usually take equally long. */
   readonly kind?: string;
 }
 
 /**
- * Sends each request to the gateway that is nearest to the answer (the leader's for a partition) and, when that fails, to another one.
- * Gateways forward among themselves, so any of them will do: a wrong guess costs a hop, never an answer.
+ * Sends each request to the best gateway (for a partition, its leader's) and, when that fails, to another one. Gateways forward requests to
+ * each other, so a wrong guess only costs an extra hop.
  */
 export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
   private known: ClusterDescriptionMessage | null = null;
   private readonly topics = new Map<string, TopicDescriptionMessage>();
-  /** Leaders by topic and partition, as described, hinted at, or told by receipts. */
+  /** Leaders by topic and partition, learned from descriptions and append receipts. */
   private readonly leaders = new Map<string, { leader: NodeId; term: Term }[]>();
-  /** Nodes of this client's own region, the first one to be asked first. Empty where all nodes are in one region. */
+  /** Nodes of this client's own region, in order of preference. Empty if all nodes are in one region. */
   private near: readonly NodeId[] = [];
   private region: string | null = null;
   private readonly lot: number;
@@ -87,7 +87,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
 
   /* ---- the cluster ---- */
 
-  /** The description, asked for now. Rejects when nobody answers in time. */
+  /** Fetches the description of the cluster. Rejects if no gateway answers in time. */
   async describe(timeoutMs = this.options.timeoutMs): Promise<ClusterDescriptionMessage> {
     const { describe } = gatewayServiceV1;
     let from: Gateway | null = null;
@@ -115,7 +115,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     }
   }
 
-  /** The addresses that a client was given are those of its own region; the others are learned. */
+  /** The client's own region is the region of the first seed address that describes the cluster. */
   private learnRegion({ node, nodes }: ClusterDescriptionMessage, from: Gateway): void {
     const region = nodes.find(({ id }) => id === node)?.region;
     const isKnown = nodes.some((each) => each.region === this.region);
@@ -126,7 +126,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     this.connectElsewhere();
   }
 
-  /** Keeps a connection to another region, so that a read takes one round trip, not two or three, when the nodes nearby stand still. */
+  /** Keeps a connection to another region, so that a read takes one round trip, not two or three, when the nearby nodes stall. */
   private connectElsewhere(): void {
     const { near } = this;
     if (near.length === 0) return;
@@ -135,15 +135,15 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
   }
 
   /**
-   * The nodes to ask, of those that know the answer, the best first. Nodes of the client's own region come before them, whatever they have: they pass on what they cannot
-   * answer, over connections that are there.
+   * Orders the nodes to ask. `best` are the nodes that have the answer. Nodes of the client's own region come first in any case, because
+   * they forward requests over connections that are already open.
    */
   private nearest(best: readonly NodeId[]): readonly NodeId[] {
     const { near } = this;
     return near.length === 0 ? best : [...best.filter((id) => near.includes(id)), ...near, ...best];
   }
 
-  /** Looks at the cluster every so often; failures are for the requests to notice. */
+  /** Refreshes the description every `pollMs`. Failures are ignored. */
   startPolling(): void {
     this.stopPolling = this.options.scheduler.after(this.options.pollMs, () => {
       void this.refresh();
@@ -151,7 +151,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     });
   }
 
-  /** Asks once more, all callers sharing the question. Never rejects. */
+  /** Refreshes the description. Concurrent callers share one request. It never rejects. */
   refresh(): Promise<void> {
     if (this.closed) return Promise.resolve();
     this.asking ??= this.describe(ATTEMPT_TIMEOUT_MS)
@@ -170,14 +170,14 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     return this.topics.get(name);
   }
 
-  /** Asks once more before it rejects `unknown-topic`, or `forbidden` for what the user may not do there. */
+  /** Returns the topic, refreshing the description if needed. Errors: `unknown-topic` · `forbidden` (the user may not do `action`) */
   async topic(name: string, action: 'read' | 'write' = 'read'): Promise<TopicDescriptionMessage> {
     const known = this.topics.get(name);
     if (known) return known;
     await this.describe();
     const found = this.topics.get(name);
     if (found) return found;
-    // Descriptions leave out what the user may not know of. A gateway refuses that by name alone, whether it is there or not.
+    // Descriptions omit topics that the user may not see. A request for such a name is `forbidden`, whether or not the topic exists.
     const target = { topic: name, partition: 0 };
     if (action === 'write') await this.ask(gatewayServiceV1.openSession, target, null);
     else await this.ask(gatewayServiceV1.barrier, target, null);
@@ -217,7 +217,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
         timeoutMs: options.timeoutMs,
       },
       (_gateway, attempt) => {
-        // The gateway that answers has received the whole batch. After an earlier attempt parts of it may still be on their way to another one.
+        // The answering gateway has received the whole batch. After a retry, the socket of an earlier attempt may still hold it.
         if (attempt === 0) options.released?.();
       },
     ).then((response) => {
@@ -230,7 +230,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     return this.ask(gatewayServiceV1.openSession, { topic: target.topic, partition: target.partition }, target);
   }
 
-  /** A request that changes nothing, or nothing that matters twice: repeated until it is answered or `timeoutMs` are over. */
+  /** Sends a request. Unless `repeatable` is false, it must be idempotent, and is retried until it is answered or times out. */
   ask<Request, Response>(
     call: RequestCall<Request, Response, never>,
     request: Request | ((timeoutMs: number) => Request),
@@ -284,7 +284,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
         error = toTidelineError(thrown);
       }
       if (error.outcome === 'unknown') inDoubt = true;
-      // Another gateway may be of the right cluster, or know the session's leader better; what is wrong with the request stays wrong.
+      // A request that is not repeatable is retried only if the attempt certainly had no effect.
       const mayRepeat =
         error.retriable && !FINAL_CODES.has(error.code) && (call.repeatable || error.outcome === 'rejected');
       if (!mayRepeat) throw errorOfCall(error, inDoubt, false);
@@ -296,14 +296,14 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     }
   }
 
-  /** Gateways that were slower than others a moment ago come last. */
+  /** Gateways that recently lost a hedged read come last. */
   private chooseFor(
     { prefer, kind }: Pick<Call<unknown, unknown>, 'prefer' | 'kind'>,
     avoided: Pick<ReadonlySet<Gateway>, 'has'>,
   ): Gateway {
     const { pool } = this.options;
     if (this.near.length === 0) return pool.choose(prefer(), avoided);
-    // In another region any gateway will do that there is a connection to: another one costs a round trip.
+    // Outside the own region, a read takes any connected gateway, because a new connection costs a round trip.
     const preferred = kind === undefined ? prefer() : prefer().filter((id) => this.near.includes(id));
     return pool.choose(preferred, { has: (each) => avoided.has(each) || this.firstAnswer.isSlow(each) });
   }
@@ -328,7 +328,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     if (error.code === 'connection-lost' || error.code === 'timeout' || error.code === 'shutting-down') {
       gateway.avoid();
       avoided.add(gateway);
-      // The one that describes the cluster may be the one that went: asking is a request of its own and finds its way.
+      // A refresh chooses its own gateway, so it works even if the lost gateway sent the last description.
       if (error.code !== 'timeout') void this.refresh();
       return;
     }
@@ -338,7 +338,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     void this.refresh();
   }
 
-  /** A connection for a stream, of a gateway not in `avoided` if there is one. */
+  /** Returns a connection for a stream, to a gateway outside `avoided` if there is one. */
   async streamFrom(
     avoided: ReadonlySet<Gateway>,
   ): Promise<{ readonly gateway: Gateway; readonly connection: Connection }> {
@@ -351,7 +351,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     }
   }
 
-  /** Errors: as `answer`; `timeout` with this outcome when it takes longer */
+  /** Settles like `answer`, or rejects with `timeout` and the given outcome after `timeoutMs`. */
   within<T>(timeoutMs: number, answer: Promise<T>, outcome: 'rejected' | 'unknown'): Promise<T> {
     return new Promise((resolve, reject) => {
       const cancel = this.options.scheduler.after(Math.max(0, timeoutMs), () =>

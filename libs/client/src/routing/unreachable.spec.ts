@@ -5,7 +5,7 @@ import { TidelineClient } from '../tideline-client.js';
 const errorAt = async (port: number): Promise<unknown> =>
   TidelineClient.connect({ addresses: [`127.0.0.1:${port}`] }).catch((error: unknown) => error);
 
-/** The port of a server that answers whatever comes with this text. */
+/** Starts a server that answers any input with this text. */
 const portThatSays = async (text: string): Promise<{ readonly port: number; readonly close: () => void }> => {
   const server = createServer((socket) => {
     socket.on('error', () => undefined).once('data', () => socket.end(text));

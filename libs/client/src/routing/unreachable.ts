@@ -1,6 +1,6 @@
 import { TidelineError } from '#kernel';
 
-/** The other protocols of a node, by the fifth byte of their answer to a native hello (`HTTP/1.1 …`, `-ERR …`, `123#{…`), and the distance of their port from the native one. */
+/** Other protocols by the fifth byte of their answer to a hello (`HTTP/1.1`, `123#{`, `-ERR`), with their port minus the native port. */
 const OTHER_PROTOCOLS: ReadonlyMap<unknown, readonly [name: string, distance: number]> = new Map([
   [0x2f, ['HTTP', -1]],
   [0x7b, ['the protocol of Nest TCP', 1]],
@@ -9,7 +9,7 @@ const OTHER_PROTOCOLS: ReadonlyMap<unknown, readonly [name: string, distance: nu
 
 const HOW_TO_START = 'npx tideline start runs a node, whose native port is 7401 unless its options say otherwise';
 
-/** The error for a cluster of which no node answers: it says what is wrong, and what to do. */
+/** Returns the error for a cluster of which no node answers, with advice for the user. */
 export const unreachable = (addresses: readonly string[], error: TidelineError): TidelineError => {
   const other = OTHER_PROTOCOLS.get(error.details['frameVersion']);
   const [address, ...more] = addresses;

@@ -31,7 +31,7 @@ import { FakePartition } from './fake-partition.js';
 
 const CHUNK_BYTES = 16 * 1024;
 
-/** A few gateways over partitions they share, so that a client can be tested without a cluster. Leaders and faults by hand. */
+/** Fake gateways over shared partitions, to test a client without a cluster. The test chooses leaders and faults. */
 export class FakeGatewayCluster {
   readonly gateways: readonly FakeGateway[];
   readonly topics = new Map<string, readonly FakePartition[]>();
@@ -125,15 +125,15 @@ export class FakeGatewayCluster {
 export class FakeGateway implements ConnectionHandler {
   address = '';
   region = '';
-  /** Appends asked of this gateway, and other requests by method. */
+  /** Number of requests that this gateway has received, by method. */
   readonly asked = new Map<number, number>();
-  /** Appends that take effect and whose connection breaks before the answer. */
+  /** Number of coming appends that take effect and then lose their connection before the answer. */
   answersToLose = 0;
-  /** False: as over a log that does not recognise repeated batches. */
+  /** False simulates a log without sessions. */
   hasSessions = true;
   /** Errors that answer the next appends, which have no effect. */
   rejections: TidelineError[] = [];
-  /** Keys that are not answered together with others. */
+  /** Keys that `getMany` marks as not answered. */
   readonly answeredAlone = new Set<string>();
   openStreams = 0;
   bytesSent = 0;
@@ -248,7 +248,7 @@ export class FakeGateway implements ConnectionHandler {
     return { partition, entry, position: { offset: log.lastOffset, logTime: this.now() } };
   }
 
-  /** Keys that it is told not to answer with others it does not answer, nor any when the partitions are others than the asker thinks. */
+  /** Leaves out the keys in `answeredAlone`, and all keys if the caller's number of partitions is wrong. */
   private getMany({ keys, partitions, bytesMax, ...request }: GatewayGetManyRequest) {
     const writer = new ByteWriter();
     for (const key of keys) {

@@ -87,7 +87,7 @@ export class FakePartition {
     this.sessions.clear();
   }
 
-  /** @throws TidelineError as a leader answers */
+  /** @throws TidelineError as a real leader would */
   append(batch: Buffer): Omit<GatewayAppendResponse, 'results'> {
     checkBatch(batch);
     const low = batchSessionLow(batch);
