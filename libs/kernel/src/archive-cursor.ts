@@ -2,12 +2,12 @@ import { createHash } from 'node:crypto';
 import { TidelineError } from './errors.js';
 
 /**
- * Stands for the key in indexes: a Postgres index entry holds 2.7 kB at most, and a key may be longer. SHA-256,
- * because on a collision the second entry would be taken for a repetition and lost.
+ * The digest stands for the key in indexes: a Postgres index entry holds at most 2.7 kB, and a key may be longer. It is SHA-256, because
+ * after a collision the second entry would be dropped as a duplicate.
  */
 export const keyDigest = (key: Uint8Array): Buffer => createHash('sha256').update(key).digest();
 
-/** A place in the order of a query. */
+/** A position in the sort order of an archive query. */
 export interface ArchivePosition {
   readonly expiresAt: number;
   readonly partition: number;

@@ -1,4 +1,4 @@
-/** Thrown when something that must never be false is: a defect, never a condition to handle. */
+/** A violated invariant. It is always a defect, never a condition to handle. */
 export class AssertionFailure extends Error {
   constructor(message: string) {
     super(`assertion failed: ${message}`);
@@ -6,7 +6,7 @@ export class AssertionFailure extends Error {
   }
 }
 
-/** Stays on in production. Keep the message constant or cheap: it is built on every call. */
+/** Assertions stay on in production. Keep the message constant or cheap: it is built on every call. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionFailure(message);
 }

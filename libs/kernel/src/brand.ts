@@ -12,7 +12,7 @@ export type Offset = Brand<number, 'Offset'>;
 /** Raft election term; 0 before the first election. */
 export type Term = Brand<number, 'Term'>;
 
-/** Identity of a node in the cluster, 1 … 2^31 − 1. 0 means "nobody". */
+/** Identity of a node in the cluster, 1 … 2^31 − 1. 0 means "no node". */
 export type NodeId = Brand<number, 'NodeId'>;
 
 /** Identity of a Raft group on the wire and on disk. Group 0 is the cluster's metadata. */

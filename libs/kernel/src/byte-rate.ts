@@ -5,7 +5,7 @@ const UNUSED_MS_MAX = 200;
 
 /** Limits how many bytes pass in a second. */
 export class ByteRate {
-  /** 0: as fast as they come. */
+  /** 0 means no limit. */
   bytesPerSecond = 0;
   private freeAtMs = Number.NEGATIVE_INFINITY;
 

@@ -1,4 +1,4 @@
-/** Bytes of a disk or a memory that can still be used, and all there are. */
+/** The free and total bytes of a disk or of memory. */
 export interface Room {
   readonly free: number;
   readonly size: number;
@@ -30,7 +30,7 @@ export const BYTE_SIZE_SYNTAX = 'a number of bytes, or one with KiB, MiB or GiB'
 
 const SYNTAX = /^(\d{1,16}(?:\.\d{1,9})?)\s*([a-z]*)$/;
 
-/** Bytes, a whole number below 2^53; undefined if the text is no size or no whole number of bytes. */
+/** Returns the size in bytes, below 2^53, or undefined if the text is not a size or not a whole number of bytes. */
 export function parseByteSize(text: string): number | undefined {
   const match = SYNTAX.exec(text.trim().toLowerCase());
   if (!match || !Object.hasOwn(UNITS, match[2])) return undefined;

@@ -27,12 +27,12 @@ export const writeU32 = (buffer: Uint8Array, at: number, value: number): void =>
   buffer[at + 3] = value >>> 24;
 };
 
-/** Up to here `copyWords` beats the runtime's own copy. */
+/** Up to this length, `copyWords` is faster than `Buffer.copy`. */
 export const WORD_COPY_BYTES_MAX = 512;
 
 /**
- * Copies up to WORD_COPY_BYTES_MAX bytes, four at a time. It makes no object, while the runtime makes one for every copy of a part of a buffer. Returns the
- * position after the last byte written.
+ * Copies up to WORD_COPY_BYTES_MAX bytes, four at a time. It allocates nothing, whereas the runtime allocates an object for every partial
+ * copy of a buffer. Returns the position after the last byte written.
  */
 export const copyWords = (to: DataView, at: number, from: DataView, start: number, end: number): number => {
   let source = start;
@@ -50,7 +50,7 @@ export const copyWords = (to: DataView, at: number, from: DataView, start: numbe
   return target;
 };
 
-/** Returns a view of all bytes of the underlying buffer, to read them by words. */
+/** Returns a DataView of the same bytes, for reading them by words. */
 export const wordsOf = ({ buffer, byteOffset, byteLength }: Uint8Array): DataView =>
   new DataView(buffer, byteOffset, byteLength);
 
@@ -63,7 +63,7 @@ export class ByteReader {
   readonly buffer: Buffer;
   position: number;
   readonly end: number;
-  /** The level of the message: it has the fields of this level and of those before (libs/wire codec.ts). */
+  /** The level of the message, which has the fields of all levels up to this one (libs/wire codec.ts). */
   level = 1;
 
   constructor(bytes: Uint8Array, start = 0, end = bytes.byteLength) {
@@ -150,11 +150,11 @@ export class ByteReader {
   }
 }
 
-/** Growing writer. `finish()` hands out the bytes written so far as a view, good until something else is written in their place (`position` set back). */
+/** A growing writer. `finish()` returns a view of the written bytes, valid until `position` is set back and they are overwritten. */
 export class ByteWriter {
   buffer: Buffer;
   position = 0;
-  /** The level of the message: the fields of this level and of those before are written. */
+  /** The level of the message. The fields of all levels up to this one are written. */
   level = 1;
   /** A view of the buffer's bytes; null until bytes are first copied by words. */
   private words: DataView | null = null;
@@ -220,7 +220,7 @@ export class ByteWriter {
     return this.varint(value.length).bytes(value);
   }
 
-  /** Part of a buffer as `lengthPrefixed` writes a whole one. `words`: a view of the same buffer; null: there is none. */
+  /** Like `lengthPrefixed`, for a part of a buffer. `words` is an optional DataView of `bytes`, which speeds up short copies. */
   lengthPrefixedPart(bytes: Buffer, words: DataView | null, start: number, end: number): this {
     const length = end - start;
     this.varint(length).ensure(length);
@@ -246,7 +246,7 @@ export class ByteWriter {
   }
 }
 
-/** LEB128, at most 53 bits; there must be room for it. Returns where it ends. */
+/** Writes a LEB128 number of at most 53 bits, and returns the position after it. The buffer must have room for it. */
 export const writeVarint = (buffer: Uint8Array, at: number, value: number): number => {
   let end = at;
   let rest = value;

@@ -1,13 +1,13 @@
 import { uptime } from 'node:os';
 import { eventLoopTurn } from './event-loop-turn.js';
 
-/** Wall time and elapsed time, apart: wall time may jump, elapsed time never goes back. */
+/** Wall time, which may jump, and elapsed time, which never goes back. */
 export interface Clock {
   /** Milliseconds since the Unix epoch, a whole number. May jump either way. */
   wallMs(): number;
   /** Milliseconds since an arbitrary moment; never decreases. */
   monotonicMs(): number;
-  /** Milliseconds for which the machine was suspended, which the monotonic clock leaves out; without it, none. */
+  /** Milliseconds for which the machine was suspended, which the monotonic clock leaves out. A clock without this method counts 0. */
   suspendedMs?(): number;
 }
 
@@ -19,7 +19,7 @@ export interface Scheduler {
   after(delayMs: number, task: () => void): () => void;
 }
 
-/** Resolves when so much time of the scheduler has passed. */
+/** Resolves after `ms` on the scheduler. */
 export const pause = (scheduler: Scheduler, ms: number): Promise<void> =>
   new Promise((resolve) => {
     scheduler.after(ms, resolve);
@@ -28,7 +28,7 @@ export const pause = (scheduler: Scheduler, ms: number): Promise<void> =>
 export const systemClock: Clock = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
-  // The time since the machine was booted goes on while it is suspended.
+  // The machine's uptime includes suspensions; hrtime does not.
   suspendedMs: () => uptime() * 1000 - Number(process.hrtime.bigint()) / 1e6,
 };
 

@@ -1,4 +1,4 @@
-/** Work of which some may be under way at a time; the rest waits, first come first served. */
+/** Limits how many tasks run at a time. Further tasks wait in FIFO order. */
 export class ConcurrencyLimit {
   readonly #waiting: (() => void)[] = [];
   #free: number;
@@ -14,7 +14,7 @@ export class ConcurrencyLimit {
       return await work();
     } finally {
       const next = this.#waiting.shift();
-      // The turn is passed on, so that nobody who comes now is before those who wait.
+      // The slot passes directly to the next waiter, so that a new caller cannot overtake it.
       if (next) next();
       else this.#free++;
     }

@@ -19,7 +19,7 @@ export const DURATION_SYNTAX = 'a number with ms, s, m, h or d, e.g. 250ms or 30
 
 const SYNTAX = /^(\d{1,15}(?:\.\d{1,9})?)\s*([a-z]*)$/;
 
-/** Milliseconds, or undefined if the text is no duration. `bareUnit` is the unit of a number without one; without it such a number is refused. */
+/** Returns milliseconds, or undefined if the text is not a duration. A number without a unit is valid only with `bareUnit`. */
 export function parseDurationMs(text: string, bareUnit?: 'ms' | 's'): number | undefined {
   const match = SYNTAX.exec(text.trim().toLowerCase());
   if (!match) return undefined;

@@ -1,5 +1,5 @@
 /**
- * The one error base and the one table of codes. Code is matched, never the message.
+ * The one error base and the one table of codes. Callers match the code, never the message.
  * Codes are stable: clients in any language are written against them.
  */
 
@@ -145,15 +145,15 @@ export const isTidelineError = <Code extends ErrorCode = ErrorCode>(
 ): error is TidelineError & { readonly code: Code } =>
   error instanceof TidelineError && (code === undefined || error.code === code);
 
-/** Anything thrown, as a TidelineError; a stranger becomes `internal` with its cause kept. */
+/** Converts any thrown value to a TidelineError. Other errors become `internal`, with the original as `cause`. */
 export const toTidelineError = (error: unknown): TidelineError =>
   error instanceof TidelineError
     ? error
     : new TidelineError('internal', error instanceof Error ? error.message : String(error), { cause: error });
 
 /**
- * Turns the error of the last attempt into the error of the whole call. If an earlier attempt is in doubt, a rejection of the last one speaks of
- * that attempt only, so the outcome of the call is unknown.
+ * Turns the error of the last attempt into the error of the whole call. If an earlier attempt is in doubt, the outcome of the call is
+ * unknown, even if the last attempt was rejected.
  */
 export const errorOfCall = (error: TidelineError, inDoubt: boolean, outOfTime: boolean): TidelineError => {
   if (!inDoubt || error.outcome === 'unknown') return error;

@@ -2,7 +2,7 @@ import { setImmediate as immediate } from 'node:timers/promises';
 import { describe, expect, test } from '@jest/globals';
 import { eventLoopTurn } from './event-loop-turn.js';
 
-/** Lets the passes of the event loop go by that are needed for what was asked so far. */
+/** Waits for the event-loop passes that the queued tasks need. */
 const settled = async (): Promise<void> => {
   for (let pass = 0; pass < 4; pass++) await immediate();
 };

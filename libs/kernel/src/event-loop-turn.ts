@@ -2,10 +2,10 @@
  * Runs tasks after the callbacks (of sockets, files, timers) of one pass of Node's event loop:
  *
  *     callbacks ──► deferred tasks ──► promise reactions ──► endings
- *                   in one setImmediate                      what is to be sent is sent
+ *                   in one setImmediate                      buffered output is flushed
  *
- * Everything deferred runs in one go, and what the tasks and the promise reactions after them have to say leaves in the same pass: a message
- * that is answered costs one pass, not three.
+ * All deferred tasks run together. Their output, and that of the promise reactions after them, is flushed in the same pass. So answering a
+ * message costs one pass, not three.
  */
 class EventLoopTurn {
   private tasks: (() => void)[] = [];
@@ -20,7 +20,7 @@ class EventLoopTurn {
     this.schedule();
   }
 
-  /** Runs the task at the end of this pass, when all tasks and promise reactions have had their say. Endings that endings ask for come a pass later. */
+  /** Runs the task at the end of this pass, after all tasks and promise reactions. An ending added by an ending runs a pass later. */
   atEnd(task: () => void): void {
     this.endings.push(task);
     if (!this.ending) this.schedule();
@@ -46,7 +46,7 @@ class EventLoopTurn {
     try {
       while (done < tasks.length) tasks[done++]();
     } finally {
-      // A task that throws takes none of the others with it.
+      // If a task throws, the remaining tasks run in the next pass.
       if (done < tasks.length) {
         this.tasks = [...tasks.slice(done), ...this.tasks];
         this.schedule();
@@ -54,7 +54,7 @@ class EventLoopTurn {
     }
   };
 
-  /** A tick runs when no promise reaction is left. */
+  /** A `nextTick` callback that a microtask queues runs after all promise reactions. */
   private readonly afterReactions = (): void => {
     process.nextTick(this.runEndings);
   };

@@ -1,7 +1,7 @@
-/** Marks the text of a number that a double cannot hold, or that was written otherwise than JavaScript would. */
+/** Marks the text of a number that a double cannot hold, or that JavaScript would print differently. */
 const EXACT_NUMBER = '\u{f8ff}';
 
-/** Digits that may not survive: most texts have none, and are parsed four times as fast. */
+/** Matches numbers that may not survive parsing. Most texts have none, and are parsed four times as fast. */
 const SUSPECT = /\d{16}|\d\.\d*0\b|\.0{6}|\d[eE]|-0\b/;
 
 /** Parses JSON. A number that would lose digits becomes its text behind EXACT_NUMBER, and `exactText` writes it as it was. */
@@ -14,10 +14,10 @@ export const exactJson = (text: string): unknown =>
       : text,
   );
 
-/** JSON text of what `exactJson` has read, with every digit of its numbers. */
+/** Serializes a result of `exactJson`, with every digit of its numbers. */
 export const exactText = (value: unknown): string =>
   JSON.stringify(value).replace(new RegExp(`"${EXACT_NUMBER}([^"]*)"`, 'gu'), '$1');
 
-/** A string, a number or a flag that `exactJson` has read, as it was written. */
+/** Returns a scalar from `exactJson` as it was written. */
 export const scalarText = (value: string | number | boolean): string =>
   typeof value === 'string' && value.startsWith(EXACT_NUMBER) ? value.slice(1) : String(value);

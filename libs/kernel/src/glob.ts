@@ -7,8 +7,8 @@ const BACKSLASH = 0x5c;
 const DASH = 0x2d;
 
 /**
- * Redis's patterns: `*` any bytes, `?` one, `[a-z]` and `[^a]` one of a class, `\` takes the next as it is. The time is bounded by the product of both
- * lengths: after a second `*` the first is not tried again.
+ * Matches Redis's glob patterns: `*` is any bytes, `?` one byte, `[a-z]` and `[^a]` one byte of a class, and `\` escapes the next byte. The
+ * time is bounded by the product of both lengths, because only the latest `*` is backtracked.
  */
 export const matchesGlob = (pattern: Uint8Array, text: Uint8Array): boolean => {
   let p = 0;
@@ -35,7 +35,7 @@ export const matchesGlob = (pattern: Uint8Array, text: Uint8Array): boolean => {
   return p === pattern.length;
 };
 
-/** Returns the index at which the pattern goes on if its next part stands for the byte, else −1. */
+/** Returns the index after the pattern's next element if that element matches the byte, else −1. */
 const afterMatch = (pattern: Uint8Array, at: number, byte: number): number => {
   if (pattern[at] === QUESTION) return at + 1;
   if (pattern[at] === BACKSLASH && at + 1 < pattern.length) return pattern[at + 1] === byte ? at + 2 : -1;

@@ -1,8 +1,7 @@
-/** Name of the record header that says what a value is. */
+/** Name of the record header that holds the value's media type. */
 export const CONTENT_TYPE_HEADER = 'content-type';
 export const JSON_TYPE = 'application/json';
 
-/** Tells whether a content type says JSON. */
 export const isJsonType = (contentType: string | null | undefined): boolean => {
   if (!contentType) return false;
   const type = contentType.split(';', 1)[0].trim().toLowerCase();
@@ -10,8 +9,8 @@ export const isJsonType = (contentType: string | null | undefined): boolean => {
 };
 
 /**
- * Tells whether a value without a content type is worth parsing: its first character opens an object or an array. Text such as `5` or `true` may as well be
- * an identifier, so a scalar is JSON only where its content type says so.
+ * Returns whether a value without a content type is worth parsing: its first character opens an object or an array. Text such as `5` or
+ * `true` may as well be an identifier, so a scalar is JSON only if its content type says so.
  */
 export const mayBeJson = (value: Uint8Array): boolean => {
   for (const byte of value) {

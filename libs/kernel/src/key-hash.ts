@@ -1,16 +1,16 @@
 /**
- * The places of a key. The whole system has one hash, which is part of the format of logs and snapshots.
+ * Maps a key to its partition and slot. The whole system has one hash, which is part of the format of logs and snapshots.
  *
- *     partition = murmur2(key) without its sign bit, mod partitions      (as Kafka's default partitioner has it)
+ *     partition = murmur2(key) without its sign bit, mod partitions      (like Kafka's default partitioner)
  *     slot      = hashKey(key) mod 256                                   (only within a view)
  *
- * `hashKey` spreads murmur2 anew: keys of one partition have some bits of murmur2 in common, and would otherwise share a few slots.
+ * `hashKey` remixes murmur2: keys of one partition have some bits of murmur2 in common, and would otherwise share a few slots.
  */
 export const SLOTS = 256;
 /** The most partitions that a topic may have. Each is a Raft group with a log of its own. */
 export const PARTITIONS_MAX = 1024;
 
-/** 32-bit MurmurHash2 (Appleby, public domain) with Kafka's seed, signed as Java has it. */
+/** 32-bit MurmurHash2 (Appleby, public domain) with Kafka's seed, signed as in Java. */
 export const murmur2 = (key: Uint8Array, start = 0, end = key.length): number => {
   const length = end - start;
   const body = start + (length & ~3);
@@ -36,7 +36,7 @@ export const murmur2 = (key: Uint8Array, start = 0, end = key.length): number =>
 export const partitionOf = (key: Uint8Array, partitions: number, start = 0, end = key.length): number =>
   (murmur2(key, start, end) & 0x7fffffff) % partitions;
 
-/** Hashes a key for the slots and indexes of a view: 0 … 2^32 − 1, and as different as murmur2 is. The constants are those of MurmurHash3's last step. */
+/** Hashes a key for a view's slots and indexes, 0 … 2^32 − 1. It applies MurmurHash3's finalizer, which adds no collisions. */
 export const hashKey = (key: Uint8Array, start = 0, end = key.length): number => {
   let h = murmur2(key, start, end);
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);

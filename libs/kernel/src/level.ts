@@ -1,43 +1,43 @@
 import { TidelineError } from './errors.js';
 
-/** Version of this program; package.json says the same. */
+/** Version of this program. It must equal the version in package.json. */
 export const VERSION = '0.2.0';
 
 /**
- * Which level each thing came with that programs of an earlier level do not understand.
- *
- * The level of a cluster is what the programs of all its nodes understand. It is a record of the metadata (libs/cluster), and rises by itself when the last node runs
- * a program that knows the next one. A new command, record flag, control entry, metadata record or format that other nodes read gets a row here, and is written only
- * where the cluster has that level: `metadata.members.level`, `replicaNode.level`, and for gateways `assertLevel`. Releases that bring nothing of the kind keep the level.
+ * The level that introduced each feature that programs of an earlier level do not understand.
+ * ¶ A cluster's level is the highest level that all its nodes understand. It is recorded in the metadata (libs/cluster), and rises
+ * automatically when the last node is upgraded. A new command, record flag, control entry, metadata record or format that other nodes read
+ * gets a row here. It is written only once the cluster has that level: see `metadata.members.level`, `replicaNode.level` and, for gateways,
+ * `assertLevel`. A release without such a feature keeps the level.
  */
 export const LEVEL_OF = {
-  /** 0.1.0, which says neither its level nor its version. */
+  /** 0.1.0, which reports neither its level nor its version. */
   firstRelease: 1,
-  /** 0.2.0: nodes say their programs in hellos and beats, and messages between them may have fields of later levels (libs/wire codec.ts). */
+  /** 0.2.0: nodes report their programs in hellos and beats, and messages may have fields of later levels (libs/wire codec.ts). */
   programs: 2,
-  /** 0.2.0: commands of data types that 0.1.0 does not have; each says `since` in its definition. */
+  /** 0.2.0: data type commands that 0.1.0 lacks. Each has `since` in its definition. */
   commandsOf020: 2,
   /** 0.2.0: transactions of several batches. */
   longTransactions: 2,
   /** 0.2.0: the topic of consumer groups, which gateways create. */
   groups: 3,
-  /** 0.2.0: beats say how far log time is from the clock of a node. */
+  /** 0.2.0: beats report the skew between log time and a node's clock. */
   clocksInBeats: 3,
   /** 0.2.0: batches of producers that number their records, and a session table that has them. */
   producers: 3,
-  /** 0.2.0: the status of the cluster says how large each copy of a log is. */
+  /** 0.2.0: the cluster's status includes the size of each copy of a log. */
   logSizes: 3,
   /** 0.2.0: regions of topics, the home of the cluster, and copies that learn in other regions. */
   regions: 3,
-  /** 0.2.0: what Lua scripts of Redis clients leave in the log, and the data type `stream`. */
+  /** 0.2.0: the records that Redis Lua scripts write, and the data type `stream`. */
   scripts: 3,
-  /** 0.2.0: collections of more than 1 MiB, which commands make that say so. */
+  /** 0.2.0: collections of more than 1 MiB, made by commands that are marked to allow them. */
   largeCollections: 4,
-  /** 0.2.0: nodes that are given up with their region, partitions that are revived without them, and what beats say for it. */
+  /** 0.2.0: recovery from the loss of a region: abandoned nodes, revived partitions, and their fields in beats. */
   recovery: 4,
 } as const;
 
-/** The error for data in a format that this program does not know. Its advice loses nothing. */
+/** Returns the error for data in a format that this program does not know. Following its advice loses no data. */
 export const otherVersion = (what: string, format: number, known: number): TidelineError =>
   new TidelineError(
     'unsupported-version',
@@ -59,7 +59,7 @@ export const THIS_PROGRAM: Program = { version: VERSION, level: Math.max(...Obje
 /** The program of a node that does not name one. */
 export const FIRST_PROGRAM: Program = { version: '0.1.0', level: LEVEL_OF.firstRelease };
 
-/** @throws TidelineError `unsupported-version`, which names the nodes that hold the level of the cluster back · `not-ready`: it is about to rise */
+/** @throws TidelineError `unsupported-version`, naming the nodes that need an upgrade · `not-ready` if the level is about to rise */
 export const assertLevel = (
   {
     level,

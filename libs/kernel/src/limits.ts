@@ -6,11 +6,11 @@ export const HEADER_BYTES_MAX = 16 * 1024;
 export const JSON_DEPTH_MAX = 64;
 /** Keys that one request may ask a view for. */
 export const GET_KEYS_MAX = 1024;
-/** Commands that one request may have answered, or applied in one step. */
+/** Commands in one read request or one transaction. */
 export const COMMANDS_MAX = 4096;
 /** Offsets whose results one request may ask for. */
 export const RESULT_OFFSETS_MAX = 65_536;
-/** Largest batch a log accepts: a request's worth plus its framing. */
+/** Largest batch that a log accepts: the largest request plus its framing. */
 export const BATCH_BYTES_MAX = REQUEST_BYTES_MAX + 64 * 1024;
-/** Records that take effect in one step. What is more than one batch takes is appended as several. */
+/** Total size of one transaction's records. A transaction that exceeds one batch is appended as several. */
 export const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;

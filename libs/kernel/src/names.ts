@@ -6,11 +6,11 @@ export const emptyKey = (): TidelineError =>
 
 /** The names that a topic, and the view that is made of it, can have. */
 export const TOPIC_NAME_PATTERN = /^[a-zA-Z0-9._-]{1,128}$/;
-/** Topics and views whose names begin so belong to the system. */
+/** Topics and views with this prefix belong to the system. */
 const RESERVED_PREFIX = '__';
 const SHOWN_CHARS_MAX = 128;
 
-/** The topic of consumer groups and producer ids, which the process makes when it first needs it. */
+/** The topic of consumer groups and producer ids. It is created on first use. */
 export const GROUPS_TOPIC = '__groups';
 
 export const isReservedName = (name: string): boolean => name.startsWith(RESERVED_PREFIX);
@@ -21,7 +21,7 @@ export const nameProblem = (name: string): string | null => {
   return `${JSON.stringify(name.slice(0, SHOWN_CHARS_MAX))} is no name: one is 1 to 128 letters, digits, dots, underscores and dashes, and does not begin with __`;
 };
 
-/** The name among these that differs from the given one by nothing but upper and lower case. People would take one for the other. */
+/** Returns the name in `others` that differs from `name` only by case, and that people would confuse with it. */
 export const sameButForCase = (name: string, others: Iterable<string>): string | undefined => {
   const lower = name.toLowerCase();
   for (const other of others) if (other !== name && other.toLowerCase() === lower) return other;

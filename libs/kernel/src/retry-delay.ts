@@ -1,8 +1,8 @@
 import { randomBelow, type Rng } from './rng.js';
 
 /**
- * Pause before the next try of what failed, in ms: doubles with each attempt, counted from 0, from `minMs` to `maxMs`. The default bounds suit
- * the wait for an election. With `rng` half of it is drawn at random, so that those who failed together do not come back together.
+ * Returns the exponential backoff for an attempt, counted from 0, between `minMs` and `maxMs`. The default bounds suit the wait for an
+ * election. With `rng`, half of the delay is random jitter, so that callers that failed together do not retry together.
  */
 export const retryDelayMs = (
   attempt: number,

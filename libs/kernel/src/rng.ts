@@ -44,7 +44,7 @@ export class SeededRng implements Rng {
     return result;
   }
 
-  /** A generator of its own for a subsystem, so that one more draw here does not shift the draws there. */
+  /** Returns a separate generator for a subsystem, so that an extra draw from one generator does not shift the other's sequence. */
   fork(): SeededRng {
     return new SeededRng(this.nextU32());
   }

@@ -1,17 +1,17 @@
 import type { Scheduler } from './clock.js';
 
-/** A delay is counted in so many steps. */
+/** Number of steps into which a delay is divided. */
 const STEPS = 4;
 
 /**
- * Runs the task when this process has run for `delayMs`: for limits on what others may take their time for. Returns a function that cancels it.
+ * Runs the task when this process has run for `delayMs`, for timeouts on other processes. Returns a function that cancels it.
  *
  *     ── step ── step ── step ── step ──► sockets are read once more ──► task
  *     └───────────── delayMs ─────────┘
  *
- * A process that stood still (a virtual machine without its processor, SIGSTOP, a long turn of the event loop) wakes to timers that are due, and
- * only then reads what has arrived meanwhile; and if the whole machine stood still, others had no time either. A standstill, however long,
- * passes for one step at most, and sockets have been read between any two.
+ * A stalled process (a descheduled virtual machine, SIGSTOP, a long turn of the event loop) fires its due timers before it reads
+ * the answers that arrived meanwhile. If the whole machine stalled, the other processes had no time either. So a stall of any length
+ * counts as one step at most, and sockets are read between any two steps.
  */
 export const afterRunning = (scheduler: Scheduler, delayMs: number, task: () => void): (() => void) => {
   const stepMs = Math.ceil(delayMs / STEPS);

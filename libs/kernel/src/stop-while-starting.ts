@@ -6,14 +6,14 @@ export interface StartingProcess {
 }
 
 /**
- * Ends the process when it is asked to stop before anything else listens for that. Called before the rest of a program is loaded: process 1 of a
- * container gets no signal that it does not listen for.
+ * Exits on SIGINT or SIGTERM until another listener handles the signal. It is called before the rest of a program is loaded, because
+ * process 1 of a container ignores signals that it has no listener for.
  */
 export const stopWhileStarting = (port: StartingProcess = process): void => {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     if (port.listenerCount(signal) > 0) continue;
     port.on(signal, () => {
-      // A process that listens for the signal by now stops in order by itself.
+      // If another listener exists by now, that listener shuts the process down gracefully.
       if (port.listenerCount(signal) === 1) port.exit(0);
     });
   }

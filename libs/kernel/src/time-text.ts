@@ -10,8 +10,8 @@ const ISO_TIME =
   /^(\d{4})-(\d\d)-(\d\d)(?:[T ](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?(?:(Z)|([+-])(\d\d):?(\d\d))?)?$/;
 
 /**
- * A time as people and programs write it, in ms since 1970: ISO 8601, in the zone of this process where none is given; how long ago (`10m`, `2h ago`);
- * or the ms themselves. Undefined for all else: nothing is guessed.
+ * Parses a time into ms since the epoch: ISO 8601 (in this process's zone if it has none), an age (`10m`, `2h ago`), or the ms themselves.
+ * Returns undefined for any other text.
  */
 export const parseTimeMs = (text: string, nowMs: number = systemClock.wallMs()): number | undefined => {
   const given = text.trim();
@@ -19,11 +19,11 @@ export const parseTimeMs = (text: string, nowMs: number = systemClock.wallMs()):
   return ms !== undefined && Number.isSafeInteger(ms) && ms >= 0 ? ms : undefined;
 };
 
-/** Reads a time in a request to a server, whose zone its clients may not know: a day alone begins in UTC, as it does in JavaScript. */
+/** Parses a time in a request. Clients may not know the server's zone, so a date without a time is UTC, as in JavaScript. */
 export const parseRequestTimeMs = (text: string): number | undefined =>
   parseTimeMs(/^\s*\d{4}-\d\d-\d\d\s*$/.test(text) ? `${text.trim()}T00:00Z` : text);
 
-/** A time as programs give it to the client. @throws TidelineError `bad-request` */
+/** Converts a time argument of the client to ms since the epoch. @throws TidelineError `bad-request` */
 export const timeMsOf = (time: Date | number | string, name: string): number => {
   const ms = typeof time === 'string' ? parseTimeMs(time) : Math.max(0, Number(time));
   if (ms !== undefined && Number.isSafeInteger(ms)) return ms;
@@ -43,7 +43,7 @@ const isoTimeMs = (text: string): number | undefined => {
   const millisecond = Number(fraction.padEnd(3, '0').slice(0, 3));
   const fields = [year, month - 1, day, hour, minute, second, millisecond] as const;
   const inUtc = new Date(Date.UTC(...fields));
-  // Date makes 2 March of 30 February.
+  // Date rolls an invalid day, such as 30 February, over into the next month.
   if (inUtc.getUTCMonth() !== month - 1 || inUtc.getUTCDate() !== day || minute > 59 || second > 59) return undefined;
   if (Number(zoneHours) > 23 || Number(zoneMinutes) > 59) return undefined;
   if (utc === undefined && sign === undefined) return new Date(...fields).getTime();

@@ -3,18 +3,18 @@ import { PARTITIONS_MAX } from './key-hash.js';
 import { viewSettingsOf, type ViewSettings } from './view-settings.js';
 
 /**
- * Which records a topic keeps at least. Limits: those younger than `ms`, as far as they are within `bytes`, which count for the whole topic; null is no
- * limit. `state`: only what its views and the nodes that are behind still need.
+ * The records that a topic keeps at least. With limits, it keeps the records younger than `ms`, up to `bytes` for the whole topic; null
+ * means no limit. With `state`, it keeps only the records that its views and lagging nodes still need.
  */
 export type Retention = 'state' | { readonly ms: number | null; readonly bytes: number | null };
 
-/** A part of the retention, so that a log has few files, but neither longer than half a day nor shorter than 5 s. */
+/** A segment spans this part of the retention, so that a log has few files, but at least 5 s and at most half a day. */
 const SEGMENT_PART_OF_RETENTION = 1 / 4;
 const SEGMENT_AGE_MS = { min: 5_000, max: 12 * 3_600_000 };
 
 /**
- * Returns the age of its first record at which a file of the log ends and a snapshot is due, so that trimmed records
- * leave the disk within a day, even if nothing is written after them. Null: records do not go because of their age.
+ * Returns the age of its first record at which a segment is closed and a snapshot is due. Trimmed records then leave the disk within a day,
+ * even if nothing is written after them. Returns null if the retention has no age limit.
  */
 export const segmentAgeMsOf = (retention: Retention): number | null => {
   if (retention === 'state') return SEGMENT_AGE_MS.max;
@@ -25,10 +25,10 @@ export const segmentAgeMsOf = (retention: Retention): number | null => {
 
 export const CONSISTENCIES = ['linearizable', 'session', 'bounded', 'stale'] as const;
 
-/** How fresh reads of the topic's views are that name no consistency. */
+/** The default consistency of reads from the topic's views. */
 export interface TopicReads {
   readonly consistency: (typeof CONSISTENCIES)[number];
-  /** The most that a `bounded` read is behind; null for the others. */
+  /** The greatest lag of a `bounded` read, ms; null for other consistencies. */
   readonly maxLagMs: number | null;
 }
 
@@ -38,18 +38,18 @@ const READ_LAG_MS_MAX = 600_000;
 /** The settings that a topic is created with. */
 export interface TopicSettings {
   readonly partitions: number;
-  /** Nodes that are to keep each partition; as many as there are until there are so many. */
+  /** Copies of each partition. A cluster with fewer nodes keeps one on each node until it has grown. */
   readonly copies: number;
   readonly retention: Retention;
-  /** Regions that have copies; those of the first vote. Empty: the copies of the cluster's home vote, and every other region has one that learns. */
+  /** Regions with copies; those in the first region vote. If empty, the home region votes and every other region has a learner. */
   readonly regions: readonly string[];
-  /** The copies that vote are in three regions instead of one, so that the topic survives any of them. */
+  /** True puts the voting copies in three regions instead of one, so that the topic survives the loss of any region. */
   readonly spread: boolean;
   readonly reads: TopicReads;
   readonly view: { readonly kind: 'map' | 'none' } & ViewSettings;
 }
 
-/** The settings of a topic that can be changed later. A setting that is null or left out stays. */
+/** The settings of a topic that can be changed later. A setting that is null or left out keeps its value. */
 export interface TopicChanges {
   readonly copies?: number | null;
   readonly retention?: Retention | null;
@@ -58,7 +58,7 @@ export interface TopicChanges {
   readonly reads?: TopicReads | null;
 }
 
-/** The settings as a user gives them: any may be left out, at each level. */
+/** The settings as a user gives them. Any setting may be left out, including nested ones. */
 export interface GivenTopicSettings {
   readonly partitions?: number;
   readonly copies?: number;
@@ -95,7 +95,7 @@ const readsOf = (value: unknown): TopicReads | string => {
 const isLimit = (value: unknown): value is number | null =>
   value === null || (typeof value === 'number' && Number.isSafeInteger(value) && value >= 1);
 
-/** The settings with defaults where nothing is said; or, in words, what is wrong with them. Members of other names are passed over. */
+/** Returns the settings with defaults filled in, or a message that says what is wrong. Unknown members are ignored. */
 export const topicSettingsOf = (given: { readonly [name in keyof TopicSettings]?: unknown }):
   | TopicSettings
   | string => {

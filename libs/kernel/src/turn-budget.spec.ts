@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { TurnBudget, repeatWithin } from './turn-budget.js';
 
-/** Turns go by one at a time, and time only when a step takes some. */
+/** A fake event loop: turns run one at a time, and time passes only when a step uses it. */
 const loopOf = (ms: number) => {
   let now = 0;
   let deferred: (() => void)[] = [];
@@ -13,7 +13,7 @@ const loopOf = (ms: number) => {
     },
     ms,
   );
-  /** A step that takes so long. */
+  /** A step that takes `took` ms. */
   const step = (name: string, took: number) => (): void => {
     seen.push(name);
     now += took;

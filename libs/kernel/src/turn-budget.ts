@@ -1,12 +1,12 @@
 import type { Clock, Scheduler } from './clock.js';
 
-/** Tells how many milliseconds a step may still take in this turn. At 0 or below it leaves the rest to a later turn. */
+/** Returns the milliseconds that a step may still take in this turn. At 0 or below, the step leaves its rest to a later turn. */
 export type MsLeft = () => number;
 
 /**
- * A part of each turn of the event loop, for work that can be done in steps: those of all who ask share it, so that a turn takes no longer for many of them
- * than for one. First come, first served, each at most once a turn; those for whom nothing is left come first in the next. A step looks after itself: it
- * is given what is left, and is begun as long as that is anything.
+ * A time budget per event-loop turn, shared by all work that is done in steps, so that many callers make a turn no longer than one does.
+ * Steps run in FIFO order, each at most once a turn. Steps that the budget did not reach run first in the next turn. A step is started
+ * while any time is left, and must keep to that time itself.
  */
 export class TurnBudget {
   private waiting: ((left: MsLeft) => void)[] = [];
@@ -23,7 +23,7 @@ export class TurnBudget {
     this.schedule();
   }
 
-  /** A whole share that begins now, for what is not to wait. */
+  /** Starts a full budget now, for work that must not wait in the queue. */
   begin(): MsLeft {
     const { clock } = this.time;
     const until = clock.monotonicMs() + this.ms;
@@ -39,7 +39,7 @@ export class TurnBudget {
   private readonly turn = (): void => {
     this.scheduled = false;
     const steps = this.waiting;
-    // The steps that a step asks for run in a later turn.
+    // Steps that are queued during this turn run in a later one.
     this.waiting = [];
     const left = this.begin();
     let done = 0;
@@ -47,7 +47,7 @@ export class TurnBudget {
       do steps[done++](left);
       while (done < steps.length && left() > 0);
     } finally {
-      // A step that throws takes none of the others with it.
+      // If a step throws, the remaining steps run in the next turn.
       if (done < steps.length) {
         this.waiting = [...steps.slice(done), ...this.waiting];
         this.schedule();
@@ -57,8 +57,8 @@ export class TurnBudget {
 }
 
 /**
- * Repeats a part of a step until it says that there is no more, or another like it would take longer than what is left: at least once. Returns whether
- * there may be more.
+ * Runs `part` at least once, and repeats it until it returns false or another run as long as the last would exceed the time left. Returns
+ * whether there may be more work.
  */
 export const repeatWithin = (left: MsLeft, part: () => boolean): boolean => {
   for (let before = left(); ;) {

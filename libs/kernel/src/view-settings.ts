@@ -1,18 +1,17 @@
-/** How a topic's map view limits its entries. The settings are given with the topic and stay the same. */
+/** How a topic's map view limits its entries. The settings are fixed when the topic is created. */
 export interface ViewSettings {
   /** Entries that expire or are evicted go to the archive before they leave memory. */
   readonly archive: boolean;
-  /** Time to live of what is written without one; null: none. */
+  /** Time to live of entries that are written without one, ms; null for none. */
   readonly defaultTtlMs: number | null;
-  /** An entry goes when it was neither written nor touched for so long (reads do not count); null: it stays. */
+  /** Time after its last write or touch at which an entry expires, ms; null for no limit. Reads do not count. */
   readonly maxIdleMs: number | null;
-  /** Live entries of all partitions together, above which the least recently written or touched go; null: no limit. */
+  /** Maximum live entries over all partitions; null for no limit. The least recently written or touched entries are evicted. */
   readonly maxEntries: number | null;
-  /** The most bytes that the entries may take: key, value and ENTRY_FIXED_BYTES each. Beyond it entries make room as with `maxEntries`. */
+  /** Maximum bytes of all entries, each counted as key + value + ENTRY_FIXED_BYTES. Entries are evicted as with `maxEntries`. */
   readonly maxBytes: number | null;
 }
 
-/** The settings of a view for which none are given. */
 export const VIEW_DEFAULTS: ViewSettings = {
   archive: false,
   defaultTtlMs: null,
@@ -21,12 +20,12 @@ export const VIEW_DEFAULTS: ViewSettings = {
   maxBytes: null,
 };
 
-/** The longest time to live that a view sets itself: 100 years. It keeps now + lifetime far below 2^53. Records may have longer ones (TTL_MS_MAX of libs/wire). */
+/** The longest time to live in view settings: 100 years, so now + lifetime is far below 2^53. Records have TTL_MS_MAX (libs/wire). */
 export const LIFETIME_MS_MAX = 100 * 365 * 86_400_000;
-/** The bytes that each entry counts towards `maxBytes` besides its key and value: about the size of its header and its place in the index. */
+/** Bytes that each entry counts towards `maxBytes` besides its key and value: roughly its header and its index slot. */
 export const ENTRY_FIXED_BYTES = 48;
 
-/** Settings that are numbers, and what is allowed. */
+/** The allowed range of each numeric setting. */
 export const VIEW_LIMITS = {
   defaultTtlMs: { min: 1, max: LIFETIME_MS_MAX },
   maxIdleMs: { min: 1, max: LIFETIME_MS_MAX },
@@ -42,7 +41,7 @@ export const isViewLimit = (name: ViewLimit, value: unknown): value is number =>
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max;
 };
 
-/** The settings with defaults where nothing is said; or, in words, what is wrong with them. Members of other names are passed over. */
+/** Returns the settings with defaults filled in, or a message that says what is wrong. Unknown members are ignored. */
 export const viewSettingsOf = (given: { readonly [name in keyof ViewSettings]?: unknown }): ViewSettings | string => {
   const { archive = false } = given;
   if (typeof archive !== 'boolean') return 'archive is true or false';

@@ -1,9 +1,9 @@
 export interface Timer {
-  /** When it is due; a timer may be pushed again with a later time. */
+  /** The due time. A timer may be pushed again with a later time. */
   at: number;
-  /** Timers of one moment come in this order. */
+  /** Timers with the same due time run in this order. */
   readonly order: number;
-  /** null: cancelled. */
+  /** Null once the timer is cancelled. */
   task: (() => void) | null;
 }
 
@@ -15,7 +15,7 @@ export class TimerHeap<T extends Timer> {
     return this.timers[0];
   }
 
-  /** Timers, also those that were cancelled and are not due yet. */
+  /** Number of timers, including cancelled ones that are still in the heap. */
   get size(): number {
     return this.timers.length;
   }

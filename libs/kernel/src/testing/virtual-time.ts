@@ -1,14 +1,14 @@
 import { assert, type Clock, type Scheduler } from '../index.js';
 import { TimerHeap, type Timer } from './timer-heap.js';
 
-/** More tasks in a row are a loop that never ends. */
+/** More consecutive tasks than this are taken for an endless loop. */
 const STEPS_MAX = 1_000_000;
-/** Turns of the event loop without a new task after which promises have done all they can. */
+/** Turns of the event loop without a new task after which all promise chains are taken to have settled. */
 const PROMISE_TURNS = 8;
 
 /**
- * Clock and scheduler of a test. Time passes only when the test says so, and the same calls give the same order: deferred tasks come before timers, and timers
- * of one moment in the order in which they were set.
+ * Clock and scheduler of a test. Time passes only when the test advances it, and the order is deterministic: deferred tasks run before
+ * timers, and timers with the same due time run in the order in which they were set.
  *
  * `step`, `pass` and `runUntil` are for code that works by callbacks. `settle`, `advance` and `until` wait for promises, too.
  */
@@ -17,7 +17,7 @@ export class VirtualTime implements Clock, Scheduler {
   private order = 0;
   private deferred: (() => void)[] = [];
   private readonly timers = new TimerHeap<Timer>();
-  /** Added to what the wall clock shows. */
+  /** An offset that is added to the wall clock. */
   wallOffsetMs = 0;
 
   constructor(private readonly epochMs = 1_700_000_000_000) {}
@@ -46,13 +46,13 @@ export class VirtualTime implements Clock, Scheduler {
     return this.timers.pending;
   }
 
-  /** Forgets all tasks: the process that they belong to has ended. */
+  /** Drops all tasks, as when their process has ended. */
   clear(): void {
     this.deferred = [];
     this.timers.clear();
   }
 
-  /** Runs the next task, and moves time there. False: none is due until `end`. */
+  /** Runs the next task and advances time to it. Returns false if no task is due by `end`. */
   step(end = Infinity): boolean {
     const deferred = this.deferred.shift();
     if (deferred !== undefined) {
@@ -73,7 +73,7 @@ export class VirtualTime implements Clock, Scheduler {
     this.now = end;
   }
 
-  /** Runs tasks until the condition holds when nothing is deferred any more; throws when it does not within `timeoutMs`. */
+  /** Runs tasks until the condition holds and nothing is deferred. Throws if that does not happen within `timeoutMs`. */
   runUntil(condition: () => boolean, timeoutMs = 60_000, what = 'the condition holds'): void {
     const end = this.now + timeoutMs;
     for (;;) {
@@ -86,7 +86,7 @@ export class VirtualTime implements Clock, Scheduler {
     }
   }
 
-  /** Runs what is deferred, and what promises and other turns of the event loop bring, until there is no more. Time stands still. */
+  /** Runs deferred tasks and promise reactions until none are left. Time does not advance. */
   async settle(): Promise<void> {
     for (let quiet = 0; quiet < PROMISE_TURNS; quiet++) {
       const tasks = this.deferred;
