@@ -20,9 +20,9 @@ import {
  *     list         varint count, then the items
  *     rest         everything up to the end
  *
- * To add a field to a message of a released version, wherever it stands and also within lists: `since(LEVEL_OF.…, codec, absent)`, with a row in LEVEL_OF
- * (libs/kernel level.ts). Two programs leave out what the older of them does not know, and its reader takes `absent`. What is in the hello is the level of
- * a program; that of the cluster plays no part.
+ * To add a field anywhere in a released message, even within a list, use `since(LEVEL_OF.…, codec, absent)` and add a row to LEVEL_OF
+ * (libs/kernel level.ts). Two programs omit the fields that the older one does not know, and the reader substitutes `absent`.
+ * Only the programs' levels from the hello count here, not the cluster's level.
  */
 export interface Codec<T, Input = T> {
   /** Length of the shortest encoding. A count of items that cannot fit is malformed before anything is allocated for them. */
@@ -30,14 +30,13 @@ export interface Codec<T, Input = T> {
   write(writer: ByteWriter, value: Input): void;
   /** Bytes that are read are views into the payload. @throws TidelineError `malformed-frame` */
   read(reader: ByteReader): T;
-  /** Bytes that follow those that `write` wrote and are sent without being copied; of the last field of a message only. */
+  /** Returns bytes that are sent after the output of `write` without being copied. Only a message's last field may have them. */
   trailing?(value: Input): Pieces;
 }
 
 /** An encoded message: one buffer, or several that are sent one after the other. */
 export type Pieces = Uint8Array | readonly Uint8Array[];
 
-/** The type of the values that a codec reads. */
 export type Decoded<C> = C extends Codec<infer T, never> ? T : never;
 type Encodable<C> = C extends Codec<unknown, infer Input> ? Input : never;
 
@@ -116,7 +115,7 @@ export const list = <T, Input>(item: Codec<T, Input>): Codec<readonly T[], reado
   };
 };
 
-/** A field that messages have from this level on; `absent` stands for it where the other program does not know it. */
+/** A field that messages have from this level on. Below that level it is not written, and is read as `absent`. */
 export const since = <T, Input>(level: number, value: Codec<T, Input>, absent: T): Codec<T, Input> => {
   assert(value.trailing === undefined, 'bytes that are not copied cannot be left out');
   return {
@@ -157,7 +156,7 @@ export const message = <F extends Fields>(fields: F): Codec<FieldValues<F>, Fiel
   };
 };
 
-/** The fields of both, one after the other, in one object. */
+/** Concatenates two messages into one object with the fields of both. */
 export const joined = <A, B>(first: Codec<A>, second: Codec<B>): Codec<A & B> => ({
   bytesMin: first.bytesMin + second.bytesMin,
   write(writer, value) {
@@ -167,10 +166,10 @@ export const joined = <A, B>(first: Codec<A>, second: Codec<B>): Codec<A & B> =>
   read: (reader) => ({ ...first.read(reader), ...second.read(reader) }),
 });
 
-/** Most messages are shorter. */
+/** Initial capacity of an encoded message. Most messages are shorter. */
 const PAYLOAD_BYTES_INITIAL = 64;
 
-/** `level`: the lower one of both programs. */
+/** `level` is the lower of the two programs' levels. */
 export const encode = <Input>(codec: Codec<unknown, Input>, value: Input, level = 1): Pieces => {
   const writer = new ByteWriter(PAYLOAD_BYTES_INITIAL);
   writer.level = level;
@@ -181,7 +180,7 @@ export const encode = <Input>(codec: Codec<unknown, Input>, value: Input, level 
   return trailing instanceof Uint8Array ? [head, trailing] : [head, ...trailing];
 };
 
-/** `level`: the lower one of both programs. @throws TidelineError `malformed-frame`, also when bytes are left over */
+/** `level` is the lower of the two programs' levels. @throws TidelineError `malformed-frame`, also when bytes are left over */
 export const decode = <T>(codec: Pick<Codec<T>, 'read'>, payload: Uint8Array, level = 1): T => {
   const reader = new ByteReader(payload);
   reader.level = level;

@@ -39,7 +39,7 @@ import { addresses } from './messages/cluster-description-v1.js';
  *     13    goaway       both      0                    error; the sender closes the connection after it
  *
  *     hello = u32 nodeId · string clusterId · string service · string software · varint count × (string service, string address)
- *             · string directory · string version · varint level (each may be left out with all that follows; more is left for later versions and ignored)
+ *             · string directory · string version · varint level (an optional tail; further bytes are for later versions, and ignored)
  *     error = string code · u8 outcome (1 rejected · 2 unknown) · string message · string details (JSON object, empty for none)
  *
  * Either side may ask, post and open streams: an id belongs to the side that chose it, and the type says which side that was.
@@ -65,9 +65,9 @@ export const FrameType = {
 export type FrameType = (typeof FrameType)[keyof typeof FrameType];
 const FRAME_TYPE_MAX = FrameType.Goaway;
 
-/** A hello is the first thing a stranger sends: it gets no more room than this. */
+/** Size limit of a hello, which comes from a peer that is not yet identified. */
 export const HELLO_FRAME_BYTES_MAX = 64 * 1024;
-/** Declared lengths are believed up to here; a longer frame's buffer grows with the bytes that really come. */
+/** A declared length is allocated at once up to this size. A longer frame's buffer grows with the bytes that really arrive. */
 const FRAME_ALLOCATION_BYTES_INITIAL = 512 * 1024;
 /** The buffer of a longer frame grows by this factor, up to the declared length. */
 const FRAME_ALLOCATION_GROWTH = 4;
@@ -106,17 +106,17 @@ export const encodeFrame = (
 };
 
 export interface FrameSink {
-  /** `payload` is a view into what was pushed wherever the frame arrived whole. */
+  /** `payload` is a view into the pushed chunk if the frame arrived in one chunk. */
   frame(type: FrameType, method: number, id: number, argument: number, payload: Buffer): void;
-  /** Called at most once; the decoder takes nothing after it. */
+  /** Called at most once. The decoder ignores all later input. */
   malformed(error: TidelineError): void;
 }
 
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Cuts a stream of bytes into frames as they come. Holds at most one incomplete frame, and for that no more than it has
- * received (rounded up). Anything thrown by the sink passes through `push`; the decoder is of no use then.
+ * Cuts a byte stream into frames. It holds at most one incomplete frame, in a buffer that grows with the received bytes. An error thrown by
+ * the sink propagates through `push` and leaves the decoder unusable.
  */
 export class FrameDecoder {
   private readonly header = Buffer.alloc(FRAME_HEADER_BYTES);
@@ -143,7 +143,7 @@ export class FrameDecoder {
     this.payload = null;
   }
 
-  /** Bytes held of a frame that is not complete. */
+  /** Buffered bytes of the incomplete frame. */
   get heldBytes(): number {
     return this.headerBytes + this.payloadBytes;
   }
@@ -159,7 +159,7 @@ export class FrameDecoder {
         this.headerBytes += taken;
         at += taken;
         if (this.headerBytes < FRAME_HEADER_BYTES) {
-          // Garbage that is shorter than a header is found out as soon as its version byte is there.
+          // Garbage shorter than a header is detected as soon as its version byte has arrived.
           if (this.headerBytes > 4) this.acceptable(this.header, 0);
           return;
         }
@@ -172,7 +172,7 @@ export class FrameDecoder {
     }
   }
 
-  /** Returns false, and has told the sink, when no frame can begin like this. */
+  /** Checks version and length. If they are invalid, it notifies the sink and returns false. */
   private acceptable(bytes: Buffer, at: number): boolean {
     const length = readU32(bytes, at);
     const version = bytes[at + 4];
@@ -194,7 +194,7 @@ export class FrameDecoder {
     return false;
   }
 
-  /** A header is complete; its payload starts at `at` of the chunk. Returns where to go on in the chunk. */
+  /** Handles a complete header, whose payload starts at `at` in the chunk. Returns the next position in the chunk. */
   private begin(header: Buffer, headerAt: number, chunk: Buffer, at: number): number {
     const type = header[headerAt + 5];
     if (type < 1 || type > FRAME_TYPE_MAX) {
@@ -215,7 +215,7 @@ export class FrameDecoder {
     return this.gather(chunk, at);
   }
 
-  /** Copies what the chunk has of the payload that is being gathered, and delivers the frame once it is whole. Returns where to go on in the chunk. */
+  /** Copies the chunk's part of the pending payload, and delivers the frame once it is whole. Returns the next position in the chunk. */
   private gather(chunk: Buffer, at: number): number {
     const taken = Math.min(chunk.length - at, this.payloadLength - this.payloadBytes);
     const payload = this.payloadWithRoomFor(this.payloadBytes + taken);
@@ -256,9 +256,9 @@ export class FrameDecoder {
 const helloFields = {
   /** 0 for a client that is not a node. */
   nodeId: u32,
-  /** The id is empty for a client that takes any cluster. A mismatch of two non-empty ids ends the connection with `cluster-mismatch`. */
+  /** Empty for a client that accepts any cluster. Two different non-empty ids end the connection with `cluster-mismatch`. */
   clusterId: text,
-  /** Whom the dialling side wants: 'peer' | 'log' | 'view' | 'gateway'. */
+  /** The service that the dialling side wants: 'peer' | 'log' | 'view' | 'gateway'. */
   service: text,
   /** Name and version of the software, for logs. */
   software: text,
@@ -269,7 +269,7 @@ const helloMessage = message(helloFields);
 
 /** The first frame of each side. */
 export interface Hello extends FieldValues<typeof helloFields> {
-  /** Which data directory a node runs on: a node that comes back with another one is not the node that its peers knew. Empty for clients. */
+  /** Id of the node's data directory; empty for clients. A node that returns with another one is not the node that its peers knew. */
   readonly directory?: string;
   /** The program that the sender runs; FIRST_PROGRAM if it is left out. */
   readonly program?: Program;
@@ -302,7 +302,7 @@ export const encodeError = (error: TidelineError): Buffer => {
     try {
       details = JSON.stringify(error.details);
     } catch {
-      details = ''; // a detail that is no JSON value: the code and the message still say what happened
+      details = ''; // The details are not JSON. The code and the message are still sent.
     }
     if (Buffer.byteLength(details) > ERROR_DETAILS_BYTES_MAX) details = '';
   }

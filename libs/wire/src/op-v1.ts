@@ -6,19 +6,19 @@ import { ByteReader, ByteWriter, TidelineError } from '#kernel';
  *     op = u8 version (1)
  *          varint length, name (UTF-8)
  *          varint count, then count × (varint length, argument bytes)
- *          u8 1, where a collection may have more than 1 MiB afterwards; since level 4, and programs of before pass over it
+ *          u8 1, if a collection may exceed 1 MiB afterwards; since level 4, ignored by earlier programs
  *
  * Names that every map view knows:
  *
  *     put-if   the record's value replaces the entry if the condition holds
- *     del-if   the entry goes if the condition holds
+ *     del-if   the entry is deleted if the condition holds
  *
- * whose one argument is a condition: u8 kind (1 absent · 2 present · 3 offset is · 4 version is), then u64 offset for kinds 3 and 4. The version is the
- * offset of the last write or touch, 0 for no entry.
+ * whose one argument is a condition: u8 kind (1 absent · 2 present · 3 offset is · 4 version is), then u64 offset for kinds 3 and 4. The
+ * version is the offset of the last write or touch, 0 for no entry.
  *
  *     guard    in front of a transaction: if one of its conditions does not hold, the next records of the batch have no effect
  *     also     in front of a command on several keys: the record's key is one of them
- *     clear    all entries of the partition go; the record has no key
+ *     clear    all entries of the partition are deleted; the record has no key
  *
  * Arguments of a guard: varint number of these records, then key and condition in turn.
  * Other names belong to the data types of libs/views.
@@ -30,7 +30,7 @@ const LARGE = Buffer.from([ALLOWS_LARGE]);
 export interface Op {
   readonly name: string;
   readonly args: readonly Buffer[];
-  /** A collection may have more than 1 MiB afterwards. It is in the record, so that a log gives the same entries whichever program reads it. */
+  /** Set if a collection may exceed 1 MiB afterwards. The flag is in the record, so that every program builds the same entries. */
   readonly allowsLarge?: true;
 }
 
@@ -64,7 +64,7 @@ export const decodeOp = (bytes: Uint8Array): Op => {
   return reader.remaining > 0 && reader.u8() === ALLOWS_LARGE ? { name, args, allowsLarge: true } : { name, args };
 };
 
-/** Returns the op with leave to make a collection of more than 1 MiB. Only for clusters whose level has LEVEL_OF.largeCollections. */
+/** Marks the op as allowed to grow a collection beyond 1 MiB. The cluster must have LEVEL_OF.largeCollections. */
 export const allowLarge = (op: Uint8Array): Buffer => Buffer.concat([op, LARGE]);
 
 export const PUT_IF = 'put-if';
@@ -72,15 +72,15 @@ export const DEL_IF = 'del-if';
 export const GUARD = 'guard';
 export const CLEAR = 'clear';
 export const ALSO = 'also';
-/** The record's value is the state of the data type that the argument names: an entry that was exported. */
+/** Restores an exported entry. The record's value is the state of the data type that the argument names. */
 export const RESTORE_ENTRY = 'restore-entry';
 
-/** All that a script did to the entry: libs/views, types/steps. */
+/** Applies all changes that a script made to the entry (libs/views, types/steps). */
 export const STEPS = 'steps';
-/** Answers with everything that a command can know of an entry. */
+/** Returns everything that a command can observe of an entry. */
 export const COPY_ENTRY = 'copy-entry';
 
-/** Commands that leave no entry, and so are taken for an empty key, under which an earlier version stored entries. */
+/** Commands that only remove an entry. They accept an empty key, because an earlier version stored entries under it. */
 export const REMOVING_COMMANDS: ReadonlySet<string> = new Set(['del', 'getdel', DEL_IF]);
 
 const encodeCondition = (condition: EntryCondition): Buffer => {

@@ -216,7 +216,7 @@ describe('record batch', () => {
     expect(batchOf(20_000).buffer.byteLength).toBe(large.length * 2);
     batchOf(1_000_000);
     expect(batchOf(1_000_000).buffer.byteLength).toBeLessThanOrEqual(1_000_000 + 72 + 64 * 1024 + 8);
-    // However large the last one was.
+    // The size of the previous batch does not matter.
     expect(batchOf(100).buffer.byteLength).toBeLessThanOrEqual(64 * 1024);
     expect(batchOf(100).buffer.byteLength).toBeLessThanOrEqual(Buffer.poolSize);
   });

@@ -36,7 +36,7 @@ import {
  *     32  u64  logTime       stamped by the leader, ms since the epoch
  *     40  u64  session       0 none; else a session id (the offset that opened it) or the low half of an idempotency key
  *     48  u64  sessionHigh   0 for a session; else the high half of an idempotency key (see session.ts)
- *     56  u32  sequence      1 … within the session, one per batch; 0 without session, or 1 where the next batch belongs to the same transaction
+ *     56  u32  sequence      1 … within the session, one per batch; without a session 0, or 1 if the next batch continues the transaction
  *     60  u32  group         Raft group, stamped by the leader
  *     64  u64  createTime    the producer's clock, ms since the epoch
  *     72  records            recordCount of them (a control batch has one control record instead, however many offsets it takes)
@@ -54,7 +54,7 @@ import {
  *     control record = u8 kind, then bytes whose meaning the kind gives
  *
  * The producer encodes a batch once. The leader stamps firstOffset, term, logTime and group and recomputes headerCrc:
- * 68 bytes of checksum, whatever the batch's size. Nobody on a log node looks behind the header. Records are read by record-cursor.ts.
+ * 68 bytes of checksum, whatever the batch's size. A log node does not parse the records. Records are read by record-cursor.ts.
  */
 export const BATCH_HEADER_BYTES = 72;
 export const BATCH_MAGIC = 0x54;
@@ -100,16 +100,16 @@ export interface RecordInput {
   readonly timestamp?: number;
 }
 
-/** A plain record whose key and value lie in other bytes, with −1 as the start of what it lacks. */
+/** A plain record whose key and value are ranges of another buffer. A start of −1 means that the field is absent. */
 export interface PlacedRecord {
   readonly bytes: Buffer;
-  /** A view of the bytes that copies them by words. */
+  /** A DataView of `bytes`, for copying by words. */
   readonly words: DataView;
   readonly keyStart: number;
   readonly keyEnd: number;
   readonly valueStart: number;
   readonly valueEnd: number;
-  /** Ms since the epoch; −1: none. */
+  /** Milliseconds since the epoch; −1 if absent. */
   readonly timestamp: number;
 }
 
@@ -179,7 +179,7 @@ export const stampBatch = (bytes: Uint8Array, stamp: BatchStamp): void => {
   writeU32(bytes, 8, headerCrcOf(bytes, 0));
 };
 
-/** Writes the session of the producer into an encoded batch before it is first sent. */
+/** Writes the producer's session into an encoded batch before the batch is sent. */
 export const setBatchSession = (bytes: Uint8Array, session: BatchSession): void => {
   writeU64(bytes, 40, session.low);
   writeU64(bytes, 48, session.high);
@@ -198,7 +198,7 @@ export const batchHeaderIsValid = (bytes: Uint8Array, at = 0, end = bytes.length
 export const batchPayloadIsValid = (bytes: Uint8Array, at = 0): boolean =>
   batchPayloadCrc(bytes, at) === crc32(bytes.subarray(at + BATCH_HEADER_BYTES, at + batchLength(bytes, at)));
 
-/** firstOffset, logTime, session, sessionHigh, createTime: beyond 2^53 − 1 none of them can be told from its neighbour. */
+/** Positions of firstOffset, logTime, session, sessionHigh and createTime. Values beyond 2^53 − 1 would lose precision. */
 const U64_FIELDS = [16, 32, 40, 48, 64] as const;
 
 /**
@@ -238,23 +238,23 @@ export const forEachBatch = (bytes: Uint8Array, visit: (at: number, length: numb
 
 const zigzag = (n: number): number => (n >= 0 ? n * 2 : -n * 2 - 1);
 
-/** Bounds of what a builder takes before it knows how much will come. */
+/** Bounds of the capacity that a builder allocates before it knows a batch's size. */
 const ROOM_BYTES_MIN = 512;
 const ROOM_BYTES_MAX = 2 * 1024 * 1024;
-/** Beyond the last batch's size, at most. */
+/** The most capacity that is allocated beyond the size of the last batch. */
 const SPARE_BYTES_MAX = 64 * 1024;
 
 /** Gives a builder memory for its batches. */
 export interface BatchMemory {
   /** Returns a buffer of at least this length. */
   take(bytes: number): Buffer;
-  /** Takes back a whole buffer, or a part of one, at which nobody looks any more. */
+  /** Takes back a buffer, or a part of one, that is no longer referenced. */
   give(memory: Buffer): void;
-  /** The batch that fills the first `length` bytes of what was taken, as it is handed out. */
+  /** Returns the finished batch from the first `length` bytes of a buffer that `take` returned. */
   batchIn(memory: Buffer, length: number): Buffer;
 }
 
-/** Batches that are handed on for good, and may stay in a log's memory for long: with hardly more than their own bytes. */
+/** Allocates each batch anew. A log may keep a batch for long, so a batch in a much larger buffer is copied out of it. */
 const newMemory: BatchMemory = {
   take: (bytes) => Buffer.allocUnsafe(bytes),
   give: () => undefined,
@@ -268,16 +268,16 @@ const newMemory: BatchMemory = {
 export class BatchBuilder {
   /** The gathered records; null if there are none since the last `finish()`. */
   private buffer: Buffer | null = null;
-  /** A view of the memory by words; null: nobody has asked for it. */
+  /** A DataView of `buffer`, created on first use. */
   private words: DataView | null = null;
   private position = BATCH_HEADER_BYTES;
   private count = 0;
-  /** When the first record came. */
+  /** The batch's create time, taken when its first record was added. */
   private startTime = 0;
 
   constructor(
     private readonly createTime: () => number,
-    /** Room for the first batch; later ones begin with what the last one took and as much to spare, within the bounds above. */
+    /** Capacity for the first batch. Later batches start with twice the size of the last one, within the bounds above. */
     private roomBytes = 4096,
     private readonly memory: BatchMemory = newMemory,
   ) {}
@@ -301,7 +301,7 @@ export class BatchBuilder {
     return this.count++;
   }
 
-  /** Adds a record that is no object: a log that is read from elsewhere has millions of them. */
+  /** Adds a record straight from another buffer, without an object per record: an external log may have millions. */
   addPlaced(record: PlacedRecord): number {
     if (this.count === 0) this.startTime = this.createTime();
     const { timestamp, keyStart, keyEnd, valueStart, valueEnd } = record;
@@ -337,7 +337,7 @@ export class BatchBuilder {
     return at + bytes.copy(this.buffer!, at, start, end);
   }
 
-  /** Returns the gathered records in a buffer that has room for so many more bytes. */
+  /** Returns the buffer of the gathered records, grown to have room for `bytes` more. */
   private withRoom(bytes: number): Buffer {
     const { buffer, position } = this;
     const needed = position + bytes;
@@ -352,7 +352,7 @@ export class BatchBuilder {
     return larger;
   }
 
-  /** Throws away what was gathered since the last `finish()`. */
+  /** Discards the records gathered since the last `finish()`. */
   reset(): void {
     if (this.buffer !== null) this.memory.give(this.buffer);
     this.startOver();
@@ -375,7 +375,7 @@ export class BatchBuilder {
   }
 }
 
-/** Bytes of a record behind its length. `delta`: of its timestamp, if it has one, zigzag. */
+/** Returns the size of a record without its length prefix. `delta` is its zigzag timestamp delta, if it has a timestamp. */
 const encodedLength = (record: RecordInput, delta: number): number => {
   const { key, value, headers, ttlMs, type, op, timestamp } = record;
   let length = 1;
@@ -490,7 +490,7 @@ export const encodeBatch = (
   return builder.finish(options.session);
 };
 
-/** A control batch: takes one offset unless given more, is skipped by consumers. */
+/** Encodes a control batch, which consumers skip. It takes one offset unless `offsets` is given. */
 export const encodeControlBatch = (kind: ControlKind, payload: Uint8Array, createTime: number, offsets = 1): Buffer => {
   const bytes = Buffer.allocUnsafe(BATCH_HEADER_BYTES + 1 + payload.length);
   bytes[BATCH_HEADER_BYTES] = kind;

@@ -26,7 +26,7 @@ import {
 
 /** log time + TTL must stay a safe integer: 2^52 ms is 142,000 years. */
 export const TTL_MS_MAX = 2 ** 52;
-/** attributes and one byte of length: nothing is shorter. */
+/** The shortest record is one length byte and the attributes. */
 const RECORD_BYTES_MIN = 2;
 
 const NO_HEADERS: readonly RecordHeader[] = [];
@@ -41,7 +41,7 @@ interface ByteRange {
 }
 
 /**
- * Walks the records of a batch without making anything per record: fields are positions in `bytes`, −1 where absent.
+ * Walks the records of a batch without allocating per record: fields are positions in `bytes`, −1 where absent.
  * The one parser of records; see record-batch-v1.ts for the grammar. Reusable for any number of batches.
  *
  *     cursor.reset(batch);
@@ -55,9 +55,9 @@ export class RecordCursor {
   logTime: LogTime = asLogTime(0);
   attributes = 0;
   timestamp = 0;
-  /** −1: none. */
+  /** −1 if the record has no TTL. */
   ttlMs = -1;
-  /** Whole record, its length prefix left out. */
+  /** Bounds of the whole record, without its length prefix. */
   recordStart = 0;
   recordEnd = 0;
   keyStart = -1;
@@ -155,7 +155,7 @@ export class RecordCursor {
 
   private fieldStart = 0;
 
-  /** Past a length-prefixed field; its start goes to `fieldStart`, its end is returned. */
+  /** Skips a length-prefixed field. Stores its start in `fieldStart` and returns its end. */
   private skipPrefixed(end: number): number {
     const length = this.varint(end);
     const start = this.position;
@@ -197,7 +197,7 @@ export class RecordCursor {
     return asOffset(this.firstOffset + this.index);
   }
 
-  /** Views into the batch; made on each call. */
+  /** `key`, `value` and `op` create a view into the batch on each call. */
   get key(): Buffer | null {
     return this.keyStart < 0 ? null : this.bytes.subarray(this.keyStart, this.keyEnd);
   }
@@ -223,10 +223,10 @@ export class RecordCursor {
       if (end - start === name.length && this.bytes.compare(name, 0, name.length, start, end) === 0) count++;
       this.skipPrefixed(this.recordEnd);
     }
-    return count; // the walk ends at recordEnd, where `next()` goes on
+    return count; // The walk ends at recordEnd, where `next()` continues.
   }
 
-  /** Calls `visit` with the places of the name and the value of each header. */
+  /** Calls `visit` with the byte ranges of each header's name and value. */
   visitHeaders(visit: (name: ByteRange, value: ByteRange) => void): void {
     this.position = this.headersStart;
     for (let i = 0; i < this.headerCount; i++) {
@@ -234,7 +234,7 @@ export class RecordCursor {
       const name = { start: this.fieldStart, end: nameEnd };
       const valueEnd = this.skipPrefixed(this.recordEnd);
       visit(name, { start: this.fieldStart, end: valueEnd });
-    } // the walk ends at recordEnd, where `next()` goes on
+    } // The walk ends at recordEnd, where `next()` continues.
   }
 
   get headers(): readonly RecordHeader[] {
@@ -247,7 +247,7 @@ export class RecordCursor {
       const valueEnd = this.skipPrefixed(this.recordEnd);
       list.push({ name, value: this.bytes.subarray(this.fieldStart, valueEnd) });
     }
-    return list; // the walk ends at recordEnd, where `next()` goes on
+    return list; // The walk ends at recordEnd, where `next()` continues.
   }
 }
 
@@ -275,7 +275,7 @@ export const decodeRecords = (bytes: Uint8Array, at = 0): LogRecord[] => {
   return records;
 };
 
-/** The records of whole batches from an offset on, with what is `added` to each; a batch is decoded when it is come to. */
+/** Lazily decodes whole batches, and yields each batch's records from offset `from` on, with the fields of `added`. */
 export function* decodeFrom<Added>(
   batches: Uint8Array,
   from: number,
@@ -289,7 +289,6 @@ export function* decodeFrom<Added>(
   }
 }
 
-/** Bytes. */
 export interface RecordLimits {
   readonly keyBytesMax: number;
   readonly recordBytesMax: number;
@@ -304,8 +303,8 @@ export const RECORD_LIMITS: RecordLimits = {
 };
 
 /**
- * Checks whether a batch that a client encoded may be appended: it holds records (control batches are the log's own), they parse to
- * the last byte and keep the limits. Makes nothing per record; `check` may say more. `details.index` of the error is the record's.
+ * Checks that a batch from a client may be appended: it is not a control batch, and its records parse to the last byte and keep the limits.
+ * It allocates nothing per record. `check` adds checks per record. `details.index` of an error is the record's index.
  * @throws TidelineError `malformed-batch` | `unsupported-version` | `key-too-large` | `record-too-large`
  */
 export const validateRecords = (

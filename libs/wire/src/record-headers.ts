@@ -14,16 +14,15 @@ const hasControl = (bytes: Uint8Array, start: number, end: number): boolean => {
 
 const isContentType = (bytes: Uint8Array, start: number, end: number): boolean => {
   if (end - start !== CONTENT_TYPE_BYTES.length) return false;
-  // Lower case of a letter; a hyphen stays as it is.
+  // `| SPACE` lowercases a letter and leaves a hyphen unchanged.
   for (let i = 0; i < CONTENT_TYPE_BYTES.length; i++)
     if ((bytes[start + i] | SPACE) !== CONTENT_TYPE_BYTES[i]) return false;
   return true;
 };
 
 /**
- * Names of headers and content types have no control characters, as in HTTP (RFC 9110 §5.5): they go out as headers, and databases take no U+0000.
- * Values of other headers are bytes.
- * @throws TidelineError `bad-request`
+ * Header names and content types must have no control characters (RFC 9110 §5.5), because they are sent as HTTP headers and databases
+ * reject U+0000. The values of other headers may be any bytes. @throws TidelineError `bad-request`
  */
 const checkHeader = (
   bytes: Uint8Array,
@@ -40,7 +39,7 @@ const checkHeader = (
     });
 };
 
-/** Headers of a record that is yet to be encoded. @throws TidelineError `bad-request` */
+/** Checks the headers of a record before it is encoded. @throws TidelineError `bad-request` */
 export const checkHeaders = (headers: readonly RecordHeader[]): void => {
   for (const { name, value } of headers) {
     const bytes = Buffer.from(name);

@@ -4,22 +4,23 @@ import { decodeOp, type Op } from './op-v1.js';
 import type { LogRecord, RecordHeader } from './record-batch-v1.js';
 
 /*
- * Records as JSON text, as REST and the command line show them. The text is put together by hand, so that a JSON value passes through as it was written.
+ * Records as JSON text, as REST and the command line show them. The text is built by hand, so that a JSON value passes through unchanged.
  *
- *     "key": string | null   or "keyBase64"       "value": JSON, string or null   or "valueBase64"; both for text that is no JSON though its type says so
- *     "op": {"name": string, "args": [string | {"base64": string}]}               the command of a record that has one; opBase64 are its bytes
+ *     "key": string | null, or "keyBase64"
+ *     "value": JSON | string | null, or "valueBase64"                  both for invalid JSON with a JSON content type
+ *     "op": {"name": string, "args": [string | {"base64": string}]}    the record's command, if any; "opBase64" has its bytes
  */
 
-/** Tells whether the text may stand inside an answer as JSON. It is a parameter, because the gateway has the limit on depth. */
+/** Returns whether the text may be embedded in an answer as JSON. It is a parameter because the gateway owns the depth limit. */
 export type JsonCheck = (text: string) => boolean;
 
 export const bytesMember = (name: string, bytes: Buffer): string =>
   isUtf8(bytes) ? `"${name}":${JSON.stringify(bytes.toString())}` : `"${name}Base64":"${bytes.toString('base64')}"`;
 
-/** Outside strings JSON text may have line ends; inside them it cannot. In a line of a stream they would end it. */
+/** Removes line ends, which would end a line of a stream. In JSON text they can only occur outside strings. */
 const oneLine = (text: string): string => (/[\r\n]/.test(text) ? text.replace(/[\r\n]+/g, ' ') : text);
 
-/** Null for what is no JSON, whatever its content type says. */
+/** Returns null if the value is not JSON, whatever its content type says. */
 const jsonMember = (value: Buffer, contentType: string | null, isJson: JsonCheck): string | null => {
   if (!isJsonType(contentType) || value.length === 0 || !isUtf8(value)) return null;
   const text = value.toString();
@@ -29,7 +30,7 @@ const jsonMember = (value: Buffer, contentType: string | null, isJson: JsonCheck
 export const valueMember = (value: Buffer, contentType: string | null, isJson: JsonCheck): string =>
   jsonMember(value, contentType, isJson) ?? bytesMember('value', value);
 
-/** Text that is no JSON under the type of JSON also has its bytes: a reader that brings the record back would take the text for a JSON string. */
+/** Invalid JSON with a JSON content type also gets `valueBase64`, because an importer would mistake its text for a JSON string. */
 const recordValueMember = (value: Buffer, contentType: string | null, isJson: JsonCheck): string => {
   const json = jsonMember(value, contentType, isJson);
   if (json !== null) return json;

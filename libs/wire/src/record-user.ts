@@ -3,8 +3,8 @@ import type { RecordHeader, RecordInput } from './record-batch-v1.js';
 import type { RecordCursor } from './record-cursor.js';
 
 /**
- * The header that says who wrote a record, before all others. Gateways set it; where a client encodes batches it does, and the gateway checks it. What a
- * record says of itself does not count.
+ * The header that names a record's writer. It comes before all other headers. Gateways set it, or verify it if the client encodes the
+ * batch. A header of this name from the caller is discarded.
  */
 export const USER_HEADER = 'tideline-user';
 const USER_HEADER_BYTES = Buffer.from(USER_HEADER);

@@ -6,10 +6,10 @@ import { decode, type Codec } from './codec.js';
  * The result of a command: a tag, and a value that each protocol writes in its own way.
  *
  *     tag       value                     JSON
- *     none      nothing is there          null
- *     no-list   no list is there          null
+ *     none      no such value             null
+ *     no-list   no such list              null
  *     ok                                  true
- *     word      a name of ours            "hash"
+ *     word      a fixed word              "hash"
  *     integer   at most 2^53 − 1          5
  *     double    no NaN, no −0             1.5, "inf", "-inf"
  *     bytes                               "text", or {"base64": "…"} if they are not UTF-8
@@ -36,7 +36,6 @@ const NONE: Result = { tag: 'none' };
 const NO_LIST: Result = { tag: 'no-list' };
 const OK: Result = { tag: 'ok' };
 
-/** Makes results. */
 export const result = {
   none: NONE,
   noList: NO_LIST,
@@ -72,7 +71,7 @@ const TAGS = [
   'json',
 ] as const satisfies readonly Result['tag'][];
 
-/** Lists within lists; more is malformed. */
+/** The deepest nesting of lists. A deeper result is malformed. */
 export const RESULT_DEPTH_MAX = 8;
 
 const readResult = (reader: ByteReader, depth: number): Result => {
@@ -152,7 +151,7 @@ const bytesToJson = (bytes: Buffer): string =>
 const numberToJson = (value: number): string =>
   value === Infinity ? '"inf"' : value === -Infinity ? '"-inf"' : String(value);
 
-/** JSON text of what REST, the SDK and the command line answer. */
+/** Returns the result as JSON text, as REST, the client and the command line show it. */
 export const resultToJson = (given: Result): string => {
   switch (given.tag) {
     case 'none':
@@ -179,7 +178,7 @@ export const resultToJson = (given: Result): string => {
   }
 };
 
-/** Bytes of the encoding, about: no less than it has. */
+/** Returns an upper bound of the encoded size. */
 export const resultBytes = (given: Result): number => {
   switch (given.tag) {
     case 'none':
@@ -210,5 +209,5 @@ export const encodeResult = (given: Result): Buffer => {
   return writer.finish();
 };
 
-/** Decodes a result, whose bytes are views of those given. @throws TidelineError `malformed-frame` */
+/** Decodes a result. Its buffers are views into `bytes`. @throws TidelineError `malformed-frame` */
 export const decodeResult = (bytes: Buffer): Result => decode(resultCodec, bytes);

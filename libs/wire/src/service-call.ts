@@ -8,7 +8,7 @@ import { decode, encode, type Codec, type Pieces } from './codec.js';
  *
  * Encoders return a buffer or several pieces that go out one after the other: a batch is never copied into a message.
  * Decoders return views into the payload and throw `malformed-frame` for anything that does not parse to its last byte.
- * `level`: that of the connection, which says which fields the messages have; without it those of the first release.
+ * `level` is the connection's level, which decides the fields of the messages. It defaults to the first release.
  */
 export interface RequestCall<Request, Response, ResponseInput = Response> {
   readonly method: number;
@@ -33,7 +33,6 @@ export type Answers<Service> = {
     : never;
 };
 
-/** A call whose two messages are these. */
 export const requestCall = <Request, Response, ResponseInput>(
   method: number,
   request: Codec<Request, NoInfer<Request>>,

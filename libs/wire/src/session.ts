@@ -3,8 +3,9 @@
  *
  * A *session* is opened by a control batch; its id is that batch's offset, its high half is 0, and its batches are numbered
  * 1, 2, 3 … without a gap. An *idempotency key* (what a caller sends as Idempotency-Key) becomes two 53-bit numbers of its
- * SHA-256, the high one at least 2^16; its one batch has sequence 1. A *producer* numbers its records instead of its batches, as Kafka's clients do, and begins
- * at 0 again with each higher epoch: its low half is 2^52 + its id, its high half the epoch + 1, its sequence the number of the batch's first record + 1.
+ * SHA-256, the high one at least 2^16; its one batch has sequence 1. A *producer* numbers its records instead of its batches, as Kafka's
+ * clients do, and restarts at 0 with each higher epoch: its low half is 2^52 + its id, its high half the epoch + 1, and its sequence the
+ * number of the batch's first record + 1.
  */
 import { createHash } from 'node:crypto';
 import { TidelineError, partitionOf, readU64, writeU64 } from '#kernel';
@@ -30,19 +31,19 @@ export const idempotencySession = (key: string): BatchSession => {
   return { low: readU64(digest, 0), high: Math.max(readU64(digest, 8), IDEMPOTENCY_HIGH_MIN), sequence: 1 };
 };
 
-/** Returns the partition of records without a key that are appended under an idempotency key, so that a retry finds those of the first try. */
+/** Returns the partition for keyless records under an idempotency key, so that a retry goes to the same partition. */
 export const partitionOfIdempotencyKey = (key: string, partitions: number): number =>
   partitionOf(Buffer.from(key), partitions);
 
 /**
- * A batch that its partition takes once, however often and by whomever it is sent under this key.
+ * Encodes a batch that its partition appends once, however often and by whichever client it is sent under this key.
  * @throws TidelineError `bad-request`
  */
 export const encodeIdempotentBatch = (records: readonly RecordInput[], key: string, nowMs: number): Buffer => {
   if (key === '' || Buffer.byteLength(key) > IDEMPOTENCY_KEY_BYTES_MAX) {
     throw new TidelineError('bad-request', `an idempotency key has 1 to ${IDEMPOTENCY_KEY_BYTES_MAX} bytes`);
   }
-  // A retry must have the same payload, and timestamps in it are differences to the create time: so that is one of them, if there are any.
+  // A retry must have the same payload. Timestamps are stored relative to the create time, so that is the first timestamp, if any.
   const createTime = records.find((record) => record.timestamp !== undefined)?.timestamp ?? nowMs;
   return encodeBatch(records, { createTime, session: idempotencySession(key) });
 };
@@ -50,7 +51,7 @@ export const encodeIdempotentBatch = (records: readonly RecordInput[], key: stri
 export const isIdempotencyKey = (sessionHigh: number): boolean => sessionHigh >= IDEMPOTENCY_HIGH_MIN;
 
 const PRODUCER_LOW_MIN = 2 ** 52;
-/** The number of a record is followed by 0 when it is one less. */
+/** Record numbers wrap to 0 at this value. */
 const PRODUCER_NUMBERS = 2 ** 31;
 
 export interface ProducerBatch {
@@ -69,25 +70,25 @@ export const producerSession = ({ producerId, epoch, firstNumber }: ProducerBatc
 
 export const isProducer = (sessionHigh: number): boolean => sessionHigh > 0 && sessionHigh < IDEMPOTENCY_HIGH_MIN;
 
-/** How far the records of a producer are in a log. */
+/** A producer's position in a log. */
 export interface ProducerPlace {
-  /** High half of its session. */
+  /** High half of the producer's session: its epoch + 1. */
   readonly high: number;
   /** The number of its last record + 1. */
   readonly lastSequence: number;
 }
 
-/** Returns where a producer is behind its batch with this header. */
+/** Returns the producer's position after the batch with this header. */
 export const producerPlace = (header: Uint8Array): ProducerPlace => ({
   high: batchSessionHigh(header),
   lastSequence: ((batchSequence(header) + batchRecordCount(header) - 2) % PRODUCER_NUMBERS) + 1,
 });
 
-/** Returns the sequence of the record that was written so many records before. */
+/** Returns the sequence that lies `records` records before `sequence`. */
 export const producerSequenceBefore = (sequence: number, records: number): number =>
   ((sequence - 1 - records + PRODUCER_NUMBERS) % PRODUCER_NUMBERS) + 1;
 
-/** Whether the batch of a producer has the number that comes next there. A higher epoch begins anew, and at 0 only: later batches of it may overtake the first one. */
+/** Returns whether a batch directly follows the producer's position. A higher epoch must start at 0: its later batches may overtake. */
 export const followsProducer = (batch: Uint8Array, { high, lastSequence }: ProducerPlace): boolean => {
   const epochs = batchSessionHigh(batch) - high;
   return epochs >= 0 && batchSequence(batch) === (epochs === 0 ? (lastSequence % PRODUCER_NUMBERS) + 1 : 1);

@@ -30,7 +30,7 @@ const sectionsOf = (content: readonly (readonly ExportedEntry[])[]): Buffer[] =>
   return [writer.head({ ...head, entries }), ...content.map((each) => writer.entries(each)), writer.end()];
 };
 
-/** All of it, as `tideline import` looks at a file before it appends anything. */
+/** Reads the whole file, as `tideline import` does before it appends anything. */
 const check = (pieces: readonly Uint8Array[]): ExportedEntry[] => {
   const reader = new ViewExportReader();
   const found = pieces.flatMap((piece) => reader.push(piece));

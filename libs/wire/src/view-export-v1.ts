@@ -48,13 +48,13 @@ const exportedEntry = message({
   value: bytes,
   expiresAt: optional(logTime),
   contentType: optional(text),
-  /** Null: a plain value. */
+  /** Null for a plain value. */
   dataType: optional(text),
 });
 export type ExportedEntry = Decoded<typeof exportedEntry>;
 const exportedEntries = list(exportedEntry);
 
-/** Gives the bytes of a file, section after section. */
+/** Encodes an export file section by section. */
 export class ViewExportWriter {
   private crc = 0;
   private count = 0;
@@ -84,13 +84,13 @@ export class ViewExportWriter {
   }
 }
 
-/** Reads a file that comes in pieces of any size. Whatever is wrong is told with the byte at which it was found. */
+/** Reads an export file in pieces of any size. An error names the byte at which the damage was found. */
 export class ViewExportReader {
   head: ExportHead | null = null;
-  /** That have come. */
+  /** Number of entries read so far. */
   entries = 0;
   private waiting: Buffer = Buffer.alloc(0);
-  /** Bytes before those that wait. */
+  /** File position of the first unparsed byte. */
   private at = 0;
   private crc = 0;
   private ended = false;
@@ -120,7 +120,7 @@ export class ViewExportReader {
     return found;
   }
 
-  /** No more comes. @throws TidelineError `storage-damaged` when the file is cut off */
+  /** Ends the input. @throws TidelineError `storage-damaged` if the file is truncated */
   finish(): ExportHead {
     if (!this.ended) this.damaged(this.at + this.waiting.length, 'it is cut off');
     return this.head!;

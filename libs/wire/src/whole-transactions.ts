@@ -12,16 +12,17 @@ import {
 import { idempotencySession } from './session.js';
 
 /**
- * A transaction that is longer than a batch may be is a run of batches, all but the last of which say that another one follows: by a sequence without a
- * session, which readers of the first release do not look at. Its leader appends them at once, so nothing stands between them in the log. They are short, so that heartbeats, appends and reads of others go on while they are on their way.
+ * A transaction that exceeds one batch is a run of batches. All but the last are marked as continued, by a sequence without a
+ * session, which readers of the first release ignore. The leader appends them at once, so they are adjacent in the log. The batches are
+ * short, so that heartbeats and other clients' requests are not blocked while they are sent.
  *
  *     … | continued | continued | last, with the idempotency key | …        takes effect when the last one is committed
- *     … | continued | no-op of the next leader | …                          has no effect: the leader died before a majority had all of them
+ *     … | continued | no-op of the next leader | …                          has no effect: the leader died before it committed them all
  */
 const BATCH_BYTES = RECORD_BYTES_MAX;
 const CONTINUED: BatchSession = { low: 0, high: 0, sequence: 1 };
 
-/** The batches one after the other, as `CommandLog.append` takes them. `batchBytesMax`: shorter ones, for tests. */
+/** Returns the concatenated batches, as `CommandLog.append` takes them. Tests set `batchBytesMax` to get shorter batches. */
 export const encodeTransaction = (
   records: readonly RecordInput[],
   key: string,
@@ -38,10 +39,10 @@ export const encodeTransaction = (
   return Buffer.concat([...batches, builder.finish(idempotencySession(key))]);
 };
 
-/** A command on several keys is applied with the records before it that name them. */
+/** A command on several keys stays in one batch with the `also` records before it, which name its keys. */
 const belongsToNext = ({ op }: RecordInput): boolean => op !== undefined && decodeOp(op).name === ALSO;
 
-/** The batches that are to be appended together, each in memory of its own; null when these bytes are no whole transaction of several. */
+/** Splits a transaction into its batches, each in its own buffer. Returns null unless `run` is a whole transaction of several. */
 export const batchesOfTransaction = (run: Buffer): readonly Buffer[] | null => {
   if (!(batchLength(run) < run.length)) return null;
   const batches: Buffer[] = [];
@@ -55,8 +56,8 @@ export const batchesOfTransaction = (run: Buffer): readonly Buffer[] | null => {
 };
 
 /**
- * Holds back the batches of a transaction until the last one has come, and leaves out those of one that was cut off: for all that make a state of a log, in
- * which a transaction takes effect in one step.
+ * Holds back a transaction's batches until the last one has arrived, and drops those of a transaction that was cut off. Readers that build
+ * state from a log use it, so that a transaction takes effect atomically.
  */
 export class WholeTransactions {
   private begun: Buffer[] = [];

@@ -3,31 +3,31 @@ import { requestCall } from '../service-call.js';
 import { entry } from './entry-v1.js';
 import { viewPart } from './snapshot-service-v1.js';
 
-/** The service by which a host of views copies the archive of another one, version 1; on the materializer's port beside view-service-v1.ts. */
+/** The service by which a host of views copies another host's archive, version 1, on the materializer's port. */
 
 const request = message({
   ...viewPart,
-  /** A host that has applied less answers `not-ready`, as does one that has not archived yet what left before `until`. */
+  /** A host answers `not-ready` if it has applied less, or has not yet archived all entries removed before `until`. */
   applied: offset,
-  /** Entries that left at this log time or later, and before `until`. */
+  /** Selects entries that were removed at this log time or later, and before `until`. */
   from: logTime,
   until: logTime,
-  /** The cursor of the page before, from the same host. */
+  /** The cursor of the previous page from the same host. */
   cursor: optional(text),
 });
 export type ArchivedEntriesRequest = Decoded<typeof request>;
 
-/** An entry on its way out of memory, by the archive. `evicted`: while it was alive; `expiresAt` is when. */
+/** An entry that was removed from memory for the archive. `expiresAt` is the time of its expiry or eviction. */
 const entryToArchive = joined(entry, message({ evicted: bool }));
 export type EntryToArchive = Decoded<typeof entryToArchive>;
 
 const page = message({
-  /** False while this archive itself is being copied from others. */
+  /** False while this archive is itself being copied from other hosts. */
   isComplete: bool,
-  /** The newest of this host. Who finds it in its own catalog has the same database, and nothing to copy. */
+  /** This host's newest snapshot. A caller that finds it in its own catalog shares the database, and has nothing to copy. */
   snapshot: optional(message({ host: text, offset })),
   entries: list(entryToArchive),
-  /** Null: there are no more. */
+  /** Null on the last page. */
   cursor: optional(text),
 });
 export type ArchivedEntriesPage = Decoded<typeof page>;

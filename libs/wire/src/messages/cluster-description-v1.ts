@@ -68,7 +68,7 @@ const addressPairs = list<[service: string, address: string], readonly [string, 
   read: (reader) => [reader.string(), reader.string()],
 });
 
-/** The addresses of a node by service. A name that means something to objects, such as `__proto__`, stays an ordinary entry. */
+/** The addresses of a node by service. A special property name such as `__proto__` stays an ordinary entry. */
 export const addresses: Codec<Readonly<Record<string, string>>> = {
   bytesMin: 1,
   write: (writer, byService) => addressPairs.write(writer, Object.entries(byService)),
@@ -91,7 +91,7 @@ const partition = message({
 
 export type PartitionDescriptionMessage = Decoded<typeof partition>;
 
-/** The limits are absent where `state` is kept. */
+/** The limits are absent for the retention `state`. */
 const retentionLimits = optional(message({ ms: optional(u64), bytes: optional(u64) }));
 const retention: Codec<Retention> = {
   bytesMin: retentionLimits.bytesMin,
@@ -125,7 +125,6 @@ const topic = message({
 });
 export type TopicDescriptionMessage = Decoded<typeof topic>;
 
-/** The program that a node runs. */
 export const program: Codec<Program> = since(
   LEVEL_OF.programs,
   message({ version: text, level: varint }),
@@ -135,10 +134,10 @@ export const program: Codec<Program> = since(
 const node = message({
   id: nodeId,
   region: text,
-  /** The describing node is connected to this node, or is this node. */
+  /** True if the describing node is connected to this node, or is this node. */
   alive: bool,
   addresses,
-  /** The program as the node itself says, or else as it is recorded. */
+  /** The program that the node itself reports, or else the one in the metadata. */
   program,
 });
 export type NodeDescriptionMessage = Decoded<typeof node>;
@@ -146,9 +145,9 @@ export type NodeDescriptionMessage = Decoded<typeof node>;
 export const clusterDescription = message({
   clusterId: text,
   node: nodeId,
-  /** The offset up to which the describing node has followed group 0. A later description of the topics has a higher one. */
+  /** The offset up to which the describing node has applied group 0. A newer description of the topics has a higher one. */
   metadataOffset: offset,
-  /** The id that the next group gets. Lower ones have been given to partitions, of topics that are there or were deleted. */
+  /** The id of the next group. Lower ids belong to partitions of existing or deleted topics. */
   nextGroup: groupId,
   nodes: list(node),
   topics: list(topic),

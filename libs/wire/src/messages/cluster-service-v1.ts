@@ -22,17 +22,17 @@ import { addresses, clusterDescription, newTopic, program, topicChanges } from '
 
 /**
  * The service of the leader of group 0, version 1, on the port of the log service. Other nodes answer `not-leader`.
- * Nothing of a beat is logged; offsets in it may be those of a second ago.
+ * Beats are not written to the log, and their offsets may be a second old.
  */
 
-/** Bytes that can still be written, and all there are. */
+/** Free and total bytes. */
 const room = message({ free: u64, size: u64 });
 
 export const logCopy = message({
   group: groupId,
-  /** The number that Raft configurations have for the copy. */
+  /** The copy's id in Raft configurations (libs/kernel copy-name.ts). */
   name: nodeId,
-  /** damaged: it is repaired from the other copies. lost: its log cannot be opened. full: the node's disk takes no further entries. */
+  /** damaged: the copy is being repaired from other copies. lost: its log cannot be opened. full: the node's disk is full. */
   state: choice('ready', 'damaged', 'lost', 'full'),
   logStartOffset: offset,
   /** The last offset in the log, committed or not. */
@@ -40,7 +40,7 @@ export const logCopy = message({
   bytes: u64,
   /** Present only if this copy leads. */
   leads: optional(message({ term, voters: list(nodeId), learners: list(nodeId) })),
-  /** Present only if this copy knows no leader: its term, the one of its last entry, and who votes as far as its log says. `outgoing`: see libs/raft. */
+  /** Present only if this copy knows no leader: its term, its last entry's term, and the voters in its log. `outgoing`: see libs/raft. */
   orphaned: since(
     LEVEL_OF.recovery,
     optional(message({ term, lastTerm: term, voters: list(nodeId), outgoing: list(nodeId) })),
@@ -52,8 +52,8 @@ export type LogCopy = Decoded<typeof logCopy>;
 const viewCopy = message({
   group: groupId,
   /**
-   * building: from a snapshot or the log, it does not answer yet. halted: it takes nothing more from the log until somebody helps. archiving: it answers, and
-   * its archive is still being copied from another host.
+   * building: the view is being built from a snapshot or the log, and does not answer yet. halted: it applies nothing until an operator
+   * intervenes. archiving: it answers, but its archive is still being copied from another host.
    */
   state: choice('ready', 'building', 'halted', 'archiving'),
   /** The offset up to which the log is applied. */
@@ -69,7 +69,7 @@ export type ViewReport = Decoded<typeof view>;
 
 const beat = message({
   node: nodeId,
-  /** Id of its data directory. */
+  /** Id of the node's data directory. */
   directory: text,
   addresses,
   region: text,
@@ -80,9 +80,9 @@ const beat = message({
   logs: list(logCopy),
   views: list(view),
   program,
-  /** The node has done what the metadata say up to here. */
+  /** The offset up to which the node has acted on the metadata. */
   metadataOffset: since(LEVEL_OF.recovery, offset, NO_OFFSET),
-  /** Present only if log time is far from what the clock of the node shows. */
+  /** Present only if log time differs widely from the node's clock. */
   wrongClock: since(LEVEL_OF.clocksInBeats, optional(message({ logTime, clockTime: logTime })), null),
 });
 export type Beat = Decoded<typeof beat>;
@@ -95,7 +95,7 @@ const beatAnswer = message({
   nodes: list(message({ id: nodeId, state: nodeState })),
   /** `neededFrom`: everything before this offset may be trimmed. */
   logs: list(message({ group: groupId, leader: nodeId, term, neededFrom: offset })),
-  /** A second, into a node, of copies on their way. */
+  /** Rate limit for moving copies into one node, bytes per second. */
   moveRateBytes: u64,
 });
 export type BeatAnswer = Decoded<typeof beatAnswer>;
@@ -106,16 +106,16 @@ const nodeStatus = message({
   region: text,
   zone: text,
   state: nodeState,
-  /** When it came into this state, ms since 1970; null: that is not known. */
+  /** Time at which the node entered this state, ms since the epoch; null if unknown. */
   since: optional(u64),
-  /** Partitions that it leads, and copies that it has. */
+  /** Numbers of partitions that the node leads and of copies that it holds. */
   leads: varint,
   copies: varint,
-  /** Null, as its disk: the node is away, or has not reported yet. */
+  /** Null, like `memory` and `disk`, if the node is away or has not reported yet. */
   viewBytes: optional(u64),
   memory: optional(room),
   disk: optional(room),
-  /** Days until the disk is full if it fills as it has lately. Null: it does not, or that is not known. */
+  /** Days until the disk is full at the recent rate; null if it is not filling or the rate is unknown. */
   fullInDays: optional(varint),
 });
 export type NodeStatus = Decoded<typeof nodeStatus>;
@@ -125,18 +125,18 @@ const partitionStatus = message({
   leader: nodeId,
   replicas: list(nodeId),
   learners: list(nodeId),
-  /** Nodes that serve its view. */
+  /** Nodes that serve the partition's view. */
   hosts: list(nodeId),
-  /** The last offset in the log of each copy and the bytes that it takes, as its node reported them last; of nodes that are up. */
+  /** The last reported end offset and size of each copy on a node that is up. */
   ends: list(message({ node: nodeId, offset, bytes: since(LEVEL_OF.logSizes, u64, 0) })),
 });
 
 const regionStatus = message({
   region: text,
   nodes: varint,
-  /** Round trip between the node that answers and the nearest one of the region. Null: it has not been measured, as within home. */
+  /** Round-trip time from the answering node to the region's nearest node; null if not measured, as within the home region. */
   rttMs: optional(u32),
-  /** Longest time that one of its copies has lacked what its leader has; null: that is not known, as while the region is away, or it has none. */
+  /** The greatest lag of a copy in the region behind its leader; null if the region is away, has no copies, or the lag is unknown. */
   behindMs: optional(u32),
 });
 export type RegionStatus = Decoded<typeof regionStatus>;
@@ -147,24 +147,24 @@ const clusterStatus = message({
   node: nodeId,
   nodes: list(nodeStatus),
   topics: list(message({ name: text, copies: varint, partitions: list(partitionStatus) })),
-  /** Copies on their way. "from" is null for a copy more, "to" for one less; percent is that of the log. */
+  /** Copies being moved. `from` is null when a copy is added, `to` when one is removed. `percent` is the progress of the log. */
   moves: list(
     message({ topic: text, partition: varint, from: optional(nodeId), to: optional(nodeId), percent: varint }),
   ),
   problems: list(message({ code: text, detail: text })),
-  /** The last events, newest first; `at` is log time. The list is empty where the leader of group 0 is not known. */
+  /** The latest events, newest first; `at` is log time. The list is empty if the leader of group 0 is not known. */
   events: list(message({ at: u64, code: text, detail: text })),
-  /** Null: not known without the leader of group 0. */
+  /** Null if the leader of group 0 is not known. */
   replaceAfterMs: optional(u64),
   moveRateBytes: optional(u64),
-  /** Region of the copies that vote, unless a topic names another; empty: all nodes are in one region. */
+  /** Region of the voting copies, unless a topic names another; empty if all nodes are in one region. */
   home: since(LEVEL_OF.regions, text, ''),
-  /** Home first. The list is empty where all nodes are in one region. */
+  /** The home region is first. The list is empty if all nodes are in one region. */
   regions: since(LEVEL_OF.regions, list(regionStatus), []),
 });
 export type ClusterStatus = Decoded<typeof clusterStatus>;
 
-/** Null: it stays. */
+/** A setting that is null keeps its value. */
 const settings = message({
   replaceAfterMs: optional(u64),
   moveRateBytes: optional(u64),
@@ -172,7 +172,7 @@ const settings = message({
 });
 export type ClusterSettings = Decoded<typeof settings>;
 
-/** A node that asks to belong to the cluster. */
+/** A node that asks to join the cluster. */
 const newcomer = message({
   directory: text,
   addresses,
@@ -194,9 +194,9 @@ export type Admission = Decoded<typeof admission>;
 
 const userChange = message({
   name: text,
-  /** Offset of the record that is replaced; 0: there is none. Another one: `condition-failed`. */
+  /** Offset of the user record to replace, 0 for a new user. A mismatch gives `condition-failed`. */
   expected: offset,
-  /** JSON (libs/access); null: the user is removed. */
+  /** The user as JSON (libs/access); null removes the user. */
   record: optional(text),
 });
 export type UserChange = Decoded<typeof userChange>;
@@ -205,24 +205,24 @@ export const clusterServiceV1 = {
   beat: requestCall(0x0501, beat, beatAnswer),
   status: requestCall(0x0502, nothing, clusterStatus),
   alter: requestCall(0x0503, settings, nothing),
-  /** Answered when the node has an id; the same directory gets the same answer. The founders of a cluster know each other, and answer without a leader. */
+  /** Assigns the node an id, always the same for one directory. A cluster's founders know each other, and answer without a leader. */
   join: requestCall(0x0510, newcomer, admission),
-  /** Answered when it is recorded; what follows from it is in the status. */
+  /** Returns once the wish is recorded. The status shows its progress. */
   changeNode: requestCall(
     0x0511,
     message({ node: nodeId, wish: choice('stay', 'drain', 'remove', 'replace') }),
     nothing,
   ),
-  /** These nodes are lost with their region: they are `gone`, and other regions go on without them. */
+  /** Declares these nodes lost with their region. They become `gone`, and the other regions continue without them. */
   giveUp: requestCall(0x0512, message({ nodes: list(nodeId), home: text }), nothing),
-  /** The cluster with the topics that it has now. */
+  /** Describes the cluster with its current topics. */
   describe: requestCall(0x0504, nothing, clusterDescription),
-  /** Answered when the topic is committed; its partitions may have no leaders yet. */
+  /** Returns once the topic is committed. Its partitions may have no leaders yet. */
   createTopic: requestCall(0x0505, message(newTopic), nothing),
-  /** These two name a topic by the group of its first partition, which no later topic gets. */
+  /** `alterTopic` and `deleteTopic` name a topic by the group of its first partition, which no later topic gets. */
   alterTopic: requestCall(0x0506, message({ group: groupId, ...topicChanges }), nothing),
-  /** Answered also when it is deleted already. */
+  /** Succeeds also if the topic is deleted already. */
   deleteTopic: requestCall(0x0507, message({ group: groupId }), nothing),
-  /** Answered also when the user is so already. */
+  /** Succeeds also if the user has this record already. */
   changeUser: requestCall(0x0520, userChange, nothing),
 } as const;

@@ -32,9 +32,9 @@ export interface EntryMessage {
   readonly contentType: string | null;
   /** Offset of the record that last wrote the entry. */
   readonly offset: Offset;
-  /** Log time of that record, or of the command that last touched the entry. */
+  /** Log time of the record or command that last wrote or touched the entry. */
   readonly logTime: LogTime;
-  /** Log time at which the entry is gone, by its TTL or because it was not used for too long; null: never. */
+  /** Log time at which the entry expires, by its TTL or by idleness; null if it never expires. */
   readonly expiresAt: LogTime | null;
 }
 
@@ -44,19 +44,19 @@ export type WatchEventMessage =
   /** The current entries have been sent; changes follow. */
   | { readonly type: 'live'; readonly partition: number; readonly offset: Offset };
 
-/** An entry without its key, for an asker that knows the key. */
+/** An entry without its key, for a caller that knows the key. */
 export type FoundEntryMessage = Omit<EntryMessage, 'key'>;
 
-/** The place of an entry in memory, so that it is written without an object made of it. */
+/** The location of an entry in memory, from which it is encoded without allocating an object. */
 export interface FoundSource {
   readonly chunk: Buffer;
-  /** A view of the same bytes by words; null if there is none. */
+  /** A DataView of `chunk`, or null. */
   readonly words: DataView | null;
   readonly valueStart: number;
   readonly valueEnd: number;
   readonly offset: number;
   readonly logTime: number;
-  /** Infinity: never. */
+  /** Infinity if the entry never expires. */
   readonly expiresAt: number;
 }
 
@@ -113,7 +113,7 @@ export const writeNotAnswered = (writer: ByteWriter): void => {
   writer.u8(FoundFlag.NotAnswered);
 };
 
-/** Null: there is none; undefined: not answered, to be asked for by itself. */
+/** Returns null if there is no entry, and undefined if the key was not answered and must be requested alone. */
 export const readFound = (reader: ByteReader): FoundEntryMessage | null | undefined => {
   const flags = reader.u8();
   if (flags === 0) return null;
@@ -125,7 +125,7 @@ export const readFound = (reader: ByteReader): FoundEntryMessage | null | undefi
   return { value, contentType, offset: reader.offset(), logTime: logTime.read(reader), expiresAt };
 };
 
-/** @throws TidelineError `malformed-frame` unless there are `count`, and nothing else */
+/** @throws TidelineError `malformed-frame` unless `found` holds exactly `count` items */
 export const readAllFound = (found: Buffer, count: number): (FoundEntryMessage | null | undefined)[] =>
   decode({ read: (reader) => Array.from({ length: count }, () => readFound(reader)) }, found);
 
@@ -142,12 +142,12 @@ export const viewRead = { view: text, partition: varint, at: readPoint, timeoutM
 
 /** The result of a record with an op, as the view gave it. */
 export const result = message({
-  /** False: the command had no effect, for the reason that the code names. */
+  /** False if the command had no effect; `code` gives the reason. */
   ok: bool,
   /** A code of the error table, such as `condition-failed`; empty when the command had its effect. */
   code: text,
   message: text,
-  /** Null: the record was no command, or one that says nothing. */
+  /** Null if the record was not a command, or the command has no result. */
   value: optional(resultCodec),
   /** Offset of the entry after the command; 0 when there is none. */
   entryOffset: offset,
@@ -176,5 +176,5 @@ const watchEvent: Codec<WatchEventMessage> = {
   },
 };
 
-/** Events of one item of a watch stream: as many as there were, so that a large view does not cost a frame an entry. */
+/** One item of a watch stream holds many events, so that a large view does not cost one frame per entry. */
 export const watchEvents = list(watchEvent);

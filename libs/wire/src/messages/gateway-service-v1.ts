@@ -32,7 +32,7 @@ import { commandResults, foundTogether, keyCommands, pageRange, viewServiceV1 } 
 
 const target = { topic: text, partition: varint };
 
-/** A partition of a view; null: by the key's hash, or all of them. */
+/** A partition of a view. Null selects it by the key's hash, or selects all partitions. */
 const scope = {
   view: text,
   partition: {
@@ -47,9 +47,9 @@ const scope = {
 
 const read = {
   consistency: choice('linearizable', 'session', 'bounded', 'stale'),
-  /** Not before this offset of the partition; 0 for none. Of several partitions `seen` says it. */
+  /** The lowest offset that the read must see; 0 for none. Reads of several partitions use `seen`. */
   minOffset: u64,
-  /** `bounded`: at most this far behind. */
+  /** The greatest lag of a `bounded` read. */
   maxLagMs: u32,
   timeoutMs: u32,
 };
@@ -64,7 +64,7 @@ export type GatewayGetRequest = Decoded<typeof getRequest>;
 const getManyRequest = message({
   view: text,
   partition: varint,
-  /** The number of partitions as the asker knows it. If it is another one nothing is answered. */
+  /** The number of partitions that the caller assumes. If it is wrong, no key is answered. */
   partitions: varint,
   ...read,
   bytesMax: u32,
@@ -75,7 +75,7 @@ export type GatewayGetManyRequest = Decoded<typeof getManyRequest>;
 
 const readCommandsRequest = message({ view: text, ...read, commands: keyCommands });
 
-/** Instead of `minOffset`, for reads of several partitions. */
+/** Replaces `minOffset` in reads of several partitions. */
 const seen = { seen: since(LEVEL_OF.regions, list(message({ partition: varint, offset })), []) };
 
 const scanRequest = message({ ...scope, ...read, prefix: bytes, ...pageRange, ...seen });
@@ -90,12 +90,12 @@ const entriesFound = message({
 const watchRequest = message({ ...scope, prefix: bytes });
 export type GatewayWatchRequest = Decoded<typeof watchRequest>;
 
-/** Asked first, where the cluster has users: what is asked after the answer is asked by that user. */
+/** The first call on a connection to a cluster with users. Requests after its answer run as that user. */
 export const gatewayLoginV1 = requestCall(
   0x04f0,
   /** Without a name the secret is a token, or the password of the user `default`. */
   message({ name: optional(text), secret: text }),
-  /** The name is empty where there are no users. */
+  /** The name is empty if the cluster has no users. */
   message({ name: text }),
 );
 
@@ -114,7 +114,7 @@ export const gatewayServiceV1 = {
   get: requestCall(0x0407, getRequest, message({ partition: varint, entry: optional(entry), position })),
   getMany: requestCall(0x040b, getManyRequest, foundTogether),
   scan: requestCall(0x0408, scanRequest, entriesFound),
-  /** States of a projection by the value that an index of its class gives them. Gateways before 0.2.0 do not have it. */
+  /** Finds entries of a projection by their value in an index. Gateways before 0.2.0 do not have this call. */
   lookup: requestCall(
     0x0423,
     message({ ...scope, ...read, index: text, value: text, ...pageRange, ...seen }),
@@ -132,7 +132,7 @@ export const gatewayServiceV1 = {
   groupHeartbeat: { ...groupServiceV1.heartbeat, method: 0x0431 },
   commitOffsets: { ...groupServiceV1.commit, method: 0x0432 },
   leaveGroup: { ...groupServiceV1.leave, method: 0x0433 },
-  /** `topicGroup`: number of the topic's first partition, by which a tail that is opened again knows the topic from a later one of its name; 0: any. */
+  /** `topicGroup` is the group of the first partition, or 0 for any. A resumed tail uses it to detect a recreated topic. */
   tail: streamCall(0x0410, message({ ...target, topicGroup: groupId, from: offset }), tailed),
   watch: streamCall(0x0411, watchRequest, watchEvents),
 } as const;

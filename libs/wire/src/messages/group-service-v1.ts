@@ -2,25 +2,25 @@ import { list, message, nothing, optional, text, u32, u64, varint, type Decoded,
 import { requestCall } from '../service-call.js';
 
 /**
- * Members of consumer groups that come by our own protocol, version 1: what the leader of the topic of groups answers on the port of the log service. Other
- * nodes answer `not-leader`. A member joins and has its partitions in one call; the groups are those of Kafka's clients.
+ * Consumer groups for native clients, version 1. The leader of the groups topic serves it on the port of the log service; other nodes
+ * answer `not-leader`. A member joins and gets its partitions in one call. Kafka's clients use the same groups.
  */
 
 const member = {
   group: text,
-  /** The id that the member has chosen: who repeats a call is the same one. */
+  /** The member chooses its own id, so that a repeated call is recognised. */
   member: text,
 };
 
 const joinRequest = {
   ...member,
-  /** The program and the machine by which people know the member. */
+  /** The client's name and host, for display. */
   clientId: text,
   clientHost: text,
   topics: list(text),
-  /** A member that is silent for so long is given up. */
+  /** A member that sends no heartbeat for this long is removed. */
   sessionTimeoutMs: u32,
-  /** The time that members have to finish what they are at and join again. */
+  /** Time that members have to finish their work and rejoin. */
   rebalanceTimeoutMs: u32,
 };
 export type GroupJoinRequest = FieldValues<typeof joinRequest>;
@@ -28,7 +28,7 @@ export type GroupJoinRequest = FieldValues<typeof joinRequest>;
 const assignedPartition = message({
   topic: text,
   partition: varint,
-  /** Where the group goes on; null: nothing was committed. */
+  /** The committed offset at which to continue; null if there is none. */
   offset: optional(u64),
 });
 
@@ -40,9 +40,9 @@ const generation = { ...member, generation: u32 };
 const committed = message({ topic: text, partition: varint, offset: u64 });
 
 export const groupServiceV1 = {
-  /** Waits until the partitions are shared out; `rebalancing`: they are not yet, ask again. */
+  /** Waits for the assignment of partitions. After `rebalancing` the member repeats the call. */
   join: requestCall(0x0701, message(joinRequest), groupAssignment),
-  /** Rejects with `rebalancing` when the member is to join again. */
+  /** Rejects with `rebalancing` if the member must rejoin. */
   heartbeat: requestCall(0x0702, message(generation), nothing),
   commit: requestCall(0x0703, message({ ...generation, offsets: list(committed) }), nothing),
   leave: requestCall(0x0704, message(member), nothing),

@@ -19,15 +19,15 @@ import { clusterDescription } from './cluster-description-v1.js';
 
 /** The raft-log service, version 1: one node's partitions, addressed by Raft group. `batches` are whole record batches. */
 
-/** Where an appended batch lies. */
+/** The position of an appended batch. */
 export const appended = {
   firstOffset: offset,
   lastOffset: offset,
   logTime,
   term,
-  /** The node that led. */
+  /** The leader that appended the batch. */
   node: nodeId,
-  /** The batch had been appended before (same session and sequence, or idempotency key): these are its offsets, and the term is that of the first time. */
+  /** True if the batch was appended before (same session and sequence, or idempotency key). Offsets and term are the original's. */
   duplicate: bool,
 };
 export type Appended = FieldValues<typeof appended>;
@@ -37,13 +37,13 @@ export const barrier = message({
   offset,
   time: logTime,
   term,
-  /** The node that led. */
+  /** The leader that gave the barrier. */
   node: nodeId,
 });
 export type BarrierPoint = Decoded<typeof barrier>;
 
 export const fetched = message({
-  /** The offset at which to go on. */
+  /** The offset at which to continue. */
   nextOffset: offset,
   /** The offset up to which the node can be read. */
   commitOffset: offset,
@@ -66,10 +66,10 @@ export type GroupMembers = Decoded<typeof members>;
 
 export const logServiceV1 = {
   describe: requestCall(0x0201, nothing, clusterDescription),
-  /** The last hour of the node, as JSON (libs/platform metrics-history.ts). */
+  /** The node's metrics of the last hour, as JSON (libs/platform metrics-history.ts). */
   history: requestCall(0x020c, nothing, message({ json: rest })),
   append: requestCall(0x0202, message({ group: groupId, batch: rest }), message(appended)),
-  /** A piece of what is longer than a frame. Several under one id are appended together by `appendPieces`. */
+  /** Sends one piece of an append that exceeds a frame. `appendPieces` appends all pieces with one id together. */
   sendPiece: requestCall(0x020a, message({ id: u64, bytes: rest }), nothing),
   appendPieces: requestCall(0x020b, message({ group: groupId, id: u64 }), message(appended)),
   fetch: requestCall(0x0203, message({ group: groupId, from: offset, maxBytes: u32, maxWaitMs: u32 }), fetched),
@@ -78,7 +78,7 @@ export const logServiceV1 = {
   offsetAtTime: requestCall(0x0206, message({ group: groupId, time: logTime }), offset),
   transferLeadership: requestCall(0x0207, message({ group: groupId, to: nodeId }), nothing),
   extent: requestCall(0x0209, group, extent),
-  /** Changes the copies of a group from one list of names to another. Refused with `condition-failed` when the members are neither `from` nor `to`. */
+  /** Changes a group's members, given as copy names. Rejects with `condition-failed` if they are neither `from` nor `to`. */
   changeMembers: requestCall(0x0208, message({ group: groupId, from: members, to: members }), nothing),
   tail: streamCall(0x0210, message({ group: groupId, from: offset }), tailed),
 } as const;

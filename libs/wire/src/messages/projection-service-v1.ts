@@ -28,9 +28,9 @@ const parkedEvent = message({
   key: optional(bytes),
   value: optional(bytes),
   contentType: optional(text),
-  /** The last error of the method, cut at 512 bytes. */
+  /** The handler's last error, cut at 512 bytes. */
   error: text,
-  /** How often the event was tried. */
+  /** Number of attempts to apply the event. */
   attempts: varint,
 });
 export type ParkedEvent = Decoded<typeof parkedEvent>;
@@ -42,15 +42,15 @@ const percent: Codec<number> = {
   read: (reader) => reader.varint() / 10,
 };
 
-/** A version of a projection that is not served yet, or is while it is being built because there is no other. */
+/** A projection version that is being built. It is served meanwhile only if there is no other version. */
 const building = message({
   version: varint,
-  /** Records applied, and to be applied; all partitions together. */
+  /** Records applied so far, and records to apply in total, over all partitions. */
   offset: u64,
   target: u64,
   /** 0 … 100. */
   percent,
-  /** Null before it can be told. */
+  /** Null until there is an estimate. */
   etaSeconds: optional(u64),
 });
 export type ProjectionBuilding = Decoded<typeof building>;
@@ -59,17 +59,17 @@ export type ProjectionBuilding = Decoded<typeof building>;
 const projection = message({
   view: text,
   topic: text,
-  /** Version of the states that are served; the newest there is code for while none are. */
+  /** The version that is served, or the newest version in the code if none is served. */
   version: varint,
   state: choice('live', 'building', 'halted', 'rejected'),
   archive: bool,
-  /** Events set aside, all partitions together. */
+  /** Number of parked events over all partitions. */
   deadLetters: varint,
   /** Why the projection is not hosted; empty when it is. */
   rejection: text,
   indexes: list(text),
   building: optional(building),
-  /** Where the projection stopped; empty when it did not. */
+  /** The positions at which the projection has halted; empty if it is running. */
   halted: list(message({ partition: varint, offset, reason: text })),
 });
 export type ProjectionMessage = Decoded<typeof projection>;
@@ -80,9 +80,9 @@ const place = message({ topic: text, partition: varint });
 export type PartitionPlace = Decoded<typeof place>;
 
 export const projectionServiceV1 = {
-  /** States of one partition of a projection that a declared index has under a value, ascending by key. */
+  /** Returns the entries of one projection partition that have this value in an index, ascending by key. */
   lookup: requestCall(0x0320, message({ ...viewRead, index: text, value: text, ...pageRange }), page),
-  /** Events that a projection could not apply, of one partition, oldest first, from the one after `after` on. */
+  /** Returns one partition's parked events after offset `after`, oldest first. */
   parked: requestCall(
     0x0321,
     message({ ...viewRead, after: offset, limit: varint }),

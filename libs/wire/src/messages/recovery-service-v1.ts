@@ -2,14 +2,14 @@ import { list, message, nodeId, nothing, optional, term, text, type Decoded } fr
 import { requestCall } from '../service-call.js';
 import { logCopy } from './cluster-service-v1.js';
 
-/** The calls that log nodes answer on the port of the log service when the metadata have no leader any more, since most of their voters are lost. Version 1. */
+/** Region recovery, version 1. Log nodes serve it on the log service's port when group 0 has lost most of its voters and its leader. */
 
 const request = message({
-  /** The region. */
+  /** The lost region. */
   lost: text,
-  /** The id of the cluster; null: nothing is changed, and the answer says what would be. */
+  /** The id of the cluster. Null makes a dry run, which changes nothing and answers what would happen. */
   id: optional(text),
-  /** Nodes of other regions that may be given up, too, if they do not answer. */
+  /** Nodes of other regions that may be abandoned, too, if they do not answer. */
   without: list(nodeId),
 });
 export type RecoveryRequest = Decoded<typeof request>;
@@ -17,9 +17,9 @@ export type RecoveryRequest = Decoded<typeof request>;
 const recovery = message({
   /** The region that is home afterwards. */
   home: text,
-  /** Nodes that go on. */
+  /** The surviving nodes. */
   nodes: list(nodeId),
-  /** Nodes that do not answer, of the lost region and of others: they are `gone` afterwards. */
+  /** Nodes of any region that do not answer. They are `gone` afterwards. */
   givenUp: list(nodeId),
   /** Partitions, such as orders/0, of which no copy is left. */
   lost: list(text),
@@ -29,18 +29,18 @@ export type Recovery = Decoded<typeof recovery>;
 const survivor = message({
   node: nodeId,
   logs: list(logCopy),
-  /** Nodes from which it takes nothing until they are gone. */
+  /** Nodes whose messages this node ignores until they are gone. */
   isolatedFrom: list(nodeId),
-  /** Nodes that it goes on without for good. */
+  /** Nodes that this node has abandoned permanently. */
   without: list(nodeId),
 });
 export type Survivor = Decoded<typeof survivor>;
 
 export const recoveryServiceV1 = {
-  /** Answered by any node outside of the lost region. */
+  /** Any node outside the lost region answers this call. */
   recover: requestCall(0x0901, request, recovery),
-  /** Durable when it is answered: nothing is taken from these nodes. Null: all stays as it is. */
+  /** Makes the node ignore these nodes, durably once it answers. Null changes nothing. */
   isolate: requestCall(0x0902, message({ from: optional(list(nodeId)) }), survivor),
-  /** Makes this node the only voter on the metadata. `without`: the nodes that it is isolated from, or else it refuses. */
+  /** Makes this node the only voter of group 0. It refuses unless `without` lists the nodes that it is isolated from. */
   revive: requestCall(0x0903, message({ term, without: list(nodeId) }), nothing),
 } as const;

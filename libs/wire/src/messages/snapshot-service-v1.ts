@@ -21,7 +21,7 @@ import { requestCall } from '../service-call.js';
 
 /** The calls about snapshots that hosts of views and operators make, version 1; on the materializer's port beside view-service-v1.ts. */
 
-/** A partition of a view as hosts name it to one another. The topic's id tells it from that of a deleted topic of the same name. */
+/** A partition of a view as hosts name it to one another. The topic's id distinguishes it from a deleted topic of the same name. */
 export const viewPart = { topicId: text, view: text, partition: varint };
 export type ViewPart = FieldValues<typeof viewPart>;
 
@@ -40,7 +40,7 @@ const snapshotInfo = message({
   slots: varint,
   /** Milliseconds since the Unix epoch, by the host's clock. */
   createdAt: u64,
-  /** The snapshot was read back whole after it was written, and not found damaged since. */
+  /** True if the snapshot was read back whole after it was written, and has not been found damaged since. */
   verified: bool,
 });
 export type SnapshotInfo = Decoded<typeof snapshotInfo>;
@@ -75,17 +75,17 @@ const marks = message({
 });
 export type DigestMarksMessage = Decoded<typeof marks>;
 
-/** How far a view of a partition is that is being built. */
+/** The progress of a view partition that is being built. */
 const partitionProgress = message({
-  /** `snapshot`: it is being read; `log`: what came after it is being applied. */
+  /** `snapshot`: a snapshot is being read. `log`: the records after it are being applied. */
   phase: choice('snapshot', 'log'),
   source: text,
   percent: u8,
   /** Offset up to which the log is applied. */
   offset,
-  /** Offset at which the log ended when it was last asked; 0: not known yet. */
+  /** The last known end offset of the log; 0 if not known yet. */
   target: offset,
-  /** Null: it is too early to say. */
+  /** Null until there is an estimate. */
   etaSeconds: optional(u64),
 });
 export type PartitionProgress = Decoded<typeof partitionProgress>;
@@ -94,12 +94,12 @@ const partitionHealth = message({
   view: text,
   partition: varint,
   restoring: optional(partitionProgress),
-  /** Why the view cannot be built, or rebuilt, at present; it is tried again. */
+  /** The reason why the view cannot be built at present. The build is retried. */
   problem: optional(text),
 });
 export type PartitionHealth = Decoded<typeof partitionHealth>;
 
-/** `source`: a host and an offset, or the log, from which the new state comes. */
+/** `source` names the origin of the new state: a host and an offset, or the log. */
 const snapshotRestored = message({ partition: varint, source: text, offset });
 export type SnapshotRestored = Decoded<typeof snapshotRestored>;
 
@@ -112,17 +112,17 @@ export const snapshotServiceV1 = {
     message({ view: optional(text), partition: optional(varint), everywhere: bool }),
     list(snapshotInfo),
   ),
-  /** Takes a snapshot now of each partition on the host that is asked; a partition that has not moved on keeps the one it has. */
+  /** Takes a snapshot of each partition on this host now. An unchanged partition keeps its existing snapshot. */
   createSnapshots: requestCall(0x0342, message({ view: text, partition: optional(u64) }), list(snapshotInfo)),
-  /** Builds the partitions anew on the host that is asked, from a snapshot (the newest, or the one at `offset`) and the log. */
+  /** Rebuilds the partitions on this host from a snapshot (the newest, or the one at `offset`) and the log. */
   restoreSnapshots: requestCall(
     0x0343,
     message({ view: text, partition: optional(u64), offset: optional(offset) }),
     list(snapshotRestored),
   ),
-  /** Part of a snapshot's file on the host that is asked. Rejects `not-found` when it has none at that offset. */
+  /** Reads part of a snapshot file on this host. Rejects with `not-found` if there is no snapshot at that offset. */
   piece: requestCall(0x0344, pieceRequest, piece),
   marks: requestCall(0x0345, nothing, marks),
-  /** Every partition that is not simply served. */
+  /** Lists the partitions that are being built or have a problem. */
   health: requestCall(0x0346, message({ view: optional(text) }), list(partitionHealth)),
 } as const;

@@ -23,8 +23,8 @@ import { entry, position, result, viewRead, watchEvents } from './entry-v1.js';
 /** The materializer service, version 1. */
 
 /**
- * An entry that expired, or was evicted while it was alive; `expiresAt` is when. `archivedAt`: milliseconds since the Unix epoch, by the clock of the host
- * that was first to write the entry to the archive; null: it is in memory still, and on its way there.
+ * An expired or evicted entry; `expiresAt` is the time of its removal. `archivedAt` is ms since the epoch, by the clock of the host that
+ * archived the entry first, or null while the entry waits in memory to be archived.
  */
 const removedEntryWith = <ArchivedAt>(archivedAt: Codec<ArchivedAt>) =>
   joined(joined(message({ partition: varint }), entry), message({ archivedAt, evicted: bool }));
@@ -36,16 +36,16 @@ const key = message({ ...viewRead, key: bytes });
 
 const keyCommand = message({ key: bytes, name: text, args: list(bytes) });
 export type KeyCommand = Decoded<typeof keyCommand>;
-/** Commands that only ask, each of one key; at most COMMANDS_MAX. */
+/** Read-only commands, each on one key; at most COMMANDS_MAX. */
 export const keyCommands = list(keyCommand);
 export const commandResults = message({ results: list(result), position });
 
-/** The fields that choose a page of a scan. `after`: exclusive lower bound, null for none. Without `values` those of the entries are empty. */
+/** Selects a page of a scan. `after` is an exclusive lower bound, or null. If `values` is false, the entries have empty values. */
 export const pageRange = { after: optional(bytes), limit: varint, bytesMax: varint, values: bool };
-/** Entries ascending by key bytes; `more`: there may be some after the last one. */
+/** Entries ascending by key bytes. `more` is true if further entries may follow. */
 export const page = message({ entries: list(entry), more: bool, position });
 
-/** `found` is as entry-v1.ts has it, for `readAllFound`; those who pass it on need not. */
+/** `found` has the format in entry-v1.ts and is decoded by `readAllFound`. A gateway forwards it without decoding. */
 export const foundTogether = message({ position, found: rest });
 
 const viewPartitionStats = message({
@@ -89,42 +89,42 @@ const archiveRequest = message({
   newestFirst: bool,
   /** 1 … 1000. */
   limit: varint,
-  /** The cursor of an earlier page of the same request. */
+  /** The cursor of the previous page of the same query. */
   cursor: optional(text),
 });
 export type ArchiveRequest = Decoded<typeof archiveRequest>;
 
-/** A host of views answers about one partition, or about all that it has where the request names none. */
+/** A host answers for one partition, or for all its partitions if the request names none. */
 export const viewServiceV1 = {
   get: requestCall(0x0301, key, message({ entry: optional(entry), position })),
   /**
-   * Where nothing is live, `removed` is what was written last under the key of all that has expired or was evicted: in memory while it waits for the
-   * archive, in the archive after that. Null for a view without one.
+   * If the key has no live entry, `removed` is its latest expired or evicted entry, from the archive or still waiting for it in memory.
+   * `removed` is null for a view without an archive.
    */
   getOrRemoved: requestCall(
     0x0307,
     key,
     message({ entry: optional(entry), removed: optional(removedEntry), position }),
   ),
-  /** When the answer has `bytesMax`, what is left of the keys is not answered. */
+  /** Once the answer reaches `bytesMax`, the remaining keys are marked as not answered. */
   getMany: requestCall(0x0306, message({ ...viewRead, bytesMax: u32, keys: list(bytes) }), foundTogether),
   scan: requestCall(0x0302, message({ ...viewRead, prefix: bytes, ...pageRange }), page),
-  /** The results of the records firstOffset … lastOffset of a batch, once applied, in order. A record without op gives ok. Rejects `result-evicted`. */
+  /** Returns the results of a batch's records in order, once applied. A record without an op gives ok. Errors: `result-evicted` */
   results: requestCall(
     0x0303,
     message({ view: text, partition: varint, firstOffset: offset, lastOffset: offset, timeoutMs: u32 }),
     commandResults,
   ),
-  /** Keys in an order in which anybody can go on from a number: 0 at first, then `next`, which is null on the last page. `limit`: about so many. */
+  /** Scans keys with a numeric cursor that any host can continue: 0 first, then `next`, null at the end. `limit` is approximate. */
   scanHashes: requestCall(
     0x0309,
     message({ ...viewRead, from: varint, limit: varint }),
     message({ keys: list(message({ key: bytes, type: text })), next: optional(varint), position }),
   ),
-  /** All commands are answered as of the same position, each with its result or why it has none. Those that write are `bad-request`. */
+  /** Answers all commands at the same position, each with its result or error. Commands that write get `bad-request`. */
   readCommands: requestCall(0x0308, message({ ...viewRead, commands: keyCommands }), commandResults),
   stats: requestCall(0x0304, nothing, list(viewStats)),
-  /** Archived entries in the order in which they expired, without those on their way to the archive. Empty for a view that has none. */
+  /** Returns archived entries in order of expiry, without those still waiting to be archived. Empty for a view without an archive. */
   archive: requestCall(0x0305, archiveRequest, archivePage),
   watch: streamCall(0x0310, message({ view: text, partition: varint, prefix: bytes, current: bool }), watchEvents),
   /** A `watch` whose events have positions. Hosts of 0.1.0 do not know this call. */
