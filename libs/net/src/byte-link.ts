@@ -1,22 +1,22 @@
-/** A stream of bytes in order, both ways, until it breaks: a socket, or its twin in memory. A framed connection stands on one. */
+/** An ordered, two-way byte stream: a socket, or its in-memory twin. A framed connection runs over one. */
 export interface ByteLink {
   readonly remoteAddress: string;
   /** Bytes taken by `send` and not yet handed to the kernel. */
   readonly pendingBytes: number;
-  /** Takes the pieces by reference; nobody may change them before the other side has received them. */
+  /** Takes the pieces by reference. They must not change before the other side has received them. */
   send(pieces: readonly Uint8Array[]): void;
   pauseReading(): void;
   resumeReading(): void;
-  /** Sends what is left, then ends. Until the other side has ended too, for a moment at most, it reads on and throws away. */
+  /** Sends the pending bytes, then ends. For a short grace period it reads and discards input until the other side ends, too. */
   end(): void;
-  /** Ends at once, and loses what is not yet sent. */
+  /** Ends at once, and discards unsent bytes. */
   destroy(): void;
 }
 
-/** The events that a link tells its connection, never from within a call into the link. */
+/** The events that a link reports to its connection, never from within a call into the link. */
 export interface ByteLinkEvents {
   data(chunk: Buffer): void;
-  /** Some of the pending bytes have been handed on; `waited` says that the kernel had been full. Follows every `send`, until nothing is pending. */
+  /** Called as pending bytes reach the kernel, until none are left. `waited` is true if the kernel's buffer had been full. */
   handedOn(waited: boolean): void;
   /** The other side ended, or the link broke. Called at most once, and not after `end` or `destroy`. */
   closed(cause: Error | null): void;

@@ -5,7 +5,7 @@ export type { Hello } from '#wire';
 
 /**
  * A framed, multiplexed connection: many requests, streams and one-way posts at once over one socket (or over memory).
- * Payloads are bytes; what they mean is libs/wire's business. Frame format: libs/wire/src/frame-v1.ts.
+ * Payloads are bytes; libs/wire defines their meaning. Frame format: libs/wire/src/frame-v1.ts.
  */
 
 /** Bytes, or several pieces that are written one after the other without being joined first. */
@@ -13,13 +13,13 @@ export type Payload = Uint8Array | readonly Uint8Array[];
 
 export type ResponseCallback = (error: TidelineError | null, payload: Buffer) => void;
 
-/** Answers one request: call exactly one of the two methods, once. It is safe after the connection has gone. */
+/** Answers one request. Call exactly one of the two methods, once. That is safe even after the connection has closed. */
 export interface Responder {
   ok(payload: Payload): void;
   fail(error: TidelineError): void;
-  /** True once the other side has cancelled or gone. Work for it may be dropped. */
+  /** True once the caller has cancelled or disconnected. The request's work may then be dropped. */
   readonly cancelled: boolean;
-  /** Time that the asker waits, from when it asked. */
+  /** The caller's timeout, counted from when it sent the request. */
   readonly timeoutMs?: number;
   /** The level of the connection. */
   readonly level: number;
@@ -28,14 +28,14 @@ export interface Responder {
 /** The consumer's end of a stream. */
 export interface StreamConsumer {
   item(payload: Buffer): void;
-  /** Exactly once: null when the producer ended it, else why it broke off. */
+  /** Called exactly once: with null if the producer ended the stream, else with the error that broke it. */
   end(error: TidelineError | null): void;
 }
 
 export interface StreamSubscription {
   /** Lets the producer send this many more bytes of items. The first grant is made when the stream is opened. */
   grant(bytes: number): void;
-  /** No call of the consumer after this one; the producer is told. */
+  /** Stops the stream and notifies the producer. The consumer is not called afterwards. */
   cancel(): void;
 }
 
@@ -43,14 +43,14 @@ export interface StreamSubscription {
 export interface StreamProducer {
   /** The level of the connection. */
   readonly level: number;
-  /** Bytes of items the consumer still takes. May go below 0 by one item: an item is sent whole. */
+  /** Bytes of items that the consumer still accepts. It may go below 0 by one item, because an item is sent whole. */
   readonly credit: number;
-  /** Sends one item. Only while credit > 0. */
+  /** Sends one item. `credit` must be above 0. */
   item(payload: Payload): void;
   end(error: TidelineError | null): void;
   /** Called whenever credit becomes positive. */
   onCredit(listener: () => void): void;
-  /** Called once when the consumer cancelled or its connection went: stop the work. */
+  /** The listener is called once, when the consumer cancels or its connection closes. */
   onCancel(listener: () => void): void;
 }
 
@@ -59,7 +59,7 @@ export interface ConnectionHandler {
   request(method: number, payload: Buffer, responder: Responder, connection: Connection): void;
   stream(method: number, payload: Buffer, producer: StreamProducer, connection: Connection): void;
   post(method: number, payload: Buffer, connection: Connection): void;
-  /** The hello exchange is done. */
+  /** Called after the hello exchange. */
   opened?(connection: Connection): void;
   closed?(connection: Connection, error: TidelineError | null): void;
 }
@@ -69,7 +69,7 @@ export interface Connection {
   readonly remoteAddress: string;
   /** The other side's hello. */
   readonly remote: Hello;
-  /** The level of the messages on the connection (libs/wire codec.ts): the lower one of both programs. */
+  /** The level of the messages on the connection (libs/wire codec.ts): the lower of the two programs' levels. */
   readonly level: number;
   readonly isOpen: boolean;
   /** Bytes accepted for sending and not yet handed to the kernel. */
@@ -90,9 +90,9 @@ export interface Connection {
   /** Sends all that is queued now instead of at the end of the turn. */
   flush(): void;
   close(): void;
-  /** Tells the other side why, then ends. */
+  /** Sends the error to the other side, then closes. */
   goAway(error: TidelineError): void;
-  /** Called once; at once if it is closed already. */
+  /** The listener is called once, even if the connection is closed already. */
   onClose(listener: (error: TidelineError | null) => void): void;
 }
 
@@ -113,7 +113,7 @@ export interface NetLimits {
   readonly connectionsMax: number;
   /** A connection that has not said hello by then is closed. */
   readonly helloTimeoutMs: number;
-  /** A ping is sent after this much silence; twice as much, in time in which this side itself ran, ends the connection. */
+  /** Silence after which a ping is sent. The same time again, in which this process was running, closes the connection. */
   readonly idlePingMs: number;
 }
 
@@ -134,8 +134,8 @@ export interface Transport {
     options?: { readonly timeoutMs?: number; readonly limits?: Partial<NetLimits> },
   ): Promise<Connection>;
   /**
-   * Connects like `connect`, but with a callback, which is never called from within `dial`: for code that waits through ports only. Returns a function that gives up;
-   * the callback is not called after it.
+   * Like `connect`, but with a callback, for code that waits only through ports. `done` is never called from within `dial`. Returns a
+   * function that cancels the attempt, after which `done` is not called.
    */
   dial(
     address: string,

@@ -82,7 +82,7 @@ test('after a standstill of the process everything due fires at once, earliest f
   queue.shift()!();
   expect(fired).toEqual([100, 20_000, 30_000]);
   expect(wheel.size).toBe(1);
-  // Late again: what is due is not put off a second time.
+  // The second tick is late, too, but due deadlines are not postponed again.
   nowMs = 90_000;
   queue.shift()!();
   nowMs = 95_000;

@@ -1,12 +1,12 @@
 import type { Clock, Scheduler } from '#kernel';
 
-/** Something that is given up at a moment. Linked into its wheel slot: adding and removing make no object and search nothing. */
+/** A timeout in the wheel. It is an intrusive list node, so adding and removing it neither allocate nor search. */
 export abstract class Deadline {
   next: Deadline | null = null;
   previous: Deadline | null = null;
   dueTick = 0;
   slot = -1;
-  /** Called once by the wheel, after it has let go of this. */
+  /** Called once, after the wheel has removed this deadline. */
   abstract expire(): void;
 }
 
@@ -19,15 +19,14 @@ class Callback extends Deadline {
 const SLOTS = 512;
 const TICK_MS = 20;
 const DELAY_MS_MAX = 2 ** 31 - 1;
-/** A turn that comes so late means that the process stood still, and that what arrived meanwhile has not been read yet. */
+/** A tick this late means that the process stalled, and has not yet read the input that arrived meanwhile. */
 const STANDSTILL_TICKS = 5;
 
 /**
  * Timeouts of many requests on one timer: a hashed wheel (Varghese and Lauck, 1987). A deadline is never early and at most about
  * one tick late. The timer runs only while there is something to wait for.
  *
- * After a standstill of the process nothing expires before sockets have been read: an answer that came in time is not given up for having been
- * read late.
+ * After the process has stalled, nothing expires until sockets have been read, so an answer that arrived in time does not time out.
  */
 export class DeadlineWheel {
   private readonly slots: (Deadline | null)[] = Array.from({ length: SLOTS }, () => null);
@@ -64,14 +63,14 @@ export class DeadlineWheel {
     this.count++;
   }
 
-  /** Calls `expired` once, after `delayMs`. Returns a function that takes it back. */
+  /** Calls `expired` once, after `delayMs`. Returns a function that cancels it. */
   after(delayMs: number, expired: () => void): () => void {
     const deadline = new Callback(expired);
     this.add(deadline, delayMs);
     return () => this.remove(deadline);
   }
 
-  /** Does nothing if it is not in the wheel. */
+  /** Does nothing if the deadline is not in the wheel. */
   remove(deadline: Deadline): void {
     if (deadline.slot < 0) return;
     const { next, previous } = deadline;

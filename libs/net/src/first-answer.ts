@@ -1,54 +1,54 @@
 import { isTidelineError, type Clock, type Scheduler } from '#kernel';
 
-/** A second server is asked after so many times the usual time, and not before SECOND_AFTER_MS_MIN. */
+/** A request is hedged after this multiple of the usual time, and not before SECOND_AFTER_MS_MIN. */
 const USUAL_TIMES = 2;
 const SECOND_AFTER_MS_MIN = 5;
-/** Part of the difference by which one answer moves the usual time. */
+/** Weight of one answer in the moving averages. */
 const USUAL_STEP = 1 / 8;
-/** One question in 20 may be asked twice, and so many in a row. Those that a server stands still on are not counted. */
+/** The hedging budget: one request in 20, with a limited burst. Requests that are moved off a stalled server do not count. */
 const TWICE_SHARE = 1 / 20;
 const TWICE_IN_A_ROW_MAX = 10;
-/** A server that was slower than the second one is asked last for this long, doubling each time. */
+/** Bounds of the time for which a server that lost a hedge is asked last. It doubles with each loss. */
 const LAST_MS_MIN = 50;
 const LAST_MS_MAX = 2_000;
 
-/** A question that changes nothing, so that two servers may be asked. */
+/** A read-only request, which may be sent to two servers. */
 export interface SharedQuestion<Server extends object, Answer> {
-  /** Questions of one kind usually take equally long. */
+  /** Requests of one kind usually take equally long. */
   readonly kind: string;
   readonly first: Server;
-  /** Returns another server that could answer; null: there is none. */
+  /** Returns another server that could answer, or null. */
   second(): Server | null;
   ask(server: Server): Promise<Answer>;
 }
 
-/** The speed that one server has shown so far, and the questions that it has not answered. */
+/** One server's observed latency and outstanding requests. */
 interface ServerRecord {
-  /** Mean time of its answers, and mean distance from it, by kind. */
+  /** Moving mean and mean deviation of the latency, by kind. */
   readonly usual: Map<string, { readonly meanMs: number; readonly spreadMs: number }>;
-  /** Each asks another server a question that this one has not answered. */
+  /** For each outstanding request, a function that sends it to another server. */
   readonly unanswered: Set<() => void>;
   answeredMs: number;
-  /** How often it was slower than another one, and until when it is asked last. */
+  /** Number of recent lost hedges, and the time until which the server is asked last. */
   losses: number;
   lastUntilMs: number;
 }
 
-/** Asks a second server when the first takes much longer than usual. The first answer wins. */
+/** Hedged requests: asks a second server when the first takes much longer than usual. The first answer wins. */
 export class FirstAnswer {
   private readonly records = new WeakMap<object, ServerRecord>();
-  /** How many questions may be asked twice now. */
+  /** Number of requests that may be hedged now. */
   private allowance = TWICE_IN_A_ROW_MAX;
 
   constructor(private readonly options: { readonly clock: Clock; readonly scheduler: Scheduler }) {}
 
-  /** The server was slower than another one a moment ago: it is to be asked last. */
+  /** Returns whether the server recently lost a hedge, and should be asked last. */
   isSlow(server: object): boolean {
     const record = this.records.get(server);
     return record !== undefined && this.options.clock.monotonicMs() < record.lastUntilMs;
   }
 
-  /** Rejects when all who were asked have failed, with the last error. */
+  /** Rejects with the last error once every server that was asked has failed. */
   ask<Server extends object, Answer>(question: SharedQuestion<Server, Answer>): Promise<Answer> {
     const { clock, scheduler } = this.options;
     const { kind, first } = question;
@@ -73,7 +73,7 @@ export class FirstAnswer {
             const nowMs = clock.monotonicMs();
             const answering = this.recordOf(server);
             answering.answeredMs = nowMs;
-            // An answer that comes after the first one says nothing of what is usual.
+            // A losing answer is not counted in the usual time.
             if (isOver) return;
             finish();
             learn(answering, kind, nowMs - askedMs);
@@ -98,7 +98,7 @@ export class FirstAnswer {
       record.unanswered.add(askAnother);
       ask(first);
       if (usual === undefined) return;
-      // Where times vary much, as on a busy machine, slow answers are usual: they must not use up the allowance.
+      // The deviation is included so that widely varying times, as on a busy machine, do not use up the allowance.
       const secondAfterMs = USUAL_TIMES * (usual.meanMs + USUAL_TIMES * usual.spreadMs);
       cancel = scheduler.after(Math.max(SECOND_AFTER_MS_MIN, secondAfterMs), () => {
         if (this.allowance < 1) return;
@@ -117,13 +117,13 @@ export class FirstAnswer {
     return record;
   }
 
-  /** Another server has answered a question that this one was asked at `askedMs`. */
+  /** Records that another server was first to answer a request that this server got at `askedMs`. */
   private lose(record: ServerRecord, askedMs: number): void {
     const nowMs = this.options.clock.monotonicMs();
-    // A server that was asked again in vain stays away for longer; after a good while it begins anew.
+    // Repeated losses lengthen the penalty. It is reset after LAST_MS_MAX without a loss.
     record.losses = nowMs - record.lastUntilMs > LAST_MS_MAX ? 0 : record.losses + 1;
     record.lastUntilMs = nowMs + Math.min(LAST_MS_MAX, LAST_MS_MIN * 2 ** record.losses);
-    // A server that has answered nothing since then stands still: whatever it was asked would wait as long.
+    // A server that has answered nothing since then has stalled, so all its outstanding requests are hedged.
     if (record.answeredMs <= askedMs) for (const askAnother of record.unanswered) askAnother();
   }
 }

@@ -23,7 +23,7 @@ const header: { type: FrameType; method: number; id: number; argument: number; p
 
 /**
  * Gathers the frames of one turn into as few pieces as possible: headers and small payloads side by side in slabs, large payloads by
- * reference between them. A slab is written through once and then left to those who still send from it.
+ * reference between them. A slab is filled once and never reused, because pending writes may still refer to it.
  */
 export class FrameBuffer {
   private pieces: Uint8Array[] = [];
@@ -77,7 +77,7 @@ export class FrameBuffer {
     this.start = this.position;
   }
 
-  /** All that was gathered; the buffer is empty then. */
+  /** Returns all gathered pieces and empties the buffer. */
   take(): Uint8Array[] {
     this.seal();
     const { pieces } = this;

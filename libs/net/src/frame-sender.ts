@@ -7,7 +7,7 @@ export interface ConnectionEnvironment {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly wheel: DeadlineWheel;
-  /** Runs the flush of a turn's frames at the end of it. */
+  /** Schedules a flush for the end of the current turn. */
   readonly flushLater: (flush: () => void) => void;
 }
 
@@ -15,11 +15,10 @@ export interface ConnectionEnvironment {
 export interface FrameSender extends Connection {
   readonly limits: NetLimits;
   readonly environment: ConnectionEnvironment;
-  /** Adds a frame to those that leave at the end of the turn. */
+  /** Queues a frame to be sent at the end of the turn. */
   send(type: FrameType, method: number, id: number, argument: number, payload: Payload): void;
   scheduleFlush(): void;
   /** Ends the connection because the other side broke the protocol. */
   violation(message: string): void;
-  /** Ends the connection and tells the other side why. */
   goAway(error: TidelineError): void;
 }

@@ -9,8 +9,8 @@ import { withDefaults } from './net-limits.js';
 const IDLE_PING_MS = 40;
 
 /**
- * One side's event loop, pass by pass as Node's: timers that are due, then what sockets have received, then what was deferred. While it
- * stands still time goes on, and what arrives waits in the kernel.
+ * One side's event loop, pass by pass as Node's: timers that are due, then what sockets have received, then what was deferred. During a
+ * stall, time passes and input waits in the kernel.
  */
 class EventLoop implements Clock, Scheduler {
   private nowMs = 0;
@@ -45,7 +45,7 @@ class EventLoop implements Clock, Scheduler {
     }
   }
 
-  /** `others`: so does the machine of the other side, and what it would have sent comes so much later. */
+  /** Stalls this side. With `others` the peer's machine stalls, too, and its messages arrive that much later. */
   standStill(durationMs: number, others: 'run' | 'stand still'): void {
     this.nowMs += durationMs;
     if (others === 'stand still') for (const arrival of this.arrivals) arrival.dueMs += durationMs;

@@ -36,7 +36,7 @@ export interface FramedConnectionOptions {
   readonly environment: ConnectionEnvironment;
   /** Called after the hello exchange, before `handler.opened`. */
   readonly opened?: (connection: FramedConnection) => void;
-  /** Called after the handler and the listeners have been told. */
+  /** Called after the handler and the close listeners. */
   readonly closed?: (connection: FramedConnection, error: TidelineError | null) => void;
 }
 
@@ -48,7 +48,7 @@ const lost = (message: string, cause?: unknown): TidelineError =>
 /**
  * The protocol of frame-v1.ts over any ByteLink: the same code over sockets and in memory.
  *
- *     greeting ──(hello of the other side)──► open ──(close, goaway, broken link, silence, nonsense)──► closed
+ *     greeting ──(hello of the other side)──► open ──(close, goaway, broken link, silence, bad frame)──► closed
  *
  * Outgoing frames gather in a FrameBuffer and leave together once a turn. Backpressure has three layers:
  *
@@ -65,7 +65,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
   remote: Hello = { nodeId: 0, clusterId: '', service: '', software: '', addresses: {} };
   private state: 'greeting' | 'open' | 'closed' = 'greeting';
   private closeError: TidelineError | null = null;
-  /** Whether the handler and the listeners have been told of the end. */
+  /** True once the handler and the close listeners have been notified. */
   private closeTold = false;
   private readonly link: ByteLink;
   private readonly decoder: FrameDecoder;
@@ -173,7 +173,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
 
   handedOn(waited: boolean): void {
     if (this.state === 'closed') return;
-    // The other side takes what is sent, so it lives, even if it has nothing to say.
+    // The other side is reading, so it is alive even if it sends nothing.
     if (waited) this.silence.heard();
     if (this.readingPaused && this.bufferedBytes <= this.limits.bufferedBytesMax / 8) {
       this.readingPaused = false;
@@ -190,7 +190,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
     try {
       this.decoder.push(chunk);
     } catch (error) {
-      // A callback of this side's user threw: a defect, and the rest of the chunk is gone.
+      // A handler or callback threw. That is a defect, and the rest of the chunk is lost.
       this.terminate(lost('a callback failed', error), 'drop');
       throw error;
     }
@@ -267,7 +267,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
     try {
       this.options.handler?.post(method, payload, this);
     } catch (error) {
-      // The post has not taken effect. A post has no answer, so only the end of the connection tells the sender.
+      // The post has not taken effect. A post has no answer, so closing the connection is the only way to report that.
       if (!isTidelineError(error)) throw error;
       this.goAway(error);
     }
@@ -288,7 +288,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
     if (error !== null) this.terminate(error, 'drop');
   }
 
-  /** Returns null when the payload does not parse, and has then ended the connection. */
+  /** If the payload does not parse, it closes the connection and returns null. */
   private decodedError(payload: Buffer): TidelineError | null {
     try {
       return decodeError(payload);

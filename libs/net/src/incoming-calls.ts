@@ -46,7 +46,7 @@ class ProducedStream implements StreamProducer {
   constructor(
     private readonly calls: IncomingCalls,
     private readonly id: number,
-    /** Bytes that the consumer still takes. One item may take it below 0. */
+    /** Bytes that the consumer still accepts. One item may take it below 0. */
     private granted: number,
   ) {}
 
@@ -103,12 +103,12 @@ class ProducedStream implements StreamProducer {
   }
 }
 
-/** The requests and streams that the other side of a connection has opened, and how their answers go back. */
+/** The requests and streams that the other side of a connection has opened, and the sending of their answers. */
 export class IncomingCalls {
   private readonly requests = new Map<number, IncomingRequest>();
   private readonly streams = new Map<number, ProducedStream>();
   private readonly streamBufferedBytesMax: number;
-  /** A producer was told that it has no credit, because the send buffer is full. */
+  /** True if a producer was denied credit because the send buffer is full. */
   private itemsHeldBack = false;
   /** Producers that got no turn when the send buffer last had room. */
   private waitingStreams: ProducedStream[] = [];
@@ -226,7 +226,7 @@ export class IncomingCalls {
     return true;
   }
 
-  /** Lets producers go on once half of the send buffer's share for streams is free. Those that got no turn the last time come first. */
+  /** Wakes the producers once half of the streams' share of the send buffer is free. Producers that were skipped last time go first. */
   releaseItems(): void {
     if (!this.itemsHeldBack || this.connection.bufferedBytes > this.streamBufferedBytesMax / 2) return;
     this.itemsHeldBack = false;

@@ -1,22 +1,22 @@
 import { toTidelineError } from '#kernel';
 import { Observable, map } from 'rxjs';
 
-/** Items that came together. */
+/** Items that arrived together. */
 export interface ItemBatch<Item> {
-  /** All of them, a part at a time: what has to be decoded is when it is come to. */
+  /** The items, in parts that are decoded lazily. */
   readonly parts: Iterable<readonly Item[]>;
-  /** Call once when they have been taken: the source then sends more. */
+  /** Call it once the items are consumed. The source then sends more. */
   release(): void;
 }
 
 /**
- * An Observable, which is fed as fast as its observers return, and an AsyncIterable, which asks for more only when the loop has taken what there was.
- * Nothing is asked before it is subscribed to or iterated.
+ * A stream that is both an Observable and an AsyncIterable. Observers get items as fast as they return. A `for await` loop applies
+ * backpressure: more is requested only as it consumes items. Nothing is requested until the stream is subscribed to or iterated.
  */
 export class ItemStream<Item> extends Observable<Item> implements AsyncIterable<Item> {
   constructor(
     private readonly batches: Observable<ItemBatch<Item>>,
-    /** Ends a loop at once; the batches end by it themselves. */
+    /** Ends a `for await` loop at once. `batches` must complete on this signal by itself. */
     private readonly signal?: AbortSignal,
   ) {
     super((subscriber) =>
@@ -35,7 +35,7 @@ export class ItemStream<Item> extends Observable<Item> implements AsyncIterable<
     );
   }
 
-  /** The same stream, with each item as `read` gives it. */
+  /** Returns the same stream with each item mapped by `read`. */
   mapItems<Other>(read: (item: Item) => Other): ItemStream<Other> {
     const batches = this.batches.pipe(map(({ parts, release }) => ({ parts: mapped(parts, read), release })));
     return new ItemStream(batches, this.signal);
@@ -45,7 +45,7 @@ export class ItemStream<Item> extends Observable<Item> implements AsyncIterable<
     const left = new AbortController();
     const items = this.itemsUntil(this.signal ? AbortSignal.any([this.signal, left.signal]) : left.signal);
     const end = items.return.bind(items);
-    // A generator hears of its end between two items only, and the next one may be long in coming.
+    // A generator handles `return` only between two items, and the next item may take long to arrive.
     items.return = (value) => {
       left.abort();
       return end(value);
@@ -97,7 +97,7 @@ export class ItemStream<Item> extends Observable<Item> implements AsyncIterable<
   }
 }
 
-/** One by one: where an item cannot be read, those before it are given. */
+/** Maps the items one by one, so that the items before a failing one are still delivered. */
 function* mapped<Item, Other>(parts: Iterable<readonly Item[]>, read: (item: Item) => Other): Generator<Other[]> {
   for (const part of parts) for (const item of part) yield [read(item)];
 }

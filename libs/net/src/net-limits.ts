@@ -1,6 +1,6 @@
 import type { NetLimits } from './connection.js';
 
-/** Defaults; a transport's `listen` and `connect` take others. */
+/** The defaults, which a transport's `listen` and `connect` may override. */
 export const NET_LIMITS: NetLimits = {
   /** The largest batch (16 MiB and its framing) with room for what a message puts before it. */
   frameBytesMax: 20 * 1024 * 1024,
@@ -14,9 +14,9 @@ export const NET_LIMITS: NetLimits = {
 
 export const withDefaults = (limits: Partial<NetLimits> | undefined): NetLimits => ({ ...NET_LIMITS, ...limits });
 
-/** TCP connect and hello together, unless `connect` is told otherwise. */
+/** Default time limit of the TCP connect and the hello together. */
 export const CONNECT_TIMEOUT_MS = 5000;
-/** Time that a side which closes gives the other one to read the reason. */
+/** Time that a closing side gives the other side to read the reason. */
 export const CLOSE_GRACE_MS = 1000;
 /**
  * Stream items are held back while this much waits for the kernel: enough to keep a socket busy, little enough for a slow reader to

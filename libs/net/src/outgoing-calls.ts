@@ -54,7 +54,7 @@ class ConsumedStream implements StreamSubscription {
   }
 }
 
-/** The requests and streams that this side of a connection has opened, and the ids they go by. */
+/** The requests and streams that this side of a connection has opened, by id. */
 export class OutgoingCalls {
   private lastId = 0;
   private readonly requests = new Map<number, OutgoingRequest>();
@@ -101,7 +101,7 @@ export class OutgoingCalls {
     return stream;
   }
 
-  /** Why a payload cannot be sent now, or null. A rejected payload has certainly not been sent. */
+  /** Returns the reason why a payload cannot be sent now, or null. A rejected payload has certainly not been sent. */
   rejectionOf(payload: Payload, isFull: boolean): TidelineError | null {
     const { isOpen, bufferedBytes, limits } = this.connection;
     if (!isOpen) return new TidelineError('connection-lost', 'the connection is closed', { outcome: 'rejected' });
@@ -182,7 +182,7 @@ export class OutgoingCalls {
     for (const request of this.requests.values()) this.connection.environment.wheel.remove(request);
   }
 
-  /** Tells every caller that the connection has ended. */
+  /** Fails all requests and streams because the connection has ended. */
   failAll(reason: TidelineError): void {
     for (const request of this.requests.values()) request.done(reason, EMPTY);
     this.requests.clear();

@@ -21,9 +21,9 @@ export interface ReconnectingPeerOptions {
   readonly limits?: Partial<NetLimits>;
   readonly connectTimeoutMs?: number;
   readonly onOpen?: (connection: Connection) => void;
-  /** The connection that was open has ended. */
+  /** Called when an open connection has ended. */
   readonly onClose?: (error: TidelineError | null) => void;
-  /** An attempt failed; another follows. */
+  /** Called when an attempt to connect has failed. Another attempt follows. */
   readonly onRefused?: (error: TidelineError) => void;
 }
 
@@ -33,7 +33,7 @@ const RETRY_MS_MAX = 2000;
 
 const NO_SUBSCRIPTION: StreamSubscription = { grant: () => undefined, cancel: () => undefined };
 
-/** Keeps one connection to an address, dialling again whenever it is gone. While there is none, everything fails at once: nothing queues. */
+/** Keeps one connection to an address, and redials when it is lost. Without a connection, calls fail at once instead of queueing. */
 export class ReconnectingPeer {
   private current: Connection | null = null;
   private cancelWaiting: (() => void) | null = null;
@@ -91,7 +91,7 @@ export class ReconnectingPeer {
     };
   }
 
-  /** Dials the new address at once; the connection to the old one ends. */
+  /** Closes the connection to the old address and dials the new one at once. */
   redirect(address: string): void {
     if (this.closed || address === this.target) return;
     this.target = address;
@@ -136,7 +136,7 @@ export class ReconnectingPeer {
 
   private opened(connection: Connection): void {
     this.current = connection;
-    // Whoever answers may be somebody else, or may refuse this side after the hello: then it is not dialled at once again and again.
+    // The backoff is reset only once the connection has lasted, because the peer may be the wrong one or refuse after the hello.
     const cancelLasting = this.options.scheduler.after(RETRY_MS_MAX, () => {
       this.failures = 0;
     });

@@ -19,7 +19,7 @@ export interface ServedCall {
   readonly stream?: (payload: Buffer, producer: StreamProducer) => void;
 }
 
-/** Calls that the methods of `handlers` answer, by the names that they have in the table. */
+/** Pairs each call of the table with the method of `handlers` that has its name. */
 export const servedCalls = <Calls extends object>(
   calls: Calls,
   handlers: { readonly [name in keyof Calls]: Handler<Calls[name]> },
@@ -71,14 +71,14 @@ export const serveCalls = (service: string, calls: readonly ServedCall[]): Conne
       }
     },
     post() {
-      // No service has one-way messages; one of a later version asks for no answer.
+      // No service has one-way messages. A post from a later version expects no answer and is ignored.
     },
   };
 };
 
 /**
- * Sends what a source gives, as the reader's credit allows. A chunk is released to its source when it has been sent, so that the source stops
- * while the reader is behind. An error ends the stream at once; without one it ends when everything has been sent.
+ * Sends a source's chunks as the consumer's credit allows. A chunk is released once it is sent, so the source pauses while the consumer is
+ * behind. An error ends the stream at once; completion ends it when all chunks are sent.
  */
 export const sendChunks = <Chunk extends { release(): void }>(
   producer: StreamProducer,
@@ -119,7 +119,7 @@ export const sendChunks = <Chunk extends { release(): void }>(
   });
 };
 
-/** Methods that ask a service, by the names in the table of its calls. Each rejects with a TidelineError. */
+/** One method for each call in a service's table. Each rejects with a TidelineError. */
 export type ServiceClient<Calls> = {
   readonly [name in keyof Calls]: Calls[name] extends RequestCall<infer Request, infer Response>
     ? (request: Request) => Promise<Response>
@@ -137,7 +137,7 @@ export const serviceClient = <Calls extends object>(
     ]),
   ) as ServiceClient<Calls>;
 
-/** An answer that does not parse leaves the outcome unknown: whatever was asked may have happened. */
+/** Sends one request. An answer that does not parse has the outcome unknown, because the request may have taken effect. */
 export const ask = <Request, Response>(
   connection: Pick<Connection, 'request' | 'level'>,
   call: RequestCall<Request, Response, never>,
@@ -157,8 +157,8 @@ export const ask = <Request, Response>(
   });
 
 /**
- * How an Observable subscribes to a stream: `new Observable(readChunks(…))`. `release` gives an item's bytes back as credit; calling it again does
- * nothing.
+ * Returns the subscribe function of a stream, for `new Observable(readChunks(…))`. `release` returns an item's bytes as credit; calling it
+ * again does nothing.
  */
 export const readChunks =
   <Request, Item>(

@@ -6,16 +6,15 @@ import type { ConnectionEnvironment } from './frame-sender.js';
 export interface WatchedConnection {
   readonly limits: NetLimits;
   readonly environment: ConnectionEnvironment;
-  /** Asks the other side for a sign of life. */
   ping(): void;
-  /** Called when no sign of life came; the watch has ended. */
+  /** Called when a ping was not answered. The watch has then ended. */
   fellSilent(silentMs: number): void;
 }
 
 /**
- * Notices that the other side of a connection has fallen silent.
+ * Detects a dead peer by an unanswered ping.
  *
- *     heard ── idlePingMs ──► asked ── idlePingMs in which this process ran ──► silent
+ *     activity ── idlePingMs ──► pinged ── idlePingMs in which this process ran ──► silent
  */
 export class SilenceWatch {
   private heardAtMs: number;

@@ -7,7 +7,7 @@ import { CLOSE_GRACE_MS } from './net-limits.js';
 /** The most that one write to the kernel takes, so that progress can be seen inside a long queue. */
 const WRITE_BYTES_MAX = 1024 * 1024;
 
-/** A byte link over a connected socket. It has a queue of its own instead of the stream's: one writev at a time, and an exact count of the bytes that wait. */
+/** A byte link over a connected socket. Its own queue allows one writev at a time and an exact count of the pending bytes. */
 export class TcpLink implements ByteLink {
   readonly remoteAddress: string;
   private pending = 0;
@@ -26,7 +26,7 @@ export class TcpLink implements ByteLink {
     this.remoteAddress = formatAddress({ host: socket.remoteAddress ?? 'unknown', port: socket.remotePort ?? 0 });
   }
 
-  /** Tells the connection what the socket does, from now on. The connection needs the link first, so this is not in the constructor. */
+  /** Starts forwarding the socket's events to the connection. The connection needs the link first, so the constructor cannot do this. */
   attach(connection: ByteLinkEvents): void {
     const { socket } = this;
     this.connection = connection;

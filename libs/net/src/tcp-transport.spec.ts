@@ -157,7 +157,7 @@ describe('TCP transport against strangers', () => {
     const peer = await raw();
     peer.socket.write(helloFrame);
     await until(() => peer.ended);
-    // On a slow machine it may be asked more than once before it is given up.
+    // On a slow machine the peer may be pinged more than once before it is dropped.
     const [hello, ...asked] = peer.frames.map(({ type }) => type);
     expect(hello).toBe(FrameType.Hello);
     expect(new Set(asked)).toEqual(new Set([FrameType.Ping]));
@@ -253,7 +253,7 @@ describe('TCP transport against strangers', () => {
     }
     expect(sent).toBeLessThan(2000);
     expect(highest).toBeLessThan(STREAM_BUFFERED_BYTES_MAX + 2 * item.length);
-    // It reads again: the producer hears of it and goes on to the end.
+    // When the peer reads again, the producer is woken and finishes.
     peer.socket.resume();
     await until(() => sent === 2000);
   });

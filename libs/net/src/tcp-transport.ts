@@ -58,7 +58,7 @@ class TcpListener implements Listener {
     this.address = formatAddress({ host: address, port });
     this.port = port;
     server.on(isTls ? 'secureConnection' : 'connection', (socket: Socket) => this.accept(socket));
-    // Accepting a connection can fail when no file descriptor is left. Open connections go on, and a later one may be accepted.
+    // Accepting can fail when no file descriptor is left. Open connections are unaffected, and a later accept may succeed.
     server.on('error', () => undefined);
   }
 
@@ -106,10 +106,10 @@ const listenError = (error: NodeJS.ErrnoException, address: HostPort): TidelineE
     ? new TidelineError('address-in-use', `another process listens on ${formatAddress(address)}`, { cause: error })
     : new TidelineError('bad-option', `cannot listen on ${formatAddress(address)}: ${error.message}`, { cause: error });
 
-/** The options of TLS with a key that both sides have instead of certificates (RFC 8446 §4.2.11). */
+/** The options for TLS with a pre-shared key instead of certificates (RFC 8446 §4.2.11). */
 const WITH_KEY = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const;
 
-/** Makes a server without TLS if the options ask for none. A changed certificate is used for connections that come after the change. */
+/** Creates a plain or TLS server, as the options ask. A renewed certificate is used for new connections. */
 const serverWith = ({ server: own, peers }: TransportTls): Server => {
   const limits = { noDelay: true, handshakeTimeout: CONNECT_TIMEOUT_MS };
   if (peers && 'key' in peers) return createTlsServer({ ...WITH_KEY, ...limits, pskCallback: () => peers.key });
@@ -138,7 +138,7 @@ const listenWith =
       });
     });
 
-/** A side that has the key shows no certificate. */
+/** A peer that has the pre-shared key presents no certificate. */
 const rejectCertificate = (_host: string, { subject }: PeerCertificate): Error | undefined =>
   subject === undefined ? undefined : new Error('it shows a certificate instead of knowing the key');
 
@@ -211,7 +211,7 @@ const dialWith =
           limits: { ...withDefaults(options.limits), helloTimeoutMs: timeoutMs },
           opened: (connection) => finish(null, connection),
           closed: (_connection, error) => {
-            // The connection ended before the hello. An error that the other side sent keeps its code; any other end means that nobody there speaks this protocol.
+            // The connection ended before the hello. An error from the other side keeps its code; any other end means another protocol.
             if (error !== null && error.code !== 'connection-lost') finish(error, null);
             else failed(error?.message ?? 'closed', error);
           },

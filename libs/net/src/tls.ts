@@ -1,28 +1,28 @@
 import type { SecureContextOptions } from 'node:tls';
 import type { TidelineError } from '#kernel';
 
-/** A certificate with its key, as they are now, and the authority of the others. */
+/** The current certificate and key, and the authority that signs the other nodes' certificates. */
 export interface TlsIdentity {
   readonly options: Pick<SecureContextOptions, 'cert' | 'key' | 'ca'>;
-  /** Servers have the new certificate from then on; connections that are open stay. Returns how to take that back. */
+  /** Calls the listener when the certificate changes; open connections are unaffected. Returns a function that removes the listener. */
   onChange(listener: () => void): () => void;
 }
 
-/** TLS of a transport; without a part that side is plain. */
+/** The TLS settings of a transport. A side without settings uses plain TCP. */
 export interface TransportTls {
   readonly server?: TlsIdentity;
   readonly client?: {
-    /** Certificates of whoever may have signed that of the server; those that Node trusts unless given. */
+    /** The authorities that may have signed the server's certificate. Default: those that Node trusts. */
     readonly ca?: string | Buffer;
   };
-  /** Nodes among themselves. */
+  /** Mutual authentication between nodes. */
   readonly peers?: PeerIdentity;
-  /** Returns the reason why nobody may connect at the moment, or null. */
+  /** Returns the reason why new connections are rejected at the moment, or null. */
   readonly rejection?: () => TidelineError | null;
 }
 
 export type PeerIdentity =
   /** Both sides show a certificate that the authority has signed. The names in it do not matter. */
   | { readonly identity: TlsIdentity }
-  /** Both sides have this key of 32 bytes. */
+  /** Both sides have this pre-shared key of 32 bytes. */
   | { readonly key: Buffer };

@@ -6,12 +6,12 @@ import { JSON_DEPTH_MAX, TidelineError, afterRunning, eventLoopTurn, systemSched
 /**
  * A socket of the JSON server. The protocol is the stock one: length in UTF-16 units as decimal text, `#`, that much JSON.
  *
- * Input: a length is checked before anything is gathered for it; one message is held, no more. Output: while more than
+ * Input: a length is checked before its message is buffered, and only one message is held. Output: while more than
  * `sendBufferBytesMax` waits, `writable` is false, streams hold back and no further message is read; a socket that
- * takes nothing for `stallMs` is closed. What is sent in one turn of the event loop goes to the socket in one write.
+ * accepts nothing for `stallMs` is closed. What is sent in one turn of the event loop goes to the socket in one write.
  */
 export interface JsonConnectionLimits {
-  /** Characters of one message. */
+  /** Maximum length of one message, in characters. */
   readonly messageBytesMax: number;
   readonly sendBufferBytesMax: number;
   readonly stallMs: number;
@@ -26,7 +26,7 @@ export interface JsonConnectionEvents {
 
 /** Digits of the longest length there can be, 2^53. */
 const LENGTH_DIGITS_MAX = 16;
-/** Answers to requests already taken may overrun the send buffer; by more than this nobody reads. */
+/** Answers to accepted requests may overrun the send buffer by this factor. Beyond it, the client is dropped as too slow. */
 const OVERRUN_FACTOR = 32;
 const END_GRACE_MS = 1000;
 
@@ -58,7 +58,7 @@ export class JsonConnection extends TcpSocket {
   private length = -1;
   private error: TidelineError | null = null;
   private ended = false;
-  /** Sent in this turn of the event loop, and not yet given to the socket. */
+  /** Text that was sent in this turn of the event loop and is not yet written to the socket. */
   private unwritten = '';
   private cancelStall: (() => void) | null = null;
 
@@ -86,7 +86,7 @@ export class JsonConnection extends TcpSocket {
     return this.unwritten.length + this.socket.writableLength;
   }
 
-  /** JSON text of a packet, as `packetText` gives it. */
+  /** Sends the JSON text of a packet, as `packetText` returns it. */
   sendText(text: string): void {
     if (this.ended) return;
     if (this.unwritten === '') eventLoopTurn.atEnd(this.flush);
@@ -135,7 +135,7 @@ export class JsonConnection extends TcpSocket {
 
   private readMessages(): void {
     try {
-      // No message is read while answers wait to be sent. Received bytes are taken up again after that.
+      // No message is read while the send buffer is full. `drained` resumes with the received text.
       while (this.writable && this.readMessage());
     } catch (error) {
       this.reject(toTidelineError(error));
@@ -167,7 +167,7 @@ export class JsonConnection extends TcpSocket {
     return true;
   }
 
-  /** Says why, with an error that belongs to no request, and ends. */
+  /** Sends an error that belongs to no request, and ends the connection. */
   reject(error: TidelineError): void {
     if (this.ended) return;
     this.sendText(packetText({ err: errorPayload(error), isDisposed: true }));

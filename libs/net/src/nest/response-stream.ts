@@ -2,9 +2,9 @@ import { ERROR_CODES, TidelineError } from '#kernel';
 
 /** Takes the packets of a response, which are the text of JSON messages. */
 export interface ResponseSink {
-  /** True while the caller takes more. */
+  /** True while the caller has room for more packets. */
   readonly writable: boolean;
-  /** May throw for a value that cannot be written. `last`: the packet also ends the response. */
+  /** Encodes a value, and may throw if it cannot be serialized. If `last` is true, the packet also ends the response. */
   encode(value: unknown, last: boolean): string;
   send(packet: string): void;
   /** The packet that ends a response without an item. */
@@ -19,12 +19,12 @@ const shown = (error: unknown, message: string): TidelineError =>
   error instanceof TidelineError ? error : new TidelineError('internal', message, { cause: error });
 
 /**
- * Sends one response, from the value that a handler returned to the last packet: a value in one packet, the items of an AsyncIterable one by one. Nothing is
- * sent, and no item asked for, while the caller has no room. However a stream ends (done, failed, cancelled by the caller, connection gone), it is returned.
+ * Sends a handler's result: a value in one packet, or the items of an AsyncIterable one by one. While the caller has no room, nothing is
+ * sent and no item is pulled. However a stream ends (done, failed, cancelled, disconnected), its iterator's `return` is called.
  */
 export class ResponseStream {
   private isDone = false;
-  /** Waits for the caller to have room. */
+  /** The packet that waits until the caller has room. */
   private waiting: { readonly packet: string; readonly last: boolean } | null = null;
   private iterator: AsyncIterator<unknown> | null = null;
   private isPulling = false;
@@ -47,18 +47,18 @@ export class ResponseStream {
     this.end(shown(error, ERROR_CODES.internal.summary));
   }
 
-  /** The caller has room again. */
+  /** Called when the caller has room again. */
   writable(): void {
     this.flush();
     this.pull();
   }
 
-  /** Ends the response because the caller does not want it any more. Nothing is sent after this. */
+  /** Ends the response and releases its iterator. Nothing is sent after this. */
   cancel(): void {
     if (this.isDone) return;
     this.isDone = true;
     this.waiting = null;
-    // A generator that waits for something else hears of it when that comes; its own errors concern nobody any more.
+    // A generator that is awaiting something handles `return` afterwards. Its errors no longer matter.
     void this.iterator?.return?.()?.then(undefined, () => undefined);
     this.finished();
   }

@@ -1,6 +1,6 @@
 import { ClientTCP, type ReadPacket, type WritePacket } from '@nestjs/microservices';
 
-/** A stock JSON TCP client that also tells the server when a subscriber leaves before the end, so that a stream's producer stops. */
+/** Nest's stock TCP client, which also notifies the server of an early unsubscribe, so that the stream's producer stops. */
 export class TidelineJsonClient extends ClientTCP {
   protected override publish(partialPacket: ReadPacket, callback: (packet: WritePacket) => void): () => void {
     let over = false;

@@ -85,7 +85,7 @@ interface Client {
 interface World {
   readonly server: { readonly callCount: number };
   readonly client: Client;
-  /** Ends the client's connection without a word. */
+  /** Cuts the client's connection abruptly. */
   cut(): void;
 }
 
@@ -207,7 +207,7 @@ test('an address in use is said', async () => {
   await expect(second).rejects.toMatchObject({ code: 'address-in-use' });
 });
 
-/* ---- readers that do not read, and strangers ---- */
+/* ---- slow readers and malformed input ---- */
 
 /** A JSON client made of a bare socket. */
 const rawJson = async (port: number) => {
@@ -218,7 +218,7 @@ const rawJson = async (port: number) => {
   const socket = await new Promise<Socket>((resolve) => {
     const connecting = connectSocket({ port, host: '127.0.0.1' }, () => resolve(connecting));
   });
-  // Counts as it goes: what comes is too much to search again and again.
+  // Marks are counted chunk by chunk, because the input is too large to search repeatedly.
   const count = (text: string, mark: string): number => text.split(mark).length - 1;
   socket.on('data', (chunk) => {
     const fresh = last.slice(-20) + chunk.toString();

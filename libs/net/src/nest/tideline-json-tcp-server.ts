@@ -9,18 +9,18 @@ import { ResponseStream, type ResponseSink } from './response-stream.js';
 
 export interface TidelineJsonTcpOptions {
   readonly host: string;
-  /** 0: the system chooses; see `unwrap()`. */
+  /** With 0 the system chooses the port; see `unwrap()`. */
   readonly port: number;
   /** Longest message, in characters. */
   readonly messageBytesMax?: number;
-  /** While more waits for a socket, its streams hold back and no more of its requests are read. */
+  /** While more than this waits to be sent on a socket, its streams pause and its requests are not read. */
   readonly sendBufferBytesMax?: number;
-  /** A socket that takes nothing for so long, while something waits, is closed. */
+  /** A socket whose full send buffer does not drain within this time is closed. */
   readonly stallMs?: number;
   /** Requests and streams at once on one socket. */
   readonly callsMax?: number;
   readonly connectionsMax?: number;
-  /** Clients come over TLS. */
+  /** If set, clients must connect over TLS. */
   readonly tls?: TlsIdentity | null;
 }
 
@@ -46,8 +46,8 @@ type Calls = Map<string, ResponseStream>;
 /**
  * The server side of stock `Transport.TCP` (JSON), for stock clients, without its leaks:
  *
- *  - a stream's producer is torn down when its client disconnects, or says `{"id": …, "isDisposed": true}`. A stock client says nothing when
- *    its subscriber leaves (it only forgets the id); `TidelineJsonClient` does
+ *  - a stream's producer is torn down when its client disconnects, or says `{"id": …, "isDisposed": true}`. A stock client sends
+ *    nothing when its subscriber leaves (it only forgets the id); `TidelineJsonClient` does
  *  - producers wait while the reader is slow (response-stream.ts), instead of 128 MB being kept for it
  *  - messages, sockets and calls have limits; garbage ends its socket and nothing else
  *  - a response that cannot be written ends in an error instead of never
@@ -111,7 +111,7 @@ export class TidelineJsonTcpServer extends ServerTCP {
         this.handleMessage(connection, message).catch((error: unknown) => this.handleError(String(error)));
       },
       writable: () => {
-        // Calls that get their turn now go to the end of the line.
+        // Calls that get their turn move to the end of the queue.
         for (const [id, call] of Array.from(calls)) {
           if (!connection.writable) return;
           calls.delete(id);
@@ -138,7 +138,7 @@ export class TidelineJsonTcpServer extends ServerTCP {
       return;
     }
     const packet = (await this.deserializer.deserialize(raw)) as Packet & { data: unknown };
-    if (this.calls.get(connection) !== calls) return; // gone meanwhile
+    if (this.calls.get(connection) !== calls) return; // The connection has closed meanwhile.
     const pattern = this.getPatternAsString(packet.pattern);
     if (packet.id === undefined) {
       const context = new TcpContext([connection, pattern, packet.metadata]);

@@ -13,8 +13,8 @@ import { CONNECT_TIMEOUT_MS, withDefaults } from '../net-limits.js';
  * A network in memory, run by a scheduler and a seeded generator: machines with names, links between them with delay, that can be cut
  * either way, slowed down and reset. The connections on it are the real ones (FramedConnection), frames and all.
  *
- * It behaves like TCP: bytes of one direction arrive in order; across a cut nothing arrives and nothing is lost until one side gives up
- * (its silence check does), a cut that heals before delivers everything; a connection attempt across a cut finds nobody.
+ * It behaves like TCP: bytes of one direction arrive in order; across a cut nothing arrives, and nothing is lost until one side times out
+ * on its silence check. A cut that heals earlier delivers everything. A connection attempt across a cut times out.
  */
 export interface MemoryNetworkOptions {
   readonly clock: Clock;
@@ -22,11 +22,11 @@ export interface MemoryNetworkOptions {
   readonly rng: Rng;
 }
 
-/** Change at any time; applies to what is sent from then on. */
+/** Network conditions. A change applies to bytes that are sent afterwards. */
 export interface MemoryNetworkWeather {
   delayMsMin: number;
   delayMsMax: number;
-  /** That a chunk resets its connection instead of arriving. */
+  /** Probability that a chunk resets its connection instead of arriving. */
   resetChance: number;
 }
 
@@ -62,7 +62,7 @@ class Pipe {
 
   push(pieces: readonly Uint8Array[]): void {
     if (this.dead || this.finishing) return;
-    // A copy, as the kernel makes one: the receiver may write into what it got.
+    // The bytes are copied, as by the kernel, because the receiver may modify them.
     const bytes = Buffer.concat(pieces);
     const { clock, scheduler } = this.network.options;
     this.lastDueMs = Math.max(this.lastDueMs, clock.monotonicMs() + this.network.drawDelayMs());
@@ -72,13 +72,13 @@ class Pipe {
     this.run();
   }
 
-  /** Sends the end after what is under way. */
+  /** Sends the end of the stream after the bytes in flight. */
   finish(): void {
     this.finishing = true;
     this.run();
   }
 
-  /** Delivers what is due; called again whenever something that held it up may have changed. */
+  /** Schedules the next delivery. It is called again whenever a pause, cut or clog may have ended. */
   readonly run = (): void => {
     if (this.timer || this.dead || this.paused || this.network.isCut(this.from, this.to)) return;
     const { clock, scheduler } = this.network.options;
@@ -168,7 +168,7 @@ class MemoryLink implements ByteLink {
     this.connection?.closed(null);
   }
 
-  /** Both ends learn of it; what was under way is lost. */
+  /** Closes both ends with an error. Bytes in flight are lost. */
   reset(): void {
     for (const pipe of [this.in!, this.out!]) pipe.dead = true;
     const { scheduler } = this.network.options;
@@ -239,7 +239,7 @@ export class MemoryNetwork {
 
   /* ---- faults ---- */
 
-  /** Nothing more gets from one machine to the other, one way. */
+  /** Blocks all traffic from one machine to the other, in that direction only. */
   cut(from: string, to: string): void {
     this.cuts.add(`${from}>${to}`);
   }
@@ -254,7 +254,7 @@ export class MemoryNetwork {
     }
   }
 
-  /** Ends a cut and clog; without arguments, every one. */
+  /** Ends the cut and the clog of one direction or, without arguments, of all. */
   heal(from?: string, to?: string): void {
     if (from === undefined || to === undefined) {
       this.cuts.clear();
@@ -266,7 +266,7 @@ export class MemoryNetwork {
     this.runAll();
   }
 
-  /** Holds back everything sent in this direction for so long; then it arrives all at once. */
+  /** Holds back all traffic in this direction for `durationMs`; then it arrives all at once. */
   clog(from: string, to: string, durationMs: number): void {
     this.clogs.set(`${from}>${to}`, this.options.clock.monotonicMs() + durationMs);
   }
@@ -278,7 +278,7 @@ export class MemoryNetwork {
     }
   }
 
-  /** The machine is gone: its listeners and its ends of connections vanish without a word; others find out by reset. */
+  /** Removes the machine's listeners and resets its connections. */
   crash(machine: string): void {
     for (const [address, { machine: owner, listener }] of this.listeners) {
       if (owner !== machine) continue;
@@ -316,7 +316,7 @@ export class MemoryNetwork {
     return peer === undefined ? [link] : [link, peer];
   }
 
-  /** This end has finished; when both have, nothing that is under way matters. */
+  /** Removes a finished end. When both ends have finished, bytes in flight are dropped. */
   forget(link: MemoryLink): void {
     const peer = this.links.get(link);
     if (peer === undefined) return;
@@ -385,7 +385,7 @@ export class MemoryNetwork {
       }
       const found = this.listeners.get(name);
       if (found === undefined) return fail('connection refused');
-      if (this.isCut(machine, found.machine) || this.isCut(found.machine, machine)) return; // the timeout says so
+      if (this.isCut(machine, found.machine) || this.isCut(found.machine, machine)) return; // The attempt times out.
       dialled = this.join(machine, found, address, { hello, handler, options, timeoutMs }, settle, fail);
     });
     return () => {

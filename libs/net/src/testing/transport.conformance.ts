@@ -15,9 +15,9 @@ import type {
 export interface TransportWorld {
   readonly server: Transport;
   readonly client: Transport;
-  /** Lets things happen until the condition holds. */
+  /** Runs the network until the condition holds. */
   until(condition: () => boolean): Promise<void>;
-  /** Lets things happen until the promise is settled. */
+  /** Runs the network until the promise is settled. */
   run<T>(promise: Promise<T>): Promise<T>;
   passTime(ms: number): Promise<void>;
 }
