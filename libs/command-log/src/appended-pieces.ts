@@ -2,7 +2,7 @@ import { BATCH_BYTES_MAX, TRANSACTION_BYTES_MAX, TidelineError, type Clock } fro
 
 /** The most bytes that all appends together may hold. */
 const BYTES_MAX = 2 * (TRANSACTION_BYTES_MAX + BATCH_BYTES_MAX);
-/** Their sender is gone, or has begun anew. */
+/** Pieces are dropped after this much idle time: their sender is gone or has started over. */
 const IDLE_MS_MAX = 10_000;
 
 interface Pieces {
@@ -11,7 +11,7 @@ interface Pieces {
   lastAtMs: number;
 }
 
-/** Keeps the pieces of long appends until the last one is there. */
+/** Keeps the pieces of long appends until the last piece has arrived. */
 export class AppendedPieces {
   private readonly appends = new Map<number, Pieces>();
   private bytes = 0;
@@ -34,7 +34,7 @@ export class AppendedPieces {
     this.bytes += piece.length;
   }
 
-  /** All of them, one after the other. @throws TidelineError `overloaded` when they were let go of */
+  /** Removes and concatenates the pieces of an append. @throws TidelineError `overloaded` if they have been dropped */
   take(id: number): Buffer {
     const pieces = this.remove(id);
     if (pieces === null) throw new TidelineError('overloaded', 'the pieces came too slowly to be kept');

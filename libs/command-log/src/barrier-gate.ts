@@ -2,30 +2,30 @@ import { TidelineError, toTidelineError, type Clock, type Scheduler } from '#ker
 import type { DeadlineWheel } from '#net';
 import type { Barrier } from './command-log.js';
 
-/** Callers waiting for one partition's barrier; beyond it they are turned away. */
+/** The most callers that may wait for one partition's barrier. Further callers get `overloaded`. */
 export const BARRIER_WAITERS_MAX = 100_000;
 
 interface Waiter {
-  /** Monotonic. */
+  /** By the monotonic clock. */
   readonly deadlineMs: number;
   readonly resolve: (barrier: Barrier) => void;
   readonly reject: (error: TidelineError) => void;
 }
 
 /**
- * Shares barriers of one partition among all who wait.
+ * Shares barriers of one partition among concurrent reads.
  *
- * A barrier proves that the leader was the leader *after it was asked*, so it answers those who came before the question and nobody
- * else: at most one question is under way and one group gathers behind it. A question that fails is asked again, and then answers
- * those who have come in the meantime too.
+ * A barrier proves that the leader was the leader *after it was asked*, so it serves only the callers that came before the request. At most
+ * one request is in flight, and one group of callers gathers behind it. A failed request is retried, and the retry also serves the callers
+ * that have come meanwhile.
  *
- *     callers ──► gathering ──(end of turn, or the question under way ends)──► asked ──► answered
+ *     callers ──► gathering ──(end of turn, or the request in flight ends)──► asked ──► answered
  */
 export class BarrierGate {
   private gathering: Waiter[] = [];
   private asked: Waiter[] = [];
   private busy = false;
-  /** When the waiters are looked through for those whose time is over; Infinity: nobody waits. One deadline for all of them. */
+  /** Time of the next sweep for timed-out waiters, one timer for all of them; Infinity if there are no waiters. */
   private sweepAtMs = Number.POSITIVE_INFINITY;
   private forgetSweep: () => void = () => undefined;
 
@@ -34,9 +34,9 @@ export class BarrierGate {
       readonly clock: Clock;
       readonly scheduler: Scheduler;
       readonly deadlines: DeadlineWheel;
-      /** Asks once. */
+      /** Requests a barrier once, without retries. */
       readonly ask: () => Promise<Barrier>;
-      /** Returns the ms after which to ask again after this error, or null to give up. */
+      /** Returns the delay before a retry after this error, ms, or null for no retry. */
       readonly retryAfterMs: (error: TidelineError, attempt: number) => number | null;
     },
   ) {}
@@ -59,7 +59,7 @@ export class BarrierGate {
   private readonly askFirst = (): void => this.askOnce(0);
 
   private askOnce(attempt: number): void {
-    // The reads of a failed question ask again together with the new ones.
+    // The reads of a failed request are retried together with the new ones.
     this.asked = this.asked.length === 0 ? this.gathering : [...this.asked, ...this.gathering];
     this.gathering = [];
     if (this.asked.length === 0) {

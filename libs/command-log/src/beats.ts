@@ -10,7 +10,7 @@ export type NodeIdentity = Pick<Beat, 'holds' | 'node' | 'directory' | 'addresse
 /** The copies of the cluster's logs and views that a node has. */
 export interface LogCopies {
   logCopies(): readonly LogCopy[];
-  /** The node has done what the metadata say up to here. */
+  /** The offset up to which the node has acted on the metadata. */
   readonly metadataOffset: Offset;
 }
 export interface ViewCopies {
@@ -24,15 +24,15 @@ export interface BeatsOptions {
   readonly controller: ControllerCalls;
   readonly scheduler: Scheduler;
   readonly identity: NodeIdentity;
-  /** Free and all bytes of the disk, and of the memory for views, which fill so much of it. */
+  /** Returns the free and total bytes of the disk and of the memory for views, of which the views use `viewBytes`. */
   readonly room: (viewBytes: number) => Pick<Beat, 'disk' | 'memory'>;
   readonly logs?: LogCopies;
   readonly clocks?: ClockReport;
-  /** The cluster does not want this node any more. */
+  /** Called when the cluster no longer accepts this node. */
   readonly onRefused?: (error: TidelineError) => void;
 }
 
-/** Tells the leader of group 0 once a second how this node is, and hears from it how the cluster is. */
+/** Reports this node's state to the leader of group 0 once a second, and receives the cluster's state in the answer. */
 export class Beats {
   /** Set by the host of the views of this process, if there is one. */
   views: ViewCopies | null = null;
@@ -42,7 +42,6 @@ export class Beats {
 
   constructor(private readonly options: BeatsOptions) {}
 
-  /** The number of this node in the cluster. */
   get node(): NodeId {
     return this.options.identity.node;
   }
@@ -51,7 +50,7 @@ export class Beats {
     this.cancelNext = this.options.scheduler.after(BEAT_EVERY_MS, () => this.beat());
   }
 
-  /** Called with each answer. Returns a function that ends it. */
+  /** Calls the listener with each answer. Returns a function that removes the listener. */
   onAnswer(listener: (answer: BeatAnswer) => void): () => void {
     this.listeners.add(listener);
     return () => this.listeners.delete(listener);
@@ -70,7 +69,7 @@ export class Beats {
       this.waiting = false;
       if (answer !== null) for (const listener of this.listeners) listener(answer);
     };
-    // A lost beat is followed by the next one.
+    // A lost beat is not retried, because the next one follows.
     this.options.controller.beat(this.report()).then(heard, (thrown: unknown) => {
       heard(null);
       const error = toTidelineError(thrown);

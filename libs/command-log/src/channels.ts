@@ -3,12 +3,12 @@ import type { ServiceClient } from '#net';
 import type { ChannelInterest, ChannelMessage, channelServiceV1 } from '#wire';
 
 /**
- * Messages for whoever listens now, in one order for the whole cluster. They are delivered at most once and kept nowhere: whoever needs every one reads
- * a topic.
+ * Pub/sub with one order for the whole cluster. Messages reach only current subscribers, at most once, and are not stored. A reader that
+ * needs every message uses a topic.
  */
 export type ChannelCalls = ServiceClient<typeof channelServiceV1>;
 
-/** Bytes that wait for one listener; with more it has lost some. */
+/** The most bytes queued for one listener. Beyond it the listener has lost messages and is dropped. */
 const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
 /** The most bytes of messages in one answer. */
 const RECEIVED_BYTES_MAX = 1024 * 1024;
@@ -16,9 +16,9 @@ const RECEIVED_BYTES_MAX = 1024 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 100;
 /** Time that `receive` waits for a message, ms. */
 export const RECEIVE_WAIT_MS = 1_000;
-/** A listener that has not asked for so long is gone. */
+/** A listener that has not polled for this long is dropped. */
 const SILENCE_MS_MAX = 3 * RECEIVE_WAIT_MS;
-/** Channels and patterns of one listener. */
+/** The most channels and patterns of one listener. */
 const INTERESTS_MAX = 1_000_000;
 
 interface Time {
@@ -28,7 +28,7 @@ interface Time {
 
 /** A gateway that has subscribed for its clients. */
 class Listener {
-  /** Number of clients by the name, in latin1, of the channel or pattern that they want. */
+  /** Number of subscribed clients, by the latin1 name of the channel or pattern. */
   readonly clients = {
     channel: new Map<string, number>(),
     pattern: new Map<string, number>(),
@@ -96,11 +96,11 @@ const bytesOf = ({ channel, message }: ChannelMessage): number =>
   channel.length + message.length + MESSAGE_OVERHEAD_BYTES;
 
 export interface ChannelHubOptions extends Time {
-  /** @throws TidelineError `not-leader` where another node passes messages on */
+  /** @throws TidelineError `not-leader` if this node does not lead group 0 */
   readonly assertLeads: () => void;
 }
 
-/** Passes messages on, all in memory: on the leader of group 0. When another node leads, listeners register there anew. */
+/** Routes messages in memory, on the leader of group 0. After a leader change, listeners register with the new leader. */
 export class ChannelHub implements ChannelCalls {
   private readonly listeners = new Map<string, Listener>();
 
@@ -115,7 +115,7 @@ export class ChannelHub implements ChannelCalls {
     if (request.first) listeners.set(request.listener, new Listener(this.options));
     const { clients } = this.listener(request.listener);
     for (const { kind, name, clients: count } of request.interests) {
-      // Request and names share memory that would be kept as a whole.
+      // Names are kept as strings, because their buffers would keep the whole request in memory.
       if (count === 0) clients[kind].delete(name.toString('latin1'));
       else clients[kind].set(name.toString('latin1'), count);
     }
@@ -176,7 +176,7 @@ export class ChannelHub implements ChannelCalls {
     return { channels: [...channels].map((name) => Buffer.from(name, 'latin1')), patterns: patterns.size };
   }
 
-  /** @throws TidelineError `not-leader` */
+  /** Drops silent and overflown listeners, and returns the rest. @throws TidelineError `not-leader` */
   private living(): Map<string, Listener> {
     try {
       this.options.assertLeads();

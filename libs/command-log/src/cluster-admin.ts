@@ -16,7 +16,7 @@ export type {
 } from '#wire';
 
 export interface TopicDescription extends TopicDescriptionMessage {
-  /** The id of a topic that is not the cluster's own; else the first group makes it. */
+  /** The id of an external topic. The id of the cluster's own topics is made from their first group. */
   readonly sharedId?: string;
 }
 
@@ -27,19 +27,19 @@ export interface ClusterDescription extends Omit<ClusterDescriptionMessage, 'top
 /** The calls that the leader of group 0 answers, by the names in libs/wire cluster-service-v1.ts. All of them may be repeated. */
 export type ControllerCalls = ServiceClient<typeof clusterServiceV1>;
 
-/** Our own cluster: who is in it, who leads what, and handing leadership over. */
+/** Administration of a Tideline cluster: its nodes, topics and leaders. */
 export interface ClusterAdmin {
   /** Returns the last description, without I/O. Its list of topics is empty before the first answer. */
   describe(): ClusterDescription;
-  /** Asks for the cluster's description now; resolves when there is an answer or none is to be had. Never rejects. */
+  /** Requests the cluster's description now, and resolves when the request has succeeded or failed. It never rejects. */
   refresh(): Promise<void>;
   /** The current description, then each that differs by more than offsets. */
   readonly changes: Observable<ClusterDescription>;
   /** Returns the last known leader, without I/O; NO_NODE and NO_TERM when there is none. */
   leaderOf(target: Target): PartitionLeader;
   /**
-   * Resolves when the topic takes writes, also when a topic with these settings is there already.
-   * Errors: `topic-exists` (with other settings) · `bad-request` · `timeout` …: what is in doubt can be repeated
+   * Resolves when the topic accepts writes. It also succeeds if the topic exists with the same settings, so it can be retried.
+   * Errors: `topic-exists` (with other settings) · `bad-request` · `timeout` …
    */
   createTopic(name: string, settings: TopicSettings): Promise<void>;
   /** Errors: `unknown-topic` · `bad-request` */
@@ -48,22 +48,20 @@ export interface ClusterAdmin {
   deleteTopic(name: string): Promise<void>;
   /** Errors: `not-a-member` · `timeout` */
   transferLeadership(target: Target, to: NodeId): Promise<void>;
-  /** The log of group 0 from its beginning, as it is committed; it outlives the node that it is read from. */
+  /** Tails the log of group 0 from its beginning. It moves to another node if its source fails. */
   readonly metadata: Observable<TailChunk>;
   /** The last hour of a node's metrics, as JSON. Errors: `not-a-member` · `timeout` … */
   historyOf(node: NodeId): Promise<Buffer>;
   /** Asks the node that leads group 0. */
   readonly controller: ControllerCalls;
-  /**
-   * Goes on without a region that is lost for good. Errors: `bad-request` · `node-up`: the region answers · `node-away`: a node of another region does not …
-   */
+  /** Abandons a lost region. Errors: `bad-request` · `node-up` (the region answers) · `node-away` (a node elsewhere does not) … */
   recover(request: RecoveryRequest): Promise<Recovery>;
 }
 
 export interface PartitionLeader {
   readonly node: NodeId;
   readonly term: Term;
-  /** Present if an answer is as fresh as a log can say that others write: see KafkaCommandLog. */
+  /** Present if reads of an external log are only as fresh as that log can tell: see KafkaCommandLog. */
   readonly consistency?: 'latest';
 }
 

@@ -36,10 +36,10 @@ export const NO_CLUSTER: ClusterDescription = {
   topics: [],
 };
 
-/** Between two questions for the cluster's description: many readers may find at once that they need a new one. */
+/** Minimum pause between two requests for the cluster's description, because many readers may want a refresh at once. */
 export const REFRESH_PAUSE_MS = 50;
 
-/** Tells whether two descriptions agree on all that routing depends on. Offsets move with every append, and `changes` is silent about them. */
+/** Returns whether two descriptions are equal apart from offsets, which move with every append and do not affect routing. */
 const differOnlyInOffsets = (one: unknown, other: unknown): boolean => {
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return one === other;
   const names = Object.keys(one);
@@ -53,7 +53,7 @@ const differOnlyInOffsets = (one: unknown, other: unknown): boolean => {
   );
 };
 
-/** No later topic gets the same first group. */
+/** The id is unique, because no later topic gets the same first group. */
 export const topicIdOf = (clusterId: string, firstGroup: GroupId): string => `${clusterId}-${firstGroup}`;
 
 export const logTopicOf = (
@@ -67,7 +67,7 @@ export const logTopicOf = (
   ...(reads.consistency !== 'linearizable' && { reads }),
 });
 
-/** Tells whether the cluster had a topic of this id. A topic that the describing node has not heard of yet has a number that is still to be given there. */
+/** Returns whether the topic with this id was deleted. A topic too new for the describing node has a group of `nextGroup` or above. */
 export const wasDeleted = (id: string, { clusterId, nextGroup, topics }: ClusterDescription): boolean => {
   const prefix = `${clusterId}-`;
   const group = id.startsWith(prefix) ? Number(id.slice(prefix.length)) : Number.NaN;
@@ -77,8 +77,8 @@ export const wasDeleted = (id: string, { clusterId, nextGroup, topics }: Cluster
 /**
  * The last description of the cluster, and the leader of each group.
  *
- * Leaders are learned from descriptions of any node and from `not-leader` hints; of two claims the one with the higher term counts, so
- * a node that is cut off and behind cannot take back what another has said.
+ * Leaders are learned from descriptions of any node and from `not-leader` hints; the claim with the higher term wins, so a stale,
+ * partitioned node cannot override newer information.
  */
 export class ClusterMap {
   private readonly subject = new BehaviorSubject<ClusterDescription>(NO_CLUSTER);
@@ -89,11 +89,11 @@ export class ClusterMap {
   private described = new Map<string, { readonly id: string; readonly partitions: readonly PartitionDescription[] }>();
   private readonly leaders = new Map<GroupId, PartitionLeader>();
   private asking: Promise<void> | null = null;
-  /** Done when the next question may be asked. */
+  /** Resolves when the next refresh may start. */
   private pause: Promise<void> = Promise.resolve();
   private endPause: () => void = () => undefined;
   private preferred: LogNode | null;
-  /** Round robin over those that can be asked besides the preferred one. */
+  /** Round-robin counter over the nodes other than the preferred one. */
   private turn = 0;
   private stopPolling: (() => void) | null = null;
   private closed = false;
@@ -131,8 +131,8 @@ export class ClusterMap {
   };
 
   /**
-   * Asks the node that is asked always (the local one, else the last that answered) and one other, REFRESH_PAUSE_MS after the last question at the
-   * soonest, all callers sharing the question. Resolves when both have answered or failed; never rejects.
+   * Asks the preferred node (the local one, else the last that answered) and one other node, at least REFRESH_PAUSE_MS after the last
+   * refresh. Concurrent callers share one refresh. Resolves when both nodes have answered or failed; never rejects.
    */
   refresh(): Promise<void> {
     if (this.closed) return Promise.resolve();
@@ -156,7 +156,7 @@ export class ClusterMap {
     });
   }
 
-  /** Asks for one description: the chosen node if it answers, else any. Never rejects. */
+  /** Fetches one description: from the preferred node if it answers, else by a refresh. It never rejects. */
   async hear(): Promise<void> {
     const description = this.preferred && (await this.describe(this.preferred));
     if (description) this.learn(description);
@@ -169,7 +169,7 @@ export class ClusterMap {
     const others = this.others();
     const other = others.length > 0 ? others[this.turn++ % others.length] : null;
     let foreign: ClusterDescription | null = null as ClusterDescription | null;
-    // Each answer counts when it comes: a node that is gone must not hold back what the other says.
+    // Each answer is applied as it arrives, so that a dead node does not delay the other node's answer.
     let heardFromPreferred = false;
     await Promise.all([
       preferred &&
@@ -191,7 +191,7 @@ export class ClusterMap {
     this.learn(foreign);
   }
 
-  /** Nodes follow the metadata each for itself: from one that is behind, topics are not taken. */
+  /** Applies a description. Its topics are ignored if the describing node is behind in the metadata. */
   private learn(heard: ClusterDescription): void {
     if (this.closed) return;
     this.learnLeaders(heard);
@@ -220,7 +220,7 @@ export class ClusterMap {
       const node = directory.node(description);
       if (node !== null && node !== this.preferred && description.alive) found.add(node);
     }
-    // The seeds are left when there was no answer so far, or when all known nodes are gone.
+    // The seeds are the fallback before the first answer, and when all known nodes are gone.
     if (found.size === 0) for (const node of directory.seeds) found.add(node);
     return [...found];
   }
@@ -266,8 +266,8 @@ export class ClusterMap {
   }
 
   /**
-   * The log node that leads; while none is known one of those that may know it, in turn, and that say so when they are asked in its place. Null: it cannot be
-   * reached. `partition`: null for group 0, which nobody describes.
+   * Returns the group's leader or, while none is known, each replica in turn, whose `not-leader` answer may name the leader. Returns null
+   * if no node can be reached. `partition` is null for group 0, which descriptions do not include.
    */
   leaderNode(group: GroupId, partition: PartitionDescription | null): LogNode | null {
     // A node that was removed since is not described any more.
@@ -278,7 +278,7 @@ export class ClusterMap {
     return replicas[this.turn++ % replicas.length] ?? null;
   }
 
-  /** All that can be asked, the one that is asked always first. Each has the log of group 0. */
+  /** All reachable log nodes, the preferred one first. Each has the log of group 0. */
   get logNodes(): LogNode[] {
     return this.preferred === null ? this.others() : [this.preferred, ...this.others()];
   }
@@ -300,7 +300,7 @@ export class ClusterMap {
     return this.known.nodes.find((node) => node.id === directory.local?.id)?.region ?? region;
   }
 
-  /** The region of the partition's voters, when it is another one and none of them can be reached; null: some can, or may be soon. */
+  /** Returns the region of the partition's voters if it is a remote region and none of them is alive, else null. */
   regionOutOfReach({ replicas }: PartitionDescription): string | null {
     const { region } = this;
     const voters = this.known.nodes.filter(({ id }) => replicas.includes(id));
@@ -322,7 +322,7 @@ export class ClusterMap {
       .filter((node) => node !== null);
   }
 
-  /** Undefined when there is no such topic, or the one of its name has another id. */
+  /** Returns undefined if there is no such topic, or the topic of that name has another id. */
   private partitionsOf({ topic, id }: Target): readonly PartitionDescription[] | undefined {
     const found = this.described.get(topic);
     return id === undefined || found?.id === id ? found?.partitions : undefined;

@@ -5,14 +5,14 @@ import type { Observable } from 'rxjs';
 export type { FetchResult, LogExtent } from '#wire';
 
 /**
- * The ports everything above the log uses. `CommandLog` is what any ordered, partitioned log can do; `ProducerSessions` and `ClusterAdmin`
- * (cluster-admin.ts) are there where the log has sessions and where it is our own cluster. Adapters: RoutingCommandLog over the log nodes of this
- * process and others, which is all three; in memory MemoryCommandLog (the same) and PlainLog (a CommandLog alone), for tests.
+ * The ports that everything above the log uses. `CommandLog` covers any ordered, partitioned log. `ProducerSessions` exists if the log has
+ * sessions, and `ClusterAdmin` (cluster-admin.ts) if it is a Tideline cluster. RoutingCommandLog implements all three over local and remote
+ * log nodes. Tests use MemoryCommandLog (all three) and PlainLog (only `CommandLog`).
  */
 
 export interface Target {
   readonly topic: string;
-  /** The id of the topic. With it a later topic of the same name is `unknown-topic`; without it the call is for the topic that has the name when it begins. */
+  /** The topic's id. If set, a later topic of the same name gives `unknown-topic`. Otherwise the name is resolved as the call begins. */
   readonly id?: string;
   readonly partition: number;
 }
@@ -25,16 +25,16 @@ export interface LogTopic {
   readonly view: { readonly kind: 'map' | 'none' } & ViewSettings;
   /** The consistency of reads that name none; linearizable unless the topic says otherwise. */
   readonly reads?: TopicReads;
-  /** Present if others write the topic, by rules that are not ours. */
+  /** Present if other programs write the topic by their own rules. */
   readonly shared?: SharedTopic;
 }
 
 /**
- * A topic that other programs write. Its log begins anywhere, and is whole all the same: what is gone was replaced, deleted or is too old. Time passes in it only
- * when something is written.
+ * A topic that other programs write. Its log may begin at any offset and still counts as complete: the missing records were replaced,
+ * deleted or too old. Its log time advances only with writes.
  */
 export interface SharedTopic {
-  /** Deletions disappear from the log after so long, so an older snapshot may have what was deleted since. Null: they never do. */
+  /** Time after which tombstones leave the log, so that an older snapshot may hold deleted entries; null if they never leave. */
   readonly snapshotAgeMsMax: number | null;
   /** True if a key may be in any partition; else it is where `partitionOf` says. */
   readonly isAnyPlace: boolean;
@@ -45,7 +45,7 @@ export type Barrier = Pick<BarrierPoint, 'offset' | 'time'>;
 
 /** A piece of a tail. The source sends no more than the credit allows until chunks are released. */
 export interface TailChunk extends Tailed {
-  /** Call once when done with it: gives its bytes back as credit. */
+  /** Returns the chunk's bytes as credit. Call it once the chunk is processed. */
   release(): void;
 }
 
@@ -53,9 +53,9 @@ export interface TailChunk extends Tailed {
 export interface CommandLog {
   /** The last known topics, without I/O; the list is empty before the first answer. */
   readonly topics: readonly LogTopic[];
-  /** `topics` now, then each time they differ. */
+  /** Emits `topics` now, and after each change. */
   readonly topicChanges: Observable<readonly LogTopic[]>;
-  /** Asks the log before it rejects with `unknown-topic`. */
+  /** Refreshes the topics before it rejects with `unknown-topic`. */
   topic(name: string): Promise<LogTopic>;
   /**
    * Appends one encoded batch (see libs/wire), all of it or nothing, at consecutive offsets; resolves when it is committed. Rejects with
@@ -63,19 +63,19 @@ export interface CommandLog {
    */
   append(target: Target, batch: Buffer, options?: { readonly timeoutMs?: number }): Promise<AppendResult>;
   /**
-   * Committed batches from the one that holds `from`, maybe divided otherwise than they were appended. `offset-out-of-range` has the detail
-   * `logStartOffset`.
+   * Reads committed batches, starting with the one that holds `from`. They may be divided differently than they were appended.
+   * `offset-out-of-range` has the detail `logStartOffset`.
    */
   fetch(
     target: Target,
     from: Offset,
     options: { readonly maxBytes: number; readonly maxWaitMs: number },
   ): Promise<FetchResult>;
-  /** Goes on across disconnects, without loss or repetition; at most about `creditBytes` are unreleased. */
+  /** Resumes after disconnects, without loss or duplicates. At most about `creditBytes` are unreleased. */
   tail(target: Target, from: Offset, options?: { readonly creditBytes?: number }): Observable<TailChunk>;
   /** Covers every append acknowledged before the call. */
   barrier(target: Target, options?: { readonly timeoutMs?: number }): Promise<Barrier>;
-  /** Asked now. */
+  /** Fetches the partition's current first and last offsets. */
   extent(target: Target, options?: { readonly timeoutMs?: number }): Promise<LogExtent>;
   /** Returns the offset of the first batch not before `time`, else one past the end. */
   offsetAtTime(target: Target, time: LogTime): Promise<Offset>;

@@ -3,16 +3,16 @@ import { Observable, Subscription } from 'rxjs';
 import type { TailChunk } from './command-log.js';
 import type { LogNode } from './log-node.js';
 
-/** Reads from `node`; whoever follows knows nothing of groups and topics. */
+/** The replicas of one log, for a tail that knows nothing of groups and topics. */
 export interface TailSource {
-  /** Replicas to read from, best first, as known now. Throws what ends the tail for good; what is retriable is asked again. */
+  /** Returns the replicas to read from, best first. A retriable error is retried, and any other error ends the tail. */
   replicas(): readonly LogNode[];
-  /** Called once, before the first question. Rejects with the error that ends the tail for good. */
+  /** Called once, before the first read. A rejection ends the tail. */
   prepare(): Promise<void>;
-  /** Called when everything closes. Returns a function that takes the listener back. */
+  /** Calls the listener when the log closes. Returns a function that removes the listener. */
   onClose(listener: () => void): () => void;
   open(node: LogNode, from: Offset, creditBytes: number): Observable<TailChunk>;
-  /** Something broke: a good moment to look at the cluster again. */
+  /** Called before a retry, as a hint to refresh the cluster's description. */
   broken(): void;
   readonly rng: Rng;
   readonly scheduler: Scheduler;
@@ -22,12 +22,11 @@ export interface TailSource {
 const OTHERS_MS_MAX = 5_000;
 
 /**
- * A tail that outlives the replica it reads from. Position is the next offset of the last chunk handed on, so a new replica goes on
- * exactly there: batches are the same on all of them. It ends with an error only if no replica can go on: the topic is gone, or each
- * replica in turn says `offset-out-of-range`, those aside that nothing comes from for a while.
- *
- * Credit: a new replica is asked only while less than creditBytes of chunks are unreleased, so that at most twice creditBytes and a
- * chunk are held however often it moves.
+ * A tail that fails over between replicas. It resumes at the next offset of the last delivered chunk, which is exact because all replicas
+ * have the same batches. It fails only if no replica can continue: the topic is gone, or every replica that answers within OTHERS_MS_MAX
+ * says `offset-out-of-range`.
+ * ¶ A new replica is asked only while fewer than `creditBytes` are unreleased. So at most twice `creditBytes` plus one chunk are held,
+ * however often the tail moves.
  */
 export const followTail = (source: TailSource, from: Offset, creditBytes: number): Observable<TailChunk> =>
   new Observable((subscriber) => {
@@ -40,9 +39,9 @@ export const followTail = (source: TailSource, from: Offset, creditBytes: number
     let ended = false;
     let forgetClose = (): void => undefined;
     let cancelRejection: (() => void) | null = null;
-    /** Replicas that no longer have the position, since the last chunk. */
+    /** Replicas that have answered `offset-out-of-range` since the last chunk. */
     const refusedBy = new Set<LogNode>();
-    /** Replicas that broke off since the last chunk: the others first. */
+    /** Replicas that have failed since the last chunk. They are tried last. */
     const avoided = new Set<LogNode>();
 
     const stop = (): void => {
@@ -111,7 +110,7 @@ export const followTail = (source: TailSource, from: Offset, creditBytes: number
           fail(error);
         }
       };
-      // The source may answer while subscribe() runs: what comes then must find `inner` set.
+      // The source may emit while subscribe() runs, and its callbacks must then find `inner` set.
       const reading = new Subscription();
       inner = reading;
       reading.add(

@@ -5,18 +5,18 @@ import { groupServiceV1 } from '#wire';
 /** Requests of members of consumer groups to their coordinator. */
 export type GroupCalls = ServiceClient<typeof groupServiceV1>;
 
-/** The longest that one call to join waits for the other members, ms. Then the member asks again and has kept its place. */
+/** The longest time that one join call waits for the other members, ms. The member then repeats the call and keeps its place. */
 export const GROUP_JOIN_MS_MAX = 2_000;
 
-/** A log node of this process. What coordinates the groups stands on a gateway, which begins after it. */
+/** A log node of this process. Its group coordinator is set later, by the gateway, which starts after the log node. */
 export interface GroupHost {
   readonly id: NodeId;
-  /** It is in one process with views and a gateway. */
+  /** True if the process also runs views and a gateway. */
   readonly isWholeNode: boolean;
   groupCoordinator: GroupCalls | null;
 }
 
-/** The calls of a node whose coordinator is set later. A log by itself has none. */
+/** Forwards group calls to the host's coordinator once it is set. A process with only a log never has one. */
 export const hostedGroups = (host: GroupHost): GroupCalls =>
   serviceClient(groupServiceV1, async (_call, request, name) => {
     const { groupCoordinator, isWholeNode } = host;

@@ -19,42 +19,42 @@ import { NO_CLUSTER, type ClusterMap } from './cluster-map.js';
 import type { Target } from './command-log.js';
 import type { LogNode } from './log-node.js';
 
-/** `not-leader` answers with a hint that are followed without a pause: two nodes that point at each other must not spin. */
+/** The most `not-leader` hints that are followed without a pause, so that two nodes that point at each other cause no busy loop. */
 const HINTS_FOLLOWED_MAX = 3;
 
-/** Group 0, which is no topic's. */
+/** The target for group 0, which belongs to no topic. */
 export const METADATA: Target = { topic: '__meta', partition: 0 };
 
 interface Call<T> {
   readonly timeoutMs: number;
-  /** An attempt that has begun may take so long, whatever is left of the time; left out: it may not. */
+  /** A fixed time limit per attempt, which may exceed the rest of `timeoutMs`. By default an attempt ends within `timeoutMs`. */
   readonly attemptMs?: number;
-  /** An attempt whose outcome is unknown may be repeated. */
+  /** True if an attempt whose outcome is unknown may be repeated. */
   readonly repeatable: boolean;
-  /** Whoever calls knows better when the batch before this one has arrived. */
+  /** False if `sequence-gap` is left to the caller, which knows when the previous batch has arrived. Default true. */
   readonly repeatsGaps?: boolean;
-  /** `attempt` counts those that reached a node, from 0. */
+  /** `attempt` counts the attempts that reached a node, from 0. */
   readonly run: (node: LogNode, group: GroupId, attempt: number) => Promise<T>;
 }
 
 /**
- * Finds each partition's leader, follows it when it changes, and repeats what may be repeated.
+ * Finds each partition's leader, follows it when it changes, and retries calls where that is safe.
  *
- *     append ──► leader known? ──no──► look again, pause
+ *     append ──► leader known? ──no──► refresh, pause
  *                  │ yes                         ▲
  *                  ▼                             │ not-leader (hint: at once), connection lost, overloaded …
  *                LogNode.append ─────────────────┘
  *
- * An append that once ended in an unknown outcome and then in a rejection is unknown: the rejection speaks of the second attempt only.
+ * If one attempt has an unknown outcome, the call's outcome is unknown even if a later attempt is rejected.
  */
 export class LeaderCalls {
   private readonly clock: Clock;
   private readonly rng: Rng;
   private readonly map: ClusterMap;
-  /** Calls that wait for their next attempt, and tails. */
+  /** Close listeners of the calls that wait for their next attempt, and of tails. */
   private readonly closeListeners = new Set<() => void>();
   isClosed = false;
-  /** Done when no question about the topics is under way. */
+  /** Resolves when the current refresh of the topics has ended. */
   private hearing: Promise<unknown> = Promise.resolve();
   private nextHearing: Promise<void> | null = null;
 
@@ -106,7 +106,7 @@ export class LeaderCalls {
       void this.map.refresh();
       const leftMs = deadline - this.clock.monotonicMs();
       if (leftMs > 0) {
-        // A batch that came before its predecessor does not wait for an election, only for the other one's retry.
+        // A batch that overtook its predecessor waits only for that batch's retry, not for an election.
         const pauseMs = error.code === 'sequence-gap' ? 1 : retryDelayMs(attempt++, { rng: this.rng });
         await this.sleep(Math.min(leftMs, pauseMs));
       }
@@ -116,7 +116,7 @@ export class LeaderCalls {
     }
   }
 
-  /** Null: a barrier is not asked for again. */
+  /** Returns the delay before a barrier request is retried, or null for no retry. */
   retryAfterMs(error: TidelineError, attempt: number): number | null {
     if (isOutOfReach(error)) void this.map.refresh();
     if (this.isClosed || !error.retriable || isOutOfReach(error)) return null;
@@ -127,7 +127,7 @@ export class LeaderCalls {
 
   private mayRepeat(error: TidelineError, { repeatable, repeatsGaps = true }: Call<unknown>): boolean {
     if (error.code === 'sequence-gap' && !repeatsGaps) return false;
-    // A full disk does not empty itself within an append's time: the caller should know now.
+    // An unreachable region or a full disk is unlikely to clear within the timeout, so the call fails at once.
     if (isOutOfReach(error)) return false;
     return error.retriable && error.code !== 'storage-full' && (repeatable || error.outcome === 'rejected');
   }
@@ -152,7 +152,7 @@ export class LeaderCalls {
         this.map.learnNotLeader(group, node.id, hint);
         if (hint === NO_NODE && partition !== null) throw noLeader(target);
       } else if (target === METADATA && toTidelineError(thrown).retriable) {
-        // No description tells of a new leader.
+        // Descriptions do not name the leader of group 0, so a failing one is forgotten here.
         this.map.learnNotLeader(group, node.id, NO_NODE);
       }
       throw thrown;
@@ -179,9 +179,9 @@ export class LeaderCalls {
   }
 
   /**
-   * Asks once more when the partition is not known: a node that is behind may lack it, the leader of the metadata does not. Returns also while no node
-   * has described the cluster: that is for the retries. Resolves with the target and its topic's id, so that what is repeated does not go on in a later topic.
-   * Errors: `unknown-topic` · `unknown-partition` · `no-leader`, … when nobody can tell
+   * Resolves with the target and its topic's id, so that retries cannot reach a later topic of the same name. An unknown partition is
+   * looked up at the leader of the metadata, because other nodes may lag. If no node has described the cluster yet, it resolves anyway and
+   * leaves that to the retries. Errors: `unknown-topic` · `unknown-partition` · `no-leader` …
    */
   async lookUp(target: Target): Promise<Target> {
     if (target === METADATA) return target;
@@ -205,7 +205,7 @@ export class LeaderCalls {
     });
   }
 
-  /** Calls the listener when the log is closed. Returns what takes it away. */
+  /** Calls the listener when the log is closed. Returns a function that removes the listener. */
   onClose(listener: () => void): () => void {
     if (this.isClosed) listener();
     this.closeListeners.add(listener);
@@ -221,7 +221,7 @@ export class LeaderCalls {
     if (this.isClosed) throw new TidelineError('shutting-down', 'the command log is closed');
   }
 
-  /** Brings the topics up to what the metadata held when this was called: callers share a question that begins after they came. */
+  /** Refreshes the topics from the leader of the metadata. Callers share a request only if it starts after their call. */
   hearTopics(): Promise<void> {
     this.nextHearing ??= this.hearing.then(() => {
       this.hearing = this.nextHearing!.catch(() => undefined);
@@ -232,14 +232,14 @@ export class LeaderCalls {
   }
 }
 
-/** A region that is cut off says so at once: it may be so for long. */
+/** Calls to an unreachable region fail at once, because the outage may be long. */
 const isOutOfReach = ({ code, details }: TidelineError): boolean =>
   code === 'no-leader' && details['region'] !== undefined;
 
 const noLeader = ({ topic, partition }: Target): TidelineError =>
   new TidelineError('no-leader', `no leader of ${topic}/${partition} is known`);
 
-/** The leader that a node names which does not lead the partition, or has no copy of it; NO_NODE when it knows none. Null: the error is another one. */
+/** Returns the leader hint in an error: NO_NODE if the answering node knows no leader, null if the error is of another kind. */
 const leaderIn = ({ code, details: { leader } }: TidelineError): NodeId | null => {
   if (typeof leader === 'number') return asNodeId(leader);
   return code === 'not-leader' ? NO_NODE : null;

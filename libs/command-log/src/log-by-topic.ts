@@ -25,13 +25,13 @@ import type {
 } from './command-log.js';
 import { NO_SESSIONS, type LogPorts } from './log-ports.js';
 
-/** Groups of shared topics are no Raft groups: they lie beyond those, and only tell a topic from a later one of the same name. */
+/** Group ids of shared topics start here, beyond the Raft groups. They only distinguish a topic from a later one of its name. */
 const SHARED_GROUPS_FROM = 2 ** 31;
 
-/** This node answers for shared topics, and nobody ever takes that over. */
+/** This node always counts as the leader of shared topics, so their term never changes. */
 const SHARED_TERM = asTerm(1);
 
-/** Topics of our own cluster, and beside them those of another log that this node reads. Where both have a name, it is that of the cluster's topic. */
+/** Combines the cluster's topics with those of an external log that this node reads. On a name clash the cluster's topic wins. */
 class LogByTopic implements CommandLog, ProducerSessions {
   constructor(
     private readonly own: CommandLog,
@@ -59,7 +59,7 @@ class LogByTopic implements CommandLog, ProducerSessions {
     try {
       return await this.own.topic(name);
     } catch (error) {
-      // The other log may not have named its topics yet.
+      // The external log may not have listed its topics yet.
       if (!isTidelineError(error, 'unknown-topic')) throw error;
       return this.shared.topic(name);
     }
@@ -106,7 +106,7 @@ class LogByTopic implements CommandLog, ProducerSessions {
 const sharedBeside = (own: readonly { readonly name: string }[], shared: readonly LogTopic[]): readonly LogTopic[] =>
   shared.filter(({ name }) => own.every((topic) => topic.name !== name));
 
-/** None until the cluster has named its own: an empty list says that the topics are not known yet. */
+/** The result is empty until the cluster's own topics are known, because an empty list means "not known yet". */
 const together = (own: readonly LogTopic[], shared: readonly LogTopic[]): readonly LogTopic[] =>
   own.length === 0 ? [] : [...own, ...sharedBeside(own, shared)];
 
@@ -131,7 +131,7 @@ const descriptionOf = ({ name, id, partitions, view }: LogTopic, node: NodeId): 
   view,
 });
 
-/** Describes shared topics as topics of which this node alone has views: other nodes read them by themselves. */
+/** Describes shared topics as hosted by this node alone, because each node reads them for itself. */
 const describedWith = (cluster: ClusterDescription, shared: readonly LogTopic[]): ClusterDescription => {
   const beside = sharedBeside(cluster.topics, shared).map((topic) => descriptionOf(topic, cluster.node));
   return cluster.topics.length === 0 ? cluster : { ...cluster, topics: [...cluster.topics, ...beside] };
@@ -163,7 +163,7 @@ const clusterBeside = (cluster: ClusterAdmin, shared: CommandLog): ClusterAdmin 
   };
 };
 
-/** The ports of our own cluster, with the topics of another log beside its own. */
+/** Returns the cluster's ports, extended by the topics of an external log. */
 export const withSharedTopics = (ports: LogPorts, shared: CommandLog): LogPorts => {
   const log = new LogByTopic(ports.log, shared, ports.sessions ?? NO_SESSIONS);
   return {

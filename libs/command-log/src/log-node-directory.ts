@@ -5,14 +5,14 @@ import type { LogNode } from './log-node.js';
 export interface LogNodeDirectory {
   /** The log node of this process; null in a process without one. */
   readonly local: LogNode | null;
-  /** Whom to ask before the first description is known, the local node aside. */
+  /** The remote nodes to ask before the first description is known. */
   readonly seeds: readonly LogNode[];
-  /** The node as described; null when it cannot be reached (it has not told its address). The same object for the same address. */
+  /** Returns the described node, or null if it has no known address. The same address gives the same object. */
   node(description: NodeDescription): LogNode | null;
   close(): Promise<void>;
 }
 
-/** Nodes that are known beforehand: one process, or tests. */
+/** A directory of nodes that are known in advance, for a single process or for tests. */
 export class FixedLogNodeDirectory implements LogNodeDirectory {
   readonly local: LogNode | null;
   readonly seeds: readonly LogNode[];

@@ -8,12 +8,12 @@ import type { ScriptCalls } from './scripts.js';
 import type { ClusterDescription, ControllerCalls, PartitionLeader } from './cluster-admin.js';
 import type { AppendResult, Barrier, FetchResult, LogExtent, TailChunk } from './command-log.js';
 
-/** `node` answers for `term`; of a duplicate the term is that in which the batch was appended. */
+/** `node` is the leader of `term`. For a duplicate, `term` is the term in which the batch was first appended. */
 export type NodeAppendResult = AppendResult & PartitionLeader;
 export type NodeBarrier = Barrier & PartitionLeader;
 
 export interface NodeAppendOptions {
-  /** The caller is on another node and may want to read there what it has appended: that node hears of the commit at once. */
+  /** True if the caller is on another node and may read its write there. Followers are then notified of the commit at once. */
   readonly notifyFollowers?: boolean;
 }
 
@@ -38,8 +38,8 @@ export interface LogNode {
   offsetAtTime(group: GroupId, time: LogTime): Promise<Offset>;
   transferLeadership(group: GroupId, to: NodeId): Promise<void>;
   /**
-   * Members are names of copies. Resolves when they are `to`, also if they were before. Errors: `condition-failed` when they are neither that nor `from` ·
-   * `learner-lagging` · `membership-change-pending` …
+   * Changes the group's members, given as copy names. Resolves once they are `to`, also if they were already.
+   * Errors: `condition-failed` (they are neither `from` nor `to`) · `learner-lagging` · `membership-change-pending` …
    */
   changeMembers(group: GroupId, change: { readonly from: GroupMembers; readonly to: GroupMembers }): Promise<void>;
   describe(): Promise<ClusterDescription>;
@@ -47,11 +47,11 @@ export interface LogNode {
   history(): Promise<Buffer>;
   /** Answers `not-leader` unless this node leads group 0. */
   readonly controller: ControllerCalls;
-  /** Likewise. */
+  /** Answers `not-leader` unless this node leads group 0. */
   readonly channels: ChannelCalls;
   /** Answers `not-leader` unless this node leads the topic of consumer groups. */
   readonly groups: GroupCalls;
   readonly scripts: ScriptCalls;
-  /** Any node answers. */
+  /** Any node answers these calls. */
   readonly recovery: RecoveryCalls;
 }

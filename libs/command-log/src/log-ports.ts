@@ -6,20 +6,20 @@ import type { CommandLog, ProducerSessions } from './command-log.js';
 import type { GroupCalls, GroupHost } from './groups.js';
 import type { ScriptCalls, ScriptHost } from './scripts.js';
 
-/** A log, and what else it can do. */
+/** A log and its optional capabilities. */
 export interface LogPorts {
   readonly log: CommandLog;
-  /** Present if the log is our own cluster. */
+  /** Present if the log is a Tideline cluster. */
   readonly cluster?: ClusterAdmin;
-  /** Present if this process holds logs or views of our own cluster. */
+  /** Present if this process holds logs or views of a Tideline cluster. */
   readonly beats?: Beats;
-  /** Present if the log is our own cluster. */
+  /** Present if the log is a Tideline cluster. */
   readonly channels?: ChannelCalls;
-  /** Members of consumer groups, wherever those are coordinated. Present if the log is our own cluster. */
+  /** Consumer group calls, routed to the coordinator. Present if the log is a Tideline cluster. */
   readonly groups?: GroupCalls;
-  /** Scripts of Redis clients at the leader of their partition. Present if the log is our own cluster. */
+  /** Redis scripts, routed to the leader of their partition. Present if the log is a Tideline cluster. */
   readonly scripts?: ScriptCalls;
-  /** The log node of this process, for which the gateway coordinates groups and runs scripts. Absent: there is none. */
+  /** The log node of this process, if any. The gateway coordinates groups and runs scripts for it. */
   readonly localNode?: GroupHost & ScriptHost;
   /** Present if the log recognises repeated batches. */
   readonly sessions?: ProducerSessions;

@@ -24,15 +24,15 @@ import type { FetchResult, LogExtent, TailChunk } from './command-log.js';
 import type { LogNode, NodeAppendResult, NodeBarrier } from './log-node.js';
 
 export const CONNECT_TIMEOUT_MS = 2_000;
-/** A bound on requests nobody waits for any more; those who wait have shorter ones. */
+/** Time after which an abandoned request is dropped. Callers have shorter timeouts of their own. */
 export const REQUEST_TIMEOUT_MS = 30_000;
-/** Appends that are longer than a batch may be go to the node in pieces of so many bytes. */
+/** An append that exceeds the largest batch is sent in pieces of this size. */
 const PIECE_BYTES = 1024 * 1024;
 const PIECES_ID_MAX = 2 ** 48 - 1;
 
 /**
- * A log node behind a connection (service `log`, normally port 7410). It connects on first use and again after a loss: a call finds
- * the connection there, waits for one, or fails with `connection-lost` (rejected: nothing was sent). Pausing between tries is the caller's.
+ * A log node behind a connection (service `log`, normally port 7410). It connects on first use and after a loss. If connecting fails, the
+ * call fails with `connection-lost` and the outcome rejected. Backoff between attempts is up to the caller.
  */
 export class RemoteLogNode implements LogNode {
   private connection: Connection | null = null;
@@ -68,7 +68,7 @@ export class RemoteLogNode implements LogNode {
     return this.appendInPieces(group, batch);
   }
 
-  /** One after the other, so that the requests of others come between them. */
+  /** Pieces are sent one at a time, so that other requests are not blocked behind them. */
   private async appendInPieces(group: GroupId, batches: Buffer): Promise<NodeAppendResult> {
     const id = randomInt(1, PIECES_ID_MAX);
     for (let at = 0; at < batches.length; at += PIECE_BYTES) {

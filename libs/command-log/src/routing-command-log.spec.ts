@@ -358,7 +358,7 @@ describe('reading', () => {
   });
 
   test('what all that answer have let go of is gone, though one of them is away for good', async () => {
-    // The scenario "each founder replaced in turn" found it: a new copy never got its view, because a lost node was still among the replicas.
+    // Found by the scenario "each founder replaced in turn": a lost node among the replicas kept a new copy from getting its view.
     const { time, log, data, three } = setUp();
     for (const value of ['a', 'b', 'c']) data.append(batchOf(value));
     data.trimBefore(asOffset(3));

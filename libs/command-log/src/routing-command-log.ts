@@ -54,14 +54,14 @@ import type { LogPorts } from './log-ports.js';
 import { REQUEST_TIMEOUT_MS } from './remote-log-node.js';
 
 export const APPEND_TIMEOUT_MS = 10_000;
-/** Time for one attempt at a repeatable call, ms. After it the leader is looked for again. */
+/** Time limit of one attempt at a repeatable call, ms. After it the leader is looked up again. */
 export const ATTEMPT_TIMEOUT_MS = 3_000;
 export const DESCRIBE_POLL_MS = 1_000;
-/** A beat that comes later than the next one is of no use, and who asks for the status wants to know soon that there is nobody to ask. */
+/** A beat is useless once the next one is due. A status request also has a short timeout, to report a missing leader soon. */
 export const BEAT_TIMEOUT_MS = 1_000;
 const CONTROLLER_TIMEOUTS_MS: Readonly<Record<string, number>> = { beat: BEAT_TIMEOUT_MS, status: 3_000 };
 export const TAIL_CREDIT_BYTES = 4 * 1024 * 1024;
-/** Nodes of the lost region are waited for, too. */
+/** Recovery takes long, because it waits for the nodes of the lost region to answer. */
 const RECOVERY_TIMEOUT_MS = 25_000;
 /** A fetch that waits its whole time may take this much longer. */
 const FETCH_SLACK_MS = 3_000;
@@ -73,7 +73,7 @@ export interface RoutingCommandLogOptions {
   readonly rng: Rng;
   readonly clock?: Clock;
   readonly scheduler?: Scheduler;
-  /** Whole time of an append, barrier or other call that gives none, ms. */
+  /** Default time limit of a call, retries included, ms. */
   readonly timeoutMs?: number;
   readonly attemptTimeoutMs?: number;
   readonly pollMs?: number;
@@ -112,7 +112,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     }),
   );
 
-  /** A member that repeats a call is known by its id. */
+  /** Group calls are safe to repeat, because the coordinator recognises a member by its id. */
   readonly groups = serviceClient(groupServiceV1, (_call, request, name) =>
     this.calls.onLeader(GROUPS, {
       timeoutMs: this.timeoutMs,
@@ -121,7 +121,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     }),
   );
 
-  /** A script that may have run is not sent again. It may have to wait for many others. */
+  /** A script that may have run is not sent again. Its attempt gets a long timeout, because it may queue behind many scripts. */
   readonly scripts = serviceClient(scriptServiceV1, (_call, request, name) => {
     const { view: topic, partition } = request as ScriptRunRequest;
     return this.calls.onLeader(
@@ -251,7 +251,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     throw error;
   }
 
-  /** A command that is repeated in doubt must not reach a later topic of the same name. */
+  /** Commands name a topic by its first group, so that a retry cannot reach a later topic of the same name. */
   private async firstGroupOf(topic: string): Promise<GroupId> {
     const target = { topic, partition: 0 };
     await this.calls.lookUp(target);
@@ -263,7 +263,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
       timeoutMs: options.timeoutMs ?? this.timeoutMs,
       repeatable: batchSessionLow(batch) !== 0 || batchSessionHigh(batch) !== 0,
       repeatsGaps: !isProducer(batchSessionHigh(batch)),
-      // A leader stamps the batch in place, and the last attempt's may still be in a log or a socket: later attempts get a copy.
+      // A leader stamps the batch in place, and a log or socket may still hold the last attempt's bytes. So retries get a copy.
       run: async (node, group, attempt) => {
         const appended = await node.append(group, attempt === 0 ? batch : Buffer.from(batch));
         if (!appended.duplicate) this.map.learnLeader(group, appended);
@@ -273,7 +273,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
   }
 
   openSession(target: Target): Promise<number> {
-    // A session that was opened and whose id got lost is never used and expires.
+    // Retrying is safe: a session whose id was lost is never used, and expires.
     return this.calls.onLeader(target, {
       timeoutMs: this.timeoutMs,
       repeatable: true,
@@ -352,7 +352,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     let rejection: TidelineError | null = null;
     for (let attempt = 0; ; attempt++) {
       const partition = this.map.has(target) ? this.map.partition(target) : null;
-      // Replicas trim each for itself: only when all have let go of the offset is it gone.
+      // Each replica trims its own log, so an offset is gone only when all replicas have trimmed it.
       const replicas = (partition ? this.map.replicasOf(partition) : []).filter((replica) => !refusedBy.has(replica));
       const node = replicas.length > 0 ? replicas[attempt % replicas.length] : null;
       let error: TidelineError;
@@ -376,7 +376,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
           throw error;
         }
       }
-      // A leader that is away for good does not say so.
+      // A replica that is gone for good never answers, so at the deadline another replica's rejection counts.
       if (this.calls.isClosed || this.clock.monotonicMs() >= deadline) throw rejection ?? error;
       void this.map.refresh();
       await this.calls.sleep(retryDelayMs(attempt, { rng: this.rng }));
@@ -387,7 +387,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
   tail(asked: Target, from: Offset, options: { readonly creditBytes?: number } = {}): Observable<TailChunk> {
     let target: Target | null = null;
     const partition = (): PartitionDescription => this.map.partition(target!);
-    // No log is asked about a topic that is gone.
+    // The tail fails as soon as its topic is deleted.
     const deletion = this.topicChanges.pipe(
       tap(() => target !== null && partition()),
       ignoreElements(),

@@ -10,7 +10,7 @@ export interface ScriptHost {
   scriptRunner: ScriptCalls | null;
 }
 
-/** The calls of a node whose gateway comes later, or never. */
+/** Forwards script calls to the host's runner, which a gateway in the same process sets. */
 export const hostedScripts = (host: ScriptHost): ScriptCalls =>
   serviceClient(scriptServiceV1, async (_call, request, name) => {
     if (host.scriptRunner !== null) return (host.scriptRunner[name] as (request: unknown) => Promise<unknown>)(request);

@@ -5,7 +5,7 @@ export const rejectOnSharedTopic = (what: string): never => {
   throw new TidelineError('method-not-allowed', `${what}: others read this topic of Kafka, and would not see it so`);
 };
 
-/** Topics that others read take records that mean the same to everybody. @throws TidelineError `method-not-allowed` */
+/** Rejects commands and TTLs, which other readers of a shared topic would not apply. @throws TidelineError `method-not-allowed` */
 export const checkSharedRecord = ({ op, ttlMs }: Pick<RecordInput, 'op' | 'ttlMs'>): void => {
   if (op !== undefined) rejectOnSharedTopic('conditions and commands have no effect');
   if (ttlMs !== undefined) rejectOnSharedTopic('a time to live has no effect');

@@ -15,14 +15,14 @@ import type { CommandLog, ProducerSessions, TailChunk, Target } from '../command
 export interface CommandLogHarness {
   /** Has the topic `orders` of two partitions and no topic `nowhere`. */
   readonly log: CommandLog;
-  /** Lets go of what lies below the offset, if the adapter can be made to. */
+  /** Removes the records below the offset, if the adapter supports it. */
   trim?(target: Target, offset: Offset): Promise<void>;
   close(): Promise<void>;
 }
 
 export interface ProducerSessionsHarness extends CommandLogHarness {
   readonly sessions: ProducerSessions;
-  /** Forgets all sessions, if the adapter can be made to. */
+  /** Forgets all sessions, if the adapter supports it. */
   expireSessions?(target: Target): Promise<void>;
 }
 
@@ -55,7 +55,7 @@ const errorOf = async (promise: Promise<unknown>): Promise<TidelineError> => {
   throw new Error('expected an error');
 };
 
-/** Everything a tail gave, and a way to wait until it has given enough. */
+/** Collects the records of a tail, and lets a test wait for them. */
 class Reader {
   readonly chunks: TailChunk[] = [];
   readonly records: LogRecord[] = [];

@@ -6,7 +6,7 @@ import { MemoryLogCluster, type MemoryLogNode, type MemoryTopic } from './memory
 
 /**
  * A command log of one node in memory: real batches, offsets, log time and sessions, so that a gateway or a view can be tested
- * without Raft. `cluster` and `node` give a test its hands on leaders, commits and faults.
+ * without Raft. `cluster` and `node` let a test control leaders, commits and faults.
  */
 export class MemoryCommandLog extends RoutingCommandLog {
   readonly cluster: MemoryLogCluster;

@@ -99,7 +99,7 @@ export class MemoryController implements ControllerCalls {
     };
   }
 
-  /** It is remembered, and no copy moves. */
+  /** Records the wish. No copy moves. */
   async changeNode({ node, wish }: Parameters<ControllerCalls['changeNode']>[0]): Promise<void> {
     const { wishes } = this.leading();
     if (!this.cluster.nodes.some(({ id }) => id === node)) throw new TidelineError('not-a-member', `no node ${node}`);

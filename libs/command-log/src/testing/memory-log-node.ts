@@ -45,7 +45,7 @@ export interface MemoryTopic {
   readonly retention?: Retention;
   readonly regions?: readonly string[];
   readonly reads?: TopicReads;
-  /** The rest has defaults. */
+  /** Settings that are left out have their defaults. */
   readonly view?: Partial<TopicSettings['view']>;
 }
 
@@ -102,7 +102,7 @@ export class MemoryLogCluster {
     return this.logs.get(group)!;
   }
 
-  /** Makes the node the leader of every partition; NO_NODE: none. */
+  /** Makes the node the leader of every partition. NO_NODE leaves them without a leader. */
   elect(node: NodeId): void {
     this.metadata.leader = node;
     for (const log of this.logs.values()) {
@@ -112,22 +112,21 @@ export class MemoryLogCluster {
   }
 }
 
-/** A log node over memory. Real batches, offsets, log times and sessions; faults by request. */
+/** A log node in memory, with real batches, offsets, log times and sessions, and with injectable faults. */
 export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
-  /** Calls and tails end with `connection-lost`, as if the process were gone. */
+  /** While true, calls and tails fail with `connection-lost`, as if the process were gone. */
   private down = false;
-  /** Appends that take effect but whose answer gets lost. */
+  /** Number of coming appends that take effect but lose their answer. */
   private answersToLose = 0;
-  /** Committed offsets this node has not heard of yet. */
+  /** Number of offsets by which this node's commit offset lags. */
   private lag = 0;
   private readonly breakOff = new Set<(error: TidelineError) => void>();
-  /** Calls of this node, by method. */
+  /** Number of calls to this node, by method. */
   readonly calls = { append: 0, fetch: 0, tail: 0, barrier: 0, describe: 0 };
-  /** Tails being read now. */
   openTails = 0;
-  /** Bytes that tails were given. */
+  /** Bytes delivered to tails. */
   bytesRead = 0;
-  /** Where the service of that name listens. */
+  /** The node's addresses, by service. */
   readonly addresses: Record<string, string> = {};
   readonly controller: MemoryController;
   readonly channels: ChannelHub;

@@ -67,7 +67,7 @@ export class MemoryLog {
     return asOffset(Math.min(this.lastOffset, this.commitLimit));
   }
 
-  /** Called after each change of what can be read. Returns a function that takes the listener back. */
+  /** Calls the listener after each change of the readable log. Returns a function that removes the listener. */
   onChange(listener: () => void): () => void {
     this.listeners.add(listener);
     return () => this.listeners.delete(listener);
@@ -77,7 +77,7 @@ export class MemoryLog {
     for (const listener of this.listeners) listener();
   }
 
-  /** A new term, begun with a no-op, its time far enough ahead of what the last leader may have promised. */
+  /** Begins a new term with a no-op, whose log time is beyond any time that the previous leader may have promised. */
   elect(leader: NodeId): void {
     this.leader = leader;
     this.term = asTerm(this.term + 1);
@@ -85,7 +85,7 @@ export class MemoryLog {
     this.appendControl(ControlKind.Noop);
   }
 
-  /** Appends, or finds what the batch's session or key says was appended before. Errors as a leader's. */
+  /** Appends the batch, unless its session or key shows it to be a duplicate. It fails as a real leader would. */
   append(batch: Buffer): NodeAppendResult {
     checkBatch(batch);
     const low = batchSessionLow(batch);
@@ -141,14 +141,14 @@ export class MemoryLog {
     this.appendControl(ControlKind.Beacon);
   }
 
-  /** Lets go of whole batches that end below the offset. */
+  /** Removes whole batches that end below the offset. */
   trimBefore(offset: Offset): void {
     while (this.batches.length > 0 && batchLastOffset(this.batches[0]) < offset) this.batches.shift();
     this.logStartOffset =
       this.batches.length > 0 ? batchFirstOffset(this.batches[0]) : asOffset(Number(this.lastOffset) + 1);
   }
 
-  /** Whole batches from the one with `from`, committed as far as `to`; at least one if there is one, else no more than bytesMax. */
+  /** Reads whole batches from the one that holds `from` up to `to`, within `bytesMax`, but at least one batch if there is any. */
   read(request: { readonly from: Offset; readonly to: Offset; readonly bytesMax: number }): Buffer {
     const found: Buffer[] = [];
     let bytes = 0;

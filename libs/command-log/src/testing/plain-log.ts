@@ -15,8 +15,8 @@ import { MemoryCommandLog } from './memory-command-log.js';
 import type { MemoryTopic } from './memory-log-node.js';
 
 /**
- * A log that is not ours, in memory: it has no sessions and no leaders, each record comes back as a batch of its own, log time is that of the
- * producers, and after each append one offset has no record.
+ * An in-memory model of an external log. It has no sessions and no leaders, returns each record as its own batch, takes log time from the
+ * producers, and skips one offset after each append.
  */
 export class PlainLog implements CommandLog {
   private readonly log: MemoryCommandLog;
@@ -46,7 +46,7 @@ export class PlainLog implements CommandLog {
 
   async append(target: Target, batch: Buffer): Promise<AppendResult> {
     checkBatch(batch);
-    // Rejects what is closed or not there before anything is written.
+    // `extent` rejects a closed log or an unknown partition before anything is written.
     await this.log.extent(target);
     this.createTime = batchCreateTime(batch);
     const partition = this.log.cluster.log(target.topic, target.partition);
@@ -70,7 +70,7 @@ export class PlainLog implements CommandLog {
     return this.log.tail(target, from, options);
   }
 
-  /** Expiry is judged by the reader's clock: nobody writes the time into this log. */
+  /** Expiry is judged by the reader's clock, because this log has no time records. */
   async barrier(target: Target, options?: { readonly timeoutMs?: number }): Promise<Barrier> {
     const { offset, time } = await this.log.barrier(target, options);
     return { offset, time: asLogTime(Math.max(time, this.clock.wallMs())) };
@@ -84,7 +84,7 @@ export class PlainLog implements CommandLog {
     return this.log.offsetAtTime(target, time);
   }
 
-  /** Lets go of what lies below the offset. */
+  /** Removes the records below the offset. */
   trimBefore(target: Target, offset: Offset): void {
     this.log.cluster.log(target.topic, target.partition).trimBefore(offset);
   }
