@@ -21,7 +21,7 @@ const listen = async (made: Server, host = '127.0.0.1'): Promise<string> => {
   return String((made.address() as AddressInfo).port);
 };
 
-/** The exit code, and what it said. */
+/** Runs the health check, and resolves with its exit code and output. */
 const check = (env: Record<string, string>): Promise<[code: number, said: string]> =>
   new Promise((done) => {
     const child = execFile(

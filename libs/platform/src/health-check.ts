@@ -1,9 +1,9 @@
 /**
- * A program for the health check of a container: does the node live that was started with these options?
+ * A container's health check. It probes /livez of the node that was started with the same options.
  *
  *   node dist/libs/platform/src/health-check.js [the options of the node that are not in its variables or its file]
  *
- * It ends with 0, or with 1 and the reason. A process each few seconds: it loads little.
+ * It exits with 0, or with 1 and the reason. It runs every few seconds, so it imports little.
  */
 import { request, type IncomingMessage } from 'node:http';
 import { request as secureRequest } from 'node:https';
@@ -13,7 +13,7 @@ import { loadOptions } from './options/options.js';
 const ANSWER_TIMEOUT_MS = 2500;
 
 const check = async (argv: readonly string[]): Promise<string> => {
-  // Every app listens for HTTP at the same options, whatever else it needs.
+  // All apps take their HTTP address from the same options, so any app name works here.
   const { bind, httpPort, tlsCert } = loadOptions({ app: 'standalone', argv, env: process.env, checksTogether: false });
   const host = !isWildcard(bind) ? bind : bind.includes(':') ? '::1' : '127.0.0.1';
   const address = formatAddress({ host, port: httpPort });

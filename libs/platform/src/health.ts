@@ -1,6 +1,6 @@
 /**
- * Is the process alive, and should it get work? `/livez` is yes while the process answers at all: restarting does
- * not help a node that waits for its peers. `/readyz` is yes when every named check passes.
+ * Liveness and readiness. `/livez` succeeds while the process answers at all, because a restart does not help a node that waits for its
+ * peers. `/readyz` succeeds when every named check passes.
  */
 import { afterRunning, systemScheduler, type Scheduler } from '#kernel';
 
@@ -25,7 +25,7 @@ export interface HealthAnswer<Body> {
   readonly body: Body;
 }
 
-/** A check that takes longer has failed: a probe that hangs says less than one that says no. */
+/** A check that takes longer has failed, so that a probe never hangs. */
 const CHECK_TIMEOUT_MS = 1000;
 
 export class HealthRegistry {
@@ -37,7 +37,7 @@ export class HealthRegistry {
     this.#scheduler = scheduler;
   }
 
-  /** Returns a function that takes the check away again. A second check of the same name replaces the first. */
+  /** Returns a function that removes the check. A second check of the same name replaces the first. */
   register(name: CheckName, check: HealthCheck): () => void {
     this.#checks.set(name, check);
     return () => {
@@ -45,7 +45,7 @@ export class HealthRegistry {
     };
   }
 
-  /** Reports `not ready` from now on, so that load balancers look elsewhere while the process finishes its work. */
+  /** Reports `not ready` from now on, so that load balancers route elsewhere while the process finishes its work. */
   drain(): void {
     this.#draining = true;
   }
@@ -54,7 +54,7 @@ export class HealthRegistry {
     return { status: 200, body: { status: 'live' } };
   }
 
-  /** Failed checks are always listed, the others if `verbose`. */
+  /** Failed checks are always listed, passed checks only with `verbose`. */
   async ready({ verbose }: { readonly verbose: boolean }): Promise<HealthAnswer<ReadyReport>> {
     const results = await Promise.all(
       [...this.#checks].map(async ([name, check]) => ({ name, ...(await this.#run(check)) })),

@@ -9,9 +9,9 @@ const SECRET_BYTES = 32;
 const SECRET_CHARS_MIN = 32;
 
 /**
- * Returns the key by which the nodes of a cluster without certificates know each other, made of the secret in the first line of a file. Where strangers may
- * come the first node makes the file at its first start, and the others need a copy. Null: whoever reaches the ports between nodes is trusted.
- * @throws TidelineError `bad-option`
+ * Returns the pre-shared key by which nodes without certificates authenticate each other, made from the first line of a file. The first
+ * node creates the file at its first start if it listens beyond loopback or has an admin password; other nodes need a copy. Returns null if
+ * anybody who reaches the ports between nodes is trusted. @throws TidelineError `bad-option`
  */
 export const joinKeyOf = (options: TidelineOptions): Buffer | null => {
   const { joinSecretFile: file, insecure, bind, adminPasswordFile, dataDir, join } = options;
@@ -36,11 +36,11 @@ export const joinKeyOf = (options: TidelineOptions): Buffer | null => {
   );
 };
 
-/** Returns the secret that a further node needs, or null if nodes know each other by certificates or not at all. */
+/** Returns the secret that a joining node needs, or null if nodes authenticate by certificates or not at all. */
 export const joinSecretOf = ({ joinSecretFile: file, peerCa, insecure }: TidelineOptions): string | null =>
   peerCa !== null || insecure || !existsSync(file) ? null : readSecret(file);
 
-/** Makes the secret beforehand, for nodes that start at the same time. */
+/** Creates the secret file. A launcher calls this in advance for nodes that start at the same time. */
 export const makeJoinSecret = (file: string): void => {
   // The folder gets the rights of a data directory, because it may be one.
   mkdirSync(dirname(file), { recursive: true, mode: 0o750 });

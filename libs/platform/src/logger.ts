@@ -40,7 +40,7 @@ export class TidelineLogger implements LoggerService {
     );
   }
 
-  /** The id that the cluster has given this node, on every JSON line from now on. */
+  /** Adds the node's id to every JSON line from now on. */
   setNode(node: number): void {
     if (!this.#pretty) this.pino.setBindings({ node: String(node) });
   }

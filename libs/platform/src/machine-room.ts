@@ -2,7 +2,7 @@ import { statfsSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import type { Room } from '#kernel';
 
-/** Returns the free and the whole room of the volume that a folder is on. */
+/** Returns the free and total bytes of the volume that a folder is on. */
 export const diskRoom = (directory: string): Room => {
   const { bavail, blocks, bsize } = statfsSync(directory);
   return { free: bavail * bsize, size: blocks * bsize };

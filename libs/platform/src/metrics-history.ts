@@ -5,10 +5,10 @@ import type { MetricName, Metrics, Sample } from './metrics.js';
 export const HISTORY_STEP_MS = 10_000;
 /** Values kept of each series: those of an hour. */
 export const HISTORY_VALUES = 360;
-/** Together they take 1.4 MB. Series of topics, views and groups that come later are left out. */
+/** This many series take 1.4 MB. Further series of topics, views and groups are left out. */
 export const HISTORY_SERIES_MAX = 1000;
 
-/** value: as the metric has it. rate: its growth in a second. p50, p99: milliseconds, of what was observed since the value before. */
+/** value: the metric's value. rate: its growth per second. p50, p99: percentiles in ms of the observations since the last step. */
 type Reading = 'value' | 'rate' | 'p50' | 'p99';
 
 interface SeriesSpec {
@@ -16,7 +16,7 @@ interface SeriesSpec {
   readonly as: Reading;
   /** A label that has a series for each of its values; the metric is summed over all others. */
   readonly by?: string;
-  /** How the series of all topics, views or groups become that of the node. */
+  /** The way in which the series of all topics, views or groups are combined into the node's series. */
   readonly together?: 'sum' | 'highest';
 }
 
@@ -45,22 +45,22 @@ export type HistoryName = keyof typeof HISTORY;
 
 export interface HistorySeries {
   readonly name: HistoryName;
-  /** The topic, view or group; null: the whole node. */
+  /** The topic, view or group; null for the whole node. */
   readonly of: string | null;
-  /** Oldest first; null: there was none. */
+  /** The values, oldest first. A step without a value is null. */
   readonly values: readonly (number | null)[];
 }
 
 export interface NodeHistory {
   readonly stepMs: number;
-  /** When the last values were taken, ms since 1970. */
+  /** Time of the last values, ms since the epoch. */
   readonly at: number;
   readonly series: readonly HistorySeries[];
 }
 
 const rounded = (value: number): number => Number(value.toPrecision(6));
 
-/** The series of one topic, view or group; of the empty name those of the node, to which all topics, views and groups are put together. */
+/** Returns the series of one topic, view or group. An empty name gives the node's series, which combine all of them. */
 export const seriesOf = (series: readonly HistorySeries[], of: string): readonly HistorySeries[] => {
   if (of !== '') return series.filter((each) => each.of === of);
   const whole = new Map<HistoryName, HistorySeries>();
@@ -78,7 +78,7 @@ export const seriesOf = (series: readonly HistorySeries[], of: string): readonly
   return [...whole.values()];
 };
 
-/** How often a duration up to `bound` seconds was observed. */
+/** Cumulative counts of observations, by their upper bound in seconds. */
 type Buckets = ReadonlyMap<number, number>;
 
 interface Ring {
@@ -87,7 +87,7 @@ interface Ring {
   readonly values: Float32Array;
 }
 
-/** The last hour of a process, from its own metrics. Memory is bounded: whoever keeps more has Prometheus. */
+/** The last hour of a process's own metrics, in bounded memory. Longer histories are left to Prometheus. */
 export class MetricsHistory {
   private readonly rings = new Map<string, Ring>();
   private readonly totalsBefore = new Map<string, number>();
@@ -159,19 +159,19 @@ export class MetricsHistory {
     ring.values[at] = value;
   }
 
-  /** Makes room by the series of topics, views and groups that have been gone for an hour. */
+  /** Drops the series of topics, views and groups that have been gone for an hour. */
   private dropEndedSeries(): void {
     for (const [key, { values }] of this.rings) if (values.every(Number.isNaN)) this.rings.delete(key);
   }
 
-  /** A counter that is new, or began anew, has grown by what it says. */
+  /** A counter that is new or was reset has grown by its whole value. */
   private growth(key: string, total: number): number {
     const before = this.totalsBefore.get(key) ?? 0;
     this.totalsBefore.set(key, total);
     return total >= before ? total - before : total;
   }
 
-  /** The percentile in milliseconds; NaN: nothing was observed. */
+  /** Returns the percentile in milliseconds, or NaN if nothing was observed. */
   private percentile(name: HistoryName, samples: readonly Sample[], as: 'p50' | 'p99'): number {
     const before = this.bucketsBefore.get(name);
     const buckets = bucketsOf(samples);
@@ -181,7 +181,7 @@ export class MetricsHistory {
     if (wanted === 0) return NaN;
     let lower = { bound: 0, count: 0 };
     for (const [bound, count] of counts) {
-      // Beyond the last bound nothing more is known.
+      // The last bucket has no upper bound, so its lower bound is reported.
       if (count >= wanted && bound === Infinity) return lower.bound * 1000;
       if (count >= wanted)
         return 1000 * (lower.bound + ((bound - lower.bound) * (wanted - lower.count)) / (count - lower.count));
@@ -191,7 +191,7 @@ export class MetricsHistory {
   }
 }
 
-/** Sums by the values of a label. Of a histogram it is the number of observations. */
+/** Sums samples by the values of a label. For a histogram it sums the numbers of observations. */
 const totalsOf = (samples: readonly Sample[], by: string | undefined): ReadonlyMap<string | null, number> => {
   const totals = new Map<string | null, number>();
   for (const { value, labels, metricName } of samples) {
@@ -202,7 +202,7 @@ const totalsOf = (samples: readonly Sample[], by: string | undefined): ReadonlyM
   return totals;
 };
 
-/** Summed over all labels, by ascending bounds. */
+/** Returns a histogram's buckets in ascending order, summed over all labels. */
 const bucketsOf = (samples: readonly Sample[]): Buckets => {
   const buckets = new Map<number, number>();
   for (const { value, labels } of samples) {

@@ -37,7 +37,7 @@ export const METRICS = {
     'batches that this node rejected, or lost with its leadership',
     PARTITION,
   ),
-  // Names of 0.1.0, which are no names of counters in Prometheus.
+  // These names of 0.1.0 are gauges, because Prometheus wants counters to end in _total.
   tideline_raft_proposals_committed: gauge('the same as tideline_raft_proposals_committed_total', PARTITION),
   tideline_raft_proposals_failed: gauge('the same as tideline_raft_proposals_failed_total', PARTITION),
   tideline_raft_proposals_pending: gauge('batches not committed yet', PARTITION),
@@ -123,7 +123,7 @@ export interface Series<Label extends string> {
   set(labels: Readonly<Record<Label, string>>, value: number): void;
 }
 
-/** One value of a metric as prom-client gives it; those of a histogram name what they are: `NAME_bucket`, `NAME_sum`, `NAME_count`. */
+/** One sample from prom-client. A histogram's samples have a `metricName`: `NAME_bucket`, `NAME_sum` or `NAME_count`. */
 export interface Sample {
   readonly value: number;
   readonly labels: Readonly<Record<string, string | number | undefined>>;
@@ -149,7 +149,7 @@ export class Metrics {
     if (options.process) collectDefaultMetrics({ register: this.registry });
   }
 
-  /** The id that the cluster has given this node, on every metric from now on. */
+  /** Adds the node's id to every metric from now on. */
   setNode(node: number): void {
     this.registry.setDefaultLabels({ node: String(node), ...this.#labels });
   }
@@ -187,8 +187,8 @@ export class Metrics {
   }
 
   /**
-   * Sets a gauge, or a counter that somebody else keeps, only when someone asks: costs nothing between two scrapes. Series that are not
-   * set again are gone. Returns a function that ends it.
+   * Registers a collector that sets a gauge, or a counter that is kept elsewhere, at each scrape. It costs nothing between scrapes. Series
+   * that it does not set again disappear. Returns a function that removes the collector.
    */
   collect<N extends GaugeName | CounterName>(name: N, collector: (series: Series<LabelsOf<N>>) => void): () => void {
     if (METRICS[name].type === 'gauge') this.gauge(name as GaugeName);
@@ -201,7 +201,7 @@ export class Metrics {
     };
   }
 
-  /** The current values; none before somebody has asked for the metric by its kind. */
+  /** Returns the current samples. A metric has none until it is first used. */
   async samplesOf(name: MetricName): Promise<readonly Sample[]> {
     return ((await this.registry.getSingleMetric(name)?.get())?.values ?? []) as readonly Sample[];
   }

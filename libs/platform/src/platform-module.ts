@@ -31,7 +31,7 @@ export interface PlatformParts {
 /** The module of each options object. In a standalone process three root modules ask for it and get the same one. */
 const modules = new WeakMap<TidelineOptions, DynamicModule>();
 
-/** Options, logger, metrics and health for everyone, and the routes /livez, /readyz and /metrics. */
+/** Provides options, logger, metrics and health to all modules, and the routes /livez, /readyz and /metrics. */
 @Global()
 @Module({})
 export class PlatformModule implements OnApplicationBootstrap, BeforeApplicationShutdown {
@@ -43,7 +43,7 @@ export class PlatformModule implements OnApplicationBootstrap, BeforeApplication
     @Inject(OPTIONS) readonly options: TidelineOptions,
   ) {}
 
-  /** `parts` count in the first call for an options object; later calls get the module made then. */
+  /** Only the first call for an options object uses `parts`. Later calls return the same module. */
   static forRoot(options: TidelineOptions, parts: PlatformParts = {}): DynamicModule {
     const existing = modules.get(options);
     if (existing) return existing;
@@ -97,7 +97,7 @@ const reportMachine = (metrics: Metrics, { dataDir }: TidelineOptions): void => 
       try {
         series.set({}, diskRoom(dataDir)[part]);
       } catch {
-        // A gateway by itself has no such folder.
+        // A process with only a gateway has no data directory.
       }
     });
   };

@@ -7,16 +7,16 @@ import type { TidelineOptions } from './options/options.js';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** open: for everybody, without details · monitor: for whoever may see how the process is doing */
+    /** `open`: anybody may read it, without details. `monitor`: it needs the right to monitor. */
     access?: 'open' | 'monitor';
   }
   interface FastifyRequest {
-    /** Says for a route with such a config who may read it. Undefined in a process that knows no users: then this machine may, and others where the network is trusted. */
+    /** True if the caller may monitor. Undefined in a process without users: then loopback callers and trusted networks may. */
     mayMonitor?: boolean;
   }
 }
 
-/** The schema of a route for supervisors and tools: it only describes. */
+/** Returns the schema of a probe route. It only documents the route and validates nothing. */
 export const probeSchema = (summary: string, type = 'application/json'): FastifySchema => ({
   tags: ['probes'],
   summary,

@@ -1,5 +1,5 @@
 /**
- * Ends the process: when it is asked to by a signal, when it cannot start, or when going on would be wrong. Exit codes:
+ * Ends the process: on a signal, when it cannot start, or when it cannot safely continue. Exit codes:
  * 0 stopped as asked · 1 failed · 2 options · 128 + n ended at once by the second signal n.
  */
 import { isTidelineError, systemScheduler, type Scheduler } from '#kernel';
@@ -79,13 +79,13 @@ export function fatal(error: unknown, port: ProcessPort = process as ProcessPort
   port.exit(1);
 }
 
-/** Ends the process because it is not wanted where it was to run, and says what would help. */
+/** Ends the process with the error's message, because the cluster has refused this node. */
 export function endRefused(error: Error, port: ProcessPort = process as ProcessPort): void {
   port.stderr.write(startupMessage(error));
   port.exit(1);
 }
 
-/** An error nobody caught leaves work half done: end, and let whoever supervises the process start it again. */
+/** An uncaught error leaves work half done, so the process exits and leaves the restart to its supervisor. */
 export function endOnUncaughtErrors(port: ProcessPort = process as ProcessPort): () => void {
   const onError = (error: unknown): void => fatal(error, port);
   port.on('uncaughtException', onError);
@@ -107,14 +107,14 @@ export async function runMain(main: () => Promise<void>, port: ProcessPort = pro
   }
 }
 
-/** Tells people why the start failed, and what to do where that is known. Only defects have a stack. */
+/** Returns the reason for a failed start, with advice if there is any. Only defects get a stack trace. */
 export function startupMessage(error: unknown): string {
   const known = isTidelineError(error) && error.code !== 'internal' ? error.message : systemError(error);
   if (known !== undefined) return `tideline: ${known}\n`;
   return `tideline: the start failed: ${explain(error)}\n${stackOf(error)}`;
 }
 
-/** Errors of the system and of native modules, told in terms of this program. */
+/** Explains errors of the system and of native modules in terms of this program's options. */
 function systemError(error: unknown): string | undefined {
   if (!(error instanceof Error)) return undefined;
   const { code, address, port, path } = error as NodeJS.ErrnoException & { address?: string; port?: number };
@@ -135,7 +135,7 @@ function systemError(error: unknown): string | undefined {
   }
 }
 
-/** A chain of causes, each on what it caused. */
+/** Joins the messages of an error and its causes. */
 function explain(thrown: unknown): string {
   const messages: string[] = [];
   for (let error: unknown = thrown, depth = 0; error !== undefined && depth < 5; depth++) {

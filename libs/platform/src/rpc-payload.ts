@@ -3,7 +3,7 @@ import { RpcException } from '@nestjs/microservices';
 import { toTidelineError, type ErrorCode, type Outcome } from '#kernel';
 
 export interface RpcPayload {
-  /** Nest clients tell errors from data by it. */
+  /** Nest clients distinguish errors from data by this field. */
   readonly status: 'error';
   readonly code: ErrorCode;
   readonly outcome: Outcome;

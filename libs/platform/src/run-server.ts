@@ -18,15 +18,15 @@ export interface ServerApp {
   readonly usage: string;
   /** The arguments without the node binary and the script. */
   readonly argv: readonly string[];
-  /** The app's root module. May throw what a start may be refused for. */
+  /** Returns the app's root module. It may throw to refuse the start. */
   readonly module: (options: TidelineOptions, logger: TidelineLogger) => DynamicModule | Promise<DynamicModule>;
-  /** Runs once everything listens: tell the user where. */
+  /** Called once everything listens, to print the addresses. */
   readonly started?: (options: TidelineOptions, logger: TidelineLogger) => void;
 }
 
 /**
- * A server process from options to exit: reads the options, makes the app and its HTTP server, stops on signals. Whatever prevents the start is
- * printed as one message and ends the process with 1, or 2 for options.
+ * Runs a server process: reads the options, creates the app and its HTTP server, and stops on signals. A failed start is printed as one
+ * message and exits with 1, or with 2 for bad options.
  */
 export const runServer = (server: ServerApp): Promise<void> =>
   runMain(async () => {
@@ -37,7 +37,7 @@ export const runServer = (server: ServerApp): Promise<void> =>
       return;
     }
     const options = loadOptions({ app: name, argv, env: process.env });
-    // Files and folders of this process are not for every user of the machine.
+    // Other users of the machine get no access to the files of this process.
     process.umask(process.umask() | 0o007);
     const logger = new TidelineLogger({ ...options, fields: { app: name } });
     if (options.insecure && !isLoopback(options.bind)) {

@@ -1,10 +1,10 @@
 /**
- * JSON from outside. JSON.parse alone lets through what hurts later: 200,000 nested arrays parse well and then
- * overflow the stack of whoever writes them again, a member `__proto__` turns into a prototype once it is
+ * JSON from outside. JSON.parse alone accepts input that does harm later: 200,000 nested arrays parse well and then
+ * overflow the stack of the code that serializes them, a member `__proto__` turns into a prototype once it is
  * copied, and a million members take seconds. One scan over the text finds all three before anything is built;
  * it does not recurse and allocates only for member names that contain an escape.
  *
- * The scan assumes valid JSON: what it gets wrong in other text, JSON.parse refuses afterwards.
+ * The scan assumes valid JSON: JSON.parse rejects any other text afterwards.
  */
 import { JSON_DEPTH_MAX, TidelineError } from '#kernel';
 
@@ -29,13 +29,13 @@ const LETTER_E = 0x65;
 /** A number with more digits before its point may be beyond a double. */
 const OVERFLOW_DIGITS_MIN = 308;
 
-/** Members of objects and elements of arrays in one text: as many take some 50 ms at worst. */
+/** The most object members and array elements in one text. This many take about 50 ms at worst. */
 const JSON_MEMBERS_MAX = 50_000;
 
 export interface JsonLimits {
   /** Arrays and objects that may be open at once. */
   readonly depthMax?: number;
-  /** The text itself is passed on, so a number beyond a double does no harm. */
+  /** True if the caller passes the text on unchanged, so that numbers beyond a double are allowed. */
   readonly isTextKept?: boolean;
 }
 
@@ -62,7 +62,7 @@ function checkFinite(value: unknown): void {
   if (typeof value === 'object' && value !== null) for (const member of Object.values(value)) checkFinite(member);
 }
 
-/** The checks of `parseJson` for what somebody else has parsed. @throws TidelineError as `parseJson` does */
+/** Applies the checks of `parseJson` to an already parsed value. @throws TidelineError as `parseJson` does */
 export function checkParsedJson(value: unknown, depthMax: number): void {
   let members = 0;
   const check = (each: unknown, depth: number): void => {
@@ -136,7 +136,7 @@ function scan(text: string, depthMax: number): boolean {
         throw tooDeep(depthMax, at);
       }
     } else if (char === CLOSE_BRACE || char === CLOSE_BRACKET) depth--;
-    // Each container has one more than it has commas.
+    // A container has one more member than commas.
     if ((char === COMMA || char === OPEN_BRACE || char === OPEN_BRACKET) && ++members > JSON_MEMBERS_MAX)
       throw tooManyMembers();
     at++;

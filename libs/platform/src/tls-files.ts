@@ -9,15 +9,15 @@ const LOOK_EVERY_MS = 1000;
 interface Files {
   readonly cert: string;
   readonly key: string;
-  /** Null: nodes have no certificates for each other. */
+  /** Null if nodes do not authenticate each other by certificates. */
   readonly ca: string | null;
 }
 
 type Contents = Pick<SecureContextOptions, 'cert' | 'key' | 'ca'>;
 
 /**
- * A certificate, its key and the authority of other nodes from files, read again when one of them changes. Servers use what is new for connections from then on;
- * a pair that does not fit together, as in the moment between two writes, is passed over.
+ * A certificate, its key and the nodes' authority, read from files and reloaded when one of them changes. Servers use the new ones for new
+ * connections. A certificate and key that do not match, as between two writes, are ignored.
  */
 export class TlsFiles {
   private current: Contents;
@@ -81,7 +81,7 @@ export class TlsFiles {
 /** The files of each options object, as with PlatformModule. */
 const filesOf = new WeakMap<TidelineOptions, TlsFiles>();
 
-/** Null: clients come without TLS. `say`: of the first call, when the files change. @throws TidelineError `bad-option` */
+/** Returns null without TLS. Only the first call's `say` is kept, to report reloads. @throws TidelineError `bad-option` */
 export const tlsOf = (options: TidelineOptions, say: (message: string) => void = () => undefined): TlsFiles | null => {
   const { tlsCert: cert, tlsKey: key, peerCa: ca } = options;
   if (cert === null || key === null) return null;
@@ -94,7 +94,7 @@ type Rejection = () => TidelineError | null;
 
 const rejections = new WeakMap<TidelineOptions, Rejection>();
 
-/** Lets no other node connect as long as there is a reason, on nodes that know each other by nothing. */
+/** Rejects connections from other nodes while `rejection` returns an error. It applies only if nodes do not authenticate. */
 export const rejectPeers = (options: TidelineOptions, rejection: Rejection): void => {
   rejections.set(options, rejection);
 };

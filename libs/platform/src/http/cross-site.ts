@@ -14,7 +14,7 @@ const PREFLIGHT_SECONDS = '600';
 const KNOWN_HOSTS_MAX = 1000;
 const SHOWN_CHARS_MAX = 100;
 
-/** The name or address in `name:port`, in lower case; null: it is neither. */
+/** Returns the host of `name:port` in lower case, or null if it is neither a name nor an address. */
 const nameOf = (authority: string): string | null => {
   if (!URL.canParse(`http://${authority}`)) return null;
   const url = new URL(`http://${authority}`);
@@ -32,14 +32,14 @@ const countHosts = (rawHeaders: readonly string[]): number => {
 };
 
 /**
- * Keeps web pages of other sites away from a node that a browser can reach: pages whose name was pointed at this node's address (DNS rebinding) by
- * the `Host` they must send, and the others, which can write without reading the answer, by `Sec-Fetch-Site` and `Origin`.
- * Returns whether the request is answered. Throws `bad-request` | `foreign-host` | `forbidden`.
+ * Returns a hook that protects a node from web pages of other sites. It stops DNS rebinding by checking `Host`, and cross-site writes by
+ * checking `Sec-Fetch-Site` and `Origin`. The hook returns true if it has answered a CORS preflight itself. It throws `bad-request` |
+ * `foreign-host` | `forbidden`.
  */
 export const keepSitesApart = (options: SiteOptions): ((request: FastifyRequest, reply: FastifyReply) => boolean) => {
   const names = new Set([hostname(), options.advertiseHost, ...options.allowedHosts].map((name) => name.toLowerCase()));
   const origins = new Set(options.corsOrigins);
-  /** `Host` headers that were found good. Browsers and clients of one node send a few different ones. */
+  /** A cache of accepted `Host` headers. The clients of one node send only a few different ones. */
   const known = new Set<string>();
 
   const checkHost = (authority: string): void => {
@@ -63,9 +63,9 @@ export const keepSitesApart = (options: SiteOptions): ((request: FastifyRequest,
     throw new TidelineError('forbidden', `a page of ${from} may not do this; cors-origins does not name it`);
   };
 
-  /** Returns whether the request is answered: it asked what a page of that origin may do. */
+  /** Sets the CORS headers for an allowed origin. Returns true if the request was a preflight, which is then answered. */
   const answerForeign = (request: FastifyRequest, reply: FastifyReply, origin: string): boolean => {
-    // The header is set on the raw response, because streams of events are written past the reply.
+    // The headers are set on the raw response, because event streams bypass Fastify's reply.
     reply.raw.setHeader('access-control-allow-origin', origin);
     reply.raw.setHeader('access-control-expose-headers', '*');
     if (request.method !== 'OPTIONS' || request.headers['access-control-request-method'] === undefined) return false;

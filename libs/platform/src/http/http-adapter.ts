@@ -1,6 +1,6 @@
 /**
  * The HTTP server all apps use: Fastify with a limit on everything (its own timeouts default to none), JSON read
- * by parseJson, and problem details for what goes wrong before a route of Nest is reached.
+ * by parseJson, and problem details for errors that occur before a route of Nest is reached.
  */
 import { STATUS_CODES, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -23,20 +23,20 @@ export type HttpOptions = SiteOptions &
 /** A certificate with its key; see TlsFiles. */
 export type HttpTls = Pick<TlsFiles, 'options' | 'onChange'>;
 
-/** The headers of a request must have arrived by then; for TLS its handshake, too. */
+/** Time limit for the headers of a request, and for a TLS handshake. */
 const HEADERS_TIMEOUT_MS = 30_000;
-/** A request must have arrived whole by then; answers may take as long as they like (tails do). */
+/** Time limit for receiving a whole request. Responses have no limit, because tails are endless. */
 const REQUEST_TIMEOUT_MS = 60_000;
-/** Node looks this often for connections that are beyond the times above; its own default is 30 s. */
+/** Interval at which Node checks the limits above. Its own default is 30 s. */
 const LOOK_FOR_SLOW_EVERY_MS = 1_000;
 /** An idle connection is kept a little longer than the usual 60 s of a proxy in front, so that the proxy closes first. */
 const KEEP_ALIVE_TIMEOUT_MS = 72_000;
-/** Requests of a connection that wait for the one before; beyond that the connection is not read, and its end not noticed. */
+/** The most pipelined requests that may wait on a connection. Beyond it the socket is paused, so its end is not noticed. */
 const WAITING_REQUESTS_MAX = 100;
 /** A byte of a key takes up to three characters in a URL. */
 const URL_CHARS_PER_BYTE = 3;
 
-/** Routes check requests themselves and write answers as they are. Fastify's own compilers take a tenth of the time of a first start to load. */
+/** Routes validate and serialize for themselves. Loading Fastify's own compilers would take a tenth of a cold start. */
 const NO_COMPILERS = { buildValidator: (() => () => () => true) as never, buildSerializer: () => () => JSON.stringify };
 
 export interface HttpEdge {
@@ -44,7 +44,7 @@ export interface HttpEdge {
   readonly adapter: FastifyAdapter;
   /** The argument of `app.useGlobalFilters(filter)`. */
   readonly filter: ProblemFilter;
-  /** Refuses requests with `shutting-down` from now on, except those that ask how the process is doing. */
+  /** Rejects requests with `shutting-down` from now on, except the probes and /metrics. */
   drain(): void;
 }
 
@@ -90,7 +90,7 @@ export function createHttpEdge(
   fastify.addHook('onRequest', (request, reply, done) => {
     try {
       if (draining && !SERVED_WHILE_DRAINING.test(request.url)) {
-        // An EventSource gives up for good at a status, and comes again when its connection breaks.
+        // An EventSource stops for good on an error status, but reconnects when its connection breaks.
         if (request.headers.accept === 'text/event-stream') {
           reply.hijack();
           request.raw.destroy();
@@ -115,7 +115,7 @@ export function createHttpEdge(
     drain();
     done();
   });
-  // Their size is limited (16 KiB, Node's default); a limit on their number would drop the rest silently.
+  // The headers' total size is limited (16 KiB, Node's default). A limit on their number would drop the rest silently.
   fastify.server.maxHeadersCount = 0;
   fastify.server.maxConnections = options.connectionsMax;
   fastify.addHook('onRoute', (route) => routes.add(route.url, route.method));
@@ -130,8 +130,8 @@ export function createHttpEdge(
 }
 
 /**
- * Node hands over all requests of a connection that have arrived, before any is answered. They are worked on one after the other, and those that
- * wait are dropped when the connection closes.
+ * Node delivers all pipelined requests of a connection before any is answered. This hook runs them one at a time, and drops the waiting
+ * ones when the connection closes.
  */
 function oneAfterTheOther(): (request: FastifyRequest, reply: FastifyReply, done: () => void) => void {
   const connections = new WeakMap<Socket, { newest: ServerResponse; waiting: number }>();
@@ -144,7 +144,7 @@ function oneAfterTheOther(): (request: FastifyRequest, reply: FastifyReply, done
     const before = connection.newest;
     connection.newest = response;
     if (before.closed) return done();
-    // Node reads on after each request, so it is told to stop when all that have arrived are parsed.
+    // Node resumes reading after each request, so the pause is deferred until all received requests are parsed.
     if (++connection.waiting === WAITING_REQUESTS_MAX) process.nextTick(() => socket.pause());
     before.once('close', () => {
       if (socket.destroyed) return;
@@ -154,7 +154,7 @@ function oneAfterTheOther(): (request: FastifyRequest, reply: FastifyReply, done
   };
 }
 
-/** Bytes that are no HTTP request, headers that never end: there is no request object yet, only the socket. */
+/** Answers malformed HTTP and header timeouts. There is no request object yet, only the socket. */
 function answerUnreadableRequest(error: NodeJS.ErrnoException, socket: Socket): void {
   if (error.code === 'ECONNRESET' || socket.destroyed) return;
   const [status, problem] =

@@ -341,7 +341,7 @@ describe('the HTTP edge', () => {
       body: { code: 'shutting-down' },
     });
     expect(await call('GET', '/readyz')).toMatchObject({ statusCode: 200 });
-    // An EventSource comes again only when it has no status.
+    // An EventSource reconnects only if it got no status.
     await expect(fetch(`${base}/v1/things/a`, { headers: { accept: 'text/event-stream' } })).rejects.toThrow();
   });
 });

@@ -11,7 +11,7 @@ import { ERROR_CODES, toTidelineError, type ErrorCode, type Outcome, type Tideli
 
 export const PROBLEM_CONTENT_TYPE = 'application/problem+json';
 
-/** A client is told to wait this long when the error does not say: about one election. */
+/** The default of `Retry-After`: about one election. */
 const RETRY_AFTER_SECONDS = 1;
 
 export interface ProblemBody {
@@ -31,17 +31,14 @@ export interface Problem {
 }
 
 export interface ProblemContext {
-  /** The request could have changed something, so the outcome is stated. */
+  /** True if the request could have changed something, so that the outcome is stated. */
   readonly write: boolean;
 }
 
 /** GET, HEAD and OPTIONS change nothing; everything else counts as a write. */
 export const isWriteMethod = (method: string): boolean => !/^(GET|HEAD|OPTIONS)$/i.test(method);
 
-/**
- * The answer to an error. Anything that is no TidelineError is a defect: its message stays in the log, where
- * whoever answers the request must have put it.
- */
+/** Returns the answer to an error. Any error but a TidelineError is a defect: its message is hidden, and the caller must log it. */
 export function toProblem(thrown: unknown, { write }: ProblemContext): Problem {
   const error = toTidelineError(thrown);
   const status = statusOf(error, write);
@@ -93,6 +90,6 @@ const CODE_OF_STATUS: Readonly<Record<number, ErrorCode>> = {
   504: 'timeout',
 };
 
-/** The code that says about the same as a status. A 4xx this table lacks is a bad request, a 5xx a defect. */
+/** Returns the closest code for a status. Any other 4xx is a bad request, and any other 5xx a defect. */
 export const codeOfStatus = (status: number): ErrorCode =>
   CODE_OF_STATUS[status] ?? (status >= 400 && status < 500 ? 'bad-request' : 'internal');

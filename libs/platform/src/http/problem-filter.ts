@@ -34,19 +34,19 @@ export class ProblemFilter implements ExceptionFilter {
       reply.raw.destroy();
       return;
     }
-    // A browser would ask with a window of its own before the page that asked has its answer.
+    // A `Basic` challenge would make the browser open its login dialog before the page's script gets the answer.
     if (problem.status === 401 && (request.headers['sec-fetch-mode'] ?? 'navigate') !== 'navigate') {
       problem.headers['www-authenticate'] = 'Bearer';
     } else if (problem.status === 401 && /^bearer\b/i.test(request.headers.authorization ?? '')) {
       problem.headers['www-authenticate'] =
         `Bearer realm="tideline", error="invalid_token", ${problem.headers['www-authenticate']}`;
     }
-    // The connection of a request for a WebSocket is no longer Node's server's to end.
+    // Node's server no longer manages the socket of an upgrade request, so it is closed here.
     if (request.headers.upgrade !== undefined) reply.raw.once('finish', () => request.raw.socket.destroySoon());
     void reply
       .code(problem.status)
       .headers(problem.headers)
-      // A string goes out as it is: the serializer of a route is for its good answers.
+      // The string is sent as it is, because a route's serializer is meant for its successful answers.
       .serializer((payload: unknown) => payload as string)
       .send(JSON.stringify(problem.body));
   }

@@ -16,8 +16,8 @@ NEARBY.addSubnet('fc00::', 7, 'ipv6');
 NEARBY.addSubnet('fe80::', 10, 'ipv6');
 
 /**
- * Answers Fastify's `trustProxy`, which asks for the peer of the connection (hop 0), then for the addresses of `X-Forwarded-For` from its end. Only the proxy in
- * front is believed, and only about whom it saw itself: what stands before that in the header the client may have written.
+ * Implements Fastify's `trustProxy`, which is asked about the peer (hop 0), then about each address of `X-Forwarded-For` from the end. Only
+ * the nearest proxy is trusted, because the client may have written the earlier entries of the header.
  */
 export const isProxyInFront = (address: string, hop: number): boolean =>
   hop === 0 && NEARBY.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');

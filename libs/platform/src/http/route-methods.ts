@@ -25,7 +25,7 @@ export class RouteMethods {
     for (const method of typeof methods === 'string' ? [methods] : methods) route.methods.add(method);
   }
 
-  /** The path of a route that was probably meant; undefined: none is like it. */
+  /** Returns the path of the route that was probably meant, or undefined if none is similar. */
   near(target: string): string | undefined {
     const path = target.split(/[?#]/, 1)[0].replace(/\/$/, '');
     let best: { path: string; wrong: number } | undefined;
@@ -58,7 +58,7 @@ export class RouteMethods {
   }
 }
 
-/** Letters at the beginning by which `entry` is taken for `entries`. */
+/** The shortest common prefix by which a path part such as `entry` is matched to `entries`. */
 const STEM_LETTERS = 4;
 
 const isNear = (given: string, wanted: string): boolean =>

@@ -10,7 +10,7 @@ const HOST = /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?(\.[a-z0-9_]([a-z0-9
 
 export const isHost = (text: string): boolean => {
   if (isIP(text) !== 0) return true;
-  // Digits and dots only, yet no IP address: 300.1.1.1 is a slip, not a name.
+  // Digits and dots that are not an IP address, such as 300.1.1.1, are a typo, not a name.
   return HOST.test(text) && !/^[\d.]+$/.test(text);
 };
 
@@ -35,5 +35,5 @@ export function isLoopback(host: string): boolean {
   return host.toLowerCase() === 'localhost';
 }
 
-/** An address to listen on that nobody can connect to as such. */
+/** Returns whether the host means "all interfaces", which can be listened on but not connected to. */
 export const isWildcard = (host: string): boolean => host === '0.0.0.0' || (isIP(host) === 6 && /^[0:]+$/.test(host));

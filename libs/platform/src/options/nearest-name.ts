@@ -1,4 +1,4 @@
-/** Edits (insert, delete, replace, swap of neighbours) beyond which two names are not taken for a slip of the finger. */
+/** The most edits (insert, delete, replace, swap of neighbours) by which a name still counts as a typo of another. */
 const DISTANCE_MAX = 3;
 
 /** The candidate closest to a mistyped name, or undefined if none is close. */

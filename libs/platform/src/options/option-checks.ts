@@ -23,7 +23,7 @@ const PORTS = {
   'view-port': 'viewPort',
 } as const satisfies Partial<Record<OptionName, keyof TidelineOptions>>;
 
-/** Finds values that are each allowed, but not together. */
+/** Finds values that are each allowed, but conflict with each other. */
 export function checkTogether(options: TidelineOptions): Conflict[] {
   const conflicts: Conflict[] = [];
   const reject = (option: OptionName, message: string): void => {

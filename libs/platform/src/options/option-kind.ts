@@ -25,12 +25,12 @@ export interface OptionKind<T> {
   readonly placeholder: string;
   /** The allowed values, as the end of the sentence "must be …". */
   readonly allowed: string;
-  /** The value, or a Refusal. Paths are made absolute from `cwd`. */
+  /** Returns the value or a Rejection. Relative paths are resolved against `cwd`. */
   parse(text: string, cwd: string): T | Rejection;
   format(value: T): string;
 }
 
-/** The reason why a text is no value of its kind. Without one the message is `allowed`. */
+/** The reason why a text is not a valid value. Without a reason, the message is made from `allowed`. */
 export class Rejection {
   constructor(readonly reason?: string) {}
 }
@@ -101,7 +101,7 @@ export const choice = <const T extends string>(...values: readonly T[]): OptionK
   format: String,
 });
 
-/** Mistakes in env files and shells that make another path. Taken literally they would name a new folder, and the node's data would seem lost. */
+/** Typical mistakes in paths from env files and shells. Taken literally they name a new folder, and the node's data seem lost. */
 const PATH_MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/\p{Cc}/u, 'has a control character in it, such as the line end of a Windows file: remove it'],
   [/^["'`]|["'`]$/, 'has quotes around it, which are no part of a path: leave them out'],
@@ -160,7 +160,7 @@ export const catalogUrl: OptionKind<string> = {
   format: String,
 };
 
-/** A list has at most so many items: more is a mistake, and each costs something. */
+/** The most items in a list option. A longer list is taken to be a mistake. */
 const LIST_ITEMS_MAX = 64;
 
 function list<T>(

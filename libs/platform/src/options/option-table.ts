@@ -1,8 +1,8 @@
 /**
  * The one table of options. The parser, `--help`, docs/reference.md and the type TidelineOptions follow from it.
  *
- * To add an option, add a row. `use` names the kind of value and what it is when nobody says: a value, or a
- * function of the options that came before (`derived`), with the words that describe it.
+ * To add an option, add a row. It names the apps that use the option, the kind of value, the default and the help text. The default is a
+ * value, or a function of the earlier options, which `fallbackText` then describes.
  */
 import { join } from 'node:path';
 import {
@@ -21,7 +21,7 @@ import type { OptionKind } from './option-kind.js';
 export const APPS = ['standalone', 'raft-log', 'materializer', 'gateway'] as const;
 export type AppName = (typeof APPS)[number];
 
-/** The options other defaults follow from, and where the process runs. */
+/** The values from which other defaults are derived: some options, and facts about the machine. */
 export interface Basis {
   readonly 'data-dir': string;
   readonly bind: string;
@@ -40,9 +40,9 @@ export interface OptionSpec<T> {
   readonly apps: readonly AppName[];
   /** The value of the option when none is given. */
   readonly fallback: T | ((basis: Basis) => T);
-  /** The fallback in words where it is a function. */
+  /** A description of the default, needed if `fallback` is a function. */
   readonly fallbackText?: string;
-  /** May carry a password: never printed. */
+  /** True if the value may contain a password, and so is never printed. */
   readonly secret?: boolean;
 }
 

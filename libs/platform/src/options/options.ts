@@ -47,7 +47,7 @@ export interface OptionSources {
   /** Relative paths start here; process.cwd() unless given. */
   readonly cwd?: string;
   readonly hostname?: string;
-  /** The address under which other machines reach this one; found by itself unless given. */
+  /** The address under which other machines reach this one; detected unless given. */
   readonly address?: string;
   /** Whether the values are also checked against each other; true unless given. */
   readonly checksTogether?: boolean;
@@ -123,7 +123,7 @@ export function loadOptions(sources: OptionSources): TidelineOptions {
         problems.push({ option: given.spelling, value: shown(spec, given.text), message });
       }
     }
-    // The fallback stands in for a refused value, so that the checks below find the other mistakes.
+    // The default replaces a rejected value, so that the checks below find the other mistakes.
     if (value instanceof kind.Rejection) {
       value = typeof spec.fallback === 'function' ? spec.fallback(basis as unknown as Basis) : spec.fallback;
     }
@@ -154,8 +154,8 @@ function withDefaultTopic(options: TidelineOptions): TidelineOptions {
 }
 
 /**
- * Reads the flags as every released version does, which parsers of libraries do not: a value may begin with one dash but not with two, and a switch takes a value only
- * behind an equals sign.
+ * Parses flags as all released versions do, which library parsers cannot: a value may begin with one dash but not with two, and a switch
+ * takes a value only after an equals sign.
  */
 function readFlags(argv: readonly string[], problems: OptionProblem[]): GivenOptions {
   const given: GivenOptions = new Map();
@@ -178,7 +178,7 @@ function readFlags(argv: readonly string[], problems: OptionProblem[]): GivenOpt
     }
     if (text === undefined && isSwitch(name)) text = String(!isNegated);
     else if (text === undefined && next !== undefined) {
-      // The value of an unknown option is no mistake of its own.
+      // The next word is consumed even after an unknown option, so that it is not reported as a second mistake.
       text = next;
       index++;
     }
@@ -238,7 +238,7 @@ function readConfigFile(
     text = (sources.readFile ?? ((file) => readFileSync(file, 'utf8')))(path);
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
-    // The file of the default name need not be there; one that was asked for must.
+    // The default file is optional; a file that was named must exist.
     if (config === undefined && code === 'ENOENT') return { given, path: undefined };
     const message = `cannot be read: ${error instanceof Error ? error.message : String(error)}`;
     problems.push({ option: config?.spelling ?? CONFIG_FILE, value: path, message });
@@ -294,7 +294,7 @@ function scalarText(value: unknown): string | undefined {
 }
 
 function unknownOption(spelling: string, candidates: Iterable<string>, option: string = spelling): OptionProblem {
-  // base_port and basePort as a flag are the same slip as base-prot: compare what is left without the dressing.
+  // Names are compared without prefix, separators and case, so that --base_port and --basePort get a suggestion, too.
   const plain = (name: string) =>
     name
       .replace(/^--|^TIDELINE_/, '')
