@@ -22,7 +22,7 @@ const walk = (dir) => {
   for (const entry of readdirSync(dir, { withFileTypes: true })) {
     const path = join(dir, entry.name);
     if (entry.isDirectory()) {
-      // For browsers; vite builds it.
+      // The console is built by vite.
       if (path !== consoleFolder) walk(path);
     } else if (/\.(ts|proto)$/.test(entry.name) && !/\.(spec|d)\.ts$/.test(entry.name)) sources.push(path);
   }
@@ -41,7 +41,7 @@ if (!ifNeeded) rmSync(out, { recursive: true, force: true });
 const work = ifNeeded ? sources.filter(stale) : sources;
 const image = join(out, 'image');
 if (work.length > 0) {
-  // Should this end halfway, the next build makes it.
+  // The image is removed first, so that the next build remakes it if this one is interrupted.
   rmSync(image, { recursive: true, force: true });
   // A production image has no compiler: dist is built before and nothing is stale.
   const { transformFile } = await import('@swc/core');
@@ -49,7 +49,7 @@ if (work.length > 0) {
   const one = async (source) => {
     const file = target(source);
     mkdirSync(dirname(file), { recursive: true });
-    // Read by the gRPC server and copied by users, as it is.
+    // Proto files are copied unchanged, for the gRPC server and for users.
     if (source.endsWith('.proto')) return copyFileSync(source, file);
     const { code, map } = await transformFile(source, {
       ...config,
@@ -69,7 +69,7 @@ if (work.length > 0) {
   process.stderr.write(`compiled ${work.length} files\n`);
 }
 
-// The console, again when one of its files is newer than its page. In an image without sources it is there already.
+// The console is rebuilt when one of its files is newer than its page. An image without sources has it already.
 const consolePage = join(out, 'console/index.html');
 const consoleIsStale = () => {
   if (!existsSync(consolePage)) return true;
@@ -84,6 +84,6 @@ if (existsSync(consoleFolder) && consoleIsStale()) {
   process.stderr.write('built the console\n');
 }
 
-// The programs in a few files: from its own 1,700 files a server takes four seconds of a processor to start, from these little more than one.
-// What npm has cloned to pack it starts none.
+// The image bundles the programs: a server then starts in about one second of CPU time, instead of four from 1,700 files.
+// A clone that npm made for packing starts no server and needs no image.
 if (sources.length > 0 && !existsSync(image) && !('_PACOTE_NO_PREPARE_' in process.env)) await import('./image.mjs');

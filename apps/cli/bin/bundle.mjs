@@ -8,7 +8,7 @@ import { dts } from 'rollup-plugin-dts';
 /** Databases and brokers that Nest and TypeORM have adapters for, and that our tests have here. */
 const NOT_USED = ['ioredis', 'redis', 'cache-manager', 'kafkajs'];
 
-/** Databases of TypeORM that are no catalog, and Fastify's own checks of schemas. Modules load them, and nobody uses them: together they are a sixth of the code. */
+/** Unused TypeORM drivers and Fastify's schema compilers. They are imported but never called, and are a sixth of the code. */
 const UNUSED = new RegExp(
   [
     'typeorm/driver/(sqlserver|cockroachdb|sap|mysql|oracle|aurora-\\w+|spanner|mongodb|cordova|expo|nativescript|react-native|sqljs|capacitor)/',
@@ -27,7 +27,7 @@ export const BUNDLE = {
   minifyWhitespace: true,
   minifySyntax: true,
   legalComments: 'none',
-  // Node prints the line of an error that nobody catches.
+  // Lines are kept short, because Node prints the source line of an uncaught error.
   lineLimit: 160,
   // Imports such as #kernel lead to what was compiled, not to its source.
   tsconfigRaw: {},
@@ -35,12 +35,12 @@ export const BUNDLE = {
   logLevel: 'warning',
 };
 
-/** What `keepNames` calls for every function and class, as esbuild writes it, with its parameters. */
+/** Matches the helper that esbuild's `keepNames` calls for every function and class, and captures its parameters. */
 const NAMING = /=\((\w+),(\w+)\)=>(\w+)\(\1,"name",(\{value(?::\2)?,configurable:!0\})\)/;
 
 /**
- * Leaves functions without names of their own in the bundles of a folder. Naming one takes a microsecond, each time that it is made, and requests make many;
- * only classes are known by their names.
+ * Patches the bundles in a folder so that `keepNames` names only classes. Naming a closure takes a microsecond each time it is created, and
+ * requests create many. Only classes are looked up by name.
  */
 export const nameClassesAlone = (folder) => {
   for (const name of readdirSync(folder, { recursive: true }).filter((file) => /\.c?js$/.test(file))) {
@@ -57,7 +57,7 @@ export const nameClassesAlone = (folder) => {
   }
 };
 
-/** The compiled part of SQLite's driver lies beside the bundle. On another kind of machine or version of Node one serves that was installed beside the package. */
+/** Loads SQLite's addon from beside the bundle or, on another platform or Node version, from an installed better-sqlite3. */
 const BINDINGS = `module.exports = () => {
   try {
     return require('./better_sqlite3.node');
@@ -70,15 +70,15 @@ const BINDINGS = `module.exports = () => {
   }
 };`;
 
-/** Imports in `files` lead to a file beside the bundle, instead of to a copy of what is in it. What is not installed stays out: nobody loads it. */
+/** An esbuild plugin. Imports listed in `files` resolve to a sibling file instead of a copy. Uninstalled packages stay external. */
 export const packageFiles = (files = {}) => ({
   name: 'package-files',
   setup: ({ onLoad, onResolve, resolve }) => {
-    // It looks for its own messages above its folder.
+    // @grpc/reflection looks for its proto files above its own folder.
     onLoad({ filter: /@grpc\/reflection\/.*\.js$/ }, ({ path }) => ({
       contents: readFileSync(path, 'utf8').replace("'../../proto/", "'./proto/"),
     }));
-    // As apps/gateway/src/redis/lua/interpreter.ts does where it loads these files by itself.
+    // This is the patch that apps/gateway/src/redis/lua/interpreter.ts applies when it loads these files unbundled.
     onLoad({ filter: /\/fengari\/src\/.*\.js$/ }, ({ path }) => ({
       contents: readFileSync(path, 'utf8').replaceAll('delete L.stack[', 'void L.stack['),
     }));
@@ -103,7 +103,7 @@ export const packageFiles = (files = {}) => ({
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 
-/** The server reads them when the first gRPC client comes, and users make clients of them. */
+/** Copies the proto files, which the server reads for its first gRPC client, and from which users generate clients. */
 export const copyProtos = (folder) => {
   const protos = join(root, 'apps/gateway/src/grpc');
   for (const name of readdirSync(protos).filter((file) => file.endsWith('.proto')))
@@ -111,13 +111,13 @@ export const copyProtos = (folder) => {
   cpSync(join(root, 'node_modules/@grpc/reflection/build/proto'), join(folder, 'proto'), { recursive: true });
 };
 
-/** The types of entry points in apps/package, as few files, with those of rxjs in them. */
+/** Bundles the types of the entry points in apps/package into a few files, including the types of rxjs. */
 export const bundleTypes = async (names, folder) => {
   const types = await rollup({
     input: Object.fromEntries(names.map((name) => [name, join(root, `apps/package/src/${name}.ts`)])),
     external: [/^node:/, /^@nestjs\//],
     plugins: [dts({ tsconfig: join(root, 'tsconfig.json'), includeExternal: ['rxjs'] })],
-    // Types that no entry point exports are named by nobody else.
+    // The warning about types that no entry point exports is dropped, because users never name them.
     onwarn: ({ message }) => {
       if (!message.includes('private shared type exports')) process.stderr.write(`${message}\n`);
     },

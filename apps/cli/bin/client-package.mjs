@@ -16,14 +16,14 @@ const npmPack = (folder) =>
   });
 const ownManifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 
-// npm has run it before `npm run pack`, as `prepack`.
+// `npm run pack` has already run package.mjs, as `prepack`.
 if (process.env.npm_lifecycle_event !== 'pack') await import('./package.mjs');
 const programFolder = join(root, 'dist/program-package');
 rmSync(programFolder, { recursive: true, force: true });
 for (const file of [...ownManifest.files, 'README.md', 'LICENSE'])
   cpSync(join(root, file), join(programFolder, file), { recursive: true });
 const programManifest = { ...ownManifest };
-// Only this repository uses them, and npm asks whoever installs a package about its scripts.
+// Only this repository uses these fields, and npm would prompt users about the package's scripts.
 for (const own of ['scripts', 'allowScripts', 'devDependencies', 'overrides', 'imports']) delete programManifest[own];
 writeFileSync(join(programFolder, 'package.json'), `${JSON.stringify(programManifest, null, 2)}\n`);
 npmPack(programFolder);
@@ -41,7 +41,7 @@ const bundle = (name, format, { external = [], files } = {}) =>
     outExtension: { '.js': format === 'esm' ? '.js' : '.cjs' },
     format,
     external: [...BUNDLE.external, ...external],
-    // From modules esbuild takes only the parts that are used.
+    // esbuild can tree-shake only the ES module build of rxjs.
     alias: name === 'index' ? { rxjs: join(root, 'node_modules/rxjs/dist/esm/index.js') } : {},
     plugins: [packageFiles(files)],
   });
@@ -56,7 +56,7 @@ await Promise.all(
 );
 nameClassesAlone(out);
 await bundleTypes(['index', 'nest'], out);
-// The types are the same for modules, and a quarter of the package.
+// The ES module's types re-export the CommonJS ones, because a copy would be a quarter of the package.
 for (const name of ['index', 'nest']) writeFileSync(join(out, `${name}.d.ts`), `export * from './${name}.cjs';\n`);
 
 const { version, license, engines } = ownManifest;

@@ -1,4 +1,4 @@
-// Makes dist/image: the programs in a few files that hold all they need. `npm start`, `npx tideline` and clusters on this machine run them, and
+// Makes dist/image: the programs as a few self-contained files. `npm start`, `npx tideline` and clusters on this machine run them, and
 // in a container they take the place of `dist`.
 import { copyFileSync, cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -9,7 +9,7 @@ import { sqliteDriver } from './sqlite-driver.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const image = join(root, 'dist/image');
-/** When this ends halfway, the next build begins again. */
+/** The image is built here and renamed at the end, so that an interrupted build starts over. */
 const out = join(root, 'dist/image-unfinished');
 rmSync(out, { recursive: true, force: true });
 
@@ -51,8 +51,8 @@ cpSync(join(root, 'dist/console'), join(out, 'console'), { recursive: true });
 copyProtos(out);
 copyFileSync(await sqliteDriver(), join(out, 'better_sqlite3.node'));
 
-// What the programs load by a name such as #catalog/archive-thread is a file of the image, also where it runs beside `dist`. The archive's thread would else have
-// a second copy of SQLite, and copies in one process do not see each other's locks: what one writes is lost.
+// Names such as #catalog/archive-thread must resolve within the image, even when it runs beside `dist`. Otherwise the archive thread would
+// load a second copy of SQLite. Two copies in one process do not see each other's locks, and writes would be lost.
 const { type, version, imports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 writeFileSync(join(out, 'package.json'), JSON.stringify({ type, version, imports }).replaceAll('./dist/', './'));
 

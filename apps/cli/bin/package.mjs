@@ -1,4 +1,4 @@
-// Makes dist/package, which is all that an installed package has of the program: a few files that hold what they need, so that who installs it gets
+// Makes dist/package, which is all that an installed package has of the program: a few self-contained files, so that users get
 // neither our dependencies nor their warnings.
 //
 //     index.cjs  views.cjs  server.cjs  nest.cjs  testing.cjs     the entry points, with their types beside them
@@ -17,14 +17,14 @@ import { sqliteDriver } from './sqlite-driver.mjs';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const out = join(root, 'dist/package');
 
-// Another process compiles it meanwhile.
+// The driver compiles in another process during the build.
 const driver = sqliteDriver();
 process.argv.push('--if-needed');
 await import('./build.mjs');
 rmSync(out, { recursive: true, force: true });
 mkdirSync(out, { recursive: true });
 
-/** Libraries without Nest in them. Not fengari: interpreter.ts changes its parts, which must not be there twice. */
+/** Shared libraries that do not contain Nest. fengari is not among them: interpreter.ts patches its parts, which must exist only once. */
 const SHARED = {
   'better-sqlite3': './sqlite.cjs',
   typeorm: './typeorm.cjs',
@@ -34,7 +34,7 @@ const SHARED = {
   typescript: './typescript.cjs',
 };
 const NEST = ['@nestjs/*', 'rxjs', 'rxjs/*'];
-/** `import.meta` of a module, in CommonJS. What the code resolves by a name such as #catalog/archive-thread is a file of the package. */
+/** Emulates `import.meta` in CommonJS. A name such as #catalog/archive-thread resolves to a file of the package. */
 const BANNER = [
   "require('reflect-metadata');",
   "const packageUrl = require('node:url').pathToFileURL(__filename).href;",
@@ -83,7 +83,7 @@ nameClassesAlone(out);
 cpSync(join(root, 'dist/console'), join(out, 'console'), { recursive: true });
 copyProtos(out);
 
-// An entry point whose names are in several files. A file is loaded when one of its names is used, so Nest need not be there for the others.
+// Writes an entry point whose exports come from several files. Each file loads on first use, so only some exports need Nest.
 const entry = (name, files) => {
   const names = Object.entries(files).flatMap(([file, exported]) => exported.map((one) => [one, file]));
   const lines = [

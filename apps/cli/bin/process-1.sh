@@ -1,8 +1,8 @@
 #!/bin/sh
 # Process 1 of a container: runs a program, hands it the signals to stop, and ends with its exit code.
 #
-# The kernel drops signals that process 1 does not listen for, and Node listens only when it has loaded a program. A shell listens within milliseconds, and its child
-# need not: the kernel ends it. The child has a session of its own, so that Ctrl-C reaches it once, through here, and not a second time from the terminal.
+# The kernel drops signals that process 1 does not listen for, and Node listens only once it has loaded a program. A shell listens within
+# milliseconds, and its child need not: the kernel ends it. The child has its own session, so that Ctrl-C reaches it only once, from here.
 program=
 is_stopping=
 stop() {

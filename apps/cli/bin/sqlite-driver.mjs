@@ -1,5 +1,5 @@
-// SQLite's driver is compiled, or fetched for this machine, by its own install script. We run that script ourselves: npm asks whoever installs a package
-// about the scripts of its dependencies, and later versions of npm run none of them.
+// The install script of SQLite's driver compiles or fetches its addon. We run that script ourselves, because npm prompts users about the
+// scripts of dependencies, and later versions of npm run none of them.
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -33,7 +33,7 @@ const compiled = async () => {
 };
 
 let driver = null;
-/** Resolves with the driver's file when there is one that works here. The package and the image ask for it at the same time, and it is compiled once. */
+/** Resolves with the path of a working addon. Concurrent callers, the package and the image, share one compilation. */
 export const sqliteDriver = () => (driver ??= compiled());
 
 /** False in an image, and after `npm install --omit=dev`. */

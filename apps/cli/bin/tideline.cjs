@@ -2,7 +2,7 @@
 // CommonJS on purpose: libuv reads UV_THREADPOOL_SIZE when its pool is first used, and loading an ES module uses the pool.
 // More than libuv's 4, so that several partitions can be written at once; far more than cores makes each write wake a cold thread.
 process.env.UV_THREADPOOL_SIZE ??= String(Math.max(8, 2 * require('node:os').availableParallelism()));
-// The program lies in the first folder in the repository, in the second one in the image, and in the third one in a package.
+// The program is in the first folder in a checkout, in the second in the image, and in the third in a package.
 const places = ['image/apps/cli', 'apps/cli', 'package'].map(
   (folder) => `${__dirname}/../../../dist/${folder}/tideline.cjs`,
 );

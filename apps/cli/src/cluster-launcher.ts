@@ -8,8 +8,8 @@ import { fileURLToPath } from 'node:url';
 import { makeJoinSecret, memoryForViews } from '#platform';
 
 /**
- * Several Tideline processes on this machine forming one cluster: what `npm run cluster`, the demo, the benchmarks and the
- * tests with real processes start. Node k listens on base + 100·(k−1), every port as in docs/operations.md.
+ * Several Tideline processes on this machine forming one cluster: `npm run cluster`, the demo, the benchmarks and the tests with real
+ * processes use it. Node k listens on base + 100·(k−1), every port as in docs/operations.md.
  */
 export interface ClusterLauncherOptions {
   readonly nodes: number;
@@ -20,9 +20,9 @@ export interface ClusterLauncherOptions {
   readonly split: boolean;
   /** Further options for every process, by name without dashes. */
   readonly options?: Readonly<Record<string, string>>;
-  /** The place where each process writes its log; 'inherit' is this terminal. Default: DIR/NAME.log. */
+  /** Destination of each process's log; 'inherit' is this terminal. Default: DIR/NAME.log. */
   readonly output?: 'file' | 'inherit' | 'ignore';
-  /** Called when a process ends that was not asked to. */
+  /** Called when a process exits without being asked to. */
   readonly onUnexpectedExit?: (node: LaunchedProcess, why: string) => void;
 }
 
@@ -31,18 +31,18 @@ const THREADPOOL_SIZE = String(Math.max(8, 2 * availableParallelism()));
 /**
  * The flags of Node that every server process runs with; package.json, Dockerfile and bin/tideline.cjs have the same.
  *
- * Batches live a few milliseconds: long enough to outlive V8's default young generation of 16 MiB under load. With a larger one they die in it,
- * which gave 10 to 20 % more records a second when ingesting batches.
+ * Batches live a few milliseconds: long enough to outlive V8's default young generation of 16 MiB under load. With a larger one they die in
+ * it, which gave 10 to 20 % more records a second when ingesting batches.
  *
- * V8 begins a full collection as soon as the old generation could not take in a whole young one. With 45 MB alive, its limit at 87 and a young
- * generation of 64 that is always so: three collections a second, half of a node's CPU time. So the limit starts above both.
+ * V8 begins a full collection as soon as the old generation has no room for a whole young one. With 45 MB alive, a limit of 87 MB and a
+ * young generation of 64 MB that is always true: three collections a second, half of a node's CPU time. So the limit starts above both.
  */
 export const SERVER_NODE_FLAGS = ['--enable-source-maps', '--max-semi-space-size=64', '--initial-old-space-size=256'];
 const READY_POLL_MS = 50;
 const STOP_KILL_AFTER_MS = 10_000;
 const LOG_LINES_SHOWN = 10;
 
-/** The servers in a few files, which start several times faster than from their own; whether this file runs compiled or, in tests, as it is. */
+/** The folder of the bundled servers, which start several times faster than unbundled. It is found from dist and from source. */
 export const SERVERS = ((): string => {
   let folder = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(folder, 'package.json'))) folder = dirname(folder);
@@ -51,7 +51,7 @@ export const SERVERS = ((): string => {
 
 export class LaunchedProcess {
   child: ChildProcess | null = null;
-  /** The compiled apps that it runs when it is started next. */
+  /** The folder of the compiled apps for this process's next start. */
   dist = SERVERS;
   private stopping = false;
 
@@ -98,7 +98,7 @@ export class LaunchedProcess {
         detached: true,
       },
     );
-    // The child has its own.
+    // The child has its own copy of the descriptor.
     if (typeof sink === 'number') closeSync(sink);
     this.child = child;
     child.once('exit', (code, signal) => {
@@ -194,7 +194,7 @@ const isReady = ({ url }: LaunchedProcess): Promise<boolean> =>
 
 const isTls = ({ options }: ClusterLauncherOptions): boolean => options?.['tls-cert'] !== undefined;
 
-/** Nodes with users need one; they start at the same time, so none can make it for the others. */
+/** Returns the secret file that the launcher must create, or null. Nodes with users need one, and all start at the same time. */
 const joinSecretOf = ({ options = {}, dataDir }: ClusterLauncherOptions): string | null =>
   options['admin-password-file'] === undefined || (options['join-secret-file'] ?? options['peer-ca']) !== undefined
     ? null

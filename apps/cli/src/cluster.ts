@@ -52,7 +52,7 @@ const main = async (): Promise<number> => {
     } else options[token.name] = 'true';
   }
 
-  // A single process has its data in the folder that this option names. Several processes cannot share one.
+  // A single process uses --data-dir as it is. Several processes each get a folder within it.
   const shared = isOneProcess ? undefined : options['data-dir'];
   if (shared !== undefined) {
     if (tokens.some((token) => token.kind === 'option' && token.name === 'data'))

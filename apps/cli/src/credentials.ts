@@ -20,7 +20,7 @@ export const authorization = ({ user, password, token }: Credentials): Record<st
   return { authorization: `Basic ${Buffer.from(`${user ?? ''}:${password}`).toString('base64')}` };
 };
 
-/** Typed unseen on a terminal, or the first line of standard input. */
+/** Reads a password without echo from a terminal, or else from the first line of standard input. */
 export const readPassword = async (question: string): Promise<string> => {
   const { stdin, stderr } = process;
   const terminal = stdin.isTTY === true;

@@ -37,7 +37,7 @@ describe('exit codes', () => {
     expect(await exitCodeFor('scan', '--index', 'customer=ann', '--prefix', 'a')).toBe(ExitCode.Usage);
     expect(await exitCodeFor('set', 'k', 'v', '--ttl', 'soon')).toBe(ExitCode.Usage);
     expect(await exitCodeFor('import', '/nowhere/at/all.json')).toBe(ExitCode.Usage);
-    // Ninety of what?
+    // A small number needs a unit.
     expect(await exitCodeFor('topic', 'create', 'orders', '--retention', '90')).toBe(ExitCode.Usage);
     expect(await exitCodeFor('topic', 'alter', 'orders', '--retention', '7d,50')).toBe(ExitCode.Usage);
   });

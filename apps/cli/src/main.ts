@@ -66,7 +66,7 @@ export const buildProgram = (): Command => {
 /** Runs one command; the exit code is set, nothing is thrown. */
 export const main = async (argv: readonly string[]): Promise<void> => {
   try {
-    // A server's options are its own, --help included.
+    // The server parses its own options, --help included.
     if (argv[2] === 'start') await runStart(argv.slice(3));
     else await buildProgram().parseAsync([...argv]);
   } catch (error) {

@@ -23,7 +23,7 @@ export const printRows = (format: OutputFormat, rows: readonly Readonly<Record<s
     console.log('(none)');
     return;
   }
-  // A column is there when any row has it.
+  // The table has a column for every member that any row has.
   const names = [...new Set(rows.flatMap((row) => Object.keys(row)))];
   const texts = rows.map((row) => names.map((name) => cell(row[name])));
   const widths = names.map((name, i) => Math.max(name.length, ...texts.map((text) => text[i].length)));
@@ -45,12 +45,12 @@ export const printObject = (format: OutputFormat, value: Readonly<Record<string,
   for (const [name, field] of Object.entries(value)) console.log(`${name.padEnd(width)}  ${cell(field)}`);
 };
 
-/** A value as it was stored; on a terminal as text, which cannot change what the terminal does. */
+/** Prints a value as it was stored. On a terminal, control characters are escaped. */
 export const printValue = (value: Buffer): void => {
   process.stdout.write(process.stdout.isTTY ? `${terminalText(value.toString(), '\n\t')}\n` : value);
 };
 
-/** A record as one line of JSON: the members that REST shows, its time as ISO 8601, and who wrote it. `tideline import` takes these lines. */
+/** Formats a record as one line of JSON for `tideline import`: the members that REST shows, its time as ISO 8601, and its user. */
 export const recordLine = (record: TailRecord): string => {
   const { partition, timestamp, headers } = record;
   const user = headers.find(({ name }) => name === USER_HEADER)?.value.toString();

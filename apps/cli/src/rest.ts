@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { authorization, credentials } from './credentials.js';
 import { durationOption } from './session.js';
 
-/** REST is one below the native port unless the options say otherwise (docs/operations.md, Ports). */
+/** The REST port is the native port minus this, unless --http is given (docs/operations.md, Ports). */
 const PORT_DISTANCE = 1;
 
 type RestMethod = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
@@ -15,7 +15,7 @@ interface RestOptions {
   readonly tls?: boolean;
 }
 
-/** `http://host:port`, or https, of the nodes the command is about, in the order in which they are to be tried. */
+/** Returns the nodes' REST base URLs, in the order in which they are tried. */
 export const restAddressesOf = (command: Command): string[] => {
   const { address, http, tls = false } = command.optsWithGlobals<RestOptions>();
   const scheme = tls ? 'https' : 'http';
@@ -36,7 +36,7 @@ export const askRest = async (
     untilBody = false,
     json,
   }: {
-    /** The body may take longer than the time of one request. */
+    /** True if the response may take longer than --timeout. */
     readonly untilBody?: boolean;
     /** The body of the request. */
     readonly json?: object;

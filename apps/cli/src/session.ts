@@ -43,7 +43,7 @@ export const formatOf = (command: Command): OutputFormat => {
   return output;
 };
 
-/** Connects, runs, closes. */
+/** Runs a function with a connected client, and closes the client afterwards. */
 export const withClient = async <T>(command: Command, run: (session: Session) => Promise<T>): Promise<T> => {
   const { address, timeout, tls = false } = globalsOf(command);
   const ms = durationOption('--timeout', timeout);

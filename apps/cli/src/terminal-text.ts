@@ -2,8 +2,8 @@
 const UNSEEN = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
 
 /**
- * Text of users as a terminal may show it: what could move the cursor, change colours or turn text round is its escape, as JSON writes it. So JSON stays
- * the same JSON. `kept`: characters that stay.
+ * Makes user text safe for a terminal. Characters that could move the cursor, change colours or reverse the text become JSON escapes, so
+ * JSON keeps its meaning. Characters in `kept` are not escaped.
  */
 export const terminalText = (text: string, kept = ''): string =>
   text.replace(UNSEEN, (character) =>

@@ -1,6 +1,6 @@
 import { open, rename, rm, type FileHandle } from 'node:fs/promises';
 
-/** Writes a file that has its name only when it is whole, and is on the disk then. */
+/** Writes a file atomically: it gets its name only when it is complete and synced. */
 export const writeWholeFile = async (file: string, write: (out: FileHandle) => Promise<void>): Promise<void> => {
   const temporary = `${file}.part`;
   const out = await open(temporary, 'w');

@@ -53,7 +53,7 @@ export const registerArchiveCommand = (program: Command): void => {
         let printed = 0;
         for await (const entry of client.archive(view, asked)) {
           rows.push(rowOf(entry));
-          // JSON is one document.
+          // JSON output is one document, so it cannot be printed in parts.
           if (format === 'json' || rows.length < ROWS_AT_A_TIME) continue;
           printRows(format, rows);
           printed += rows.length;

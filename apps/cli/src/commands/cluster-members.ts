@@ -17,7 +17,7 @@ interface MovingCluster {
 
 const LOOK_EVERY_MS = 500;
 const SHOW_EVERY_MS = 10_000;
-/** Moves whose progress is shown. */
+/** The most moves whose progress is shown. */
 const SHOWN_MAX = 4;
 /** A move of copies that makes no progress for so long is reported as stuck. */
 const STUCK_MS = 30_000;
@@ -27,7 +27,7 @@ const nodeOf = (text: string): number => {
   throw new UsageError(`${text}: the id of a node, as in tideline cluster status`);
 };
 
-/** Shows how many copies the node still has, until `isDone`. Whoever stops looking leaves the work running. */
+/** Shows how many copies the node still has, until `isDone`. Interrupting the command does not stop the moves. */
 const follow = async (command: Command, node: number, isDone: (cluster: MovingCluster, copies: number) => boolean) => {
   let shown = '';
   let shownAtMs = 0;

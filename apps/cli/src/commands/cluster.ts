@@ -11,7 +11,7 @@ interface NodeStatus {
   readonly region: string;
   readonly zone: string;
   readonly state: string;
-  /** Left out by 0.1.0. */
+  /** Absent in 0.1.0. */
   readonly version?: string;
   readonly since: string | null;
   readonly leads: number;
@@ -25,10 +25,10 @@ interface NodeStatus {
 
 interface ClusterStatus {
   readonly id: string;
-  /** The level that all nodes understand; left out by 0.1.0. */
+  /** The level that all nodes understand; absent in 0.1.0. */
   readonly level?: number;
   readonly nodes: readonly NodeStatus[];
-  /** Home first. Empty where all nodes are in one region; left out by 0.1.0. */
+  /** The home region is first. The list is empty if all nodes are in one region, and absent in 0.1.0. */
   readonly regions?: readonly {
     readonly region: string;
     readonly nodes: number;
@@ -90,7 +90,7 @@ const summaryOf = ({ id, level = 1, topics, moves, problems }: ClusterStatus): s
   return `cluster ${id} · level ${level} · ${partitions.length} partitions, ${served}${moves.length > 0 ? ` · ${countText(moves.length, 'move')}` : ''} · ${countText(problems.length, 'problem')}`;
 };
 
-/** Returns the lines for the shell of a new machine. The space keeps the secret out of most histories, and `echo` out of lists of processes. */
+/** Returns shell lines that join a new machine. The leading space keeps the secret out of most histories, and `echo` out of `ps`. */
 const joinLines = (secret: string, { nodes }: ClusterStatus, tls: boolean): string => {
   const logs = nodes.flatMap(({ addresses: { log } }) => log ?? []).map((log) => log.replace(/:7410$/, ''));
   const open = tls ? ' --bind 0.0.0.0 --tls-cert node.pem --tls-key node.key' : '';

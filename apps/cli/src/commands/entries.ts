@@ -20,7 +20,7 @@ interface ScanOptions {
 
 const SCAN_LIMIT = '100';
 
-/** An offset, or a time in the zone of whoever asks. */
+/** Converts `--at`: an offset stays as it is, and a time in the user's zone becomes UTC. */
 const momentOption = (at: string): string =>
   /^\d+$/.test(at) ? at : new Date(timeOption('--at', at, 'an offset, ')).toISOString();
 

@@ -32,7 +32,7 @@ export const registerExportCommand = (program: Command): void => {
     });
 };
 
-/** Checked as it comes. */
+/** Downloads the export of a view and verifies it as it arrives. */
 const exportView = async (command: Command, view: string, file: string): Promise<void> => {
   const response = await askRest(command, 'GET', `/v1/views/${encodeURIComponent(view)}/export`, { untilBody: true });
   const reader = new ViewExportReader();
@@ -67,7 +67,7 @@ const exportLog = (
       if (isTable) await out.writeFile(RECORD_TABLE_HEAD);
       for (const [i, { firstOffset, lastOffset }] of extents.entries()) {
         const { partition } = partitions[i];
-        // Retention may remove the first records before they are read: 0 is where the log begins then.
+        // Retention may remove the first records before they are read, so the fetch starts at 0, the current start of the log.
         for (let from = 0; from <= lastOffset;) {
           const page = await client.fetch(topic, { partition, from });
           const records = page.records.filter(({ offset }) => offset <= lastOffset);

@@ -45,7 +45,7 @@ interface SearchOptions {
 const PAGE = 100;
 const LIMIT_MAX = 1_000_000;
 
-/** Page after page until there are so many, or no more. */
+/** Yields the pages of a REST query, following its cursor. */
 const pages = async function* <T extends Page>(
   command: Command,
   path: string,

@@ -18,7 +18,7 @@ interface ImportOptions {
   readonly resume?: string;
 }
 
-/** Keys that a message names. */
+/** The most keys that a message names. */
 const KEYS_SHOWN = 10;
 
 /** The formats that `--format` names. */
@@ -94,7 +94,7 @@ const fileOptions = ({ format, key, type }: ImportOptions): FileOptions => ({
   ...(type !== undefined && { type }),
 });
 
-/** Reads all of the file. @throws (rejects) UsageError that names it */
+/** Reads and validates the whole file, and counts its records. @throws (rejects) UsageError that names the file */
 const countRecords = async (
   source: ImportSource,
   pieces: AsyncIterable<readonly (RecordToAppend | null)[]>,
@@ -109,7 +109,7 @@ const countRecords = async (
   }
 };
 
-/** Gives how many entries were left out. Whatever breaks it off, it says what was appended and how to go on. */
+/** Returns the number of entries that were left out. On any failure it prints what was appended and how to resume. */
 const appendAll = async (
   pieces: AsyncIterable<readonly (RecordToAppend | null)[]>,
   batches: AppendedBatches,

@@ -102,7 +102,7 @@ const fromOption = (text: string): TailFrom => {
   return new Date(timeOption('--from', text, 'earliest, latest, an offset, '));
 };
 
-/** An object or array of JSON says that it is one, as in REST, so that all readers take it as such. */
+/** A JSON object or array gets the JSON content type, as in REST, so that all readers treat it as JSON. */
 const typedValue = (bytes: Buffer): ValueInput =>
   mayBeJson(bytes) && isJson(bytes.toString()) ? new TypedValue(bytes, JSON_TYPE) : bytes;
 

@@ -61,7 +61,7 @@ const pathOf = ({ view, partition }: ViewOptions, rest: string, more: Record<str
   return `/v1/views/${encodeURIComponent(view)}/${rest}${text === '' ? '' : `?${text}`}`;
 };
 
-/** Prints what a request for the view's snapshots answers: those there are (GET), or those it has made (POST). */
+/** Prints the view's existing snapshots (GET), or takes new ones and prints them (POST). */
 const printSnapshots = async (method: 'GET' | 'POST', options: ViewOptions, command: Command): Promise<void> => {
   const { snapshots } = await restJson<{ snapshots: Snapshot[] }>(command, method, pathOf(options, 'snapshots'));
   printRows(formatOf(command), snapshots.map(rowOf));
@@ -105,7 +105,7 @@ export const registerSnapshotCommands = (program: Command): void => {
     });
 };
 
-/** Shows how far the partitions are. */
+/** Shows the progress of a restore until all partitions are served. */
 const untilServed = async (command: Command, view: string): Promise<void> => {
   const progress = startProgress('restoring', 100);
   for (;;) {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { stopWhileStarting } from '#kernel';
 
-/** `tideline start`: one process with everything in it. */
+/** `tideline start`: one complete node in this process. */
 export const runStart = async (args: readonly string[]): Promise<void> => {
   stopWhileStarting();
   const { startStandalone } = await import('#apps/standalone');

@@ -42,7 +42,7 @@ const copiesOption = (text: string): number => {
   return copies;
 };
 
-/** A number without a unit is taken for bytes from here on. */
+/** A number without a unit means bytes if it is at least this large. */
 const BARE_BYTES_MIN = 1024 * 1024;
 
 /** `7d`, `50GiB`, `7d,50GiB`, `state` or `all`. */
@@ -261,7 +261,7 @@ export const registerTopicCommands = (program: Command): void => {
           leader: leader || null,
           replicas: replicas.join(' '),
           ...(found.partitions.some((each) => each.learners.length > 0) && { learners: learners.join(' ') }),
-          // A partition without a leader cannot tell.
+          // A partition without a leader cannot report its offsets.
           ...(leader ? await client.extent(name, partition) : { firstOffset: null, lastOffset: null }),
         }));
         printRows(format, await Promise.all(rows));

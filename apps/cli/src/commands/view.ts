@@ -49,7 +49,7 @@ interface Loading {
   readonly etaSeconds?: number | null;
 }
 
-/** How far the views are that are read from their topics now, by name. REST alone tells; where it cannot be reached that stays unsaid. */
+/** Returns the progress of views that are loading, by name. Only REST reports it, so the map is empty if REST cannot be reached. */
 export const loadingTexts = async (command: Command): Promise<ReadonlyMap<string, string>> => {
   type Answer = { readonly views: readonly { readonly view: string; readonly restoring?: readonly Loading[] }[] };
   const { views } = await restJson<Answer>(command, 'GET', '/v1/views').catch((): Answer => ({ views: [] }));

@@ -26,13 +26,13 @@ export class ImportPosition {
     return `${this.id}:${this.records}`;
   }
 
-  /** The batch that begins here has this key in every attempt, so that one whose answer got lost is not appended twice. */
+  /** The key of the batch that begins here. It is the same in every attempt, so a batch whose answer was lost is not appended twice. */
   get idempotencyKey(): string {
     return `import ${this}`;
   }
 }
 
-/** Appends records in their order: batches by number and bytes, one after another, so that what was appended is always the beginning of the file. */
+/** Appends records in order, one limited batch at a time, so that the appended records are always a prefix of the file. */
 export class AppendedBatches {
   private waiting: RecordToAppend[] = [];
   private waitingBytes = 0;
@@ -56,7 +56,7 @@ export class AppendedBatches {
     if (waiting.length === 0) return;
     const { idempotencyKey } = position;
     await client.append(topic, waiting, { idempotencyKey }).catch((error: unknown) => {
-      // Logs other than Tideline's may know no keys.
+      // An external log may not support idempotency keys.
       if (!isTidelineError(error, 'bad-request') || error.details['parameter'] !== 'Idempotency-Key') throw error;
       return client.append(topic, waiting);
     });

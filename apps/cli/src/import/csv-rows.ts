@@ -1,6 +1,6 @@
 import { UsageError } from '../exit-code.js';
 
-/** Characters of one row: as many as a JSON value may have. */
+/** The most characters in one row, the same as for a JSON value. */
 const ROW_CHARS_MAX = 8 * 1024 * 1024;
 
 export interface CsvRow {
@@ -9,7 +9,7 @@ export interface CsvRow {
   readonly cells: readonly string[];
 }
 
-/** Rows of a text that comes in pieces, as RFC 4180 and spreadsheets write them: quotes around a cell that holds a delimiter, a quote or a line end. */
+/** A streaming CSV parser (RFC 4180): a cell that holds a delimiter, a quote or a line end is quoted. */
 export class CsvRows {
   private text = '';
   private line = 1;
@@ -25,7 +25,7 @@ export class CsvRows {
     return this.read(false);
   }
 
-  /** No more comes. @throws UsageError when a quoted cell is cut off */
+  /** Ends the input and returns the last rows. @throws UsageError if a quoted cell is cut off */
   end(): CsvRow[] {
     const rows = this.read(true);
     if (this.text !== '') throw new UsageError(`line ${this.line}: a quote opens a cell that does not end`);
@@ -49,7 +49,7 @@ export class CsvRows {
     return rows;
   }
 
-  /** Gives the position after the row; −1: its end has not come. */
+  /** Returns the position after the row, or −1 if the row is incomplete. */
   private readRow(start: number, cells: string[], isLast: boolean): number {
     const { text, delimiter } = this;
     let at = start;

@@ -39,7 +39,7 @@ export class ImportSource {
     throw new UsageError(`${file}: it is a directory`);
   }
 
-  /** A pipe gives its bytes once: they are kept in a file without a name, which is gone when this process is. */
+  /** A pipe can be read only once, so it is copied to an unlinked temporary file, which disappears with this process. */
   private static async copyOf(name: string, stream: NodeJS.ReadableStream): Promise<ImportSource> {
     const path = join(tmpdir(), `tideline-import-${randomUUID()}`);
     const copy = await open(path, 'wx+', 0o600);

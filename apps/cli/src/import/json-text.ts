@@ -2,7 +2,7 @@
 const STRING_OR_SPACE = /"[^"\\]*(?:\\[^][^"\\]*)*"|[ \t\r\n]+/g;
 /** A string, a bracket, a separator, or a number or word. */
 const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"|[{}[\]:,]|[^\s"{}[\]:,]+/g;
-/** A double holds so many digits of any decimal number. */
+/** A double holds this many digits of any decimal number. */
 const DOUBLE_DIGITS = 15;
 
 /** Valid JSON text without spaces between its parts, and with escapes only where they are needed. Numbers stay as they are written. */
@@ -14,7 +14,7 @@ export const compactJson = (json: string): string =>
       })
     : json;
 
-/** The texts of an object's members as they are written; the last one where a name is there twice. */
+/** Returns the source text of each member of an object. Of two members with one name, the last wins. */
 export const memberTexts = (json: string): ReadonlyMap<string, string> => {
   const members = new Map<string, string>();
   let depth = 0;
@@ -34,7 +34,7 @@ export const memberTexts = (json: string): ReadonlyMap<string, string> => {
   return members;
 };
 
-/** A number as the text of a key: 1, 1.0 and 1e0 are one key, and two numbers that a double cannot tell apart are two. */
+/** Converts a JSON number to a key. 1, 1.0 and 1e0 give one key; numbers that a double cannot tell apart give different keys. */
 export const numberKey = (source: string): string => {
   const digits = source.replace(/e.*$/i, '').replace(/\D/g, '').replace(/^0+/, '');
   const value = Number(source);

@@ -1,6 +1,6 @@
 import { UsageError } from '../exit-code.js';
 
-/** Characters of one value: far more than a record may have, since spaces and escapes go. */
+/** The most characters in one value. It is far above the record limit, because spaces and escapes are removed. */
 const VALUE_CHARS_MAX = 8 * 1024 * 1024;
 
 /** A value of a file, or a row of its table. */
@@ -13,13 +13,13 @@ export interface Row {
 }
 
 /**
- * JSON values of a text that comes in pieces: one after another, on a line each or over several, or the elements of one array. Each is given as soon as it is
- * whole, so a file of any size takes the memory of one value.
+ * A streaming parser for a sequence of JSON values, or for the elements of one array. Each value is returned as soon as it is complete, so
+ * a file of any size needs the memory of one value.
  */
 export class JsonValues {
   /** The text from the unfinished value on. */
   private text = '';
-  /** The place up to which the text was looked at. */
+  /** The index up to which `text` has been scanned. */
   private at = 0;
   /** The index in `text` at which the unfinished value begins; −1 between values. */
   private start = -1;
@@ -27,7 +27,7 @@ export class JsonValues {
   private isQuoted = false;
   private array: 'none' | 'open' | 'closed' = 'none';
   private last: 'nothing' | 'value' | 'comma' = 'nothing';
-  /** Number of the line that ends at `newline`, the first line end that was not passed yet; −1: there is none. */
+  /** Number of the line that ends at `newline`, which is the index of the next line end, or −1 if there is none. */
   private line = 1;
   private newline = -1;
 
@@ -47,7 +47,7 @@ export class JsonValues {
     return rows;
   }
 
-  /** No more comes. @throws UsageError when something is cut off */
+  /** Ends the input and returns the last value. @throws UsageError if a value or the array is cut off */
   end(): Row[] {
     const rows: Row[] = [];
     if (this.start >= 0) {
@@ -122,7 +122,7 @@ export class JsonValues {
     this.start = -1;
   }
 
-  /** Asked in ascending order. */
+  /** Returns the line of a position. Positions must be passed in ascending order. */
   private lineAt(position: number): number {
     while (this.newline >= 0 && this.newline < position) {
       this.line++;

@@ -9,7 +9,7 @@ import type { Row } from './json-values.js';
 export type RowShape = 'values' | 'records' | 'kcat';
 
 export interface RecordOptions {
-  /** Null: as the first row looks. */
+  /** Null detects the shape from the first row. */
   readonly shape: RowShape | null;
   /** Member of each value that becomes the key. */
   readonly key?: string;
@@ -20,7 +20,7 @@ export interface RecordOptions {
 type Members = Readonly<Record<string, unknown>>;
 type HeaderValue = string | Uint8Array;
 
-/** Members of a record in REST and in what commands print. Where and by whom it was written is not taken over. */
+/** Members of a record in REST and in the commands' output. Its position and its user are not imported. */
 const RECORD_MEMBERS = new Set([
   'key',
   'keyBase64',
@@ -52,7 +52,7 @@ const shapeOf = ({ value }: Row): RowShape => {
   return isRecord ? 'records' : 'values';
 };
 
-/** Makes records of the rows of a file. @throws UsageError with the line of a row that gives none */
+/** Converts the rows of a file to records. @throws UsageError for a row that is not a valid record */
 export class RecordReader {
   private shape: RowShape | null;
 
@@ -130,8 +130,8 @@ const kcatRecord = ({ json }: Row, members: Members): RecordToAppend => {
 };
 
 /**
- * Of a string the text, of other JSON its text with every digit, which then has the content type of JSON. Where a log's record is shown (not written down to be
- * appended) a string under that type is JSON, too: its quotes were stored.
+ * A string gives its text. Other JSON gives its source text with every digit, and the JSON content type. If the row shows a record from a
+ * log (`isShown`), a string with a JSON content type is JSON, too: it was stored with its quotes.
  */
 const valueOf = (
   value: unknown,
@@ -148,7 +148,7 @@ const valueOf = (
   return type === undefined ? new TypedValue(Buffer.from(text), JSON_TYPE) : text;
 };
 
-/** The member, or the bytes of its Base64 text: `keyBase64`, or `key` beside `keyEncoding`. */
+/** Returns the member, decoded if it is Base64: `keyBase64`, or `key` with `keyEncoding`. */
 const bytesOf = (members: Members, name: 'key' | 'value'): unknown => {
   const encoding = members[`${name}Encoding`];
   const encoded = members[`${name}Base64`] ?? (encoding === 'base64' ? members[name] : undefined);
@@ -199,7 +199,7 @@ const encodedCommandOf = (text: unknown): RecordToAppend['op'] => {
   }
 };
 
-/** A condition on an offset holds in the log it was written to, and one of a transaction for the records beside it. */
+/** Rejects offset conditions and transaction guards, which are meaningful only in the log that they were written to. */
 const unbound = (op: NonNullable<RecordToAppend['op']>): RecordToAppend['op'] => {
   const isConditional = op.name === 'put-if' || op.name === 'del-if';
   if (op.name !== 'guard' && !(isConditional && op.args[0]?.[0] >= OFFSET_CONDITION)) return op;
@@ -207,7 +207,7 @@ const unbound = (op: NonNullable<RecordToAppend['op']>): RecordToAppend['op'] =>
   throw new UsageError(`it was written under a condition (${op.name}), which holds in its own log only; ${help}`);
 };
 
-/** Half a surrogate pair has no UTF-8: two texts would become one. */
+/** Rejects lone surrogates. They have no UTF-8 encoding, so two different texts would become equal. */
 const wellFormed = (text: string): string => {
   if (toUSVString(text) === text) return text;
   throw new UsageError('half a surrogate pair cannot be written as UTF-8');

@@ -7,8 +7,9 @@ import { UsageError } from '../exit-code.js';
  *
  *     partition,offset,timestamp,key,keyBase64,type,value,valueBase64,headers,ttlMs,opBase64
  *
- * Members are those of records in REST. An empty cell: there is none. An apostrophe in front keeps a cell text that a spreadsheet would take for a formula,
- * and one that is empty or begins with an apostrophe itself; `recordOfCells` takes it away again. The console writes the same table (apps/console/src/record-table.ts).
+ * The columns are the members of records in REST. An empty cell means that the member is absent. A leading apostrophe escapes text that
+ * looks like a formula, is empty or begins with an apostrophe; `recordOfCells` removes it. The console writes the same table
+ * (apps/console/src/record-table.ts).
  */
 export const RECORD_COLUMNS = [
   'partition',
@@ -29,7 +30,7 @@ export const RECORD_TABLE_HEAD = `\ufeff${RECORD_COLUMNS.join(',')}\r\n`;
 /** Matches text that Excel and LibreOffice may take for a formula, also behind spaces and with the wide signs of East Asian keyboards. */
 const FORMULA = /^\s*[=+\-@\uff1d\uff0b\uff0d\uff20]|^[\t\r\n']|^$/;
 
-/** Users' text as a cell that stays text. */
+/** Escapes user text so that a spreadsheet treats the cell as text. */
 const textCell = (text: string): string => quoted(FORMULA.test(text) ? `'${text}` : text);
 
 const quoted = (text: string): string => (/[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);
@@ -81,7 +82,7 @@ export const recordOfCells = (cells: readonly string[], line: number): Readonly<
     const text = cell.startsWith("'") ? cell.slice(1) : cell;
     if (name === 'partition' || name === 'offset' || name === 'ttlMs') record[name] = Number(text);
     else if (name === 'headers') record[name] = headersOf(text, line);
-    // The bytes of the value, whatever its content type makes of them.
+    // The value is passed as bytes, so that its content type cannot change it.
     else if (name === 'value') record['valueBase64'] = Buffer.from(text).toString('base64');
     else record[name] = text;
   }

@@ -17,12 +17,12 @@ import type { Row } from './json-values.js';
 const EXPORT_MARK = { start: 5, text: 'TLEX' };
 
 export interface FileOptions extends RecordOptions {
-  /** Null: as the file begins. */
+  /** Null detects the format from the beginning of the file. */
   readonly isTable: boolean | null;
 }
 
 /**
- * All records of a file, in its order, as many at a time as come of one piece of it:
+ * Yields the records of a file in order, one list for each piece that is read:
  *
  *     source (bytes) → text → rows → records
  *
@@ -58,7 +58,7 @@ const recordOf = (records: RecordReader, row: Row): RecordToAppend => {
   }
 };
 
-/** Entries of an export that are not a record each, by their keys. */
+/** The keys of exported entries that do not fit in one record. */
 export interface LargeEntries {
   /** Entries that no record can hold. */
   readonly leftOut: Set<string>;
@@ -67,8 +67,8 @@ export interface LargeEntries {
 }
 
 /**
- * All entries of an export of a view as records, with what is left of their time to live; null: it has expired, or is too large for a record and no
- * collection; `large` gets what is no record of its own.
+ * Yields the entries of a view's export as records with their remaining time to live. Null stands for an entry that has expired, or is too
+ * large for a record and not a collection. Entries that exceed one record are noted in `large`.
  * @throws UsageError for a file that is damaged or cut off, with the byte at which that was found
  */
 export async function* entriesInFile(

@@ -7,7 +7,7 @@ const BEGINNING_CHARS = 64 * 1024;
 /** Characters of a line that a message repeats. */
 const SHOWN_CHARS = 40;
 
-/** The values of a text that comes in pieces: JSON, or a table. By its beginning, unless it is said. */
+/** A streaming reader of JSON or CSV. Unless `isTable` is given, it detects the format from the beginning of the text. */
 export class RowReader {
   private beginning = '';
   private rows: JsonValues | TableRows | null = null;
@@ -21,7 +21,7 @@ export class RowReader {
     return this.beginning.length < BEGINNING_CHARS ? [] : this.begin(this.beginning);
   }
 
-  /** No more comes. @throws UsageError */
+  /** Ends the input and returns the last rows. @throws UsageError */
   end(): Row[] {
     const rows = this.rows === null ? this.begin(`${this.beginning}\n`) : [];
     return [...rows, ...this.rows!.end()];

@@ -6,10 +6,10 @@ import { isRecordTable, recordOfCells } from './record-table.js';
 /** The first line of a file for Excel may name the delimiter. */
 const NAMED_DELIMITER = /^sep=(.)\r?\n/;
 const DELIMITERS = [',', ';', '\t'];
-/** Rows that tell which delimiter a table has. */
+/** Rows that are sampled to detect the delimiter. */
 const ROWS_COMPARED = 20;
 
-/** The delimiter of a table by its beginning; null: it is no table. @throws UsageError when there may be two */
+/** Detects the delimiter from the beginning of a table; null if the text is not a table. @throws UsageError if it is ambiguous */
 export const delimiterOf = (beginning: string): string | null => {
   const named = NAMED_DELIMITER.exec(beginning);
   if (named) return named[1];
@@ -30,15 +30,15 @@ const widthsOf = (beginning: string, delimiter: string): number[] => {
     const filled = rows.filter(({ cells }) => cells.some((cell) => cell !== ''));
     return filled.slice(0, ROWS_COMPARED).map(({ cells }) => cells.length);
   } catch {
-    // A first row that is not right is reported when the table is read.
+    // A malformed row is reported when the table is read. Here only the header is measured.
     const header = /^.*\n/.exec(beginning)?.[0] ?? beginning;
     return header === beginning ? [] : widthsOf(header, delimiter);
   }
 };
 
 /**
- * The rows of a table with a header, each as an object of text: what a cell means (01234, 1,50 or 1.234) is not guessed. A table of records that was exported
- * gives these records.
+ * Reads a table with a header into objects of strings: the meaning of a cell (01234, 1,50 or 1.234) is not guessed. An exported table of
+ * records gives those records.
  */
 export class TableRows {
   private readonly csv: CsvRows;
@@ -58,7 +58,7 @@ export class TableRows {
     return this.rowsOf(this.csv.push(named ? piece.slice(named[0].length) : piece));
   }
 
-  /** No more comes. @throws UsageError */
+  /** Ends the input and returns the last rows. @throws UsageError */
   end(): Row[] {
     return this.rowsOf(this.csv.end());
   }
@@ -78,7 +78,7 @@ export class TableRows {
 
 interface Header extends CsvRow {
   readonly isOfRecords: boolean;
-  /** The table is written `a, b, c`: the space belongs to the delimiter. */
+  /** True if the table is written as `a, b, c`, where the space belongs to the delimiter. */
   readonly isSpaced: boolean;
 }
 

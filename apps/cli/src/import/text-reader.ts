@@ -2,16 +2,16 @@ import { isUtf8 } from 'node:buffer';
 import { UsageError } from '../exit-code.js';
 
 const NEWLINE = 0x0a;
-/** A byte-order mark of UTF-32 has as many. */
+/** Bytes needed to detect the encoding: the length of a UTF-32 byte-order mark. */
 const START_BYTES = 4;
 
-/** Text of bytes that come in pieces: UTF-8 or UTF-16, with or without a byte-order mark. */
+/** A streaming decoder of UTF-8 or UTF-16, with or without a byte-order mark. */
 export class TextReader {
   private start: Buffer | null = Buffer.alloc(0);
   private decoder = new TextDecoder('utf-8', { fatal: true });
   private lines = 1;
 
-  /** @throws UsageError for other bytes */
+  /** @throws UsageError for bytes that are invalid in the detected encoding */
   push(piece: Buffer): string {
     if (this.start === null) return this.decode(piece);
     this.start = Buffer.concat([this.start, piece]);
@@ -49,7 +49,7 @@ export class TextReader {
   }
 }
 
-/** All formats that are understood begin with an ASCII character. */
+/** Detects the encoding. Without a byte-order mark it relies on all formats beginning with an ASCII character. */
 const encodingOf = (start: Buffer): string => {
   const [first, second, third, fourth] = start;
   if ((first === 0xff && second === 0xfe && third === 0 && fourth === 0) || (first === 0 && second === 0))
