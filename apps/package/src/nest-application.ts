@@ -7,7 +7,7 @@ import { PlatformModule, TidelineLogger, createHttpEdge, loadOptions, tlsOf } fr
 
 export { InjectView, ViewHandle } from '#apps/materializer';
 
-/** A node inside an application: its module, and what the application is made and started with. */
+/** A node that is embedded in a Nest application: its module, and the parts to create and start the application with. */
 export interface NodeInApplication {
   /** The module that goes into the `imports` of your own. */
   readonly module: DynamicModule;
@@ -18,10 +18,10 @@ export interface NodeInApplication {
   listen(app: INestApplication): Promise<void>;
 }
 
-/** A node with everything in it, as part of an application made with Nest. */
+/** Embeds a complete node in a Nest application. */
 export class StandaloneModule {
   /**
-   * `argv`: options as `tideline start` takes them, such as `['--data-dir', './data']`; the environment and tideline.yaml count, too.
+   * `argv` holds options of `tideline start`, such as `['--data-dir', './data']`. The environment and tideline.yaml apply, too.
    * @throws TidelineError `bad-option`
    */
   static forRoot(argv: readonly string[] = [], parts: StandaloneParts = {}): NodeInApplication {

@@ -1,3 +1,3 @@
-/** `tideline/nest`: the client in applications made with Nest, and its TCP transport with streams that end. */
+/** `tideline/nest`: the client for Nest applications, and a TCP client that cancels streams on unsubscribe. */
 export * from '#client/nest';
 export { TidelineJsonClient } from '#net/nest';

@@ -1,4 +1,4 @@
-/** The server with all that it needs, Nest included: what `tideline start` and `tideline verify` run, and tests. */
+/** The server with all its dependencies, Nest included, for `tideline start`, `tideline verify` and `tideline/testing`. */
 export { startStandalone } from '#apps/standalone';
 export { nodeFileSystem, verifyDataDirectory } from '#storage';
 export { startTestNode } from './testing.js';

@@ -15,7 +15,7 @@ const READY_POLL_MS = 5;
 
 /** A file system in memory, where Linux has one. */
 const MEMORY_FOLDER = '/dev/shm';
-/** Containers often have less of it than a log wants to see free. */
+/** Free space that the folder needs. Containers often have less in /dev/shm than a log requires. */
 const MEMORY_BYTES_MIN = 1024 ** 3;
 
 const parentFolder = (): string => {
@@ -36,7 +36,7 @@ export interface TestNodeOptions {
   readonly options?: Readonly<Record<string, string>>;
 }
 
-/** A node of its own, on free ports of this machine. Nothing of it is left when it has stopped. */
+/** A private node on free ports of this machine. Its data are deleted when it stops. */
 export interface TestNode {
   readonly client: TidelineClient;
   /** REST: http://127.0.0.1:PORT */
@@ -49,7 +49,7 @@ export interface TestNode {
   stop(): Promise<void>;
 }
 
-/** Starts a node and resolves when it takes requests. */
+/** Starts a node and resolves when it accepts requests. */
 export const startTestNode = async ({
   topics = [],
   views = [],

@@ -1,4 +1,4 @@
-/** `tideline/views`: views that are made by classes of your own. */
+/** `tideline/views`: projections, which are views that your own classes build. */
 export * from './projections.js';
 export {
   InjectView,

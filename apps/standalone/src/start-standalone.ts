@@ -4,9 +4,7 @@ import { ViewFiles } from '#apps/materializer';
 import { isLoopback, runServer, type TidelineOptions } from '#platform';
 import { StandaloneModule, type StandaloneParts } from './standalone.module.js';
 
-/**
- * Runs one node with everything in it until it is stopped, with the projections of whoever calls it. `argv` without the node binary and script.
- */
+/** Runs one complete node, with the caller's projections, until it is stopped. `argv` excludes the node binary and the script. */
 export const startStandalone = (argv: readonly string[], parts: StandaloneParts = {}): Promise<void> =>
   runServer({
     app: 'standalone',
