@@ -43,9 +43,9 @@ type Partition = GroupAssignment['partitions'][number];
 
 const COMMIT_EVERY_MS = 500;
 /** Heartbeats per session timeout. */
-const HEARTBEATS = 4;
+const HEARTBEATS_PER_SESSION = 4;
 /** Errors that mean that this member has lost its partitions. */
-const LOST: readonly string[] = ['unknown-member', 'stale-generation', 'fenced-member'];
+const PARTITIONS_LOST_CODES: readonly string[] = ['unknown-member', 'stale-generation', 'fenced-member'];
 
 /** This member's work in one generation of the group, from a join to the next rebalance. */
 interface Round {
@@ -85,10 +85,10 @@ export class GroupConsumer {
       while (!this.isOver) {
         const { generation, partitions } = await this.join();
         round = this.begin(generation, partitions);
-        const isKept = await this.keep(round);
+        const ownsPartitions = await this.commitAndHeartbeat(round);
         round.ending.abort();
         await round.ended;
-        if (isKept) await this.commit(round).catch((error: unknown) => this.forgive(error));
+        if (ownsPartitions) await this.commit(round).catch((error: unknown) => this.throwIfPermanent(error));
         round = null;
       }
     } finally {
@@ -169,14 +169,14 @@ export class GroupConsumer {
   }
 
   /** Commits and sends heartbeats until the round ends. Resolves with whether this consumer still owns its partitions. */
-  private async keep(round: Round): Promise<boolean> {
+  private async commitAndHeartbeat(round: Round): Promise<boolean> {
     const { clock, router } = this.parts;
     const { group, sessionTimeoutMs = 10_000 } = this.options;
     const { signal } = round.ending;
     const heartbeat = { group, member: this.member, generation: round.generation };
-    let heardMs = clock.monotonicMs();
+    let confirmedMs = clock.monotonicMs();
     let committed = new Map<number, number>();
-    for (let askMs = heardMs; !signal.aborted && !this.isOver;) {
+    for (let heartbeatMs = confirmedMs; !signal.aborted && !this.isOver;) {
       await this.pause(COMMIT_EVERY_MS, signal);
       const nowMs = clock.monotonicMs();
       try {
@@ -184,19 +184,19 @@ export class GroupConsumer {
           const next = new Map(round.done);
           await this.commit(round);
           committed = next;
-          heardMs = nowMs;
+          confirmedMs = nowMs;
         }
         // Commits do not replace heartbeats: only a heartbeat's answer announces a rebalance.
-        if (nowMs - askMs < sessionTimeoutMs / HEARTBEATS) continue;
+        if (nowMs - heartbeatMs < sessionTimeoutMs / HEARTBEATS_PER_SESSION) continue;
         await router.ask(gatewayServiceV1.groupHeartbeat, heartbeat, null, { timeoutMs: sessionTimeoutMs });
-        askMs = heardMs = nowMs;
+        heartbeatMs = confirmedMs = nowMs;
       } catch (thrown) {
         const error = toTidelineError(thrown);
         if (error.code === 'rebalancing') return true;
-        if (LOST.includes(error.code)) return false;
+        if (PARTITIONS_LOST_CODES.includes(error.code)) return false;
         if (!error.retriable) throw error;
         // The session has expired, so other members own the partitions by now.
-        if (clock.monotonicMs() - heardMs >= sessionTimeoutMs) return false;
+        if (clock.monotonicMs() - confirmedMs >= sessionTimeoutMs) return false;
       }
     }
     return true;
@@ -211,9 +211,9 @@ export class GroupConsumer {
   }
 
   /** The final commit of a round may fail: the records since the previous commit are then delivered again. */
-  private forgive(thrown: unknown): void {
+  private throwIfPermanent(thrown: unknown): void {
     const { code, retriable } = toTidelineError(thrown);
-    if (!retriable && code !== 'rebalancing' && !LOST.includes(code)) throw thrown;
+    if (!retriable && code !== 'rebalancing' && !PARTITIONS_LOST_CODES.includes(code)) throw thrown;
   }
 
   /** Leaves the group, so that it rebalances without waiting for the session timeout. */

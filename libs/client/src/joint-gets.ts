@@ -30,16 +30,16 @@ export interface JointGetsReader {
   ): Promise<ViewEntry | null>;
 }
 
-interface Waiting {
+interface PendingGet {
   readonly key: Buffer;
   readonly resolve: (entry: ViewEntry | null | Promise<ViewEntry | null>) => void;
   readonly reject: (error: Error) => void;
 }
 
-interface Gathering {
+interface GetBatch {
   readonly target: AppendTarget;
   readonly consistency: JointConsistency;
-  waiting: Waiting[];
+  waiting: PendingGet[];
 }
 
 /**
@@ -48,52 +48,52 @@ interface Gathering {
  */
 export class JointGets {
   /** The gets that wait to be sent, by view, then by partition and consistency. */
-  private readonly gatherings = new Map<string, (Gathering | undefined)[]>();
-  private begun: Gathering[] = [];
+  private readonly batches = new Map<string, (GetBatch | undefined)[]>();
+  private scheduled: GetBatch[] = [];
 
   constructor(private readonly reader: JointGetsReader) {}
 
   /** The key is not copied. */
   get(target: AppendTarget, key: Buffer, consistency: JointConsistency): Promise<ViewEntry | null> {
-    const gathering = this.gathering(target, consistency);
+    const batch = this.batchFor(target, consistency);
     return new Promise((resolve, reject) => {
-      if (gathering.waiting.length === 0) this.begin(gathering);
-      gathering.waiting.push({ key, resolve, reject });
+      if (batch.waiting.length === 0) this.begin(batch);
+      batch.waiting.push({ key, resolve, reject });
     });
   }
 
-  private gathering(target: AppendTarget, consistency: JointConsistency): Gathering {
-    let ofView = this.gatherings.get(target.topic);
-    if (ofView === undefined) this.gatherings.set(target.topic, (ofView = []));
+  private batchFor(target: AppendTarget, consistency: JointConsistency): GetBatch {
+    let ofView = this.batches.get(target.topic);
+    if (ofView === undefined) this.batches.set(target.topic, (ofView = []));
     const at = target.partition * CONSISTENCIES.length + CONSISTENCIES.indexOf(consistency);
     return (ofView[at] ??= { target, consistency, waiting: [] });
   }
 
-  private begin(gathering: Gathering): void {
-    this.begun.push(gathering);
-    if (this.begun.length === 1) this.reader.options.scheduler.defer(this.send);
+  private begin(batch: GetBatch): void {
+    this.scheduled.push(batch);
+    if (this.scheduled.length === 1) this.reader.options.scheduler.defer(this.send);
   }
 
   private readonly send = (): void => {
-    const { begun } = this;
-    this.begun = [];
-    for (const gathering of begun) {
-      const { waiting } = gathering;
-      gathering.waiting = [];
+    const { scheduled } = this;
+    this.scheduled = [];
+    for (const batch of scheduled) {
+      const { waiting } = batch;
+      batch.waiting = [];
       for (let first = 0; first < waiting.length; first += GET_KEYS_MAX) {
         const part = waiting.length <= GET_KEYS_MAX ? waiting : waiting.slice(first, first + GET_KEYS_MAX);
-        if (part.length === 1) this.askAlone(gathering, part[0], this.reader.options.timeoutMs);
-        else this.askTogether(gathering, part);
+        if (part.length === 1) this.askAlone(batch, part[0], this.reader.options.timeoutMs);
+        else this.askTogether(batch, part);
       }
     }
   };
 
-  private askAlone({ target, consistency }: Gathering, { key, resolve }: Waiting, timeoutMs: number): void {
+  private askAlone({ target, consistency }: GetBatch, { key, resolve }: PendingGet, timeoutMs: number): void {
     resolve(this.reader.getAlone(target.topic, target, key, { consistency, timeoutMs }));
   }
 
-  private askTogether(gathering: Gathering, waiting: readonly Waiting[]): void {
-    const { target, consistency } = gathering;
+  private askTogether(batch: GetBatch, waiting: readonly PendingGet[]): void {
+    const { target, consistency } = batch;
     const { clock, timeoutMs } = this.reader.options;
     const deadline = clock.monotonicMs() + timeoutMs;
     const keys = waiting.map(({ key }) => key);
@@ -101,7 +101,7 @@ export class JointGets {
       (found) => {
         for (const [at, each] of waiting.entries()) {
           const entry = found[at];
-          if (entry === undefined) this.askAlone(gathering, each, deadline - clock.monotonicMs());
+          if (entry === undefined) this.askAlone(batch, each, deadline - clock.monotonicMs());
           else each.resolve(entry === null ? null : new ViewEntry(entry, each.key));
         }
       },

@@ -1,5 +1,6 @@
 import {
   LEVEL_OF,
+  NO_OFFSET,
   REQUEST_BYTES_MAX,
   THIS_PROGRAM,
   TidelineError,
@@ -38,7 +39,41 @@ import { batchesWithin, recordBytes } from './producer/record-limits.js';
 import { recordInput, transactionRecords } from './record-inputs.js';
 import type { GatewayPool } from './routing/gateway-pool.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
-import { SeenOffsets } from './seen-offsets.js';
+
+interface SeenTopic {
+  /** Group of the first partition, which distinguishes the topic from a later topic of the same name. */
+  readonly group: number;
+  /** The highest offset seen, by partition. */
+  readonly offsets: number[];
+}
+
+/** The highest offset of each partition that this client has written or read. Reads send it, so they are monotonic across gateways. */
+class SeenOffsets {
+  private readonly topics = new Map<string, SeenTopic>();
+
+  constructor(private readonly router: Pick<GatewayRouter, 'topicIfKnown'>) {}
+
+  note({ topic, partition }: AppendTarget, offset: number): void {
+    const group = this.router.topicIfKnown(topic)?.partitions[0].group;
+    if (group === undefined) return;
+    let seen = this.topics.get(topic);
+    if (seen?.group !== group) this.topics.set(topic, (seen = { group, offsets: [] }));
+    if (!(seen.offsets[partition] >= offset)) seen.offsets[partition] = offset;
+  }
+
+  of(topic: string): readonly { readonly partition: number; readonly offset: number }[] {
+    const seen = this.topics.get(topic);
+    if (seen === undefined || seen.group !== this.router.topicIfKnown(topic)?.partitions[0].group) return [];
+    return seen.offsets.flatMap((offset, partition) => (offset > NO_OFFSET ? [{ partition, offset }] : []));
+  }
+
+  /** Returns 0 if the client has seen no offset of the partition. */
+  offsetOf({ topic, partition }: AppendTarget): number {
+    const seen = this.topics.get(topic);
+    if (seen === undefined || seen.group !== this.router.topicIfKnown(topic)?.partitions[0].group) return NO_OFFSET;
+    return seen.offsets[partition] ?? NO_OFFSET;
+  }
+}
 
 export interface RecordWriterOptions {
   readonly producer: BatchingProducer<GatewayAppendResponse>;
@@ -134,7 +169,7 @@ export class RecordWriter {
         }
         const firstOffset = receipt!.firstOffset + index;
         const lastOffset = acks === 'none' ? 0 : firstOffset + records.length - 1;
-        this.remember(target, lastOffset);
+        this.seen.note(target, lastOffset);
         resolve({ partition: target.partition, firstOffset, lastOffset });
       });
     });
@@ -154,7 +189,7 @@ export class RecordWriter {
       acks: acks === 'applied' ? 'applied' : 'quorum',
       timeoutMs: this.timeoutMs,
     });
-    this.remember(target, lastOffset);
+    this.seen.note(target, lastOffset);
     return { partition: target.partition, firstOffset, lastOffset };
   }
 
@@ -174,7 +209,7 @@ export class RecordWriter {
         return;
       }
       const offset = receipt!.firstOffset + index;
-      this.remember(target, offset);
+      this.seen.note(target, offset);
       done(null, { partition, offset });
     });
   }
@@ -195,7 +230,7 @@ export class RecordWriter {
           timeoutMs: this.timeoutMs,
         }));
     const lastOffset = firstOffset + records.length - 1;
-    this.remember(target, lastOffset);
+    this.seen.note(target, lastOffset);
     if (guards > 0 && !results[0].ok) throw commandError(results[0]);
     return {
       partition,
@@ -248,7 +283,7 @@ export class RecordWriter {
           return;
         }
         const offset = receipt!.firstOffset + index;
-        this.remember(target, offset);
+        this.seen.note(target, offset);
         if (acks !== 'applied') {
           resolve(answer({ partition, offset }, null));
           return;
@@ -320,10 +355,6 @@ export class RecordWriter {
   targetIfKnown(view: string, key: Uint8Array): AppendTarget | null {
     const topic = this.router.topicIfKnown(view);
     return topic ? { topic: view, partition: this.partitionFor(key, topic.partitions.length) } : null;
-  }
-
-  private remember(target: AppendTarget, offset: number): void {
-    this.seen.note(target, offset);
   }
 }
 

@@ -49,20 +49,20 @@ export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): 
     options.failed(error);
   };
 
-  const brokenOff = (error: TidelineError): void => {
+  const onStreamError = (error: TidelineError): void => {
     subscription = null;
     if (stopped) return;
     if (router.isClosed) {
       stopped = true;
       options.closed();
     } else if (error.retriable) {
-      void again();
+      void reopenLater();
     } else {
       fail(error);
     }
   };
 
-  const again = async (): Promise<void> => {
+  const reopenLater = async (): Promise<void> => {
     await router.sleep(retryDelayMs(attempt++, options));
     await open();
   };
@@ -87,12 +87,12 @@ export const openResumingStream = <Item>(options: ResumingStreamOptions<Item>): 
           end: (error) => {
             // A gateway that ends a live stream without an error is shutting down, so it is avoided, too.
             avoided.add(gateway);
-            brokenOff(error ?? new TidelineError('shutting-down', 'the gateway ended the stream'));
+            onStreamError(error ?? new TidelineError('shutting-down', 'the gateway ended the stream'));
           },
         },
       );
     } catch (thrown) {
-      brokenOff(toTidelineError(thrown));
+      onStreamError(toTidelineError(thrown));
     }
   };
 

@@ -67,7 +67,7 @@ import { ArchivedViewEntry, ViewEntry, keyBytes, type KeyInput, type ValueInput 
 import { watchView, type ViewWatchEvent, type WatchOptions } from './view-watch.js';
 
 /** Time that `connect` tries to reach a node before it checks whether anything listens, ms. */
-const DESERTED_MS = 100;
+const FAIL_FAST_AFTER_MS = 100;
 const ARCHIVE_PAGE = 1000;
 /** The longest time that a fetch may wait on the server. */
 const FETCH_WAIT_MS_MAX = 60_000;
@@ -149,16 +149,16 @@ export class TidelineClient {
   }
 
   /** Waits for the first description of the cluster. With `failFast`, it rejects early if nothing listens at any address. */
-  private async reach(isHasty: boolean): Promise<void> {
+  private async reach(failFast: boolean): Promise<void> {
     const deadlineMs = this.clock.monotonicMs() + this.timeoutMs;
-    if (isHasty) {
+    if (failFast) {
       try {
-        await this.router.describe(Math.min(DESERTED_MS, this.timeoutMs));
+        await this.router.describe(Math.min(FAIL_FAST_AFTER_MS, this.timeoutMs));
         return;
       } catch (error) {
         if (!(error as TidelineError).retriable) throw error;
-        const desertion = await this.pool.desertion();
-        if (desertion !== null) throw desertion;
+        const refusal = await this.pool.errorIfNothingListens();
+        if (refusal !== null) throw refusal;
       }
     }
     await this.router.describe(deadlineMs - this.clock.monotonicMs());

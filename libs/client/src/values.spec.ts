@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { keyBytes, passingKeyBytes } from './values.js';
+import { keyBytes, scratchKeyBytes } from './values.js';
 
 describe('a key that is copied at once', () => {
   const texts = [
@@ -17,12 +17,12 @@ describe('a key that is copied at once', () => {
   ];
 
   test.each(texts)('has the bytes that any key has (%#)', (text) => {
-    passingKeyBytes('something longer that was there before it, of sixty chars or so.');
-    expect(Buffer.from(passingKeyBytes(text))).toEqual(Buffer.from(keyBytes(text)));
+    scratchKeyBytes('something longer that was there before it, of sixty chars or so.');
+    expect(Buffer.from(scratchKeyBytes(text))).toEqual(Buffer.from(keyBytes(text)));
   });
 
   test('is itself when it is bytes', () => {
     const key = Buffer.from('k');
-    expect(passingKeyBytes(key)).toBe(key);
+    expect(scratchKeyBytes(key)).toBe(key);
   });
 });

@@ -28,21 +28,21 @@ export const json = (value: unknown): TypedValue => {
 export const keyBytes = (key: KeyInput): Uint8Array => (typeof key === 'string' ? Buffer.from(key) : key);
 
 /** Longest key that is encoded into the shared scratch buffer. Most keys are shorter. */
-const PASSING_CHARS_MAX = 64;
-const passing = Buffer.alloc(PASSING_CHARS_MAX);
-const passingOfLength = Array.from({ length: PASSING_CHARS_MAX + 1 }, (_, length) => passing.subarray(0, length));
+const SCRATCH_CHARS_MAX = 64;
+const scratch = Buffer.alloc(SCRATCH_CHARS_MAX);
+const scratchOfLength = Array.from({ length: SCRATCH_CHARS_MAX + 1 }, (_, length) => scratch.subarray(0, length));
 
 /** Returns the key's bytes, which the caller must copy at once: short ASCII keys share one buffer that the next call overwrites. */
-export const passingKeyBytes = (key: KeyInput): Uint8Array => {
+export const scratchKeyBytes = (key: KeyInput): Uint8Array => {
   if (typeof key !== 'string') return key;
   const { length } = key;
-  if (length > PASSING_CHARS_MAX) return Buffer.from(key);
+  if (length > SCRATCH_CHARS_MAX) return Buffer.from(key);
   for (let i = 0; i < length; i++) {
     const code = key.charCodeAt(i);
     if (code > 0x7f) return Buffer.from(key);
-    passing[i] = code;
+    scratch[i] = code;
   }
-  return passingOfLength[length];
+  return scratchOfLength[length];
 };
 
 export const valueBytes = (value: ValueInput): Uint8Array =>

@@ -65,13 +65,13 @@ export class Beats {
     this.start();
     if (this.waiting) return;
     this.waiting = true;
-    const heard = (answer: BeatAnswer | null): void => {
+    const answered = (answer: BeatAnswer | null): void => {
       this.waiting = false;
       if (answer !== null) for (const listener of this.listeners) listener(answer);
     };
     // A lost beat is not retried, because the next one follows.
-    this.options.controller.beat(this.report()).then(heard, (thrown: unknown) => {
-      heard(null);
+    this.options.controller.beat(this.report()).then(answered, (thrown: unknown) => {
+      answered(null);
       const error = toTidelineError(thrown);
       if (error.code === 'directory-foreign') this.options.onRefused?.(error);
     });

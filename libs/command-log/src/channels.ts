@@ -37,13 +37,13 @@ class Listener {
   private queue: ChannelMessage[] = [];
   private queuedBytes = 0;
   private answer: (() => void) | null = null;
-  askedMs: number;
+  polledMs: number;
 
   constructor(private readonly time: Time) {
-    this.askedMs = time.clock.monotonicMs();
+    this.polledMs = time.clock.monotonicMs();
   }
 
-  get overflown(): boolean {
+  get hasOverflowed(): boolean {
     return this.queuedBytes > QUEUED_BYTES_MAX;
   }
 
@@ -58,7 +58,7 @@ class Listener {
   }
 
   send(message: ChannelMessage): void {
-    if (this.overflown) return;
+    if (this.hasOverflowed) return;
     this.queue.push(message);
     this.queuedBytes += bytesOf(message);
     const { answer } = this;
@@ -69,7 +69,7 @@ class Listener {
   }
 
   receive(): Promise<readonly ChannelMessage[]> {
-    this.askedMs = this.time.clock.monotonicMs();
+    this.polledMs = this.time.clock.monotonicMs();
     if (this.queue.length > 0) return Promise.resolve(this.take());
     return new Promise((resolve) => {
       let answered = false;
@@ -111,7 +111,7 @@ export class ChannelHub implements ChannelCalls {
     readonly first: boolean;
     readonly interests: readonly ChannelInterest[];
   }): Promise<void> {
-    const listeners = this.living();
+    const listeners = this.activeListeners();
     if (request.first) listeners.set(request.listener, new Listener(this.options));
     const { clients } = this.listener(request.listener);
     for (const { kind, name, clients: count } of request.interests) {
@@ -130,7 +130,7 @@ export class ChannelHub implements ChannelCalls {
   }: {
     readonly listener: string;
   }): Promise<{ readonly messages: readonly ChannelMessage[] }> {
-    this.living();
+    this.activeListeners();
     const messages = await this.listener(listener).receive();
     this.options.assertLeads();
     return { messages };
@@ -140,7 +140,7 @@ export class ChannelHub implements ChannelCalls {
     const { sharded, channel, message } = given;
     let kept: ChannelMessage | null = null;
     let clients = 0;
-    for (const listener of this.living().values()) {
+    for (const listener of this.activeListeners().values()) {
       const count = listener.clientsFor(given);
       if (count === 0) continue;
       clients += count;
@@ -154,7 +154,7 @@ export class ChannelHub implements ChannelCalls {
     readonly channels: readonly Buffer[];
   }): Promise<{ readonly clients: readonly number[] }> {
     const kind = request.sharded ? 'shard' : 'channel';
-    const listeners = [...this.living().values()];
+    const listeners = [...this.activeListeners().values()];
     const clients = request.channels.map((channel) => {
       const name = channel.toString('latin1');
       return listeners.reduce((sum, listener) => sum + (listener.clients[kind].get(name) ?? 0), 0);
@@ -169,15 +169,15 @@ export class ChannelHub implements ChannelCalls {
   }): Promise<{ readonly channels: readonly Buffer[]; readonly patterns: number }> {
     const channels = new Set<string>();
     const patterns = new Set<string>();
-    for (const { clients } of this.living().values()) {
+    for (const { clients } of this.activeListeners().values()) {
       for (const name of clients[sharded ? 'shard' : 'channel'].keys()) channels.add(name);
       for (const name of clients.pattern.keys()) patterns.add(name);
     }
     return { channels: [...channels].map((name) => Buffer.from(name, 'latin1')), patterns: patterns.size };
   }
 
-  /** Drops silent and overflown listeners, and returns the rest. @throws TidelineError `not-leader` */
-  private living(): Map<string, Listener> {
+  /** Drops silent and overflowed listeners, and returns the rest. @throws TidelineError `not-leader` */
+  private activeListeners(): Map<string, Listener> {
     try {
       this.options.assertLeads();
     } catch (error) {
@@ -185,8 +185,8 @@ export class ChannelHub implements ChannelCalls {
       throw error;
     }
     const silentSinceMs = this.options.clock.monotonicMs() - SILENCE_MS_MAX;
-    for (const [id, { askedMs, overflown }] of this.listeners) {
-      if (askedMs < silentSinceMs || overflown) this.listeners.delete(id);
+    for (const [id, { polledMs, hasOverflowed }] of this.listeners) {
+      if (polledMs < silentSinceMs || hasOverflowed) this.listeners.delete(id);
     }
     return this.listeners;
   }

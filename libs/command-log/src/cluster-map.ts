@@ -88,7 +88,7 @@ export class ClusterMap {
   /** The topics by name. */
   private described = new Map<string, { readonly id: string; readonly partitions: readonly PartitionDescription[] }>();
   private readonly leaders = new Map<GroupId, PartitionLeader>();
-  private asking: Promise<void> | null = null;
+  private refreshing: Promise<void> | null = null;
   /** Resolves when the next refresh may start. */
   private pause: Promise<void> = Promise.resolve();
   private endPause: () => void = () => undefined;
@@ -136,13 +136,13 @@ export class ClusterMap {
    */
   refresh(): Promise<void> {
     if (this.closed) return Promise.resolve();
-    this.asking ??= this.pause
+    this.refreshing ??= this.pause
       .then(() => this.ask())
       .finally(() => {
-        this.asking = null;
+        this.refreshing = null;
         this.beginPause();
       });
-    return this.asking;
+    return this.refreshing;
   }
 
   private beginPause(): void {
@@ -157,7 +157,7 @@ export class ClusterMap {
   }
 
   /** Fetches one description: from the preferred node if it answers, else by a refresh. It never rejects. */
-  async hear(): Promise<void> {
+  async refreshPreferred(): Promise<void> {
     const description = this.preferred && (await this.describe(this.preferred));
     if (description) this.learn(description);
     else await this.refresh();
@@ -168,14 +168,14 @@ export class ClusterMap {
     const preferred = this.preferred;
     const others = this.others();
     const other = others.length > 0 ? others[this.turn++ % others.length] : null;
-    let foreign: ClusterDescription | null = null as ClusterDescription | null;
+    let otherDescription: ClusterDescription | null = null as ClusterDescription | null;
     // Each answer is applied as it arrives, so that a dead node does not delay the other node's answer.
-    let heardFromPreferred = false;
+    let preferredAnswered = false;
     await Promise.all([
       preferred &&
         this.describe(preferred).then((description) => {
           if (description === null) return;
-          heardFromPreferred = true;
+          preferredAnswered = true;
           this.learn(description);
         }),
       other &&
@@ -183,20 +183,21 @@ export class ClusterMap {
           if (description === null) return;
           if (preferred === null || this.known === NO_CLUSTER) this.learn(description);
           else this.learnLeaders(description);
-          foreign = description;
+          otherDescription = description;
         }),
     ]);
-    if (heardFromPreferred || foreign === null || this.options.directory.local !== null) return;
+    if (preferredAnswered || otherDescription === null || this.options.directory.local !== null) return;
     this.preferred = other;
-    this.learn(foreign);
+    this.learn(otherDescription);
   }
 
   /** Applies a description. Its topics are ignored if the describing node is behind in the metadata. */
-  private learn(heard: ClusterDescription): void {
+  private learn(received: ClusterDescription): void {
     if (this.closed) return;
-    this.learnLeaders(heard);
-    const { metadataOffset, nextGroup, topics } = heard.metadataOffset < this.known.metadataOffset ? this.known : heard;
-    const description = { ...heard, metadataOffset, nextGroup, topics };
+    this.learnLeaders(received);
+    const { metadataOffset, nextGroup, topics } =
+      received.metadataOffset < this.known.metadataOffset ? this.known : received;
+    const description = { ...received, metadataOffset, nextGroup, topics };
     this.known = description;
     const logTopics = topics.map((topic) => logTopicOf(description.clusterId, topic));
     this.described = new Map(
@@ -316,8 +317,8 @@ export class ClusterMap {
     const ids = new Set([...partition.replicas, ...partition.learners]);
     return this.known.nodes
       .filter((node) => ids.has(node.id))
-      .map((node) => ({ node, rank: rank(node), lot: rng.nextU32() }))
-      .sort((a, b) => a.rank - b.rank || a.lot - b.lot)
+      .map((node) => ({ node, rank: rank(node), tieBreak: rng.nextU32() }))
+      .sort((a, b) => a.rank - b.rank || a.tieBreak - b.tieBreak)
       .map(({ node }) => (node.id === directory.local?.id ? directory.local : directory.node(node)))
       .filter((node) => node !== null);
   }

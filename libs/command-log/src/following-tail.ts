@@ -19,7 +19,7 @@ export interface TailSource {
 }
 
 /** Records that one replica has removed may still be on another one that is starting. The tail waits this long for it. */
-const OTHERS_MS_MAX = 5_000;
+const OTHER_REPLICAS_WAIT_MS = 5_000;
 
 /**
  * A tail that fails over between replicas. It resumes at the next offset of the last delivered chunk, which is exact because all replicas
@@ -95,13 +95,13 @@ export const followTail = (source: TailSource, from: Offset, creditBytes: number
     };
 
     const read = (node: LogNode, replicas: readonly LogNode[]): void => {
-      const brokeOff = (thrown: unknown): void => {
+      const onReplicaError = (thrown: unknown): void => {
         inner = null;
         const error = toTidelineError(thrown);
         avoided.add(node);
         if (error.code === 'offset-out-of-range') {
           refusedBy.add(node);
-          cancelRejection ??= source.scheduler.after(OTHERS_MS_MAX, () => fail(error));
+          cancelRejection ??= source.scheduler.after(OTHER_REPLICAS_WAIT_MS, () => fail(error));
           if (replicas.every((replica) => refusedBy.has(replica))) fail(error);
           else connect();
         } else if (error.retriable || error.code === 'storage-damaged') {
@@ -125,7 +125,7 @@ export const followTail = (source: TailSource, from: Offset, creditBytes: number
             cancelRejection = null;
             subscriber.next(hold(chunk));
           },
-          error: brokeOff,
+          error: onReplicaError,
           complete: () => {
             inner = null;
             avoided.add(node);

@@ -32,7 +32,7 @@ interface Call<T> {
   /** True if an attempt whose outcome is unknown may be repeated. */
   readonly repeatable: boolean;
   /** False if `sequence-gap` is left to the caller, which knows when the previous batch has arrived. Default true. */
-  readonly repeatsGaps?: boolean;
+  readonly retriesSequenceGaps?: boolean;
   /** `attempt` counts the attempts that reached a node, from 0. */
   readonly run: (node: LogNode, group: GroupId, attempt: number) => Promise<T>;
 }
@@ -55,8 +55,8 @@ export class LeaderCalls {
   private readonly closeListeners = new Set<() => void>();
   isClosed = false;
   /** Resolves when the current refresh of the topics has ended. */
-  private hearing: Promise<unknown> = Promise.resolve();
-  private nextHearing: Promise<void> | null = null;
+  private topicRefresh: Promise<unknown> = Promise.resolve();
+  private nextTopicRefresh: Promise<void> | null = null;
 
   constructor(
     private readonly parts: {
@@ -125,8 +125,8 @@ export class LeaderCalls {
     return retryDelayMs(attempt, { rng: this.rng });
   }
 
-  private mayRepeat(error: TidelineError, { repeatable, repeatsGaps = true }: Call<unknown>): boolean {
-    if (error.code === 'sequence-gap' && !repeatsGaps) return false;
+  private mayRepeat(error: TidelineError, { repeatable, retriesSequenceGaps = true }: Call<unknown>): boolean {
+    if (error.code === 'sequence-gap' && !retriesSequenceGaps) return false;
     // An unreachable region or a full disk is unlikely to clear within the timeout, so the call fails at once.
     if (isOutOfReach(error)) return false;
     return error.retriable && error.code !== 'storage-full' && (repeatable || error.outcome === 'rejected');
@@ -187,7 +187,7 @@ export class LeaderCalls {
     if (target === METADATA) return target;
     if (!this.map.has(target) && this.map.current === NO_CLUSTER) await this.map.refresh();
     if (!this.map.has(target) && this.map.current !== NO_CLUSTER) {
-      await this.hearTopics();
+      await this.refreshTopics();
       this.map.partition(target);
     }
     return this.map.identified(target);
@@ -222,13 +222,13 @@ export class LeaderCalls {
   }
 
   /** Refreshes the topics from the leader of the metadata. Callers share a request only if it starts after their call. */
-  hearTopics(): Promise<void> {
-    this.nextHearing ??= this.hearing.then(() => {
-      this.hearing = this.nextHearing!.catch(() => undefined);
-      this.nextHearing = null;
+  refreshTopics(): Promise<void> {
+    this.nextTopicRefresh ??= this.topicRefresh.then(() => {
+      this.topicRefresh = this.nextTopicRefresh!.catch(() => undefined);
+      this.nextTopicRefresh = null;
       return this.parts.describe().then((description) => this.map.learnTopics(description));
     });
-    return this.nextHearing;
+    return this.nextTopicRefresh;
   }
 }
 

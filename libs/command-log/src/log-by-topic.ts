@@ -40,12 +40,12 @@ class LogByTopic implements CommandLog, ProducerSessions {
   ) {}
 
   get topics(): readonly LogTopic[] {
-    return together(this.own.topics, this.shared.topics);
+    return mergedTopics(this.own.topics, this.shared.topics);
   }
 
   get topicChanges(): Observable<readonly LogTopic[]> {
     return combineLatest([this.own.topicChanges, this.shared.topicChanges]).pipe(
-      map(([own, shared]) => together(own, shared)),
+      map(([own, shared]) => mergedTopics(own, shared)),
     );
   }
 
@@ -107,7 +107,7 @@ const sharedBeside = (own: readonly { readonly name: string }[], shared: readonl
   shared.filter(({ name }) => own.every((topic) => topic.name !== name));
 
 /** The result is empty until the cluster's own topics are known, because an empty list means "not known yet". */
-const together = (own: readonly LogTopic[], shared: readonly LogTopic[]): readonly LogTopic[] =>
+const mergedTopics = (own: readonly LogTopic[], shared: readonly LogTopic[]): readonly LogTopic[] =>
   own.length === 0 ? [] : [...own, ...sharedBeside(own, shared)];
 
 const descriptionOf = ({ name, id, partitions, view }: LogTopic, node: NodeId): TopicDescription => ({

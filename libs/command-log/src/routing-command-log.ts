@@ -181,7 +181,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
   }
 
   refresh(): Promise<void> {
-    return this.map.hear();
+    return this.map.refreshPreferred();
   }
 
   leaderOf(target: Target): PartitionLeader {
@@ -203,7 +203,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
 
   async createTopic(name: string, settings: TopicSettings): Promise<void> {
     await this.controller.createTopic({ name, ...settings });
-    await this.calls.hearTopics();
+    await this.calls.refreshTopics();
     // A partition takes writes when its first leader has proved that it leads.
     const { partitions } = this.map.topic(name);
     const led = Array.from({ length: partitions }, (_, partition) => this.barrier({ topic: name, partition }));
@@ -223,12 +223,12 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
       spread,
       reads,
     });
-    await this.calls.hearTopics();
+    await this.calls.refreshTopics();
   }
 
   async deleteTopic(name: string): Promise<void> {
     await this.controller.deleteTopic({ group: await this.firstGroupOf(name) });
-    await this.calls.hearTopics();
+    await this.calls.refreshTopics();
   }
 
   async historyOf(id: NodeId): Promise<Buffer> {
@@ -262,7 +262,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     return this.calls.onLeader(target, {
       timeoutMs: options.timeoutMs ?? this.timeoutMs,
       repeatable: batchSessionLow(batch) !== 0 || batchSessionHigh(batch) !== 0,
-      repeatsGaps: !isProducer(batchSessionHigh(batch)),
+      retriesSequenceGaps: !isProducer(batchSessionHigh(batch)),
       // A leader stamps the batch in place, and a log or socket may still hold the last attempt's bytes. So retries get a copy.
       run: async (node, group, attempt) => {
         const appended = await node.append(group, attempt === 0 ? batch : Buffer.from(batch));

@@ -20,7 +20,7 @@ const SLOTS = 512;
 const TICK_MS = 20;
 const DELAY_MS_MAX = 2 ** 31 - 1;
 /** A tick this late means that the process stalled, and has not yet read the input that arrived meanwhile. */
-const STANDSTILL_TICKS = 5;
+const STALL_TICKS = 5;
 
 /**
  * Timeouts of many requests on one timer: a hashed wheel (Varghese and Lauck, 1987). A deadline is never early and at most about
@@ -85,7 +85,7 @@ export class DeadlineWheel {
 
   private readonly turn = (): void => {
     const now = Math.floor(this.clock.monotonicMs() / TICK_MS);
-    this.catchingUp = !this.catchingUp && now - this.tick > STANDSTILL_TICKS;
+    this.catchingUp = !this.catchingUp && now - this.tick > STALL_TICKS;
     if (this.catchingUp) {
       this.scheduler.after(TICK_MS, this.turn);
       return;

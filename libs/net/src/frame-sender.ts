@@ -1,4 +1,4 @@
-import type { Clock, Scheduler, TidelineError } from '#kernel';
+import type { Clock, Scheduler } from '#kernel';
 import type { FrameType } from '#wire';
 import type { Connection, NetLimits, Payload } from './connection.js';
 import type { DeadlineWheel } from './deadline-wheel.js';
@@ -20,5 +20,4 @@ export interface FrameSender extends Connection {
   scheduleFlush(): void;
   /** Ends the connection because the other side broke the protocol. */
   violation(message: string): void;
-  goAway(error: TidelineError): void;
 }

@@ -66,7 +66,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
   private state: 'greeting' | 'open' | 'closed' = 'greeting';
   private closeError: TidelineError | null = null;
   /** True once the handler and the close listeners have been notified. */
-  private closeTold = false;
+  private closeNotified = false;
   private readonly link: ByteLink;
   private readonly decoder: FrameDecoder;
   private readonly out = new FrameBuffer();
@@ -174,7 +174,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
   handedOn(waited: boolean): void {
     if (this.state === 'closed') return;
     // The other side is reading, so it is alive even if it sends nothing.
-    if (waited) this.silence.heard();
+    if (waited) this.silence.noteActivity();
     if (this.readingPaused && this.bufferedBytes <= this.limits.bufferedBytesMax / 8) {
       this.readingPaused = false;
       this.link.resumeReading();
@@ -186,7 +186,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
 
   data(chunk: Buffer): void {
     if (this.state === 'closed') return;
-    this.silence.heard();
+    this.silence.noteActivity();
     try {
       this.decoder.push(chunk);
     } catch (error) {
@@ -304,7 +304,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
     this.send(FrameType.Ping, 0, 0, 0, EMPTY);
   }
 
-  fellSilent(silentMs: number): void {
+  pingTimedOut(silentMs: number): void {
     const error = this.readingPaused
       ? new TidelineError('too-slow', 'the other side does not read')
       : lost(`nothing heard for ${Math.round(silentMs)} ms`);
@@ -325,7 +325,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
   }
 
   onClose(listener: (error: TidelineError | null) => void): void {
-    if (this.closeTold) this.environment.scheduler.defer(() => listener(this.closeError));
+    if (this.closeNotified) this.environment.scheduler.defer(() => listener(this.closeError));
     else this.closeListeners.push(listener);
   }
 
@@ -347,16 +347,16 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
     this.silence.stop();
     this.outgoing.stopTimeouts();
     this.incoming.cancelAll();
-    this.environment.scheduler.defer(() => this.tellClosed(wasOpen));
+    this.environment.scheduler.defer(() => this.notifyClosed(wasOpen));
   }
 
-  private tellClosed(wasOpen: boolean): void {
+  private notifyClosed(wasOpen: boolean): void {
     const error = this.closeError;
     this.outgoing.failAll(
       error?.code === 'connection-lost' ? error : lost(error?.message ?? 'closed by this side', error),
     );
-    this.incoming.tellCancelled();
-    this.closeTold = true;
+    this.incoming.notifyCancelled();
+    this.closeNotified = true;
     if (wasOpen) this.options.handler?.closed?.(this, error);
     for (const listener of this.closeListeners) listener(error);
     this.options.closed?.(this, error);

@@ -98,7 +98,7 @@ class ProducedStream implements StreamProducer {
     this.cancelled = true;
   }
 
-  tellCancelled(): void {
+  notifyCancelled(): void {
     this.cancelListener?.();
   }
 }
@@ -185,7 +185,7 @@ export class IncomingCalls {
     if (stream === undefined) return;
     this.streams.delete(id);
     stream.markCancelled();
-    stream.tellCancelled();
+    stream.notifyCancelled();
   }
 
   /* ---- to the other side ---- */
@@ -250,8 +250,8 @@ export class IncomingCalls {
     this.waitingStreams = [];
   }
 
-  tellCancelled(): void {
-    for (const stream of this.streams.values()) stream.tellCancelled();
+  notifyCancelled(): void {
+    for (const stream of this.streams.values()) stream.notifyCancelled();
     this.streams.clear();
   }
 }

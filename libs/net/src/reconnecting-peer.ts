@@ -31,8 +31,6 @@ export interface ReconnectingPeerOptions {
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 2000;
 
-const NO_SUBSCRIPTION: StreamSubscription = { grant: () => undefined, cancel: () => undefined };
-
 /** Keeps one connection to an address, and redials when it is lost. Without a connection, calls fail at once instead of queueing. */
 export class ReconnectingPeer {
   private current: Connection | null = null;
@@ -84,7 +82,7 @@ export class ReconnectingPeer {
       if (!cancelled) consumer.end(this.absent());
     });
     return {
-      ...NO_SUBSCRIPTION,
+      grant: () => undefined,
       cancel: () => {
         cancelled = true;
       },

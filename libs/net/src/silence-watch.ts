@@ -8,7 +8,7 @@ export interface WatchedConnection {
   readonly environment: ConnectionEnvironment;
   ping(): void;
   /** Called when a ping was not answered. The watch has then ended. */
-  fellSilent(silentMs: number): void;
+  pingTimedOut(silentMs: number): void;
 }
 
 /**
@@ -17,12 +17,12 @@ export interface WatchedConnection {
  *     activity ── idlePingMs ──► pinged ── idlePingMs in which this process ran ──► silent
  */
 export class SilenceWatch {
-  private heardAtMs: number;
-  private asked = false;
+  private activeAtMs: number;
+  private pinged = false;
   private cancelTimer: () => void = () => undefined;
 
   constructor(private readonly connection: WatchedConnection) {
-    this.heardAtMs = connection.environment.clock.monotonicMs();
+    this.activeAtMs = connection.environment.clock.monotonicMs();
   }
 
   start(): void {
@@ -33,13 +33,13 @@ export class SilenceWatch {
     this.cancelTimer();
   }
 
-  heard(): void {
-    this.heardAtMs = this.connection.environment.clock.monotonicMs();
-    this.asked = false;
+  noteActivity(): void {
+    this.activeAtMs = this.connection.environment.clock.monotonicMs();
+    this.pinged = false;
   }
 
   private get silentMs(): number {
-    return this.connection.environment.clock.monotonicMs() - this.heardAtMs;
+    return this.connection.environment.clock.monotonicMs() - this.activeAtMs;
   }
 
   private checkAfter(delayMs: number): void {
@@ -51,12 +51,12 @@ export class SilenceWatch {
     const { silentMs } = this;
     if (silentMs < limits.idlePingMs) return this.checkAfter(limits.idlePingMs - silentMs);
     this.connection.ping();
-    this.asked = true;
-    this.cancelTimer = afterRunning(environment.scheduler, limits.idlePingMs, this.judge);
+    this.pinged = true;
+    this.cancelTimer = afterRunning(environment.scheduler, limits.idlePingMs, this.checkPingAnswered);
   };
 
-  private readonly judge = (): void => {
-    if (this.asked) this.connection.fellSilent(this.silentMs);
+  private readonly checkPingAnswered = (): void => {
+    if (this.pinged) this.connection.pingTimedOut(this.silentMs);
     else this.check();
   };
 }

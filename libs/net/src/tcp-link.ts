@@ -115,8 +115,8 @@ export class TcpLink implements ByteLink {
     // Unread bytes at close would make the kernel reset the connection and lose what was just sent.
     this.socket.resume();
     if (this.writing === 0) this.socket.end();
-    const giveUp = afterRunning(this.scheduler, CLOSE_GRACE_MS, () => this.socket.destroy());
-    this.socket.once('close', giveUp);
+    const cancelDestroy = afterRunning(this.scheduler, CLOSE_GRACE_MS, () => this.socket.destroy());
+    this.socket.once('close', cancelDestroy);
   }
 
   destroy(): void {

@@ -86,11 +86,11 @@ class TcpListener implements Listener {
 
   close(): Promise<void> {
     this.closing ??= new Promise((resolve) => {
-      const giveUp = afterRunning(systemScheduler, CLOSE_GRACE_MS * 2, () => {
+      const cancelDestroy = afterRunning(systemScheduler, CLOSE_GRACE_MS * 2, () => {
         for (const socket of this.sockets) socket.destroy();
       });
       this.server.close(() => {
-        giveUp();
+        cancelDestroy();
         resolve();
       });
       for (const connection of this.open) {

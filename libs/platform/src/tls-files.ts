@@ -4,7 +4,7 @@ import { TidelineError } from '#kernel';
 import { joinKeyOf } from './join-secret.js';
 import type { TidelineOptions } from './options/options.js';
 
-const LOOK_EVERY_MS = 1000;
+const POLL_INTERVAL_MS = 1000;
 
 interface Files {
   readonly cert: string;
@@ -39,7 +39,7 @@ export class TlsFiles {
     private readonly say: (message: string) => void,
   ) {
     this.current = this.read();
-    for (const file of this.paths) watchFile(file, { interval: LOOK_EVERY_MS, persistent: false }, this.follow);
+    for (const file of this.paths) watchFile(file, { interval: POLL_INTERVAL_MS, persistent: false }, this.follow);
   }
 
   get options(): Contents {

@@ -15,7 +15,7 @@ interface MovingCluster {
   readonly problems: readonly { readonly code: string; readonly detail: string }[];
 }
 
-const LOOK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 const SHOW_EVERY_MS = 10_000;
 /** The most moves whose progress is shown. */
 const SHOWN_MAX = 4;
@@ -53,7 +53,7 @@ const follow = async (command: Command, node: number, isDone: (cluster: MovingCl
         `nothing has moved for ${STUCK_MS / 1000} s; the cluster goes on trying\n${problems}`,
       );
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
   }
 };
 

@@ -1,3 +1,4 @@
+import { open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { ViewExportReader } from '#client';
 import { Option, type Command } from 'commander';
 import { RECORD_TABLE_HEAD, recordRow } from '../import/record-table.js';
@@ -5,7 +6,6 @@ import { recordLine } from '../output.js';
 import { startProgress, type Progress } from '../progress.js';
 import { askRest } from '../rest.js';
 import { withClient } from '../session.js';
-import { writeWholeFile } from '../whole-file.js';
 
 interface ExportOptions {
   readonly log?: boolean;
@@ -84,3 +84,19 @@ const exportLog = (
     progress.finish();
     console.log(`${written} records of ${topic} written to ${file}`);
   });
+
+/** Writes a file atomically: it gets its name only when it is complete and synced. */
+const writeWholeFile = async (file: string, write: (out: FileHandle) => Promise<void>): Promise<void> => {
+  const temporary = `${file}.part`;
+  const out = await open(temporary, 'w');
+  try {
+    await write(out);
+    await out.sync();
+    await out.close();
+    await rename(temporary, file);
+  } catch (error) {
+    await out.close().catch(() => undefined);
+    await rm(temporary, { force: true });
+    throw error;
+  }
+};

@@ -29,7 +29,7 @@ interface Restoring {
   readonly problem: string | null;
 }
 
-const LOOK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
 const rowOf = ({
   partition,
@@ -115,7 +115,7 @@ const untilServed = async (command: Command, view: string): Promise<void> => {
     if (typeof problem === 'string') throw new Error(problem);
     if (restoring.length === 0) break;
     progress.update(Math.min(...restoring.map(({ percent }) => percent ?? 0)));
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
   }
   progress.update(100);
   progress.finish();

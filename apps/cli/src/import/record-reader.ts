@@ -2,7 +2,6 @@ import { toUSVString } from 'node:util';
 import { TypedValue, decodeOp, type RecordToAppend, type ValueInput } from '#client';
 import { CONTENT_TYPE_HEADER, JSON_TYPE, isJsonType, sameButForCase } from '#kernel';
 import { UsageError } from '../exit-code.js';
-import { compactJson, memberTexts, numberKey } from './json-text.js';
 import type { Row } from './json-values.js';
 
 /** The contents of a row: a value · a record as `tail`, `search`, `export` and REST show it · a message of `kcat -J`. */
@@ -89,8 +88,8 @@ const memberKey = ({ json, value }: Row, name: string): string => {
 };
 
 const loggedRecord = ({ json }: Row, members: Members): RecordToAppend => {
-  const stranger = Object.keys(members).find((name) => !RECORD_MEMBERS.has(name));
-  if (stranger !== undefined) throw new UsageError(`a record has no member ${JSON.stringify(stranger)}`);
+  const unknownMember = Object.keys(members).find((name) => !RECORD_MEMBERS.has(name));
+  if (unknownMember !== undefined) throw new UsageError(`a record has no member ${JSON.stringify(unknownMember)}`);
   const { type, ttlMs, op, opBase64 } = members;
   const key = bytesOf(members, 'key');
   const headers = headersOf(members['headers']);
@@ -188,19 +187,19 @@ const commandOf = (op: unknown): RecordToAppend['op'] => {
     if (isObject(arg) && 'base64' in arg) return base64Of(arg['base64'], 'op');
     return Buffer.from(typeof arg === 'string' ? wellFormed(arg) : JSON.stringify(arg));
   });
-  return unbound({ name, args: list });
+  return portableOp({ name, args: list });
 };
 
 const encodedCommandOf = (text: unknown): RecordToAppend['op'] => {
   try {
-    return unbound(decodeOp(base64Of(text, 'op')));
+    return portableOp(decodeOp(base64Of(text, 'op')));
   } catch (error) {
     throw error instanceof UsageError ? error : new UsageError('its op is not a command');
   }
 };
 
 /** Rejects offset conditions and transaction guards, which are meaningful only in the log that they were written to. */
-const unbound = (op: NonNullable<RecordToAppend['op']>): RecordToAppend['op'] => {
+const portableOp = (op: NonNullable<RecordToAppend['op']>): RecordToAppend['op'] => {
   const isConditional = op.name === 'put-if' || op.name === 'del-if';
   if (op.name !== 'guard' && !(isConditional && op.args[0]?.[0] >= OFFSET_CONDITION)) return op;
   const help = 'the view has what became of it: tideline export VIEW FILE';
@@ -211,4 +210,48 @@ const unbound = (op: NonNullable<RecordToAppend['op']>): RecordToAppend['op'] =>
 const wellFormed = (text: string): string => {
   if (toUSVString(text) === text) return text;
   throw new UsageError('half a surrogate pair cannot be written as UTF-8');
+};
+
+/** A string of JSON, or the white space between its parts. */
+const STRING_OR_SPACE = /"[^"\\]*(?:\\[^][^"\\]*)*"|[ \t\r\n]+/g;
+/** A string, a bracket, a separator, or a number or word. */
+const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"|[{}[\]:,]|[^\s"{}[\]:,]+/g;
+/** A double holds this many digits of any decimal number. */
+const DOUBLE_DIGITS = 15;
+
+/** Valid JSON text without spaces between its parts, and with escapes only where they are needed. Numbers stay as they are written. */
+const compactJson = (json: string): string =>
+  /[\s\\]/.test(json)
+    ? json.replace(STRING_OR_SPACE, (token) => {
+        if (!token.startsWith('"')) return '';
+        return token.includes('\\') ? JSON.stringify(JSON.parse(token)) : token;
+      })
+    : json;
+
+/** Returns the source text of each member of an object. Of two members with one name, the last wins. */
+const memberTexts = (json: string): ReadonlyMap<string, string> => {
+  const members = new Map<string, string>();
+  let depth = 0;
+  let name: string | null = null;
+  let start = -1;
+  for (const { 0: token, index } of json.matchAll(TOKEN)) {
+    if (depth === 1 && (token === ',' || token === '}')) {
+      if (name !== null) members.set(name, json.slice(start, index).trim());
+      name = null;
+    } else if (depth === 1 && name === null) {
+      name = JSON.parse(token) as string;
+      start = -1;
+    } else if (start < 0) start = index + 1;
+    if (token === '{' || token === '[') depth++;
+    else if (token === '}' || token === ']') depth--;
+  }
+  return members;
+};
+
+/** Converts a JSON number to a key. 1, 1.0 and 1e0 give one key; numbers that a double cannot tell apart give different keys. */
+const numberKey = (source: string): string => {
+  const digits = source.replace(/e.*$/i, '').replace(/\D/g, '').replace(/^0+/, '');
+  const value = Number(source);
+  const isExact = digits.length <= DOUBLE_DIGITS && Number.isFinite(value) && (value !== 0 || digits === '');
+  return isExact ? String(value) : source;
 };

@@ -42,7 +42,7 @@ export class TextReader {
       return text;
     } catch {
       const { encoding } = this.decoder;
-      const line = this.lines + (encoding === 'utf-8' ? soundLines(piece) : 0);
+      const line = this.lines + (encoding === 'utf-8' ? countValidLines(piece) : 0);
       const help = 'if it is Latin-1 or Windows-1252: iconv -f WINDOWS-1252 -t UTF-8 FILE | tideline import -';
       throw new UsageError(`line ${line} is not ${encoding.toUpperCase()}; ${help}`);
     }
@@ -60,7 +60,7 @@ const encodingOf = (start: Buffer): string => {
 };
 
 /** Returns how many lines of a piece are UTF-8 before one that is not. The piece may begin within a character. */
-const soundLines = (piece: Buffer): number => {
+const countValidLines = (piece: Buffer): number => {
   let start = Math.max(
     0,
     piece.findIndex((byte) => (byte & 0xc0) !== 0x80),

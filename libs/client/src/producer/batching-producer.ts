@@ -94,7 +94,7 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
   send(target: AppendTarget, record: RecordInput, acks: ProducerAcks, done: AppendCompletion<Receipt>): void {
     const bytes = recordBytes(record);
     this.admit();
-    this.count(1, this.lane(target).add(record, this.asked(acks, bytes), this.answered(acks, done)));
+    this.count(1, this.lane(target).add(record, this.addOptions(acks, bytes), this.completionFor(acks, done)));
   }
 
   /**
@@ -116,7 +116,10 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
       });
     }
     this.admit();
-    this.count(records.length, this.lane(target).add(records, this.asked(acks, bytes), this.answered(acks, done)));
+    this.count(
+      records.length,
+      this.lane(target).add(records, this.addOptions(acks, bytes), this.completionFor(acks, done)),
+    );
   }
 
   /** Resolves when no record is pending. It never rejects: errors go to the callback of each record. */
@@ -142,12 +145,12 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
     });
   }
 
-  private asked(acks: ProducerAcks, bytes: number): { readonly acks: BatchAcks; readonly bytes: number } {
+  private addOptions(acks: ProducerAcks, bytes: number): { readonly acks: BatchAcks; readonly bytes: number } {
     return { acks: acks === 'applied' ? 'applied' : 'quorum', bytes };
   }
 
   /** Returns the callback for the batch's answer. With acks `none`, `done` is called at the end of this turn instead. */
-  private answered(acks: ProducerAcks, done: AppendCompletion<Receipt>): AppendCompletion<Receipt> {
+  private completionFor(acks: ProducerAcks, done: AppendCompletion<Receipt>): AppendCompletion<Receipt> {
     if (acks !== 'none') return done;
     // The cast is safe: only acks `applied` uses the fields that `Receipt` adds.
     this.options.scheduler.defer(() => done(null, SENT as Receipt, 0));

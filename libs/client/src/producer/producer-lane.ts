@@ -149,7 +149,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     if (sealed) return sealed;
     if (this.builder.recordCount === 0) return null;
     if (this.builder.byteLength < this.options.pipelineBytesMin) {
-      if (this.inflight > 0 || this.returning?.areAwaited(this.completions.length)) return null;
+      if (this.inflight > 0 || this.returning?.shouldWait(this.completions.length)) return null;
     }
     return this.seal();
   }

@@ -13,9 +13,9 @@ describe('callers who write again as soon as they are answered', () => {
   test('are awaited until all are there', () => {
     const { time, returning, waitsEnded } = setUp();
     returning.batchEnded(25, 25);
-    expect(returning.areAwaited(26)).toBe(true);
-    expect(returning.areAwaited(49)).toBe(true);
-    expect(returning.areAwaited(50)).toBe(false);
+    expect(returning.shouldWait(26)).toBe(true);
+    expect(returning.shouldWait(49)).toBe(true);
+    expect(returning.shouldWait(50)).toBe(false);
     time.pass(100);
     expect(waitsEnded()).toBe(0);
   });
@@ -23,20 +23,20 @@ describe('callers who write again as soon as they are answered', () => {
   test('are awaited for a millisecond', () => {
     const { time, returning, waitsEnded } = setUp();
     returning.batchEnded(10, 0);
-    expect(returning.areAwaited(8)).toBe(true);
+    expect(returning.shouldWait(8)).toBe(true);
     time.pass(1);
     expect(waitsEnded()).toBe(1);
-    expect(returning.areAwaited(8)).toBe(false);
+    expect(returning.shouldWait(8)).toBe(false);
   });
 
   test('are not awaited for a while when most did not come', () => {
     const { time, returning } = setUp();
     returning.batchEnded(10, 0);
-    expect(returning.areAwaited(1)).toBe(true);
+    expect(returning.shouldWait(1)).toBe(true);
     time.pass(1);
     const waits = Array.from({ length: 17 }, () => {
       returning.batchEnded(10, 0);
-      return returning.areAwaited(1);
+      return returning.shouldWait(1);
     });
     expect(waits).toEqual([...Array.from({ length: 16 }, () => false), true]);
   });
@@ -44,11 +44,11 @@ describe('callers who write again as soon as they are answered', () => {
 
 test('a caller who is alone never waits', () => {
   const { time, returning } = setUp();
-  expect(returning.areAwaited(1)).toBe(false);
+  expect(returning.shouldWait(1)).toBe(false);
   returning.batchEnded(1, 0);
-  expect(returning.areAwaited(1)).toBe(false);
+  expect(returning.shouldWait(1)).toBe(false);
   returning.batchEnded(10, 0);
   time.pass(6);
-  expect(returning.areAwaited(1)).toBe(false);
+  expect(returning.shouldWait(1)).toBe(false);
   expect(time.pendingTimers).toBe(0);
 });

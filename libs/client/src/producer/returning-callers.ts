@@ -41,7 +41,7 @@ export class ReturningCallers {
   }
 
   /** Returns whether a batch with this number of callers should wait for more. `waitEnded` is called when the wait times out. */
-  areAwaited(callers: number): boolean {
+  shouldWait(callers: number): boolean {
     if (callers >= this.expected || this.time.clock.monotonicMs() - this.endedMs > RETURN_MS_MAX) {
       this.stop();
       return false;

@@ -13,14 +13,14 @@ import { ask, type Connection, type Hello, type Transport } from '#net';
 import { RecordUser, gatewayLoginV1, type ClusterDescriptionMessage } from '#wire';
 
 /** Backoff after a gateway could not be reached, ms. It doubles with each failure. */
-const COOL_DOWN_MS_MIN = 50;
-const COOL_DOWN_MS_MAX = 2_000;
+const BACKOFF_MS_MIN = 50;
+const BACKOFF_MS_MAX = 2_000;
 
 /** Time limit of a login. The gateway delays its answer after wrong credentials. */
 const LOGIN_TIMEOUT_MS = 10_000;
 
 /** Node's error codes for a closed port, an unreachable host and an unknown host name. */
-const NOTHING_THERE: ReadonlySet<unknown> = new Set([
+const UNREACHABLE_CODES: ReadonlySet<unknown> = new Set([
   'ECONNREFUSED',
   'EHOSTUNREACH',
   'ENETUNREACH',
@@ -30,10 +30,10 @@ const NOTHING_THERE: ReadonlySet<unknown> = new Set([
 ]);
 
 /** Node tries all addresses of a host name and reports their errors as one AggregateError. */
-const saysNothingThere = (cause: unknown): boolean =>
+const isUnreachable = (cause: unknown): boolean =>
   cause instanceof AggregateError
-    ? cause.errors.every(saysNothingThere)
-    : NOTHING_THERE.has((cause as NodeJS.ErrnoException | undefined)?.code);
+    ? cause.errors.every(isUnreachable)
+    : UNREACHABLE_CODES.has((cause as NodeJS.ErrnoException | undefined)?.code);
 
 export interface ClientCredentials {
   readonly name: string | null;
@@ -68,7 +68,7 @@ export class Gateway {
   }
 
   /** False during the backoff after a failure. */
-  get isPromising(): boolean {
+  get isAvailable(): boolean {
     return this.isOpen || this.options.clock.monotonicMs() >= this.notBeforeMs;
   }
 
@@ -111,7 +111,7 @@ export class Gateway {
 
   /** Starts or extends the backoff after the gateway did not answer. */
   avoid(): void {
-    const pauseMs = retryDelayMs(this.failures++, { minMs: COOL_DOWN_MS_MIN, maxMs: COOL_DOWN_MS_MAX });
+    const pauseMs = retryDelayMs(this.failures++, { minMs: BACKOFF_MS_MIN, maxMs: BACKOFF_MS_MAX });
     this.notBeforeMs = this.options.clock.monotonicMs() + pauseMs;
   }
 
@@ -148,13 +148,13 @@ export class GatewayPool {
   }
 
   /** Dials all addresses at once. Resolves with the first address's error if nothing listens at any of them, else with null. */
-  async desertion(): Promise<TidelineError | null> {
+  async errorIfNothingListens(): Promise<TidelineError | null> {
     try {
       await Promise.any([...this.byAddress.values()].map((gateway) => gateway.connect()));
       return null;
     } catch (thrown) {
       const errors = (thrown as AggregateError).errors as TidelineError[];
-      return errors.every(({ cause }) => saysNothingThere(cause)) ? errors[0] : null;
+      return errors.every(({ cause }) => isUnreachable(cause)) ? errors[0] : null;
     }
   }
 
@@ -167,7 +167,7 @@ export class GatewayPool {
     return gateway;
   }
 
-  wasGiven({ address }: Gateway): boolean {
+  isSeed({ address }: Gateway): boolean {
     return this.options.seeds.includes(address);
   }
 
@@ -204,7 +204,7 @@ export class GatewayPool {
     if (this.closed) throw new TidelineError('shutting-down', 'the client is closed');
     for (const node of preferred) {
       const favourite = this.byNode.get(node);
-      if (favourite?.isPromising && !avoided.has(favourite)) return favourite;
+      if (favourite?.isAvailable && !avoided.has(favourite)) return favourite;
     }
     const distinct = new Set(this.byNode.values());
     for (const gateway of this.byAddress.values()) {
@@ -213,9 +213,9 @@ export class GatewayPool {
     }
     const all = [...distinct];
     const fresh = all.filter((gateway) => !avoided.has(gateway));
-    const promising = fresh.filter((gateway) => gateway.isPromising);
-    const open = promising.filter((gateway) => gateway.isOpen);
-    const candidates = [open, promising, fresh, all].find((list) => list.length > 0);
+    const available = fresh.filter((gateway) => gateway.isAvailable);
+    const open = available.filter((gateway) => gateway.isOpen);
+    const candidates = [open, available, fresh, all].find((list) => list.length > 0);
     if (candidates === undefined) throw new TidelineError('bad-option', 'no addresses were given');
     return candidates[randomBelow(this.options.rng, candidates.length)];
   }

@@ -68,16 +68,16 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
   /** Nodes of this client's own region, in order of preference. Empty if all nodes are in one region. */
   private near: readonly NodeId[] = [];
   private region: string | null = null;
-  private readonly lot: number;
+  private readonly regionSeed: number;
   private readonly firstAnswer: FirstAnswer;
-  private asking: Promise<void> | null = null;
+  private refreshing: Promise<void> | null = null;
   private stopPolling: (() => void) | null = null;
   private readonly sleepers = new Set<() => void>();
   private closed = false;
   readonly releasesBatches = true;
 
   constructor(private readonly options: RouterOptions) {
-    this.lot = options.rng.nextU32();
+    this.regionSeed = options.rng.nextU32();
     this.firstAnswer = new FirstAnswer(options);
   }
 
@@ -119,9 +119,9 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
   private learnRegion({ node, nodes }: ClusterDescriptionMessage, from: Gateway): void {
     const region = nodes.find(({ id }) => id === node)?.region;
     const isKnown = nodes.some((each) => each.region === this.region);
-    if (this.options.pool.wasGiven(from) && region !== undefined && !isKnown) this.region = region;
+    if (this.options.pool.isSeed(from) && region !== undefined && !isKnown) this.region = region;
     const near = nodes.filter((each) => each.region === this.region && each.addresses['native'] !== undefined);
-    const first = near.length === 0 ? 0 : this.lot % near.length;
+    const first = near.length === 0 ? 0 : this.regionSeed % near.length;
     this.near = near.length === nodes.length ? [] : [...near.slice(first), ...near.slice(0, first)].map(({ id }) => id);
     this.connectElsewhere();
   }
@@ -154,15 +154,15 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
   /** Refreshes the description. Concurrent callers share one request. It never rejects. */
   refresh(): Promise<void> {
     if (this.closed) return Promise.resolve();
-    this.asking ??= this.describe(ATTEMPT_TIMEOUT_MS)
+    this.refreshing ??= this.describe(ATTEMPT_TIMEOUT_MS)
       .then(
         () => undefined,
         () => undefined,
       )
       .finally(() => {
-        this.asking = null;
+        this.refreshing = null;
       });
-    return this.asking;
+    return this.refreshing;
   }
 
   /** Returns the topic from the last description, without I/O. */

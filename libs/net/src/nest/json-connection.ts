@@ -177,8 +177,8 @@ export class JsonConnection extends TcpSocket {
     this.text = '';
     this.socket.resume();
     this.socket.end();
-    const giveUp = afterRunning(systemScheduler, END_GRACE_MS, () => this.socket.destroy());
-    this.socket.once('close', giveUp);
+    const cancelDestroy = afterRunning(systemScheduler, END_GRACE_MS, () => this.socket.destroy());
+    this.socket.once('close', cancelDestroy);
   }
 
   private drop(error: TidelineError): void {

@@ -36,7 +36,7 @@ const countHosts = (rawHeaders: readonly string[]): number => {
  * checking `Sec-Fetch-Site` and `Origin`. The hook returns true if it has answered a CORS preflight itself. It throws `bad-request` |
  * `foreign-host` | `forbidden`.
  */
-export const keepSitesApart = (options: SiteOptions): ((request: FastifyRequest, reply: FastifyReply) => boolean) => {
+export const crossSiteGuard = (options: SiteOptions): ((request: FastifyRequest, reply: FastifyReply) => boolean) => {
   const names = new Set([hostname(), options.advertiseHost, ...options.allowedHosts].map((name) => name.toLowerCase()));
   const origins = new Set(options.corsOrigins);
   /** A cache of accepted `Host` headers. The clients of one node send only a few different ones. */
@@ -64,7 +64,7 @@ export const keepSitesApart = (options: SiteOptions): ((request: FastifyRequest,
   };
 
   /** Sets the CORS headers for an allowed origin. Returns true if the request was a preflight, which is then answered. */
-  const answerForeign = (request: FastifyRequest, reply: FastifyReply, origin: string): boolean => {
+  const answerCors = (request: FastifyRequest, reply: FastifyReply, origin: string): boolean => {
     // The headers are set on the raw response, because event streams bypass Fastify's reply.
     reply.raw.setHeader('access-control-allow-origin', origin);
     reply.raw.setHeader('access-control-expose-headers', '*');
@@ -87,8 +87,7 @@ export const keepSitesApart = (options: SiteOptions): ((request: FastifyRequest,
       if (target !== null) checkHost(target[1]);
     }
     if (origins.size > 0) reply.raw.setHeader('vary', 'origin');
-    if (headers.origin !== undefined && origins.has(headers.origin))
-      return answerForeign(request, reply, headers.origin);
+    if (headers.origin !== undefined && origins.has(headers.origin)) return answerCors(request, reply, headers.origin);
     checkOrigin(request);
     return false;
   };

@@ -3,7 +3,7 @@
  * by parseJson, and problem details for errors that occur before a route of Nest is reached.
  */
 import { STATUS_CODES, type ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
+import { BlockList, isIP, type Socket } from 'node:net';
 import type { Server as TlsServer } from 'node:tls';
 import { FastifyAdapter } from '@nestjs/platform-fastify';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -11,9 +11,8 @@ import { TidelineError } from '#kernel';
 import { parseJson } from '../safe-json.js';
 import type { TidelineOptions } from '../options/options.js';
 import type { TlsFiles } from '../tls-files.js';
-import { keepSitesApart, type SiteOptions } from './cross-site.js';
+import { crossSiteGuard, type SiteOptions } from './cross-site.js';
 import { PROBLEM_CONTENT_TYPE, toProblem } from './problem-details.js';
-import { isProxyInFront } from './proxy-in-front.js';
 import { ProblemFilter } from './problem-filter.js';
 import { RouteMethods } from './route-methods.js';
 
@@ -28,7 +27,7 @@ const HEADERS_TIMEOUT_MS = 30_000;
 /** Time limit for receiving a whole request. Responses have no limit, because tails are endless. */
 const REQUEST_TIMEOUT_MS = 60_000;
 /** Interval at which Node checks the limits above. Its own default is 30 s. */
-const LOOK_FOR_SLOW_EVERY_MS = 1_000;
+const TIMEOUT_CHECK_INTERVAL_MS = 1_000;
 /** An idle connection is kept a little longer than the usual 60 s of a proxy in front, so that the proxy closes first. */
 const KEEP_ALIVE_TIMEOUT_MS = 72_000;
 /** The most pipelined requests that may wait on a connection. Beyond it the socket is paused, so its end is not noticed. */
@@ -38,6 +37,28 @@ const URL_CHARS_PER_BYTE = 3;
 
 /** Routes validate and serialize for themselves. Loading Fastify's own compilers would take a tenth of a cold start. */
 const NO_COMPILERS = { buildValidator: (() => () => () => true) as never, buildSerializer: () => () => JSON.stringify };
+
+/** Loopback, link-local and private addresses, those that providers share among customers included. */
+const NEARBY = new BlockList();
+for (const [network, bits] of [
+  ['127.0.0.0', 8],
+  ['10.0.0.0', 8],
+  ['172.16.0.0', 12],
+  ['192.168.0.0', 16],
+  ['169.254.0.0', 16],
+  ['100.64.0.0', 10],
+] as const)
+  NEARBY.addSubnet(network, bits, 'ipv4');
+NEARBY.addAddress('::1', 'ipv6');
+NEARBY.addSubnet('fc00::', 7, 'ipv6');
+NEARBY.addSubnet('fe80::', 10, 'ipv6');
+
+/**
+ * Implements Fastify's `trustProxy`, which is asked about the peer (hop 0), then about each address of `X-Forwarded-For` from the end. Only
+ * the nearest proxy is trusted, because the client may have written the earlier entries of the header.
+ */
+const isProxyInFront = (address: string, hop: number): boolean =>
+  hop === 0 && NEARBY.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');
 
 export interface HttpEdge {
   /** The argument of `NestFactory.create(Module, adapter)`. */
@@ -56,7 +77,7 @@ export function createHttpEdge(
   tls: HttpTls | null = null,
   headersTimeoutMs: number = HEADERS_TIMEOUT_MS,
 ): HttpEdge {
-  const timeouts = { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: LOOK_FOR_SLOW_EVERY_MS };
+  const timeouts = { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS };
   const routes = new RouteMethods();
   const filter = new ProblemFilter(routes);
   const adapter = new FastifyAdapter({
@@ -84,8 +105,8 @@ export function createHttpEdge(
   const drain = (): void => {
     draining = true;
   };
-  const isAnsweredForSite = keepSitesApart(options);
-  const takeTurns = oneAfterTheOther();
+  const guardCrossSite = crossSiteGuard(options);
+  const waitForPreviousRequest = serializePipelined();
   // All checks share one hook, because each hook costs every request.
   fastify.addHook('onRequest', (request, reply, done) => {
     try {
@@ -99,7 +120,7 @@ export function createHttpEdge(
         void reply.header('connection', 'close');
         throw new TidelineError('shutting-down', 'this node is stopping; try another');
       }
-      if (isAnsweredForSite(request, reply)) return;
+      if (guardCrossSite(request, reply)) return;
       const encoding = request.headers['content-encoding'];
       if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
         void reply.header('accept-encoding', 'identity');
@@ -108,7 +129,7 @@ export function createHttpEdge(
     } catch (error) {
       return done(error as Error);
     }
-    takeTurns(request, reply, done);
+    waitForPreviousRequest(request, reply, done);
   });
   fastify.addHook('preClose', (done) => {
     stopFollowing?.();
@@ -133,7 +154,7 @@ export function createHttpEdge(
  * Node delivers all pipelined requests of a connection before any is answered. This hook runs them one at a time, and drops the waiting
  * ones when the connection closes.
  */
-function oneAfterTheOther(): (request: FastifyRequest, reply: FastifyReply, done: () => void) => void {
+function serializePipelined(): (request: FastifyRequest, reply: FastifyReply, done: () => void) => void {
   const connections = new WeakMap<Socket, { newest: ServerResponse; waiting: number }>();
   return ({ raw: { socket } }, { raw: response }, done) => {
     const connection = connections.get(socket);

@@ -96,12 +96,12 @@ function fastifyError(thrown: unknown): TidelineError | undefined {
   if (!(thrown instanceof Error)) return undefined;
   const status = (thrown as Error & { statusCode?: unknown }).statusCode;
   if (typeof status !== 'number' || status < 400 || status >= 500) return undefined;
-  const cure = CURES[(thrown as Error & { code?: string }).code ?? ''];
-  return new TidelineError(codeOfStatus(status), cure ?? thrown.message, { cause: thrown });
+  const advice = ADVICE[(thrown as Error & { code?: string }).code ?? ''];
+  return new TidelineError(codeOfStatus(status), advice ?? thrown.message, { cause: thrown });
 }
 
 /** The advice on what to send instead, by Fastify's error codes. */
-const CURES: Readonly<Record<string, string>> = {
+const ADVICE: Readonly<Record<string, string>> = {
   FST_ERR_BAD_URL:
     'the path is not UTF-8, percent-encoded; a key that is other bytes is spelled in base64url, with ?keyEncoding=base64url',
   FST_ERR_CTP_INVALID_MEDIA_TYPE: 'send the body as JSON, with the header content-type: application/json',

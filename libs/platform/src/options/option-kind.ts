@@ -35,7 +35,7 @@ export class Rejection {
   constructor(readonly reason?: string) {}
 }
 
-const REFUSED = new Rejection();
+const REJECTED = new Rejection();
 
 interface Range {
   readonly min: number;
@@ -47,7 +47,7 @@ export const integer = ({ min, max }: Range): OptionKind<number> => ({
   allowed: `a whole number from ${min} to ${max}`,
   parse: (text) => {
     const value = /^-?\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
-    return value >= min && value <= max ? value : REFUSED;
+    return value >= min && value <= max ? value : REJECTED;
   },
   format: String,
 });
@@ -60,7 +60,7 @@ export const durationMs = ({ min, max }: Range): OptionKind<number> => ({
   allowed: `${formatDurationMs(min)} to ${formatDurationMs(max)} (milliseconds, or ${DURATION_SYNTAX})`,
   parse: (text) => {
     const value = parseDurationMs(text, 'ms');
-    return value !== undefined && value >= min && value <= max ? value : REFUSED;
+    return value !== undefined && value >= min && value <= max ? value : REJECTED;
   },
   format: formatDurationMs,
 });
@@ -76,7 +76,7 @@ export const byteSize = ({
     (multipleOf === 1 ? '' : `, a multiple of ${formatByteSize(multipleOf)}`),
   parse: (text) => {
     const value = parseByteSize(text);
-    return value !== undefined && value >= min && value <= max && value % multipleOf === 0 ? value : REFUSED;
+    return value !== undefined && value >= min && value <= max && value % multipleOf === 0 ? value : REJECTED;
   },
   format: formatByteSize,
 });
@@ -89,7 +89,7 @@ export const flag: OptionKind<boolean> = {
   allowed: 'true or false',
   parse: (text) => {
     const value = text.toLowerCase();
-    return TRUE.has(value) ? true : FALSE.has(value) ? false : REFUSED;
+    return TRUE.has(value) ? true : FALSE.has(value) ? false : REJECTED;
   },
   format: String,
 };
@@ -97,7 +97,7 @@ export const flag: OptionKind<boolean> = {
 export const choice = <const T extends string>(...values: readonly T[]): OptionKind<T> => ({
   placeholder: values.join('|'),
   allowed: `one of ${values.join(', ')}`,
-  parse: (text) => values.find((value) => value === text) ?? REFUSED,
+  parse: (text) => values.find((value) => value === text) ?? REJECTED,
   format: String,
 });
 
@@ -112,7 +112,7 @@ const PATH_MISTAKES: readonly (readonly [RegExp, string])[] = [
 ];
 
 const absolutePath = (text: string, cwd: string): string | Rejection => {
-  if (text === '') return REFUSED;
+  if (text === '') return REJECTED;
   const mistake = PATH_MISTAKES.find(([pattern]) => pattern.test(text));
   return mistake === undefined ? resolve(cwd, text) : new Rejection(mistake[1]);
 };
@@ -132,7 +132,7 @@ export const optionalPath: OptionKind<string | null> = { ...path, format: (value
 export const host: OptionKind<string> = {
   placeholder: 'HOST',
   allowed: 'a host name or an IP address, without a port',
-  parse: (text) => (isHost(text) ? text : REFUSED),
+  parse: (text) => (isHost(text) ? text : REJECTED),
   format: String,
 };
 
@@ -140,7 +140,7 @@ export const host: OptionKind<string> = {
 export const name: OptionKind<string> = {
   placeholder: 'NAME',
   allowed: '1 to 64 letters, digits, dots, dashes or underscores',
-  parse: (text) => (REGION_PATTERN.test(text) ? text : REFUSED),
+  parse: (text) => (REGION_PATTERN.test(text) ? text : REJECTED),
   format: String,
 };
 
@@ -154,7 +154,7 @@ export const catalogUrl: OptionKind<string> = {
       const path = absolutePath(file, cwd);
       return path instanceof Rejection ? path : `sqlite:${path}`;
     }
-    if (!/^postgres(ql)?:\/\//.test(text) || AROUND_URL.test(text) || !URL.canParse(text)) return REFUSED;
+    if (!/^postgres(ql)?:\/\//.test(text) || AROUND_URL.test(text) || !URL.canParse(text)) return REJECTED;
     return new URL(text).pathname.length > 1 ? text : new Rejection('must name a database');
   },
   format: String,
@@ -198,7 +198,7 @@ function list<T>(
 export const address: OptionKind<Address | null> = {
   placeholder: 'HOST:PORT',
   allowed: 'HOST:PORT',
-  parse: (text) => parseAddress(text) ?? REFUSED,
+  parse: (text) => parseAddress(text) ?? REJECTED,
   format: (value) => (value === null ? 'none' : formatAddress(value)),
 };
 
@@ -209,7 +209,7 @@ export const addresses = (port: number): OptionKind<readonly Address[]> =>
     `HOST or HOST:PORT, separated by commas; the port is ${port} unless given`,
     (text) => {
       const host = text.includes(':') && !text.startsWith('[') ? `[${text}]` : text;
-      return parseAddress(text) ?? parseAddress(`${host}:${port}`) ?? REFUSED;
+      return parseAddress(text) ?? parseAddress(`${host}:${port}`) ?? REJECTED;
     },
     formatAddress,
     [formatAddress],
@@ -218,7 +218,7 @@ export const addresses = (port: number): OptionKind<readonly Address[]> =>
 export const hosts: OptionKind<readonly string[]> = list(
   'HOST,…',
   'host names or IP addresses, separated by commas',
-  (text) => (isHost(text) ? text : REFUSED),
+  (text) => (isHost(text) ? text : REJECTED),
   String,
   [String],
 );
@@ -226,7 +226,7 @@ export const hosts: OptionKind<readonly string[]> = list(
 export const viewNames: OptionKind<readonly string[]> = list(
   'VIEW,…',
   'names of views, separated by commas',
-  (text) => (TOPIC_NAME_PATTERN.test(text) ? text : REFUSED),
+  (text) => (TOPIC_NAME_PATTERN.test(text) ? text : REJECTED),
   String,
   [String],
 );
@@ -235,7 +235,7 @@ export const viewNames: OptionKind<readonly string[]> = list(
 export const origins: OptionKind<readonly string[]> = list(
   'ORIGIN,…',
   'https://HOST[:PORT], separated by commas',
-  (text) => (/^https?:/.test(text) && URL.canParse(text) && new URL(text).origin === text ? text : REFUSED),
+  (text) => (/^https?:/.test(text) && URL.canParse(text) && new URL(text).origin === text ? text : REJECTED),
   String,
   [String],
 );
@@ -245,10 +245,10 @@ export const issuer: OptionKind<string | null> = {
   placeholder: 'URL',
   allowed: 'https://HOST…, or http:// on this machine',
   parse: (text) => {
-    if (AROUND_URL.test(text) || !URL.canParse(text)) return REFUSED;
+    if (AROUND_URL.test(text) || !URL.canParse(text)) return REJECTED;
     const { protocol, hostname, search, hash } = new URL(text);
     const isSafe = protocol === 'https:' || (protocol === 'http:' && isLoopback(hostname));
-    return isSafe && search === '' && hash === '' ? text : REFUSED;
+    return isSafe && search === '' && hash === '' ? text : REJECTED;
   },
   format: (value) => value ?? 'none',
 };
@@ -256,7 +256,7 @@ export const issuer: OptionKind<string | null> = {
 export const audiences: OptionKind<readonly string[]> = list(
   'TEXT,…',
   'texts without spaces, separated by commas',
-  (text) => (/^\S{1,512}$/.test(text) ? text : REFUSED),
+  (text) => (/^\S{1,512}$/.test(text) ? text : REJECTED),
   String,
   [String],
 );
@@ -264,7 +264,7 @@ export const audiences: OptionKind<readonly string[]> = list(
 export const claim: OptionKind<string> = {
   placeholder: 'NAME',
   allowed: 'the name of a claim, without spaces',
-  parse: (text) => (/^\S{1,512}$/.test(text) ? text : REFUSED),
+  parse: (text) => (/^\S{1,512}$/.test(text) ? text : REJECTED),
   format: String,
 };
 
@@ -315,7 +315,7 @@ export const topics: OptionKind<readonly TopicOption[]> = list(
     const [spec, ...parts] = text.split('+');
     const [topic, partitions = '1', ...rest] = spec.split(':');
     if (isReservedName(topic)) return new Rejection('begins with __, which is kept for the system');
-    if (rest.length > 0 || nameProblem(topic) !== null) return REFUSED;
+    if (rest.length > 0 || nameProblem(topic) !== null) return REJECTED;
     const number = /^\d{1,4}$/.test(partitions) ? Number(partitions) : 0;
     if (number < 1 || number > PARTITIONS_MAX) {
       return new Rejection(`has ${partitions} partitions; allowed are 1 to ${PARTITIONS_MAX}`);
