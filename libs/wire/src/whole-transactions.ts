@@ -16,8 +16,8 @@ import { idempotencySession } from './session.js';
  * session, which readers of the first release ignore. The leader appends them at once, so they are adjacent in the log. The batches are
  * short, so that heartbeats and other clients' requests are not blocked while they are sent.
  *
- *     … | continued | continued | last, with the idempotency key | …        takes effect when the last one is committed
- *     … | continued | no-op of the next leader | …                          has no effect: the leader died before it committed them all
+ *     … | continued | continued | last, with the idempotency key | …    takes effect when the last one is committed
+ *     … | continued | no-op of the next leader | …                      has no effect: the leader died before a majority had all of them
  */
 const BATCH_BYTES = RECORD_BYTES_MAX;
 const CONTINUED: BatchSession = { low: 0, high: 0, sequence: 1 };
