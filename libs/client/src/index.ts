@@ -8,7 +8,7 @@ export {
   type Retention,
   type TopicChanges,
 } from '#kernel';
-export type { ItemStream } from '#net';
+export { ItemStream } from '#net';
 export type {
   ClusterDescriptionMessage as ClusterDescription,
   NodeDescriptionMessage as NodeDescription,
