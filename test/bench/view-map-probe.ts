@@ -183,7 +183,7 @@ class HostProbe {
   /** Advances log time beyond the entries' time to live, and waits until at most `left` entries remain. */
   async expire(left: number): Promise<void> {
     this.source.logTime += 2 * TTL_MS;
-    this.parts.add([this.source.beacon()].values());
+    this.parts.add([this.source.timeRecord()].values());
     this.log.wake();
     for (;;) {
       const [stats] = await this.host.stats();

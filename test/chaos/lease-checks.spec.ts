@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { checkLeaseWrites, checkLooks, compareArchive, expiredOf, type LoggedLease } from './lease-checks.js';
-import type { LeaseLook, LeaseWrite } from './lease-load.js';
+import { checkLeaseWrites, checkLeaseReads, compareArchive, expiredOf, type LoggedLease } from './lease-checks.js';
+import type { LeaseRead, LeaseWrite } from './lease-load.js';
 
 const lease = (offset: number, logTime: number, key: string, ttlMs = 1000): LoggedLease => ({
   offset,
@@ -20,7 +20,7 @@ const WRITES: LeaseWrite[] = LOG.map(({ key, value, offset, logTime }) => ({
   returnedAt: logTime,
 }));
 
-const look = (value: string | null, offset: number, invokedAt: number): LeaseLook => ({
+const look = (value: string | null, offset: number, invokedAt: number): LeaseRead => ({
   key: 'k',
   value,
   offset,
@@ -31,34 +31,36 @@ const look = (value: string | null, offset: number, invokedAt: number): LeaseLoo
 describe('looks at a lease', () => {
   test('that see it while it lives and not afterwards pass', () => {
     const looks = [look(null, 0, 900), look('k@1', 1, 1001), look('k@1', 3, 1901), look(null, 5, 2600)];
-    expect(checkLooks(LOG, WRITES, looks)).toEqual([]);
+    expect(checkLeaseReads(LOG, WRITES, looks)).toEqual([]);
   });
 
   test('may find it gone while the log is less than a second before its end, and no sooner', () => {
-    expect(checkLooks(LOG, [], [look(null, 2, 1501)])).toEqual([]);
+    expect(checkLeaseReads(LOG, [], [look(null, 2, 1501)])).toEqual([]);
     const long = [lease(1, 1000, 'k', 5000), ...LOG.slice(1)];
-    expect(checkLooks(long, [], [look(null, 2, 1501)]).join()).toMatch(/lived until 6000, the log was at 1500/);
+    expect(checkLeaseReads(long, [], [look(null, 2, 1501)]).join()).toMatch(/lived until 6000, the log was at 1500/);
   });
 
   test('that see it when a write of a later log time had been acknowledged are told', () => {
-    expect(checkLooks(LOG, WRITES, [look('k@1', 5, 2600)]).join()).toMatch(/expired at 2000, log time 2500/);
-    expect(checkLooks(LOG, WRITES, [look('k@1', 5, 2400)])).toEqual([]);
+    expect(checkLeaseReads(LOG, WRITES, [look('k@1', 5, 2600)]).join()).toMatch(/expired at 2000, log time 2500/);
+    expect(checkLeaseReads(LOG, WRITES, [look('k@1', 5, 2400)])).toEqual([]);
   });
 
   test('that see it again after it had gone are told', () => {
-    expect(checkLooks(LOG, [], [look(null, 3, 1950), look('k@1', 3, 1960)]).join()).toMatch(/it had been gone before/);
-    expect(checkLooks(LOG, [], [look(null, 3, 1950), look('k@1', 3, 1950.5)])).toEqual([]);
+    expect(checkLeaseReads(LOG, [], [look(null, 3, 1950), look('k@1', 3, 1960)]).join()).toMatch(
+      /it had been gone before/,
+    );
+    expect(checkLeaseReads(LOG, [], [look(null, 3, 1950), look('k@1', 3, 1950.5)])).toEqual([]);
   });
 
   test('that see another generation than the offset they name are told', () => {
     const log = [lease(1, 1000, 'k'), lease(2, 1100, 'k')];
-    expect(checkLooks(log, [], [look('k@2', 2, 1200), look('k@1', 1, 1050)])).toEqual([]);
-    expect(checkLooks(log, [], [look('k@1', 2, 1200)]).join()).toMatch(/the record there is k@2/);
-    expect(checkLooks(log, [], [look('x', 0, 1200)]).join()).toMatch(/the record there is none/);
+    expect(checkLeaseReads(log, [], [look('k@2', 2, 1200), look('k@1', 1, 1050)])).toEqual([]);
+    expect(checkLeaseReads(log, [], [look('k@1', 2, 1200)]).join()).toMatch(/the record there is k@2/);
+    expect(checkLeaseReads(log, [], [look('x', 0, 1200)]).join()).toMatch(/the record there is none/);
   });
 
   test('that reflect less than had been acknowledged before are told', () => {
-    expect(checkLooks(LOG, WRITES, [look('k@1', 1, 1901)]).join()).toMatch(/when 3 had been acknowledged/);
+    expect(checkLeaseReads(LOG, WRITES, [look('k@1', 1, 1901)]).join()).toMatch(/when 3 had been acknowledged/);
   });
 });
 

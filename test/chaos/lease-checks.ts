@@ -1,7 +1,7 @@
 import type { ChaosCluster, ChaosNode } from './chaos-cluster.js';
 import { Countdown } from './countdown.js';
 import type { Findings } from './final-checks.js';
-import { LEASE_TOPIC, type LeaseLook, type LeaseWrite } from './lease-load.js';
+import { LEASE_TOPIC, type LeaseRead, type LeaseWrite } from './lease-load.js';
 
 /**
  * The checks of expiry use the log alone: a record expires at its log time plus its time to live, whatever the clocks say.
@@ -20,10 +20,10 @@ export interface LoggedLease {
 const expiresAt = ({ logTime, ttlMs }: LoggedLease): number => logTime + ttlMs;
 
 /** Checks each read against the newest record of its key at or before the offset in its answer. */
-export const checkLooks = (
+export const checkLeaseReads = (
   log: readonly LoggedLease[],
   writes: readonly LeaseWrite[],
-  looks: readonly LeaseLook[],
+  looks: readonly LeaseRead[],
 ): Findings => {
   const findings: string[] = [];
   const ofKey = new Map<string, LoggedLease[]>();

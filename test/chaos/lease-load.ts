@@ -24,7 +24,7 @@ export interface LeaseWrite {
   readonly returnedAt: number;
 }
 
-export interface LeaseLook {
+export interface LeaseRead {
   readonly key: string;
   readonly value: string | null;
   /** The offset that the answer reflects. */
@@ -36,7 +36,7 @@ export interface LeaseLook {
 /** Writes keys with a short time to live, and reads them through random gateways until after they have expired. */
 export class LeaseLoad {
   readonly writes: LeaseWrite[] = [];
-  readonly looks: LeaseLook[] = [];
+  readonly looks: LeaseRead[] = [];
   private next = 0;
   private running = true;
   private readonly workers: Promise<void>[];

@@ -25,12 +25,12 @@ import {
 import { runGroups } from './group-chaos.js';
 import { History } from './history.js';
 import { KeyLoad } from './key-load.js';
-import { checkArchives, checkLeaseWrites, checkLooks } from './lease-checks.js';
+import { checkArchives, checkLeaseWrites, checkLeaseReads } from './lease-checks.js';
 import { LEASE_TOPIC, LeaseLoad } from './lease-load.js';
 import { NativeChaosClient } from './native-client.js';
 import { NestChaosClient } from './nest-client.js';
 import { Pace } from './pace.js';
-import { IMPATIENT } from './persistence.js';
+import { IMPATIENT } from './retries.js';
 import { NativeTail, RECORD_PARTITIONS, RECORD_TOPIC, RecordLoad, type TopicReader } from './record-load.js';
 import { RestChaosClient } from './rest-client.js';
 import { UPGRADE, buildRelease, checkPrograms, upgradeNode } from './release.js';
@@ -408,7 +408,7 @@ by faults   ${durations(statistics.pauses)}
     );
     verdicts.report(`${leases.length} leases: ${leaseLoad.looks.length} looks at them agree with log and log time`, [
       ...checkLeaseWrites(leases, leaseLoad.writes),
-      ...checkLooks(leases, leaseLoad.writes, leaseLoad.looks),
+      ...checkLeaseReads(leases, leaseLoad.writes, leaseLoad.looks),
     ]);
     verdicts.report('the archive of every node holds what expired, once', archives);
     verdicts.report('all nodes run this version, and the cluster has its level', programs);

@@ -8,7 +8,7 @@ import {
   type Command,
   type CommandResult,
 } from './chaos-client.js';
-import { CALL_MS_MAX } from './persistence.js';
+import { CALL_MS_MAX } from './retries.js';
 
 /** A client that uses the TypeScript SDK, with the SDK's sessions, retries and choice of gateway. */
 export class NativeChaosClient implements ChaosClient {

@@ -3,7 +3,7 @@ import { ClientProxyFactory, Transport, type ClientProxy } from '@nestjs/microse
 import { isErrorCode, type Rng } from '#kernel';
 import { firstValueFrom, timeout } from 'rxjs';
 import type { Appended, CallResult, ChaosClient, Command, CommandResult } from './chaos-client.js';
-import { PATIENT, Persistence, type Patience, type Rejection } from './persistence.js';
+import { PATIENT, Retries, type Timeouts, type Rejection } from './retries.js';
 
 /** Lost connections are expected here, so Nest need not log them. */
 Logger.overrideLogger(false);
@@ -12,19 +12,19 @@ Logger.overrideLogger(false);
 export class NestChaosClient implements ChaosClient {
   private sequence = 0;
   private readonly proxies: readonly ClientProxy[];
-  private readonly persistence: Persistence<ClientProxy>;
+  private readonly persistence: Retries<ClientProxy>;
 
   constructor(
     readonly name: string,
     /** The ports of all gateways; the first one is asked first. */
     ports: readonly number[],
     rng: Rng,
-    private readonly patience: Patience = PATIENT,
+    private readonly patience: Timeouts = PATIENT,
   ) {
     this.proxies = ports.map((port) =>
       ClientProxyFactory.create({ transport: Transport.TCP, options: { host: '127.0.0.1', port } }),
     );
-    this.persistence = new Persistence(this.proxies, rng, patience);
+    this.persistence = new Retries(this.proxies, rng, patience);
   }
 
   get(key: string): Promise<CallResult<string | null>> {

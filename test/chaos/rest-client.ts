@@ -7,7 +7,7 @@ import {
   type Command,
   type CommandResult,
 } from './chaos-client.js';
-import { PATIENT, Persistence, type Patience, type Rejection } from './persistence.js';
+import { PATIENT, Retries, type Timeouts, type Rejection } from './retries.js';
 
 /** The value that a read returned, and the offset that it reflects. */
 export interface LeaseRead {
@@ -18,16 +18,16 @@ export interface LeaseRead {
 /** A REST client. Every write has an Idempotency-Key. */
 export class RestChaosClient implements ChaosClient {
   private sequence = 0;
-  private readonly persistence: Persistence<string>;
+  private readonly persistence: Retries<string>;
 
   constructor(
     readonly name: string,
     /** The addresses of all gateways; the first one is asked first. */
     addresses: readonly string[],
     rng: Rng,
-    private readonly patience: Patience = PATIENT,
+    private readonly patience: Timeouts = PATIENT,
   ) {
-    this.persistence = new Persistence(addresses, rng, patience);
+    this.persistence = new Retries(addresses, rng, patience);
   }
 
   get(key: string): Promise<CallResult<string | null>> {

@@ -7,8 +7,8 @@ import { TYPED_PREFIX } from './model-of-types.js';
 import { EVENTS, THINGS } from './place.js';
 import { LIMITED_KEYS } from './reference-view.js';
 import type { World } from './world.js';
-import type { WriteFate } from './write-ledger.js';
-import { ITSELF } from '../../apps/gateway/src/access/user.js';
+import type { WriteOutcome } from './write-ledger.js';
+import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
 
 /** Time after which a client without an answer tries another gateway, or stops trying. */
 const TIMEOUT_MS = 5000;
@@ -167,7 +167,7 @@ export class Client {
     });
   }
 
-  private fateOf(answer: Answer<unknown>, mayHaveApplied: boolean): WriteFate {
+  private fateOf(answer: Answer<unknown>, mayHaveApplied: boolean): WriteOutcome {
     if ('value' in answer) return 'acknowledged';
     return answer.error.outcome === 'rejected' && !mayHaveApplied ? 'rejected' : 'unknown';
   }
@@ -213,7 +213,7 @@ export class Client {
       this.abandon = () => record({ kind: 'delete' }, { kind: 'unknown' });
       this.askWithRetries(
         attempts,
-        (gateway) => gateway.writes.delete(ITSELF, THINGS, bytes, null, options),
+        (gateway) => gateway.writes.delete(SYSTEM_USER, THINGS, bytes, null, options),
         (answer, mayHaveApplied) => {
           const fate = this.fateOf(answer, mayHaveApplied);
           if (fate === 'rejected') rejected();
@@ -230,7 +230,7 @@ export class Client {
       attempts,
       (gateway) =>
         gateway.writes.put(
-          ITSELF,
+          SYSTEM_USER,
           THINGS,
           bytes,
           {
@@ -259,12 +259,12 @@ export class Client {
   /** Reads a key. Every second read goes through `getMany`, as when a client asks for two keys in one turn. */
   private async linearizableGet(gateway: GatewayServices, key: Buffer): Promise<FoundEntryMessage | null> {
     const consistency = { kind: 'linearizable' } as const;
-    if (this.gets++ % 2 === 0) return (await gateway.reads.get(ITSELF, THINGS, key, consistency)).entry;
+    if (this.gets++ % 2 === 0) return (await gateway.reads.get(SYSTEM_USER, THINGS, key, consistency)).entry;
     const partitions = this.world.swarm.partitions;
     const partition = partitionOf(key, partitions);
     const keys = [Buffer.from(`r${this.gets}`), key];
     const { found } = await gateway.reads.getMany(
-      ITSELF,
+      SYSTEM_USER,
       { view: THINGS, partition, partitions, keys, bytesMax: 1024 },
       consistency,
     );
@@ -276,7 +276,7 @@ export class Client {
   /** A session read sees the session's own writes. */
   private readOwn(key: Buffer, offset: Offset): void {
     this.ask(
-      (gateway) => gateway.reads.get(ITSELF, THINGS, key, { kind: 'session', after: offset }),
+      (gateway) => gateway.reads.get(SYSTEM_USER, THINGS, key, { kind: 'session', after: offset }),
       (answer) => {
         if ('error' in answer) return;
         this.world.durableReads.ownWrite(this.number, offset, answer.value.position.offset);
@@ -296,7 +296,7 @@ export class Client {
       ATTEMPTS_MAX,
       (gateway) =>
         gateway.writes.put(
-          ITSELF,
+          SYSTEM_USER,
           THINGS,
           Buffer.from(key),
           { value: Buffer.from(value, 'latin1'), contentType: null, ttlMs, condition: null },
@@ -345,7 +345,7 @@ export class Client {
   private readWithRemoved(key: string, invokedAt: number): void {
     const { expiry, removedEntries, queue } = this.world;
     this.ask(
-      (gateway) => gateway.reads.getOrRemoved(ITSELF, THINGS, Buffer.from(key), { kind: 'linearizable' }),
+      (gateway) => gateway.reads.getOrRemoved(SYSTEM_USER, THINGS, Buffer.from(key), { kind: 'linearizable' }),
       (answer) => {
         if ('value' in answer) {
           removedEntries.looked(key, answer.value, invokedAt, `client ${this.number}`);
@@ -368,7 +368,7 @@ export class Client {
     const idempotencyKey = `l${this.number}/${this.written++}`;
     this.askWithRetries(
       ATTEMPTS_MAX,
-      (gateway) => gateway.writes.command(ITSELF, THINGS, Buffer.from(key), op, idempotencyKey),
+      (gateway) => gateway.writes.command(SYSTEM_USER, THINGS, Buffer.from(key), op, idempotencyKey),
       () => this.done(),
     );
   }
@@ -381,7 +381,7 @@ export class Client {
     const idempotencyKey = `o${this.number}/${this.written++}`;
     this.askWithRetries(
       ATTEMPTS_MAX,
-      (gateway) => gateway.writes.command(ITSELF, THINGS, key, op, idempotencyKey),
+      (gateway) => gateway.writes.command(SYSTEM_USER, THINGS, key, op, idempotencyKey),
       (answer) => {
         if ('value' in answer) {
           const { partition, offset, result } = answer.value;
@@ -427,7 +427,7 @@ export class Client {
     const idempotencyKey = `t${this.number}/${this.written++}`;
     this.askWithRetries(
       ATTEMPTS_MAX,
-      (gateway) => gateway.writes.transaction(ITSELF, THINGS, { conditions, commands }, idempotencyKey),
+      (gateway) => gateway.writes.transaction(SYSTEM_USER, THINGS, { conditions, commands }, idempotencyKey),
       (answer) => {
         const { group } = world.things[partition];
         if ('value' in answer) {
@@ -461,7 +461,7 @@ export class Client {
     const idempotencyKey = randomChance(this.rng, 0.4) ? `a${this.number}/${this.written}` : null;
     this.askWithRetries(
       idempotencyKey === null ? 1 : ATTEMPTS_MAX,
-      (gateway) => gateway.writes.append(ITSELF, EVENTS, records, { acks: 'quorum', idempotencyKey }),
+      (gateway) => gateway.writes.append(SYSTEM_USER, EVENTS, records, { acks: 'quorum', idempotencyKey }),
       (answer, mayHaveApplied) => {
         const fate = this.fateOf(answer, mayHaveApplied);
         for (const [i, value] of values.entries()) {
@@ -480,7 +480,7 @@ export class Client {
     const { producer } = this;
     if (producer === null) {
       this.ask(
-        (gateway) => gateway.writes.openSession(ITSELF, this.world.events),
+        (gateway) => gateway.writes.openSession(SYSTEM_USER, this.world.events),
         (answer) => {
           if ('value' in answer) this.producer = { producerId: answer.value, epoch: 0, firstNumber: 0 };
           this.done();
@@ -497,7 +497,7 @@ export class Client {
       producer.firstNumber += records.length;
       this.askWithRetries(
         ATTEMPTS_MAX,
-        (gateway) => gateway.producers.append(ITSELF, this.world.events, records, numbered),
+        (gateway) => gateway.producers.append(SYSTEM_USER, this.world.events, records, numbered),
         (answer, mayHaveApplied) => {
           const fate = this.fateOf(answer, mayHaveApplied);
           for (const [i, value] of values.entries()) {
@@ -520,7 +520,7 @@ export class Client {
     const { session } = this;
     if (session === null) {
       this.ask(
-        (gateway) => gateway.writes.openSession(ITSELF, this.world.events),
+        (gateway) => gateway.writes.openSession(SYSTEM_USER, this.world.events),
         (answer) => {
           if ('value' in answer) this.session = { id: answer.value, sequence: 0 };
           this.done();
@@ -535,7 +535,10 @@ export class Client {
       session: { low: session.id, high: 0, sequence },
     });
     const run = (gateway: GatewayServices): Promise<{ firstOffset: Offset }> =>
-      gateway.writes.appendBatch(ITSELF, this.world.events, Buffer.from(batch), { acks: 'quorum', timeoutMs: 3000 });
+      gateway.writes.appendBatch(SYSTEM_USER, this.world.events, Buffer.from(batch), {
+        acks: 'quorum',
+        timeoutMs: 3000,
+      });
     const twice = randomChance(this.rng, 0.2);
     let open = twice ? 2 : 1;
     const offsets: Offset[] = [];

@@ -1,6 +1,6 @@
 import { TidelineError, randomBelow, type Rng } from '#kernel';
 import type { GroupAssignment } from '#wire';
-import { ITSELF } from '../../apps/gateway/src/access/user.js';
+import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
 import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
 import { ask } from './ask.js';
 import type { ConsumerGroupChecker } from './checkers/consumer-groups.js';
@@ -58,7 +58,7 @@ export class GroupMember {
     const joined = this.checker.joins(this.name);
     const request = { group: GROUP, member: this.name, clientId: '', clientHost: '', topics: [THINGS], ...TIMES };
     this.ask(
-      async (gateway) => (await gateway.groups.membersOf(ITSELF, GROUP)).join(request),
+      async (gateway) => (await gateway.groups.membersOf(SYSTEM_USER, GROUP)).join(request),
       (answer) => {
         if (answer instanceof TidelineError) {
           this.later(THINK_MS, () => this.join());
@@ -74,7 +74,8 @@ export class GroupMember {
   /** Leaves the group, which rebalances, and joins again later. */
   private leave(): void {
     this.ask(
-      async (gateway) => (await gateway.groups.membersOf(ITSELF, GROUP)).leave({ group: GROUP, member: this.name }),
+      async (gateway) =>
+        (await gateway.groups.membersOf(SYSTEM_USER, GROUP)).leave({ group: GROUP, member: this.name }),
       () => this.later(THINK_MS, () => this.join()),
     );
   }
@@ -96,7 +97,7 @@ export class GroupMember {
         : () => undefined;
       this.ask(
         async (gateway) => {
-          const members = await gateway.groups.membersOf(ITSELF, GROUP);
+          const members = await gateway.groups.membersOf(SYSTEM_USER, GROUP);
           if (!mayCommit) return members.heartbeat(identity);
           return members.commit({ ...identity, offsets: [{ topic: THINGS, partition: partition!, offset }] });
         },

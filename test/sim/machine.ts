@@ -36,7 +36,7 @@ import { DATA, MachineLogs } from './machine-logs.js';
 import type { Replica } from './observer.js';
 import { THINGS } from './place.js';
 import { regionOf } from './regions.js';
-import { talkRudely } from './rude-client.js';
+import { sendMalformedBytes } from './malformed-bytes.js';
 import { SimulatedArchive } from './simulated-archive.js';
 import { simulatedRedis } from './simulated-redis.js';
 import { must } from './violation.js';
@@ -174,7 +174,7 @@ export class Machine {
   /** Starts the process, which may crash during its start or refuse to start. */
   start(): void {
     assert(!this.isUp, 'a machine that is up is not started');
-    if (this.unusable !== null && (!this.isOutcast || this.isOutdated)) return;
+    if (this.unusable !== null && (!this.hasLostFirstDisk || this.isOutdated)) return;
     if (this.disk.isDown) this.disk.restart();
     try {
       this.boot();
@@ -213,7 +213,7 @@ export class Machine {
   hasBadDisk = false;
 
   /** Whether the disk was replaced, so that the peers must reject the node. */
-  isOutcast = false;
+  hasLostFirstDisk = false;
 
   /** Whether the node has learned that its disk was rolled back. It does not start again then. */
   private isOutdated = false;
@@ -224,7 +224,7 @@ export class Machine {
     if (snapshot === null) this.disk.replace();
     else this.disk.putBack(snapshot);
     this.catalog = new InMemorySnapshotCatalog();
-    this.isOutcast = true;
+    this.hasLostFirstDisk = true;
     this.hasBadDisk = true;
     this.unusable = 'its disk was replaced';
     for (const record of this.world.records.values()) record.loseDisk(this.id);
@@ -462,7 +462,7 @@ export class Machine {
     const removeCopy = directory.removeCopy.bind(directory);
     directory.hasCopy = (copy) => {
       // A disk that was rolled back has copies that were deleted since.
-      if (!this.isOutcast) topicFolders.opening(directory, copy);
+      if (!this.hasLostFirstDisk) topicFolders.opening(directory, copy);
       return hasCopy(copy);
     };
     directory.removeCopy = (copy) => {
@@ -508,8 +508,8 @@ export class Machine {
   }
 
   /** Sends malformed bytes to the machine's gateway. */
-  hearRudeness(rng: Rng): void {
-    if (this.gateway !== null) talkRudely(this.gateway, this.gateway.time, rng);
+  receiveMalformedBytes(rng: Rng): void {
+    if (this.gateway !== null) sendMalformedBytes(this.gateway, this.gateway.time, rng);
   }
 
   /** Cuts the power. Writes that were not synced survive by chance. */

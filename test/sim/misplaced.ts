@@ -3,7 +3,7 @@ import { regionsOf } from '#cluster';
 import type { World } from './world.js';
 
 /** Describes a misplaced copy; null if every partition has all the copies it can have, on nodes that stay, and none is moving. */
-export const misplaced = (world: World): string | null => {
+export const misplacedCopy = (world: World): string | null => {
   const controller = world.leader(META_GROUP)?.controller;
   if (!controller) return 'nobody leads the metadata';
   const { members, topics, places } = controller.metadata;
@@ -33,7 +33,7 @@ export const misplaced = (world: World): string | null => {
  * Describes a copy in a wrong region; null if there is none. Voters belong at home, as far as home has the nodes,
  * and every other region of a topic has exactly one copy.
  */
-export const strayed = (world: World): string | null => {
+export const copyInWrongRegion = (world: World): string | null => {
   const { members, topics, places } = world.leader(META_GROUP)!.controller!.metadata;
   const regionOf = (name: NodeId): string => members.nodes.get(nodeOfCopy(name))?.region ?? '';
   const up = [...members.nodes.values()].filter(({ state, leaving }) => state === 'up' && leaving === null);

@@ -139,7 +139,7 @@ export const runSeed = (
       barriers: world?.readIndex.answered ?? 0,
       digests: world?.equalDigests.compared ?? 0,
       freshReads: world?.freshReads.reads ?? 0,
-      travellersReads: world?.travellers.reads ?? 0,
+      monotonicReads: world?.monotonicReads.reads ?? 0,
       newcomers: world === null ? 0 : world.machines.length - swarm.nodes,
       restores: world?.viewIsFold.restored ?? 0,
       expiries: world?.expiry.absences ?? 0,

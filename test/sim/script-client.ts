@@ -2,7 +2,7 @@ import { ByteWriter, TidelineError, randomBelow, randomChance, type Rng } from '
 import { RedisSession } from '../../apps/gateway/src/redis/redis-session.js';
 import type { RedisServer } from '../../apps/gateway/src/redis/redis-server.js';
 import { writeReply } from '../../apps/gateway/src/redis/resp-writer.js';
-import { NOBODY } from '../../apps/gateway/src/redis/scripts/scripted-commands.js';
+import { NO_CLIENT } from '../../apps/gateway/src/redis/scripts/scripted-commands.js';
 import type { ScriptPlan } from '../../apps/gateway/src/redis/scripts/transaction-job.js';
 import { ask } from './ask.js';
 import { keyIn } from './place.js';
@@ -59,7 +59,7 @@ export class ScriptClient {
    * Otherwise the receiving node runs it, as it does when it knows no leader.
    */
   private async run(redis: RedisServer, name: string, keys: ScriptKeys, isForwarded: boolean): Promise<string> {
-    const session = new RedisSession(0, redis, NOBODY);
+    const session = new RedisSession(0, redis, NO_CLIENT);
     const words = [textOfScript, '1', keys.shelf, name, keys.count, keys.stream].map((word) => Buffer.from(word));
     const plan = redis.commands.get('eval')!.plan(words, session) as ScriptPlan;
     const reply = await (isForwarded

@@ -6,7 +6,7 @@ import type { Machine } from './machine.js';
 import { Violation } from './violation.js';
 import type { Place } from './place.js';
 import type { World } from './world.js';
-import { ITSELF } from '../../apps/gateway/src/access/user.js';
+import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
 
 /** The credit is small, so that flow control takes effect. */
 const CREDIT_BYTES = 8192;
@@ -52,7 +52,7 @@ export class Tailer {
     const records = machine.gateway?.records;
     if (records === undefined) return;
     const credit = { creditBytes: CREDIT_BYTES };
-    this.subscription = records.batches(ITSELF, this.target, this.checker.next, credit).subscribe({
+    this.subscription = records.batches(SYSTEM_USER, this.target, this.checker.next, credit).subscribe({
       next: (chunk) => {
         if (current() && machine.life === this.life) this.take(chunk, machine);
       },

@@ -35,7 +35,7 @@ import { LinearizabilityChecker } from './checkers/linearizability.js';
 import { LogMatchingChecker } from './checkers/log-matching.js';
 import { NoCommittedCutChecker } from './checkers/no-committed-cut.js';
 import { NoGapsChecker } from './checkers/no-gaps.js';
-import { NoWayBackChecker } from './checkers/no-way-back.js';
+import { MonotonicStateChecker } from './checkers/monotonic-state.js';
 import { OneChangeChecker } from './checkers/one-change.js';
 import { OneLeaderChecker } from './checkers/one-leader.js';
 import { OneVoteChecker } from './checkers/one-vote.js';
@@ -45,7 +45,7 @@ import { StateMachineSafetyChecker } from './checkers/state-machine-safety.js';
 import { TrueOutcomesChecker } from './checkers/true-outcomes.js';
 import { NeededLogsChecker } from './checkers/needed-logs.js';
 import { TopicFoldersChecker } from './checkers/topic-folders.js';
-import { TravellersChecker } from './checkers/travellers.js';
+import { MonotonicReadsChecker } from './checkers/monotonic-reads.js';
 import { UsedOnceChecker } from './checkers/used-once.js';
 import { ViewIsFoldChecker } from './checkers/view-is-fold.js';
 import { Connections } from './connections.js';
@@ -59,7 +59,7 @@ import { ArchiveDatabase } from './simulated-archive.js';
 import type { Swarm } from './swarm.js';
 import { Trace } from './trace.js';
 import { Violation, rethrowViolation } from './violation.js';
-import { ITSELF } from '../../apps/gateway/src/access/user.js';
+import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
 import { WriteLedger } from './write-ledger.js';
 
 /** How often hosts are asked for their digests and queues for their length. */
@@ -109,7 +109,7 @@ export class World {
   readonly trueOutcomes = new TrueOutcomesChecker(this.ledger);
   readonly durableReads = new DurableReadsChecker();
   readonly freshReads = new FreshReadsChecker();
-  readonly travellers = new TravellersChecker();
+  readonly monotonicReads = new MonotonicReadsChecker();
   readonly expiry: ExpiryChecker;
   readonly removedEntries = new RemovedEntriesChecker();
   readonly keptAcknowledgements = new KeptAcknowledgementsChecker();
@@ -177,7 +177,7 @@ export class World {
       new StateMachineSafetyChecker(),
       new DurableQuorumChecker(),
       new LeaderCompletenessChecker(),
-      new NoWayBackChecker(),
+      new MonotonicStateChecker(),
       new OneVoteChecker(),
       new DurableAcknowledgementsChecker((group, copy) => this.replica(group, copy)?.group.term ?? 0),
       this.keptAcknowledgements,
@@ -377,13 +377,13 @@ export class World {
 
   /** Makes one client's stale reads through a random gateway. */
   private checkMonotonicReads(): void {
-    const { up, travellers } = this;
+    const { up, monotonicReads } = this;
     if (up.length === 0) return;
     const { id, gateway } = up[this.rng.nextU32() % up.length];
     for (const { partition } of this.things) {
-      const after = asOffset(travellers.offsetOf(partition));
-      void gateway?.reads.get(ITSELF, THINGS, Buffer.from(this.probes[partition]), { kind: 'stale', after }).then(
-        ({ position }) => checkInPromise(() => travellers.answered(partition, after, position, id)),
+      const after = asOffset(monotonicReads.offsetOf(partition));
+      void gateway?.reads.get(SYSTEM_USER, THINGS, Buffer.from(this.probes[partition]), { kind: 'stale', after }).then(
+        ({ position }) => checkInPromise(() => monotonicReads.answered(partition, after, position, id)),
         () => undefined,
       );
     }
@@ -398,7 +398,7 @@ export class World {
       const consistency = isBounded
         ? ({ kind: 'bounded', maxLagMs: LAG_MS_MAX } as const)
         : ({ kind: 'stale' } as const);
-      void gateway?.reads.get(ITSELF, THINGS, key, consistency).then(
+      void gateway?.reads.get(SYSTEM_USER, THINGS, key, consistency).then(
         ({ position }) => checkInPromise(() => check(position.offset)),
         () => undefined,
       );
@@ -421,7 +421,7 @@ export class World {
   /** Runs the final checks of histories, writes and views. The cluster must have converged. */
   end(): void {
     for (const machine of this.machines) {
-      if (machine.isOutcast) for (const replica of machine.replicas) this.keptAcknowledgements.outcast(replica);
+      if (machine.hasLostFirstDisk) for (const replica of machine.replicas) this.keptAcknowledgements.outcast(replica);
       if (machine.unusable !== null) continue;
       for (const reference of this.references.values()) this.compare(machine, reference);
       if (this.swarm.archive !== 'none') this.checkRemovedEntries(machine);

@@ -3,13 +3,13 @@ import type { GroupRecord } from './observer.js';
 import type { ShadowEntry } from './shadow-log.js';
 
 /** The outcome of a write, as far as its client knows. */
-export type WriteFate = 'acknowledged' | 'rejected' | 'unknown';
+export type WriteOutcome = 'acknowledged' | 'rejected' | 'unknown';
 
 export interface Write {
   readonly topic: string;
   /** Unique in the run. */
   readonly value: string;
-  readonly fate: WriteFate;
+  readonly fate: WriteOutcome;
   /** The offset in the acknowledgement. */
   readonly offset: number | null;
   /** Whether the write was sent in a way that lets it take effect at most once. */

@@ -1,6 +1,6 @@
 import type { Clock } from '#kernel';
 import { LimitedLines } from './limited-lines.js';
-import type { Defect } from './view-events.js';
+import type { Defect } from './host-events.js';
 
 const MESSAGE_CHARS_MAX = 500;
 

@@ -72,8 +72,8 @@ export class HostedViews extends Map<string, HostedView> {
     let lag = 0;
     for (const view of this.values()) {
       if (this.projected.isBuilding(view)) continue;
-      for (const { served: hosted, isComing } of view.starts.values()) {
-        if (isComing) continue;
+      for (const { served: hosted, isMovingHere } of view.starts.values()) {
+        if (isMovingHere) continue;
         if (hosted === null) return null;
         lag = Math.max(lag, hosted.backlog.commitOffset - hosted.view.offset);
       }

@@ -34,7 +34,7 @@ import { serveViewQuery } from './serve-view-query.js';
 import { SnapshotStore } from './snapshots/snapshot-store.js';
 import { ViewHandle, viewHandleToken } from './reads/view-handle.js';
 import type { PartitionStats } from './reads/view-stats.js';
-import type { DigestMismatch, ViewEvent } from './view-events.js';
+import type { DigestMismatch, HostEvent } from './host-events.js';
 import { ViewHost } from './view-host.js';
 
 const COMMAND_LOG = Symbol('materializer command log');
@@ -89,7 +89,7 @@ const copyText = ({ source: { view, partition }, copied, problem }: ArchiveCopy)
 };
 
 /** Returns a listener that logs the view events that operators need to know of. */
-const logEvent = (): ((event: ViewEvent) => void) => {
+const logEvent = (): ((event: HostEvent) => void) => {
   const views = new Logger('Views');
   const archive = new Logger('Archive');
   const defects = new DefectLog(systemClock, (line) => views.error(line));

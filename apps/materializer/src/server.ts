@@ -5,7 +5,7 @@ import { THIS_PROGRAM, NO_NODE, systemRng, systemScheduler, toTidelineError, pau
 import { tcpTransportWith } from '#net';
 import {
   diskRoom,
-  endRefused,
+  exitRejected,
   formatAddress,
   peerTlsOf,
   runServer,
@@ -51,7 +51,7 @@ const joinLog = async (options: TidelineOptions, logger: TidelineLogger): Promis
     scheduler: systemScheduler,
     identity: { node: nodeId, ...node, holds: ['views'] },
     room: (viewBytes) => ({ disk: diskRoom(options.dataDir), memory: viewMemory.room(viewBytes) }),
-    onRefused: endRefused,
+    onRefused: exitRejected,
   });
   beats.start();
   return { ...log.ports, beats };

@@ -49,7 +49,7 @@ import { ProjectionVersions, type VersionHost } from './projections/projection-v
 import { ViewReader } from './reads/view-reader.js';
 import { SnapshotRounds } from './maintenance/snapshot-rounds.js';
 import { archiveNameOf, type SnapshotSource, type SnapshotStore } from './snapshots/snapshot-store.js';
-import type { ViewEvent } from './view-events.js';
+import type { HostEvent } from './host-events.js';
 import { viewReportOf } from './reads/view-stats.js';
 
 /**
@@ -92,7 +92,7 @@ export interface ViewHostOptions {
  * committed log alone. The host follows the cluster's description: a new topic gets its view, and a deleted one loses it.
  */
 export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
-  readonly events = new Subject<ViewEvent>();
+  readonly events = new Subject<HostEvent>();
   readonly upkeep: HostUpkeep;
   private readonly subscription: Subscription;
   private readonly digestCheck: DigestCheck | null;
@@ -260,7 +260,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
         void this.discardMoved(start.source);
       } else if (place === 'here' || place === 'coming') {
         if (start === null) this.openPartition(view, partition);
-        else start.isComing = place === 'coming';
+        else start.isMovingHere = place === 'coming';
       }
     }
   }
@@ -323,7 +323,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
         ? new ArchiveCopy({ ...rest, source, archive, store, peers, hosts, pages: this.pages })
         : null;
     const start = new PartitionStart({ host: parts, hosted, source, sources, store, copy });
-    start.isComing = this.placeOf(source) === 'coming';
+    start.isMovingHere = this.placeOf(source) === 'coming';
     hosted.starts.set(partition, start);
     void start.open();
   }

@@ -12,7 +12,7 @@ import {
 } from '#cluster';
 import {
   Beats,
-  NOBODY,
+  NO_LEADER,
   RemoteLogNodeDirectory,
   RoutingCommandLog,
   serveLogNode,
@@ -237,7 +237,7 @@ export class LogProcess implements LogCopies, LogNodes {
       holds: parts.holds,
       membership: this.membership,
       nodes: () => this.known.describe(),
-      leaderOf: (id) => this.leaders.get(id) ?? NOBODY,
+      leaderOf: (id) => this.leaders.get(id) ?? NO_LEADER,
     });
     this.remotes = new RemoteLogNodeDirectory({ transport, hello, local: this.local });
     this.commandLog = new RoutingCommandLog({

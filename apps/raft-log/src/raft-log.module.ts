@@ -13,7 +13,7 @@ import {
   Metrics,
   MetricsHistory,
   PlatformModule,
-  endRefused,
+  exitRejected,
   fatal,
   peerTlsOf,
   rejectPeers,
@@ -174,7 +174,7 @@ export class RaftLogModule {
               holds: partsOf(options),
               say,
               onFatal: fatal,
-              onRefused: endRefused,
+              onRefused: exitRejected,
               onSync: (group, elapsedMs) => {
                 let series = labels.get(group);
                 if (!series) {

@@ -16,8 +16,8 @@ describe('rules', () => {
     expect(some.allow('read', 'public', bytes('k'))).toBe(true);
     expect(some.allow('read', 'public2', bytes('k'))).toBe(false);
     expect(some.allow('write', 'public', bytes('k'))).toBe(false);
-    expect(some.mention('public')).toBe(true);
-    expect(some.mention('private')).toBe(false);
+    expect(some.mayKnow('public')).toBe(true);
+    expect(some.mayKnow('private')).toBe(false);
   });
 
   test('narrow a topic to keys: one by one, or all that begin so, but never the whole topic', () => {

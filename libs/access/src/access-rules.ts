@@ -97,7 +97,7 @@ export class AccessRules {
   }
 
   /** Whether the user may see that there is such a topic. */
-  mention(topic: string): boolean {
+  mayKnow(topic: string): boolean {
     return this.rules.some((rule) => covers(rule, topic));
   }
 }

@@ -1,5 +1,5 @@
 export { ACTIONS, AccessRules, type Action } from './access-rules.js';
-export { isEqual, verifierOf, verifies, type PasswordVerifier } from './password-verifier.js';
+export { isEqual, verifierOf, matchesPassword, type PasswordVerifier } from './password-verifier.js';
 export {
   CREDENTIALS_MAX,
   USER_NAME_PATTERN,

@@ -47,7 +47,7 @@ export const verifierOf = async (password: string): Promise<PasswordVerifier> =>
   return { salt: salt.toString('base64'), ...(await derive(password, salt, ITERATIONS)) };
 };
 
-export const verifies = async (verifier: PasswordVerifier, password: string): Promise<boolean> => {
+export const matchesPassword = async (verifier: PasswordVerifier, password: string): Promise<boolean> => {
   const { storedKey } = await derive(password, Buffer.from(verifier.salt, 'base64'), verifier.iterations);
   return isEqual(storedKey, verifier.storedKey);
 };

@@ -65,4 +65,4 @@ export interface PartitionLeader {
   readonly consistency?: 'latest';
 }
 
-export const NOBODY: PartitionLeader = { node: NO_NODE, term: NO_TERM };
+export const NO_LEADER: PartitionLeader = { node: NO_NODE, term: NO_TERM };

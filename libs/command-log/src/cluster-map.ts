@@ -15,7 +15,7 @@ import {
 import type { DeadlineWheel } from '#net';
 import { BehaviorSubject, type Observable } from 'rxjs';
 import {
-  NOBODY,
+  NO_LEADER,
   type ClusterDescription,
   type NodeDescription,
   type PartitionDescription,
@@ -263,7 +263,7 @@ export class ClusterMap {
 
   leaderOf(target: Target): PartitionLeader {
     const partition = this.partitionsOf(target)?.[target.partition];
-    return (partition && this.leaders.get(partition.group)) ?? NOBODY;
+    return (partition && this.leaders.get(partition.group)) ?? NO_LEADER;
   }
 
   /**

@@ -37,7 +37,7 @@ export interface SharedTopic {
   /** Time after which tombstones leave the log, so that an older snapshot may hold deleted entries; null if they never leave. */
   readonly snapshotAgeMsMax: number | null;
   /** True if a key may be in any partition; else it is where `partitionOf` says. */
-  readonly isAnyPlace: boolean;
+  readonly hasKeysInAnyPartition: boolean;
 }
 
 export type AppendResult = Omit<Appended, 'term' | 'node'>;

@@ -88,7 +88,7 @@ export class CommittedRecords {
       next = Math.max(next, batch.lastOffset + 1);
     }
     if (next > covered) {
-      const end = encodeControlBatch(ControlKind.Beacon, NO_BYTES, this.logTime);
+      const end = encodeControlBatch(ControlKind.TimeRecord, NO_BYTES, this.logTime);
       this.stamp(end, next - 1);
       made.append(end);
     }

@@ -112,7 +112,10 @@ export class Topics {
     const leaders = Array.from(partitions, () => NO_LEADER);
     for (const { partition, leaderId } of partitions) leaders[partition] = leaderId;
     const view = { kind: 'map', ...VIEW_DEFAULTS, defaultTtlMs: retentionMs } as const;
-    const shared = { snapshotAgeMsMax: isCompacted ? deletionsKeptMs : null, isAnyPlace: this.scattered.has(id) };
+    const shared = {
+      snapshotAgeMsMax: isCompacted ? deletionsKeptMs : null,
+      hasKeysInAnyPartition: this.scattered.has(id),
+    };
     const logTopic = { name: name!, id, partitions: partitions.length, view, shared };
     return { logTopic, uuid: Buffer.from(topicId), leaders };
   }
@@ -148,7 +151,10 @@ export class Topics {
       [...this.known].map(([name, topic]) => {
         const { logTopic } = topic;
         if (logTopic.id !== id) return [name, topic];
-        return [name, { ...topic, logTopic: { ...logTopic, shared: { ...logTopic.shared!, isAnyPlace: true } } }];
+        return [
+          name,
+          { ...topic, logTopic: { ...logTopic, shared: { ...logTopic.shared!, hasKeysInAnyPartition: true } } },
+        ];
       }),
     );
     this.publish();

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { Scheduler } from './clock.js';
-import { afterRunning } from './running-time.js';
+import { afterRunningTime } from './running-time.js';
 
 /** An event loop, pass by pass as Node's: timers that are due, then sockets, then what was deferred. */
 class EventLoop implements Scheduler {
@@ -40,7 +40,7 @@ class EventLoop implements Scheduler {
 const started = (delayMs: number) => {
   const loop = new EventLoop();
   const ranAtMs: number[] = [];
-  const cancel = afterRunning(loop, delayMs, () => ranAtMs.push(loop.nowMs));
+  const cancel = afterRunningTime(loop, delayMs, () => ranAtMs.push(loop.nowMs));
   return { loop, ranAtMs, cancel };
 };
 

@@ -13,7 +13,7 @@ const STEPS = 4;
  * the answers that arrived meanwhile. If the whole machine stalled, the other processes had no time either. So a stall of any length
  * counts as one step at most, and sockets are read between any two steps.
  */
-export const afterRunning = (scheduler: Scheduler, delayMs: number, task: () => void): (() => void) => {
+export const afterRunningTime = (scheduler: Scheduler, delayMs: number, task: () => void): (() => void) => {
   const stepMs = Math.ceil(delayMs / STEPS);
   let leftMs = delayMs;
   let cancelled = false;

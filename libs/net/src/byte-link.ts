@@ -17,7 +17,7 @@ export interface ByteLink {
 export interface ByteLinkEvents {
   data(chunk: Buffer): void;
   /** Called as pending bytes reach the kernel, until none are left. `waited` is true if the kernel's buffer had been full. */
-  handedOn(waited: boolean): void;
+  onFlushed(waited: boolean): void;
   /** The other side ended, or the link broke. Called at most once, and not after `end` or `destroy`. */
   closed(cause: Error | null): void;
 }

@@ -1,4 +1,11 @@
-import { FIRST_PROGRAM, THIS_PROGRAM, TidelineError, afterRunning, isTidelineError, toTidelineError } from '#kernel';
+import {
+  FIRST_PROGRAM,
+  THIS_PROGRAM,
+  TidelineError,
+  afterRunningTime,
+  isTidelineError,
+  toTidelineError,
+} from '#kernel';
 import {
   FrameDecoder,
   FrameType,
@@ -88,7 +95,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
     this.outgoing = new OutgoingCalls(this);
     this.incoming = new IncomingCalls(this, handler);
     this.silence = new SilenceWatch(this);
-    this.cancelHelloTimeout = afterRunning(environment.scheduler, limits.helloTimeoutMs, () => {
+    this.cancelHelloTimeout = afterRunningTime(environment.scheduler, limits.helloTimeoutMs, () => {
       this.goAway(new TidelineError('timeout', 'no hello in time', { outcome: 'rejected' }));
     });
     if (role === 'dialling') this.sendHello();
@@ -171,7 +178,7 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
     }
   }
 
-  handedOn(waited: boolean): void {
+  onFlushed(waited: boolean): void {
     if (this.state === 'closed') return;
     // The other side is reading, so it is alive even if it sends nothing.
     if (waited) this.silence.noteActivity();

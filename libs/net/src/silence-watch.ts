@@ -1,4 +1,4 @@
-import { afterRunning } from '#kernel';
+import { afterRunningTime } from '#kernel';
 import type { NetLimits } from './connection.js';
 import type { ConnectionEnvironment } from './frame-sender.js';
 
@@ -52,7 +52,7 @@ export class SilenceWatch {
     if (silentMs < limits.idlePingMs) return this.checkAfter(limits.idlePingMs - silentMs);
     this.connection.ping();
     this.pinged = true;
-    this.cancelTimer = afterRunning(environment.scheduler, limits.idlePingMs, this.checkPingAnswered);
+    this.cancelTimer = afterRunningTime(environment.scheduler, limits.idlePingMs, this.checkPingAnswered);
   };
 
   private readonly checkPingAnswered = (): void => {

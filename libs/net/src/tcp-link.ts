@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { afterRunning, type Scheduler } from '#kernel';
+import { afterRunningTime, type Scheduler } from '#kernel';
 import { formatAddress } from './address.js';
 import type { ByteLink, ByteLinkEvents } from './byte-link.js';
 import { CLOSE_GRACE_MS } from './net-limits.js';
@@ -97,7 +97,7 @@ export class TcpLink implements ByteLink {
     this.writing = 0;
     if (this.queue.length > 0) this.writeNext();
     else if (this.ending) this.socket.end();
-    if (!this.finished) this.connection?.handedOn(waited);
+    if (!this.finished) this.connection?.onFlushed(waited);
   };
 
   pauseReading(): void {
@@ -115,7 +115,7 @@ export class TcpLink implements ByteLink {
     // Unread bytes at close would make the kernel reset the connection and lose what was just sent.
     this.socket.resume();
     if (this.writing === 0) this.socket.end();
-    const cancelDestroy = afterRunning(this.scheduler, CLOSE_GRACE_MS, () => this.socket.destroy());
+    const cancelDestroy = afterRunningTime(this.scheduler, CLOSE_GRACE_MS, () => this.socket.destroy());
     this.socket.once('close', cancelDestroy);
   }
 

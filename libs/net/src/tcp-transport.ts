@@ -6,7 +6,7 @@ import {
   type PeerCertificate,
   type TlsOptions,
 } from 'node:tls';
-import { TidelineError, afterRunning, eventLoopTurn, systemClock, systemScheduler } from '#kernel';
+import { TidelineError, afterRunningTime, eventLoopTurn, systemClock, systemScheduler } from '#kernel';
 import type { Hello } from '#wire';
 import { formatAddress, parseAddress, type HostPort } from './address.js';
 import type { Connection, ConnectionHandler, Listener, NetLimits, Transport } from './connection.js';
@@ -86,7 +86,7 @@ class TcpListener implements Listener {
 
   close(): Promise<void> {
     this.closing ??= new Promise((resolve) => {
-      const cancelDestroy = afterRunning(systemScheduler, CLOSE_GRACE_MS * 2, () => {
+      const cancelDestroy = afterRunningTime(systemScheduler, CLOSE_GRACE_MS * 2, () => {
         for (const socket of this.sockets) socket.destroy();
       });
       this.server.close(() => {
@@ -188,7 +188,7 @@ const dialWith =
         new TidelineError('connection-lost', `cannot reach ${address}: ${message}`, { cause, outcome: 'rejected' }),
         null,
       );
-    const cancelTimeout = afterRunning(systemScheduler, timeoutMs, () => failed(`no hello in ${timeoutMs} ms`));
+    const cancelTimeout = afterRunningTime(systemScheduler, timeoutMs, () => failed(`no hello in ${timeoutMs} ms`));
     const start = (): void => {
       if (isDone) return;
       let target: HostPort;

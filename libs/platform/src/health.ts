@@ -2,7 +2,7 @@
  * Liveness and readiness. `/livez` succeeds while the process answers at all, because a restart does not help a node that waits for its
  * peers. `/readyz` succeeds when every named check passes.
  */
-import { afterRunning, systemScheduler, type Scheduler } from '#kernel';
+import { afterRunningTime, systemScheduler, type Scheduler } from '#kernel';
 
 export interface CheckResult {
   readonly ok: boolean;
@@ -70,7 +70,7 @@ export class HealthRegistry {
 
   #run(check: HealthCheck): Promise<CheckResult> {
     return new Promise((resolve) => {
-      const cancel = afterRunning(this.#scheduler, CHECK_TIMEOUT_MS, () =>
+      const cancel = afterRunningTime(this.#scheduler, CHECK_TIMEOUT_MS, () =>
         resolve({ ok: false, detail: `no answer within ${CHECK_TIMEOUT_MS} ms` }),
       );
       const settle = (result: CheckResult): void => {

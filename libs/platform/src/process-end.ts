@@ -80,7 +80,7 @@ export function fatal(error: unknown, port: ProcessPort = process as ProcessPort
 }
 
 /** Ends the process with the error's message, because it may not run here, as when the cluster refuses this node. */
-export function endRefused(error: Error, port: ProcessPort = process as ProcessPort): void {
+export function exitRejected(error: Error, port: ProcessPort = process as ProcessPort): void {
   port.stderr.write(startupMessage(error));
   port.exit(1);
 }

@@ -69,7 +69,7 @@ export const ControlKind = {
   /** Raft configuration; payload as libs/raft encodes it. */
   Configuration: 2,
   /** Carries log time forward. No payload. */
-  Beacon: 3,
+  TimeRecord: 3,
   /** Opens a session; its id is this batch's offset. No payload. */
   OpenSession: 4,
 } as const;

@@ -71,7 +71,7 @@ export const producerSession = ({ producerId, epoch, firstNumber }: ProducerBatc
 export const isProducer = (sessionHigh: number): boolean => sessionHigh > 0 && sessionHigh < IDEMPOTENCY_HIGH_MIN;
 
 /** A producer's position in a log. */
-export interface ProducerPlace {
+export interface ProducerPosition {
   /** High half of the producer's session: its epoch + 1. */
   readonly high: number;
   /** The number of its last record + 1. */
@@ -79,7 +79,7 @@ export interface ProducerPlace {
 }
 
 /** Returns the producer's position after the batch with this header. */
-export const producerPlace = (header: Uint8Array): ProducerPlace => ({
+export const producerPlace = (header: Uint8Array): ProducerPosition => ({
   high: batchSessionHigh(header),
   lastSequence: ((batchSequence(header) + batchRecordCount(header) - 2) % PRODUCER_NUMBERS) + 1,
 });
@@ -89,7 +89,7 @@ export const producerSequenceBefore = (sequence: number, records: number): numbe
   ((sequence - 1 - records + PRODUCER_NUMBERS) % PRODUCER_NUMBERS) + 1;
 
 /** Returns whether a batch directly follows the producer's position. A higher epoch must start at 0: its later batches may overtake. */
-export const followsProducer = (batch: Uint8Array, { high, lastSequence }: ProducerPlace): boolean => {
+export const followsProducer = (batch: Uint8Array, { high, lastSequence }: ProducerPosition): boolean => {
   const epochs = batchSessionHigh(batch) - high;
   return epochs >= 0 && batchSequence(batch) === (epochs === 0 ? (lastSequence % PRODUCER_NUMBERS) + 1 : 1);
 };

@@ -4,7 +4,7 @@ import { openCatalog } from '#catalog';
 import { BUILT_IN_TYPES, MapView } from '#views';
 import { Subject } from 'rxjs';
 import { ArchiveWriter } from '../../../apps/materializer/src/archive/archive-writer.js';
-import type { ViewEvent } from '../../../apps/materializer/src/view-events.js';
+import type { HostEvent } from '../../../apps/materializer/src/host-events.js';
 import { BatchSource } from '../../../libs/views/src/testing/index.js';
 import { FULL_SIZE_SECONDS, type Benchmark, type BenchmarkSettings, type Contender, type Sample } from '../bench.js';
 import { cpuSeconds } from '../processes.js';
@@ -28,11 +28,11 @@ const throughSqlite = async ({ directory, seconds }: BenchmarkSettings, which: s
     const view = new MapView({ dataTypes: BUILT_IN_TYPES, archive: true });
     for (const batch of setsOf(entries, { source: batches, ttlMs: TTL_MS })) view.applyBatches(batch);
     batches.logTime += 2 * TTL_MS;
-    view.applyBatches(batches.beacon());
+    view.applyBatches(batches.timeRecord());
     const cpu = cpuSeconds(process.pid);
     const began = performance.now();
     let left = entries;
-    const events = new Subject<ViewEvent>();
+    const events = new Subject<HostEvent>();
     const source = { topicId: 'bench', view: 'bench', partition: asPartitionId(0) };
     const writer = new ArchiveWriter({
       archive: catalog.archive,

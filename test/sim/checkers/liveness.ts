@@ -1,7 +1,7 @@
 import { META_GROUP, nodeOfCopy } from '#kernel';
 import type { Client } from '../client.js';
 import type { Machine } from '../machine.js';
-import { misplaced, strayed } from '../misplaced.js';
+import { misplacedCopy, copyInWrongRegion } from '../misplaced.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
 
@@ -79,13 +79,15 @@ export class LivenessChecker {
     const rest = (): boolean => {
       const now = places();
       if (now !== resting) [resting, sinceMs] = [now, world.queue.now];
-      return world.queue.now - sinceMs >= STABLE_MS && misplaced(world) === null && strayed(world) === null;
+      return (
+        world.queue.now - sinceMs >= STABLE_MS && misplacedCopy(world) === null && copyInWrongRegion(world) === null
+      );
     };
     const isAtRest = world.runUntil(rest, MOVES_MS);
-    const reason = isAtRest ? null : (misplaced(world) ?? `${resting} moves on`);
-    const isStrayed = !isAtRest && misplaced(world) === null && strayed(world) !== null;
+    const reason = isAtRest ? null : (misplacedCopy(world) ?? `${resting} moves on`);
+    const isStrayed = !isAtRest && misplacedCopy(world) === null && copyInWrongRegion(world) !== null;
     const message = (): string =>
-      `copies are not where they belong ${MOVES_MS} ms after the last fault: ${isStrayed ? strayed(world) : reason}`;
+      `copies are not where they belong ${MOVES_MS} ms after the last fault: ${isStrayed ? copyInWrongRegion(world) : reason}`;
     must(isAtRest, isStrayed ? 39 : 36, () => `${message()}\n${describe(world)}`);
   }
 

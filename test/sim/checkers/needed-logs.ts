@@ -16,7 +16,7 @@ interface Disks {
     } | null;
     readonly disk: { files(suffix: string): string[] };
     /** Whether the machine has lost its first disk. */
-    readonly isOutcast: boolean;
+    readonly hasLostFirstDisk: boolean;
   }[];
   readonly things: readonly Place[];
   readonly topicFolders: Pick<TopicFoldersChecker, 'hosts' | 'hostsBefore'>;
@@ -48,9 +48,9 @@ export class NeededLogsChecker {
     this.trims++;
     if (!this.isComplete) return;
     const reaching = (id: NodeId): number => {
-      const { disk, isOutcast } = this.world.machines[id - 1];
+      const { disk, hasLostFirstDisk } = this.world.machines[id - 1];
       const snapshots = snapshotsOf(disk.files('.snap'), place.partition);
-      return isOutcast ? Number.POSITIVE_INFINITY : snapshots.filter((offset) => offset >= baseOffset).length;
+      return hasLostFirstDisk ? Number.POSITIVE_INFINITY : snapshots.filter((offset) => offset >= baseOffset).length;
     };
     const keep = (hosts: readonly NodeId[]): boolean =>
       hosts.length === 1 ? reaching(hosts[0]) >= 2 : hosts.filter((id) => reaching(id) > 0).length > hosts.length / 2;

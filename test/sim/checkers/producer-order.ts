@@ -5,7 +5,7 @@ import {
   followsProducer,
   isProducer,
   producerPlace,
-  type ProducerPlace,
+  type ProducerPosition,
 } from '#wire';
 import type { Checker, GroupRecord } from '../observer.js';
 import type { ShadowEntry } from '../shadow-log.js';
@@ -13,7 +13,7 @@ import { must } from '../violation.js';
 
 /** 37: the records of a producer that numbers them stand in the log in that order, and none is missing within an epoch. */
 export class ProducerOrderChecker implements Checker {
-  private readonly places = new Map<string, ProducerPlace>();
+  private readonly places = new Map<string, ProducerPosition>();
 
   committed = (record: GroupRecord, entry: ShadowEntry): void => {
     const bytes = Buffer.from(entry.bytes!);

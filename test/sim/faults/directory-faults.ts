@@ -67,7 +67,7 @@ export class DirectoryFaults extends Faults {
     const { world, victim } = this;
     const { swarm, machines } = world;
     if (swarm.voters < 3 || swarm.voters < swarm.nodes || swarm.everyMs.membership > 0) return false;
-    if (victim.isOutcast || victim.unusable !== null || world.queue.now < SETTLED_MS) return false;
+    if (victim.hasLostFirstDisk || victim.unusable !== null || world.queue.now < SETTLED_MS) return false;
     if (machines.some((machine) => machine !== victim && !machine.knows(victim))) return false;
     return !world.topicFolders.isNeeded(victim.id);
   }

@@ -55,7 +55,7 @@ export class DiskFaults extends Faults {
     if (this.world.swarm.voters < 3 || this.world.swarm.everyMs.membership > 0) return;
     const { victim } = this;
     const { disk, life } = victim;
-    if (!victim.isUp || victim.isOutcast || disk.faults.stallRate > 0) return;
+    if (!victim.isUp || victim.hasLostFirstDisk || disk.faults.stallRate > 0) return;
     if (this.world.topicFolders.isNeeded(victim.id)) return;
     const files = new Map<string, number>();
     for (const path of disk.files()) {
@@ -110,7 +110,7 @@ export class DiskFaults extends Faults {
   lostFolder(): void {
     const { world, victim } = this;
     const { directory, controller, disk } = victim;
-    if (!victim.isUp || victim.isOutcast || !controller) return;
+    if (!victim.isUp || victim.hasLostFirstDisk || !controller) return;
     const { createdUpTo } = directory!;
     const settled = directory!.copies().filter(({ group, name }) => {
       const namedAt = controller.metadata.copyNamedAt(group, name);

@@ -155,6 +155,6 @@ export class NetworkFaults extends Faults {
   }
 
   rudeClient(): void {
-    this.machine()?.hearRudeness(this.rng);
+    this.machine()?.receiveMalformedBytes(this.rng);
   }
 }

@@ -1,5 +1,5 @@
 import { META_GROUP, asOffset, randomBelow, randomChance, type TidelineError } from '#kernel';
-import { ITSELF } from '../../../apps/gateway/src/access/user.js';
+import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
 import type { Machine } from '../machine.js';
 import { EVENTS, THINGS } from '../place.js';
 import { Faults } from './faults.js';
@@ -122,7 +122,7 @@ export class OperatorFaults extends Faults {
     const options = { acks: 'quorum', idempotencyKey: null } as const;
     // The write may fail: the checkers only verify which group its records end up in.
     void this.machine()
-      ?.gateway?.writes.append(ITSELF, topic, values, options)
+      ?.gateway?.writes.append(SYSTEM_USER, topic, values, options)
       .catch(() => undefined);
   }
 

@@ -8,12 +8,12 @@ import {
   heal,
   hide,
   joined,
-  looksAfterItself,
+  withAutomaticPlacement,
   others,
   quiet,
   serves,
   settled,
-  wished,
+  requestNodeChange,
   withGoodClocks,
 } from './stage.js';
 
@@ -340,7 +340,7 @@ export const SCENARIOS = {
   },
 
   'three nodes to five to three': {
-    swarm: looksAfterItself(3, 2),
+    swarm: withAutomaticPlacement(3, 2),
     play(world) {
       elected(world);
       const [first, second] = world.machines;
@@ -348,7 +348,7 @@ export const SCENARIOS = {
       joined(world);
       settled(world);
       serves(world, 2000);
-      for (const machine of [first, second]) wished(world, machine, 'remove');
+      for (const machine of [first, second]) requestNodeChange(world, machine, 'remove');
       settled(world);
       must(
         world.runUntil(() => !first.isUp && !second.isUp, 20_000),
@@ -360,13 +360,13 @@ export const SCENARIOS = {
   },
 
   'each founder replaced in turn': {
-    swarm: looksAfterItself(3),
+    swarm: withAutomaticPlacement(3),
     play(world) {
       elected(world);
       for (const founder of world.machines.slice()) {
         joined(world);
         founder.replaceDisk();
-        wished(world, founder, 'replace');
+        requestNodeChange(world, founder, 'replace');
         settled(world);
         serves(world, 1000);
       }
@@ -374,11 +374,11 @@ export const SCENARIOS = {
   },
 
   'two nodes drained at once': {
-    swarm: looksAfterItself(5, 2),
+    swarm: withAutomaticPlacement(5, 2),
     play(world) {
       elected(world);
       const [first, second] = world.machines;
-      for (const machine of [first, second]) wished(world, machine, 'drain');
+      for (const machine of [first, second]) requestNodeChange(world, machine, 'drain');
       settled(world);
       serves(world, 1000);
     },
@@ -386,7 +386,7 @@ export const SCENARIOS = {
 
   /** An empty copy under its old name would be taken for the earlier copy, with all of that copy's acknowledgements. */
   'a copy that comes back': {
-    swarm: looksAfterItself(4),
+    swarm: withAutomaticPlacement(4),
     play(world) {
       elected(world);
       // All nodes report during this time.
@@ -395,12 +395,12 @@ export const SCENARIOS = {
       const holders = (): readonly NodeId[] => world.topicFolders.hosts(group);
       const before = holders();
       const leaves = world.machines.find((machine) => before.includes(machine.id) && machine !== world.leader(group))!;
-      wished(world, leaves, 'drain');
+      requestNodeChange(world, leaves, 'drain');
       settled(world);
       serves(world, 500);
-      wished(world, leaves, 'stay');
+      requestNodeChange(world, leaves, 'stay');
       const came = world.machines.find(({ id }) => holders().includes(id) && !before.includes(id))!;
-      wished(world, came, 'drain');
+      requestNodeChange(world, came, 'drain');
       settled(world);
       must(holders().includes(leaves.id), 36, 'a copy does not come back to its node');
       const leader = world.leader(group)!;
@@ -412,7 +412,7 @@ export const SCENARIOS = {
   },
 
   'the controller killed after each step of a move': {
-    swarm: looksAfterItself(4),
+    swarm: withAutomaticPlacement(4),
     play(world) {
       elected(world);
       const { group } = world.things[0];
@@ -431,7 +431,7 @@ export const SCENARIOS = {
       for (let killedAt = 0; killedAt < steps.length; killedAt++) {
         settled(world);
         const leaves = world.machine(nodeOfCopy(place().voters[killedAt % 3]))!;
-        wished(world, leaves, 'drain');
+        requestNodeChange(world, leaves, 'drain');
         for (const [i, isTaken] of steps.entries()) {
           must(
             world.runUntil(isTaken, 30_000, 1),
@@ -448,7 +448,7 @@ export const SCENARIOS = {
           break;
         }
         settled(world);
-        wished(world, leaves, 'stay');
+        requestNodeChange(world, leaves, 'stay');
       }
       serves(world, 1000);
     },

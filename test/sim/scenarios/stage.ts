@@ -1,6 +1,6 @@
 import { META_GROUP } from '#kernel';
 import type { Machine } from '../machine.js';
-import { misplaced } from '../misplaced.js';
+import { misplacedCopy } from '../misplaced.js';
 import { FAULT_KINDS, type Swarm } from '../swarm.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
@@ -34,12 +34,16 @@ export const withGoodClocks = (swarm: Swarm): Swarm => ({
 });
 
 /** Returns a quiet swarm in which the cluster places the copies. */
-export const looksAfterItself =
+export const withAutomaticPlacement =
   (nodes: number, partitions = 1) =>
   (swarm: Swarm): Swarm => ({ ...quiet(swarm), nodes, voters: nodes, partitions, copies: 3 });
 
 /** Requests a change of a node's state, and retries until it is granted. */
-export const wished = (world: World, { id: node }: Machine, wish: 'stay' | 'drain' | 'remove' | 'replace'): void => {
+export const requestNodeChange = (
+  world: World,
+  { id: node }: Machine,
+  wish: 'stay' | 'drain' | 'remove' | 'replace',
+): void => {
   let isGranted = false;
   let rejection = '';
   const ask = (): void => {
@@ -62,9 +66,9 @@ export const wished = (world: World, { id: node }: Machine, wish: 'stay' | 'drai
 /** Waits until all copies are where they belong. */
 export const settled = (world: World, ms = 60_000): void => {
   must(
-    world.runUntil(() => misplaced(world) === null, ms),
+    world.runUntil(() => misplacedCopy(world) === null, ms),
     36,
-    () => `copies are not where they belong after ${ms} ms: ${misplaced(world)}`,
+    () => `copies are not where they belong after ${ms} ms: ${misplacedCopy(world)}`,
   );
 };
 

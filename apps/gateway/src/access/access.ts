@@ -1,5 +1,13 @@
 import { createHmac, hash, randomBytes } from 'node:crypto';
-import { AccessRules, isEqual, tokenHash, verifierOf, verifies, type KnownUser, type PasswordVerifier } from '#access';
+import {
+  AccessRules,
+  isEqual,
+  tokenHash,
+  verifierOf,
+  matchesPassword,
+  type KnownUser,
+  type PasswordVerifier,
+} from '#access';
 import { ClusterMetadata } from '#cluster';
 import type { ClusterAdmin } from '#command-log';
 import { TidelineError, ConcurrencyLimit } from '#kernel';
@@ -7,7 +15,7 @@ import type { Subscription } from 'rxjs';
 import type { GatewayTime } from '../service/gateway-options.js';
 import { PasswordAttempts } from './password-attempts.js';
 import type { TokenIssuer } from './token-issuer.js';
-import { Account, type ClosedReason, type Door, type Rejection, type RejectionReport, type User } from './user.js';
+import { Account, type ClosedReason, type DoorName, type Rejection, type RejectionReport, type User } from './user.js';
 
 /** Credentials without a name are a token, or the password of the user `default`. */
 export interface Credentials {
@@ -17,7 +25,7 @@ export interface Credentials {
 }
 
 export interface Visitor {
-  readonly door: Door;
+  readonly door: DoorName;
   /** The client's address without its port. Wrong passwords are counted per address. */
   readonly address: string;
 }
@@ -116,12 +124,12 @@ export class Access {
   }
 
   /** Returns the anonymous user, who has all rights or none. */
-  guest(door: Door): User {
+  guest(door: DoorName): User {
     return this.guestAccount.by(door);
   }
 
   /** Returns a user whom another node has authenticated. @throws TidelineError `unauthorized` if the cluster has no such user */
-  userOfNode(name: string, door: Door): User {
+  userOfNode(name: string, door: DoorName): User {
     if (name === '') return this.guest(door);
     const rules = this.users.get(name)?.rules;
     if (rules === undefined) throw new TidelineError('unauthorized', `there is no user ${name}`);
@@ -146,14 +154,14 @@ export class Access {
   }
 
   /** Returns null if the cookie is invalid or has expired. */
-  withCookie(cookie: string, door: Door): User | null {
+  withCookie(cookie: string, door: DoorName): User | null {
     const nowMs = this.options.time.clock.wallMs();
     const found = credentialOfCookie(cookie, (name) => credentialsOf(this.users.get(name)), nowMs);
     return found && (this.account(found.name, found.credential)?.by(door) ?? null);
   }
 
   /** Authenticates tokens and cached passwords synchronously. Returns null if `identify` must check the credentials. */
-  identifyNow(credentials: Credentials | null, door: Door): User | null {
+  identifyNow(credentials: Credentials | null, door: DoorName): User | null {
     if (this.isOpen) return this.guest(door);
     if (credentials === null || !this.caughtUp) return null;
     const account = this.withToken(credentials) ?? this.verified.get(this.digestOf(credentials));
@@ -276,7 +284,7 @@ export class Access {
     const passwords = this.users.get(name)?.record.passwords ?? [];
     let right: string | null = null;
     for (const verifier of passwords.length > 0 ? passwords : [await this.dummyVerifier]) {
-      if (await this.derivations.take(() => verifies(verifier, secret))) right = verifier.storedKey;
+      if (await this.derivations.take(() => matchesPassword(verifier, secret))) right = verifier.storedKey;
     }
     this.attempts.ended(name, address, right !== null);
     return right === null ? null : this.account(name, right);

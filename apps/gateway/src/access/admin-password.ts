@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Inject, Injectable, type BeforeApplicationShutdown, type OnApplicationBootstrap } from '@nestjs/common';
 import { TidelineError, isTidelineError, systemScheduler } from '#kernel';
-import { OPTIONS, TidelineLogger, endRefused, isLoopback, type TidelineOptions } from '#platform';
+import { OPTIONS, TidelineLogger, exitRejected, isLoopback, type TidelineOptions } from '#platform';
 import { UserAdministration } from './user-administration.js';
 
 const RETRY_MS = 500;
@@ -53,7 +53,7 @@ export class AdminPassword implements OnApplicationBootstrap, BeforeApplicationS
     if (this.users.count > 0) return;
     const way = 'start with --admin-password-file FILE, whose first line is the password of the user admin';
     const message = `${this.options.bind} can be reached from other machines, and there are no users: ${way}`;
-    endRefused(new TidelineError('bad-option', message));
+    exitRejected(new TidelineError('bad-option', message));
   }
 
   /** Retries the work until it succeeds, because the cluster may not be ready yet. */

@@ -5,7 +5,7 @@ import {
   USER_NAME_PATTERN,
   tokenHash,
   verifierOf,
-  verifies,
+  matchesPassword,
   type KnownUser,
   type TokenRecord,
   type UserRecord,
@@ -154,7 +154,7 @@ export class UserAdministration {
     await this.known();
     const seen = access.users.get(ADMIN);
     const [newest] = seen?.record.passwords ?? [];
-    if (seen?.rules.allowEverywhere('admin') && newest && (await verifies(newest, password))) return;
+    if (seen?.rules.allowEverywhere('admin') && newest && (await matchesPassword(newest, password))) return;
     const given = await recordChanges({ password, allow: ['admin'] });
     await this.change(ADMIN, (record) => {
       // Another node with the same file may have been first.

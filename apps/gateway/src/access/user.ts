@@ -6,10 +6,10 @@ import { RecordUser, checkEncodedHeaders, checkHeaders, type RecordCursor, type 
 export type Rejection = 'no-credentials' | 'wrong-credentials' | 'credentials-ended' | 'not-allowed' | 'too-many-tries';
 
 /** The protocol that a client uses. */
-export type Door = 'http' | 'native' | 'nest-tcp' | 'redis' | 'grpc' | 'kafka';
+export type DoorName = 'http' | 'native' | 'nest-tcp' | 'redis' | 'grpc' | 'kafka';
 
 export interface RejectionReport {
-  readonly door: Door;
+  readonly door: DoorName;
   readonly reason: Rejection;
   /** The user's name, or null if the client was not identified. */
   readonly name: string | null;
@@ -30,7 +30,7 @@ export class Account {
   readonly writer: RecordUser | null;
   /** Called after each change; see User.whileAllowed. */
   readonly listeners = new Set<() => void>();
-  private readonly users = new Map<Door, User>();
+  private readonly users = new Map<DoorName, User>();
 
   constructor(
     readonly name: string,
@@ -45,7 +45,7 @@ export class Account {
     this.writer = name === '' ? null : new RecordUser(name);
   }
 
-  by(door: Door): User {
+  by(door: DoorName): User {
     let user = this.users.get(door);
     if (!user) this.users.set(door, (user = new User(this, door)));
     return user;
@@ -65,7 +65,7 @@ export class Account {
 export class User {
   constructor(
     private readonly account: Account,
-    readonly door: Door,
+    readonly door: DoorName,
   ) {}
 
   /** @throws TidelineError `unauthorized` if required credentials are missing or no longer valid */
@@ -129,12 +129,12 @@ export class User {
 
   /** @throws TidelineError `forbidden` · `unauthorized` */
   know(topic: string): void {
-    if (!this.rules.mention(topic)) this.forbid(`see ${topic}`, `read ${topic}`);
+    if (!this.rules.mayKnow(topic)) this.forbid(`see ${topic}`, `read ${topic}`);
   }
 
   /** Whether a list may name the topic. */
   mayKnow(topic: string): boolean {
-    return this.account.rules?.mention(topic) ?? false;
+    return this.account.rules?.mayKnow(topic) ?? false;
   }
 
   /** Runs `check` now and after each change of the user, until the returned function is called. `end` receives a later failure. */
@@ -186,4 +186,4 @@ export class User {
 }
 
 /** The system user, in whose name the process does its own work. */
-export const ITSELF = new Account('', AccessRules.everything).by('native');
+export const SYSTEM_USER = new Account('', AccessRules.everything).by('native');

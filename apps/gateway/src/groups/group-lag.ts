@@ -1,4 +1,4 @@
-import { ITSELF } from '../access/user.js';
+import { SYSTEM_USER } from '../access/user.js';
 import type { GatewayTime } from '../service/gateway-options.js';
 import type { Groups, PartitionProgress } from './groups.js';
 
@@ -33,8 +33,8 @@ export class GroupLagCache {
 
   private async refresh(): Promise<void> {
     const known: GroupLag[] = [];
-    for (const { group } of await this.groups.list(ITSELF))
-      known.push({ group, partitions: (await this.groups.describe(ITSELF, group)).partitions });
+    for (const { group } of await this.groups.list(SYSTEM_USER))
+      known.push({ group, partitions: (await this.groups.describe(SYSTEM_USER, group)).partitions });
     this.known = known;
   }
 }

@@ -1,6 +1,6 @@
 import type { LogTopic } from '#command-log';
 import { TidelineError, isTidelineError } from '#kernel';
-import { ITSELF } from '../access/user.js';
+import { SYSTEM_USER } from '../access/user.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
 import { partitionName, type CommittedOffset, type GroupStore, type PartitionOfTopic } from './group-store.js';
 
@@ -29,7 +29,7 @@ export class GroupOffsets {
   async of(group: string): Promise<readonly TopicOffset[]> {
     const committed = await this.store.offsets(group);
     const hasUnknownTopic = committed.some(({ topicId }) => this.topics.withId(topicId) === undefined);
-    if (hasUnknownTopic) await this.topics.describe(ITSELF);
+    if (hasUnknownTopic) await this.topics.describe(SYSTEM_USER);
     return committed.flatMap(({ topicId, partition, offset, metadata }) => {
       const topic = this.topics.withId(topicId);
       return topic === undefined ? [] : [{ topic: topic.name, partition, offset, metadata }];

@@ -1,6 +1,6 @@
 import { GROUPS_TOPIC, TidelineError, asOffset, isTidelineError, type Offset } from '#kernel';
 import { encodeOp, type Result } from '#wire';
-import { ITSELF } from '../access/user.js';
+import { SYSTEM_USER } from '../access/user.js';
 import type { EntryCommand } from '../service/commands.js';
 import type { SystemServices } from '../service/gateway-services.js';
 import type { Consistency } from '../service/consistency.js';
@@ -73,7 +73,7 @@ export class ViewGroupStore implements GroupStore {
 
   async read(group: string): Promise<StoredGroup> {
     if (!(await this.exists())) return { record: NO_GROUP, version: asOffset(0) };
-    const { entry } = await this.system.reads.get(ITSELF, GROUPS_TOPIC, recordKey(group), LINEARIZABLE);
+    const { entry } = await this.system.reads.get(SYSTEM_USER, GROUPS_TOPIC, recordKey(group), LINEARIZABLE);
     return entry === null
       ? { record: NO_GROUP, version: asOffset(0) }
       : { record: decodeGroup(entry.value), version: entry.offset };
@@ -101,7 +101,7 @@ export class ViewGroupStore implements GroupStore {
   async offsets(group: string): Promise<readonly CommittedOffset[]> {
     if (!(await this.exists())) return [];
     const asked = [{ key: offsetsKey(group), name: 'hgetall', args: [] }];
-    const { results } = await this.system.reads.commands(ITSELF, GROUPS_TOPIC, asked, LINEARIZABLE);
+    const { results } = await this.system.reads.commands(SYSTEM_USER, GROUPS_TOPIC, asked, LINEARIZABLE);
     const [{ ok, value, code, message }] = results;
     if (!ok || value?.tag !== 'map') throw new TidelineError('internal', `the offsets of a group: ${code} ${message}`);
     return value.value.map(([name, committed]) => committedOf(textOf(name), textOf(committed)));
@@ -120,7 +120,7 @@ export class ViewGroupStore implements GroupStore {
     const page = { prefix: Buffer.from(RECORD_PREFIX), limit: PAGE_ENTRIES, bytesMax: PAGE_BYTES, values: true };
     for (let after: Buffer | null = null; ;) {
       const request = { ...page, after, partition: 0 };
-      const { entries, more } = await this.system.reads.scan(ITSELF, GROUPS_TOPIC, request, LINEARIZABLE);
+      const { entries, more } = await this.system.reads.scan(SYSTEM_USER, GROUPS_TOPIC, request, LINEARIZABLE);
       for (const { key, value, offset } of entries) {
         const group = key.toString().slice(RECORD_PREFIX.length);
         groups.push({ group, record: decodeGroup(value), version: offset });
@@ -146,7 +146,7 @@ export class ViewGroupStore implements GroupStore {
   private transact(group: string, version: Offset, commands: readonly EntryCommand[]) {
     const condition = version === 0 ? { kind: 'absent' as const } : { kind: 'offset' as const, offset: version };
     const conditions = [{ key: recordKey(group), condition }];
-    return this.system.writes.transaction(ITSELF, GROUPS_TOPIC, { conditions, commands }, null);
+    return this.system.writes.transaction(SYSTEM_USER, GROUPS_TOPIC, { conditions, commands }, null);
   }
 }
 

@@ -1,7 +1,7 @@
 import type { CommandLog, GroupCalls, GroupHost } from '#command-log';
 import { readAssignment } from '#kafka';
 import { TidelineError, asOffset, type Offset } from '#kernel';
-import { ITSELF, type User } from '../access/user.js';
+import { SYSTEM_USER, type User } from '../access/user.js';
 import type { GatewayTime } from '../service/gateway-options.js';
 import type { SystemServices } from '../service/gateway-services.js';
 import type { RecordsEnd } from '../service/records-end.js';
@@ -189,7 +189,7 @@ export class Groups {
 
   /** Returns null if the partition does not answer. */
   private endOf(place: TopicPartition): Promise<Offset | null> {
-    return this.parts.recordsEnd.of(ITSELF, place).then(asOffset, () => null);
+    return this.parts.recordsEnd.of(SYSTEM_USER, place).then(asOffset, () => null);
   }
 }
 

@@ -1,6 +1,6 @@
 import { asOffset, type Offset } from '#kernel';
 import type { Target } from '#command-log';
-import { ITSELF } from '../access/user.js';
+import { SYSTEM_USER } from '../access/user.js';
 import type { RecordReader } from '../service/record-reader.js';
 
 /** The duration of one long poll of a log. A poll runs to its end even if its listeners have left. */
@@ -52,7 +52,7 @@ class LongPoll {
       do {
         const next = asOffset(this.commitOffset + 1);
         const options = { maxBytes: 1, maxWaitMs: POLL_MS };
-        const { commitOffset } = await this.records.fetch(ITSELF, this.target, next, options);
+        const { commitOffset } = await this.records.fetch(SYSTEM_USER, this.target, next, options);
         this.commitOffset = asOffset(Math.max(commitOffset, this.commitOffset));
         this.notify();
       } while (this.listeners.size > 0);

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Target } from '#command-log';
 import type { TopicDirectory } from '../service/topic-directory.js';
-import { ITSELF } from '../access/user.js';
+import { SYSTEM_USER } from '../access/user.js';
 
 const UUID_BYTES = 16;
 
@@ -26,7 +26,7 @@ export class TopicIds {
   }
 
   private async refresh(): Promise<void> {
-    const { topics } = await this.topics.describe(ITSELF);
+    const { topics } = await this.topics.describe(SYSTEM_USER);
     this.known = new Map(
       topics.map(({ name, partitions }) => {
         const id = this.topics.idOf(partitions[0].group) ?? name;

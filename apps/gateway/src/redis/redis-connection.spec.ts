@@ -3,7 +3,7 @@ import { Duplex } from 'node:stream';
 import { expect, test } from '@jest/globals';
 import { systemClock } from '#kernel';
 import { result } from '#wire';
-import { ITSELF } from '../access/user.js';
+import { SYSTEM_USER } from '../access/user.js';
 import { RedisConnection } from './redis-connection.js';
 import type { RedisServer } from './redis-server.js';
 
@@ -21,7 +21,7 @@ test('what a slow subscriber has not taken needs little more memory than it has 
   const scheduler = { after: () => () => undefined, defer: (task: () => void) => deferred.push(task) };
   const server = {
     services: { time: { clock: systemClock, scheduler } },
-    access: { guest: () => ITSELF },
+    access: { guest: () => SYSTEM_USER },
     subscriptions: { remove: () => Promise.resolve() },
     blocked: { release: () => false },
   } as unknown as RedisServer;

@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http';
-import { afterRunning, type TidelineError } from '#kernel';
+import { afterRunningTime, type TidelineError } from '#kernel';
 import { toProblem } from '#platform';
 import type { GatewayServices } from '../service/gateway-services.js';
 import type { StreamReader } from '../service/reader-stream.js';
@@ -78,7 +78,7 @@ export class EventStream<Item> implements StreamReader<Item> {
     this.flush();
     this.cancelHeartbeat();
     this.response.end();
-    const cancel = afterRunning(this.services.time.scheduler, LAST_EVENT_GRACE_MS, () => this.response.destroy());
+    const cancel = afterRunningTime(this.services.time.scheduler, LAST_EVENT_GRACE_MS, () => this.response.destroy());
     this.response.once('close', cancel);
   }
 

@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders, IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import webSocketPlugin, { type WebSocket } from '@fastify/websocket';
-import { afterRunning, toTidelineError, type ErrorCode } from '#kernel';
+import { afterRunningTime, toTidelineError, type ErrorCode } from '#kernel';
 import { toProblem } from '#platform';
 import { recordToJson } from '#wire';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
@@ -139,13 +139,13 @@ const keepAlive = ({ limits, time }: GatewayServices, socket: WebSocket, connect
   let hasReceived = true;
   connection.on('data', () => (hasReceived = true));
   const beat = (): void => {
-    cancel = afterRunning(time.scheduler, limits.heartbeatMs, beat);
+    cancel = afterRunningTime(time.scheduler, limits.heartbeatMs, beat);
     // A client that is behind is not pinged.
     if (connection.writableLength > 0) return;
     if (!hasReceived) socket.terminate();
     else socket.ping();
     hasReceived = false;
   };
-  let cancel = afterRunning(time.scheduler, limits.heartbeatMs, beat);
+  let cancel = afterRunningTime(time.scheduler, limits.heartbeatMs, beat);
   return () => cancel();
 };

@@ -1,6 +1,6 @@
 import { GROUPS_TOPIC, LEVEL_OF, type GivenTopicSettings } from '#kernel';
 import type { LogTopic, PartitionLeader, Target } from '#command-log';
-import { ITSELF } from '../access/user.js';
+import { SYSTEM_USER } from '../access/user.js';
 import type { ClusterLevel } from './cluster-level.js';
 import type { TopicDirectory } from './topic-directory.js';
 
@@ -18,7 +18,7 @@ export class GroupsTopic {
     const known = topics.known(GROUPS_TOPIC);
     if (known !== null) return known;
     level.assert(LEVEL_OF.groups, 'consumer groups');
-    await topics.create(ITSELF, GROUPS_TOPIC, SETTINGS);
+    await topics.create(SYSTEM_USER, GROUPS_TOPIC, SETTINGS);
     return topics.topic(GROUPS_TOPIC);
   }
 

@@ -14,7 +14,7 @@ import { readAllFound } from '#wire';
 import { LINEARIZABLE, consistencyOf } from './consistency.js';
 import { ReadPath } from './read-path.js';
 import { ClusterLevel } from './cluster-level.js';
-import { ITSELF } from '../access/user.js';
+import { SYSTEM_USER } from '../access/user.js';
 
 const entryOf = (key: string): Entry => ({
   key: Buffer.from(key),
@@ -76,7 +76,7 @@ describe('a scan of several partitions', () => {
       time: { clock: { monotonicMs: () => nowMs } },
     } as never);
     const request = { prefix: Buffer.alloc(0), after: null, limit: 1000, values: true, partition: null, bytesMax: 1e6 };
-    return { asked, read: reads.scan(ITSELF, 'things', request, LINEARIZABLE) };
+    return { asked, read: reads.scan(SYSTEM_USER, 'things', request, LINEARIZABLE) };
   };
   const keys = Array.from({ length: 4000 }, (_, n) => `key-${n + 10_000}`);
 
@@ -127,7 +127,7 @@ describe('a read of many keys', () => {
 
   test('asks for all of them at one barrier', async () => {
     const asked: object[] = [];
-    const read = await reads(asked).getMany(ITSELF, request, LINEARIZABLE);
+    const read = await reads(asked).getMany(SYSTEM_USER, request, LINEARIZABLE);
     expect(readAllFound(read.found, 2)).toEqual([null, null]);
     expect(asked).toEqual([
       { view: 'things', partition: 1, keys: KEYS, bytesMax: 1000, at: { offset: 10, time: 1 }, timeoutMs: 100 },
@@ -136,17 +136,17 @@ describe('a read of many keys', () => {
 
   test('answers none when the keys were placed among other partitions than there are', async () => {
     const asked: object[] = [];
-    const read = await reads(asked).getMany(ITSELF, { ...request, partitions: 1, partition: 0 }, LINEARIZABLE);
+    const read = await reads(asked).getMany(SYSTEM_USER, { ...request, partitions: 1, partition: 0 }, LINEARIZABLE);
     expect(readAllFound(read.found, 2)).toEqual([undefined, undefined]);
     expect(asked).toEqual([]);
   });
 
   test('refuses a partition there is not, and more keys than are allowed', async () => {
-    await expect(reads([]).getMany(ITSELF, { ...request, partition: 2 }, LINEARIZABLE)).rejects.toMatchObject({
+    await expect(reads([]).getMany(SYSTEM_USER, { ...request, partition: 2 }, LINEARIZABLE)).rejects.toMatchObject({
       code: 'unknown-partition',
     });
     const keys = Array.from({ length: GET_KEYS_MAX + 1 }, () => KEYS[0]);
-    await expect(reads([]).getMany(ITSELF, { ...request, keys }, LINEARIZABLE)).rejects.toMatchObject({
+    await expect(reads([]).getMany(SYSTEM_USER, { ...request, keys }, LINEARIZABLE)).rejects.toMatchObject({
       code: 'bad-request',
     });
   });
@@ -168,10 +168,10 @@ test('results of more offsets than are allowed are rejected before the view is a
     time: { clock: { monotonicMs: () => 0 } },
   } as never);
   const request = { view: 'things', partition: 0, firstOffset: asOffset(1), timeoutMs: 100 };
-  await expect(reads.results(ITSELF, { ...request, lastOffset: asOffset(1_000_000) })).rejects.toMatchObject({
+  await expect(reads.results(SYSTEM_USER, { ...request, lastOffset: asOffset(1_000_000) })).rejects.toMatchObject({
     code: 'bad-request',
   });
-  await reads.results(ITSELF, { ...request, lastOffset: asOffset(65_536) });
+  await reads.results(SYSTEM_USER, { ...request, lastOffset: asOffset(65_536) });
   expect(asked).toEqual([65_536]);
 });
 
@@ -210,7 +210,10 @@ describe('a read at a node that does not lead', () => {
   test('is answered by its own view where it asks for no more than that: stale, or a session whose writes are there', async () => {
     const { reads, counts } = follower();
     for (const consistency of [{ kind: 'stale' }, { kind: 'session', after: asOffset(10) }] as const) {
-      expect(await reads.get(ITSELF, 'things', KEY, consistency)).toMatchObject({ position: { offset: 10 }, node: 2 });
+      expect(await reads.get(SYSTEM_USER, 'things', KEY, consistency)).toMatchObject({
+        position: { offset: 10 },
+        node: 2,
+      });
     }
     expect(counts.barriers).toBe(0);
   });
@@ -218,63 +221,63 @@ describe('a read at a node that does not lead', () => {
   test('waits for its own view, and for nobody else, when the writes of its session are not there yet', async () => {
     const { reads, counts } = follower();
     const session = { kind: 'session', after: asOffset(11) } as const;
-    await expect(reads.get(ITSELF, 'things', KEY, session)).rejects.toMatchObject({ code: 'timeout' });
+    await expect(reads.get(SYSTEM_USER, 'things', KEY, session)).rejects.toMatchObject({ code: 'timeout' });
     expect(counts.barriers).toBe(0);
   });
 
   test('asks the leader once for all that may be as old as the bound', async () => {
     const { reads, counts, clock } = follower();
     const bounded = { kind: 'bounded', maxLagMs: 50 } as const;
-    await reads.get(ITSELF, 'things', KEY, bounded);
+    await reads.get(SYSTEM_USER, 'things', KEY, bounded);
     clock.now = 50;
-    await reads.get(ITSELF, 'things', KEY, bounded);
+    await reads.get(SYSTEM_USER, 'things', KEY, bounded);
     expect(counts.barriers).toBe(1);
     clock.now = 51;
-    await reads.get(ITSELF, 'things', KEY, bounded);
+    await reads.get(SYSTEM_USER, 'things', KEY, bounded);
     expect(counts.barriers).toBe(2);
   });
 
   test('has the next barrier before it needs it, where the leader is far away', async () => {
     const { reads, counts, clock } = follower({ barrierMs: 20 });
     const bounded = { kind: 'bounded', maxLagMs: 100 } as const;
-    await reads.get(ITSELF, 'things', KEY, bounded);
+    await reads.get(SYSTEM_USER, 'things', KEY, bounded);
     clock.now = 51;
-    await reads.get(ITSELF, 'things', KEY, bounded);
+    await reads.get(SYSTEM_USER, 'things', KEY, bounded);
     expect(counts.barriers).toBe(2);
     await new Promise((resolve) => setImmediate(resolve));
     clock.now = 110;
-    await reads.get(ITSELF, 'things', KEY, bounded);
+    await reads.get(SYSTEM_USER, 'things', KEY, bounded);
     expect(counts.barriers).toBe(3);
   });
 
   test('says how old its view may be when the leader cannot be reached and the bound has passed', async () => {
     const { reads, counts, clock } = follower();
     const bounded = { kind: 'bounded', maxLagMs: 100 } as const;
-    await reads.get(ITSELF, 'things', KEY, bounded);
+    await reads.get(SYSTEM_USER, 'things', KEY, bounded);
     counts.isCutOff = true;
     clock.now = 100;
-    await reads.get(ITSELF, 'things', KEY, bounded);
+    await reads.get(SYSTEM_USER, 'things', KEY, bounded);
     clock.now = 3000;
-    await expect(reads.get(ITSELF, 'things', KEY, bounded)).rejects.toMatchObject({
+    await expect(reads.get(SYSTEM_USER, 'things', KEY, bounded)).rejects.toMatchObject({
       code: 'too-old',
       details: { ageMs: 3000 },
     });
-    await expect(reads.get(ITSELF, 'things', KEY, LINEARIZABLE)).rejects.toMatchObject({ code: 'no-leader' });
+    await expect(reads.get(SYSTEM_USER, 'things', KEY, LINEARIZABLE)).rejects.toMatchObject({ code: 'no-leader' });
   });
 
   test('is as fresh as the topic says where it names no consistency, and has what its caller has seen', async () => {
     const { reads, counts } = follower({ reads: { consistency: 'stale', maxLagMs: null } });
-    await reads.get(ITSELF, 'things', KEY, { kind: 'default' });
+    await reads.get(SYSTEM_USER, 'things', KEY, { kind: 'default' });
     expect(counts.barriers).toBe(0);
     const seen = { kind: 'default', after: asOffset(11) } as const;
-    await expect(reads.get(ITSELF, 'things', KEY, seen)).rejects.toMatchObject({ code: 'timeout' });
-    await reads.get(ITSELF, 'things', KEY, LINEARIZABLE);
+    await expect(reads.get(SYSTEM_USER, 'things', KEY, seen)).rejects.toMatchObject({ code: 'timeout' });
+    await reads.get(SYSTEM_USER, 'things', KEY, LINEARIZABLE);
     expect(counts.barriers).toBe(1);
   });
 
   test('has a barrier of its own where it is linearizable', async () => {
     const { reads, counts } = follower();
-    await reads.get(ITSELF, 'things', KEY, LINEARIZABLE);
+    await reads.get(SYSTEM_USER, 'things', KEY, LINEARIZABLE);
     expect(counts.barriers).toBe(1);
   });
 });

@@ -147,7 +147,7 @@ export class ReadPath {
 
   /** Returns null if other producers place the topic's keys by their own rules, so that all partitions must be searched. */
   private usualPlaceOf(key: Buffer, { partitions, shared }: LogTopic): number | null {
-    return shared?.isAnyPlace === true ? null : partitionOf(key, partitions);
+    return shared?.hasKeysInAnyPartition === true ? null : partitionOf(key, partitions);
   }
 
   /** Returns the partition with the key's latest entry, or the key's usual partition if no entry exists. */
@@ -212,7 +212,8 @@ export class ReadPath {
       throw new TidelineError('bad-request', `${keys.length} keys in one request; at most ${GET_KEYS_MAX} are allowed`);
     }
     const { view, topic } = topics.knownView(request.view) ?? (await topics.readable(request.view));
-    if (request.partitions !== topic.partitions || topic.shared?.isAnyPlace === true) return notAnswered(keys.length);
+    if (request.partitions !== topic.partitions || topic.shared?.hasKeysInAnyPartition === true)
+      return notAnswered(keys.length);
     checkPartition(topic, partition);
     const at = await this.points.pointFor(topic, partition, consistency, deadlineMs);
     const read = await views.getMany({
@@ -247,7 +248,7 @@ export class ReadPath {
     const topic = await topics.view(viewName);
     const [{ key }] = keyed;
     const partition =
-      keyed.length === 1 && topic.shared?.isAnyPlace === true
+      keyed.length === 1 && topic.shared?.hasKeysInAnyPartition === true
         ? await this.findPlace(topic.name, topic, key, consistency, deadlineMs)
         : partitionOfKeys(keyed, topic.partitions);
     const at = await this.points.pointFor(topic, partition, consistency, deadlineMs);

@@ -1,4 +1,4 @@
-import { TidelineError, afterRunning, toTidelineError, type Offset } from '#kernel';
+import { TidelineError, afterRunningTime, toTidelineError, type Offset } from '#kernel';
 import { Subscription, type Observable } from 'rxjs';
 import type { User } from '../access/user.js';
 import type { GatewayLimits, GatewayTime } from './gateway-options.js';
@@ -144,7 +144,7 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
     const { slowReaderMs } = this.parts.limits;
     for await (const item of this) {
       if (reader.take(item)) continue;
-      const cancel = afterRunning(this.parts.time.scheduler, slowReaderMs, () => this.end(this.tooSlow()));
+      const cancel = afterRunningTime(this.parts.time.scheduler, slowReaderMs, () => this.end(this.tooSlow()));
       let resume = (): void => undefined;
       const ready = new Promise<void>((resolve) => (resume = resolve));
       reader.whenReady(resume);

@@ -7,7 +7,7 @@ import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/
 import { GatewayServices } from './gateway-services.js';
 import { parsePosition } from './stream-position.js';
 import type { TailRequest, TailStream } from './tail-stream.js';
-import { ITSELF } from '../access/user.js';
+import { SYSTEM_USER } from '../access/user.js';
 
 const EARLIEST: TailRequest = {
   topic: 't',
@@ -69,7 +69,7 @@ describe('a tail', () => {
           const follow = async (): Promise<TailStream> => {
             let left = runs.next().value;
             const after = position === '' ? null : parsePosition(position, 'position');
-            const tail = await until(services.tail(ITSELF, { ...EARLIEST, after }));
+            const tail = await until(services.tail(SYSTEM_USER, { ...EARLIEST, after }));
             void tail.giveTo({
               take: ({ partition, record }) => {
                 seen.push({ partition, offset: record.offset, value: String(record.value) });
@@ -116,7 +116,7 @@ describe('a tail', () => {
   test('is dropped when its reader takes nothing for too long, and holds no more of the log than its credit', async () => {
     const { services, log, append, until, time } = await start();
     let given = 0;
-    const tail = await until(services.tail(ITSELF, EARLIEST));
+    const tail = await until(services.tail(SYSTEM_USER, EARLIEST));
     const ended = tail.giveTo({ take: () => ++given < 3, whenReady: () => undefined }).catch((error: unknown) => error);
     for (let i = 0; i < 50; i++) await append(0, 100);
     expect(given).toBe(3);
@@ -130,7 +130,7 @@ describe('a tail', () => {
 
   test('that is left while it waits ends at once, and is forgotten', async () => {
     const { services, until } = await start();
-    const tail = await until(services.tail(ITSELF, { ...EARLIEST, start: { kind: 'latest' } }));
+    const tail = await until(services.tail(SYSTEM_USER, { ...EARLIEST, start: { kind: 'latest' } }));
     const items = tail[Symbol.asyncIterator]();
     const next = items.next();
     await items.return();
@@ -140,7 +140,7 @@ describe('a tail', () => {
 
   test('refuses an offset where it does not say of which partition', async () => {
     const { services, until } = await start(2);
-    const tail = services.tail(ITSELF, { ...EARLIEST, start: { kind: 'offset', offset: asOffset(5) } });
+    const tail = services.tail(SYSTEM_USER, { ...EARLIEST, start: { kind: 'offset', offset: asOffset(5) } });
     await expect(until(tail)).rejects.toMatchObject({ code: 'bad-request' });
     expect(services.streams.count).toBe(0);
   });

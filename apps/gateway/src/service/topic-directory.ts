@@ -18,7 +18,7 @@ import {
   type Offset,
 } from '#kernel';
 import {
-  NOBODY,
+  NO_LEADER,
   topicIdOf,
   type ClusterAdmin,
   type ClusterDescription,
@@ -210,7 +210,7 @@ export class TopicDirectory {
 
   /** Returns the last known leader. It has NO_NODE and NO_TERM if no leader is known or the log is not a Tideline cluster. */
   leaderOf(target: Target): PartitionLeader {
-    return this.ports.cluster?.leaderOf(target) ?? NOBODY;
+    return this.ports.cluster?.leaderOf(target) ?? NO_LEADER;
   }
 
   /** Returns the cached topic, or null if the name is unknown. */

@@ -4,7 +4,7 @@ import { encodeBatch } from '#wire';
 import type { ViewQuery } from '#views';
 import { MemoryCommandLog } from '../../../../libs/command-log/src/testing/index.js';
 import { GatewayServices } from './gateway-services.js';
-import { ITSELF } from '../access/user.js';
+import { SYSTEM_USER } from '../access/user.js';
 
 const running: GatewayServices[] = [];
 afterEach(async () => {
@@ -24,13 +24,13 @@ const QUORUM = { acks: 'quorum', idempotencyKey: null } as const;
 describe('an outcome', () => {
   test('is unknown when some partitions have their records and others not, and says which have', async () => {
     const { log, services } = gatewayOver({});
-    await services.writes.append(ITSELF, 't', records, QUORUM);
+    await services.writes.append(SYSTEM_USER, 't', records, QUORUM);
     log.cluster.log('t', 2).leader = 0 as never;
     log.cluster.log('t', 2).commitLimit = 0;
     const failing = new GatewayServices({ ...log.ports, views: {} as ViewQuery, limits: { writeTimeoutMs: 100 } });
     running.push(failing);
     const error: TidelineError = await failing.writes
-      .append(ITSELF, 't', records, { acks: 'quorum', idempotencyKey: 'once' })
+      .append(SYSTEM_USER, 't', records, { acks: 'quorum', idempotencyKey: 'once' })
       .then(
         () => {
           throw new Error('it did not fail');
@@ -42,7 +42,10 @@ describe('an outcome', () => {
     expect(have.map(({ partition }) => partition)).toEqual([0, 1, 3]);
     log.cluster.log('t', 2).commitLimit = Number.POSITIVE_INFINITY;
     log.cluster.log('t', 2).elect(log.node.id);
-    const completed = await services.writes.append(ITSELF, 't', records, { acks: 'quorum', idempotencyKey: 'once' });
+    const completed = await services.writes.append(SYSTEM_USER, 't', records, {
+      acks: 'quorum',
+      idempotencyKey: 'once',
+    });
     expect(completed.partitions).toHaveLength(4);
     for (const { partition, firstOffset } of have)
       expect(completed.partitions[partition].firstOffset).toBe(firstOffset);
@@ -53,7 +56,7 @@ describe('an outcome', () => {
     for (const code of ['not-ready', 'timeout', 'result-evicted', 'unknown-view'] as const) {
       const { log, services } = gatewayOver({ results: () => Promise.reject(new TidelineError(code, 'no')) });
       const write = services.writes.put(
-        ITSELF,
+        SYSTEM_USER,
         't',
         Buffer.from('k'),
         { value: Buffer.from('v'), contentType: null, ttlMs: null, condition: { kind: 'absent' } },
@@ -72,7 +75,7 @@ describe('an outcome', () => {
           position: { offset: asOffset(9), logTime: 1 as never },
         }),
     });
-    const write = services.writes.delete(ITSELF, 't', Buffer.from('k'), { kind: 'present' }, QUORUM);
+    const write = services.writes.delete(SYSTEM_USER, 't', Buffer.from('k'), { kind: 'present' }, QUORUM);
     await expect(write).rejects.toMatchObject({
       code: 'condition-failed',
       outcome: 'rejected',
@@ -87,11 +90,11 @@ test('records without a key take turns over the partitions, and with an Idempote
   const keyless = [{ value: Buffer.from('v') }];
   const where = new Set<number>();
   for (let i = 0; i < 4; i++)
-    where.add((await services.writes.append(ITSELF, 't', keyless, QUORUM)).partitions[0].partition);
+    where.add((await services.writes.append(SYSTEM_USER, 't', keyless, QUORUM)).partitions[0].partition);
   expect(where.size).toBe(4);
   const once = { acks: 'quorum', idempotencyKey: 'k' } as const;
-  const first = await services.writes.append(ITSELF, 't', keyless, once);
-  expect((await services.writes.append(ITSELF, 't', keyless, once)).partitions[0].firstOffset).toBe(
+  const first = await services.writes.append(SYSTEM_USER, 't', keyless, once);
+  expect((await services.writes.append(SYSTEM_USER, 't', keyless, once)).partitions[0].firstOffset).toBe(
     first.partitions[0].firstOffset,
   );
   await log.close();
@@ -99,9 +102,9 @@ test('records without a key take turns over the partitions, and with an Idempote
 
 test('requests that come together share a batch', async () => {
   const { log, services } = gatewayOver({}, [{ name: 't', partitions: 1 }]);
-  await services.writes.append(ITSELF, 't', [records[0]], QUORUM);
+  await services.writes.append(SYSTEM_USER, 't', [records[0]], QUORUM);
   const { append } = log.node.calls;
-  await Promise.all(records.map((record) => services.writes.append(ITSELF, 't', [record], QUORUM)));
+  await Promise.all(records.map((record) => services.writes.append(SYSTEM_USER, 't', [record], QUORUM)));
   expect(log.node.calls.append - append).toBeLessThanOrEqual(2);
   await log.close();
 });
@@ -110,11 +113,11 @@ test("a native client's batch is checked before it goes on", async () => {
   const { log, services } = gatewayOver({});
   const batch = encodeBatch([{ key: Buffer.alloc(5000), value: null }], { createTime: 1 });
   const options = { acks: 'quorum', timeoutMs: 0 } as const;
-  await expect(services.writes.appendBatch(ITSELF, { topic: 't', partition: 0 }, batch, options)).rejects.toMatchObject(
-    {
-      code: 'key-too-large',
-    },
-  );
+  await expect(
+    services.writes.appendBatch(SYSTEM_USER, { topic: 't', partition: 0 }, batch, options),
+  ).rejects.toMatchObject({
+    code: 'key-too-large',
+  });
   expect(log.node.calls.append).toBe(0);
   await log.close();
 });
@@ -128,7 +131,7 @@ test('a batch that was damaged on its way says so, whatever its records look lik
     const damaged = Buffer.from(batch);
     damaged[at] ^= 0x10;
     const error = await services.writes
-      .appendBatch(ITSELF, target, damaged, options)
+      .appendBatch(SYSTEM_USER, target, damaged, options)
       .catch((thrown: unknown) => thrown);
     expect(error).toMatchObject({ outcome: 'rejected' });
     expect(['malformed-batch', 'unsupported-version']).toContain((error as { code: string }).code);

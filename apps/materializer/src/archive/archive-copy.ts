@@ -16,7 +16,7 @@ import { archiveServiceV1, type ArchivedEntriesPage, type ArchivedEntriesRequest
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { Subject } from 'rxjs';
 import { archiveNameOf, type SnapshotSource, type SnapshotStore } from '../snapshots/snapshot-store.js';
-import type { ViewEvent } from '../view-events.js';
+import type { HostEvent } from '../host-events.js';
 
 /** Limits of a page. They are small, because the serving host answers nothing else while SQLite reads one, about 5 ms. */
 export const COPIED_PAGE_ENTRIES_MAX = 200;
@@ -38,7 +38,7 @@ export interface ArchiveCopyOptions {
   readonly scheduler: Scheduler;
   /** Allows one page at a time over all partitions. */
   readonly pages: ConcurrencyLimit;
-  readonly events: Subject<ViewEvent>;
+  readonly events: Subject<HostEvent>;
 }
 
 /**

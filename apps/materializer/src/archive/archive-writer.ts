@@ -10,7 +10,7 @@ import {
 import type { EntryToArchive, MapView } from '#views';
 import { Subject } from 'rxjs';
 import { archiveNameOf, type SnapshotSource } from '../snapshots/snapshot-store.js';
-import type { ViewEvent } from '../view-events.js';
+import type { HostEvent } from '../host-events.js';
 
 /** Entries of one write to the archive, and their bytes. */
 export const ARCHIVE_BATCH_ENTRIES_MAX = 1000;
@@ -26,7 +26,7 @@ export interface ArchiveWriterOptions {
   readonly scheduler: Scheduler;
   /** The budget for background work in each turn of the event loop. */
   readonly share: TurnBudget;
-  readonly events: Subject<ViewEvent>;
+  readonly events: Subject<HostEvent>;
 }
 
 /**

@@ -6,7 +6,7 @@ import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
-import type { DigestMismatch, ViewEvent } from '../view-events.js';
+import type { DigestMismatch, HostEvent } from '../host-events.js';
 
 /** Interval at which one slot of one partition is checked, in rotation. */
 const SLOT_CHECK_MS = 100;
@@ -25,7 +25,7 @@ export interface DigestCheckOptions {
   /** Time between two comparisons with other hosts. */
   readonly intervalMs: number;
   readonly views: () => Iterable<HostedView>;
-  readonly events: Subject<ViewEvent>;
+  readonly events: Subject<HostEvent>;
 }
 
 interface Comparison {

@@ -3,7 +3,7 @@ import { TurnBudget, asLogTime, asOffset, type LogTime, type Offset } from '#ker
 import { Subject } from 'rxjs';
 import { VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
-import type { ViewEvent } from '../view-events.js';
+import type { HostEvent } from '../host-events.js';
 import { expireEntries } from './expiry.js';
 
 const SHARE_MS = 4;
@@ -38,7 +38,7 @@ const partitionOf = () => {
       return dueMs;
     },
   } as unknown as HostedPartition;
-  const events = new Subject<ViewEvent>();
+  const events = new Subject<HostEvent>();
   let removed = 0;
   events.subscribe((event) => event.type === 'expired' && (removed += event.count));
   const share = new TurnBudget({ clock: time, scheduler: time }, SHARE_MS);

@@ -13,7 +13,7 @@ import { filter, type Subject } from 'rxjs';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { SnapshotPace } from '../snapshots/snapshot-pace.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
-import type { ViewEvent } from '../view-events.js';
+import type { HostEvent } from '../host-events.js';
 
 /** Longest pause of a view while its archive queue drains. After that, the snapshot is skipped. */
 const DRAIN_MS_MAX = 2000;
@@ -39,7 +39,7 @@ export interface SnapshotRoundsOptions {
   readonly scheduler: Scheduler;
   /** The retention of the topic with this id; null while it is not known. */
   readonly retentionOf: (topicId: string) => Retention | null;
-  readonly events: Subject<ViewEvent>;
+  readonly events: Subject<HostEvent>;
 }
 
 /**
@@ -81,7 +81,8 @@ export class SnapshotRounds {
     const { source, backlog, view } = hosted;
     const retention = retentionOf(source.topicId);
     const ageMs = retention === null ? null : segmentAgeMsOf(retention);
-    if (ageMs === null || hosted.haltedError !== null || store.hasForgotten(source, backlog.recordsOffset)) return;
+    if (ageMs === null || hosted.haltedError !== null || store.allSnapshotsInclude(source, backlog.recordsOffset))
+      return;
     const nowMs = clock.monotonicMs();
     const lastMs = this.retentionRequestedAtMs.get(hosted);
     if (lastMs !== undefined && nowMs - lastMs < Math.min(intervalMs, ageMs)) return;

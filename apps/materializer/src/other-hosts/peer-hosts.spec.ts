@@ -7,7 +7,7 @@ import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/
 import { MemoryNetwork } from '../../../../libs/net/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
 import { bytesInMemory } from '../../../../libs/views/src/testing/index.js';
-import type { DigestMismatch } from '../view-events.js';
+import type { DigestMismatch } from '../host-events.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { PeerHosts } from './peer-hosts.js';
 import { serveViewQuery } from '../serve-view-query.js';

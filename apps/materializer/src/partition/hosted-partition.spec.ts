@@ -28,7 +28,7 @@ test('a view that waits for memory keeps nothing of the times it has looked', as
     memory,
   } as unknown as PartitionHost;
   const source = { topicId: 'orders', view: 'orders', partition: asPartitionId(0) };
-  const shared = { snapshotAgeMsMax: null, isAnyPlace: false };
+  const shared = { snapshotAgeMsMax: null, hasKeysInAnyPartition: false };
   const view = new MapView({ dataTypes: BUILT_IN_TYPES });
   const partition = new HostedPartition(host, { topic: 'orders', partition: 0 }, source, view, null, null, shared);
   await time.advance(600_000);

@@ -7,7 +7,7 @@ import type { ArchiveCopy } from '../archive/archive-copy.js';
 import { ArchiveWriter } from '../archive/archive-writer.js';
 import { RecentChanges } from '../reads/recent-changes.js';
 import type { SnapshotSource } from '../snapshots/snapshot-store.js';
-import type { ViewEvent } from '../view-events.js';
+import type { HostEvent } from '../host-events.js';
 import { Backlog, applyLog, type LogReader } from './log-pipeline.js';
 import type { MemoryLimit } from './memory-limit.js';
 import { PositionWaiters } from './position-waiters.js';
@@ -27,7 +27,7 @@ export interface PartitionHost {
   readonly share: TurnBudget;
   /** Present if any view has an archive. */
   readonly archive?: Archive;
-  readonly events: Subject<ViewEvent>;
+  readonly events: Subject<HostEvent>;
   readonly memory: MemoryLimit;
   /** Emits each partition when it begins to serve reads. Snapshots and expiry start for it then. */
   readonly served: Subject<HostedPartition>;

@@ -118,7 +118,7 @@ export class PartitionStart {
   private problem: string | null = null;
   private closed = false;
   /** True while the partition is moving to this host. Other hosts answer meanwhile, so its lag does not affect readiness. */
-  isComing = false;
+  isMovingHere = false;
 
   constructor(private readonly options: PartitionStartOptions) {}
 

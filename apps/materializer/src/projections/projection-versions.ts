@@ -4,7 +4,7 @@ import type { PartitionPlace, ProjectionBuilding, ProjectionDefinition, Projecti
 import type { Subject } from 'rxjs';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
-import type { ViewEvent } from '../view-events.js';
+import type { HostEvent } from '../host-events.js';
 
 /** A version takes over when it lags by at most this many records. A linearizable read waits for the rest as usual. */
 export const SWAP_LAG_RECORDS_MAX = 1000;
@@ -14,7 +14,7 @@ const DISCARDED_VERSIONS_BACK = 8;
 
 /** The part of ViewHost that opens and closes versions. */
 export interface VersionHost {
-  readonly events: Subject<ViewEvent>;
+  readonly events: Subject<HostEvent>;
   openVersion(definition: ProjectionDefinition, topic: LogTopic): HostedView;
   /** With `hasSuccessor`, reads that wait on the view move to its successor. */
   closeVersion(view: HostedView, hasSuccessor: boolean): void;

@@ -81,7 +81,7 @@ export class SnapshotStore {
   }
 
   /** Whether all kept snapshots (at least two, if two are kept) include the records up to this offset, and so none of the older data. */
-  hasForgotten(source: SnapshotSource, before: Offset): boolean {
+  allSnapshotsInclude(source: SnapshotSource, before: Offset): boolean {
     const offsets = this.offsets(source);
     return before === 0 || (offsets.length >= Math.min(2, this.options.kept) && offsets.at(-1)! >= before);
   }

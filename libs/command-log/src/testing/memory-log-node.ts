@@ -199,7 +199,7 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
     this.calls.barrier++;
     const log = this.leading(group);
     const now = this.cluster.clock.wallMs();
-    if (now > log.lastLogTime + 1_000) log.beacon();
+    if (now > log.lastLogTime + 1_000) log.timeRecord();
     const time = asLogTime(Math.max(now, log.lastLogTime));
     await this.committed(log, log.commitOffset);
     return { offset: log.commitOffset, time, term: log.term, node: this.id };

@@ -137,8 +137,8 @@ export class MemoryLog {
     this.sessions.clear();
   }
 
-  beacon(): void {
-    this.appendControl(ControlKind.Beacon);
+  timeRecord(): void {
+    this.appendControl(ControlKind.TimeRecord);
   }
 
   /** Removes whole batches that end below the offset. */

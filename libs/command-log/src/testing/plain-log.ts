@@ -53,7 +53,7 @@ export class PlainLog implements CommandLog {
     const appended = decodeRecords(batch).map((record) =>
       partition.append(encodeBatch([record as RecordInput], { createTime: this.createTime })),
     );
-    partition.beacon();
+    partition.timeRecord();
     const [{ firstOffset, logTime }] = appended;
     return { firstOffset, lastOffset: appended.at(-1)!.lastOffset, logTime, duplicate: false };
   }

@@ -1,7 +1,14 @@
 import type { Socket } from 'node:net';
 import { StringDecoder } from 'node:string_decoder';
 import { TcpSocket } from '@nestjs/microservices';
-import { JSON_DEPTH_MAX, TidelineError, afterRunning, eventLoopTurn, systemScheduler, toTidelineError } from '#kernel';
+import {
+  JSON_DEPTH_MAX,
+  TidelineError,
+  afterRunningTime,
+  eventLoopTurn,
+  systemScheduler,
+  toTidelineError,
+} from '#kernel';
 
 /**
  * A socket of the JSON server. The protocol is the stock one: length in UTF-16 units as decimal text, `#`, that much JSON.
@@ -98,7 +105,7 @@ export class JsonConnection extends TcpSocket {
       return this.drop(new TidelineError('too-slow', 'the answers are not read'));
     }
     this.socket.pause();
-    this.cancelStall ??= afterRunning(systemScheduler, this.limits.stallMs, () =>
+    this.cancelStall ??= afterRunningTime(systemScheduler, this.limits.stallMs, () =>
       this.drop(new TidelineError('too-slow', `nothing was read for ${this.limits.stallMs} ms`)),
     );
   }
@@ -177,7 +184,7 @@ export class JsonConnection extends TcpSocket {
     this.text = '';
     this.socket.resume();
     this.socket.end();
-    const cancelDestroy = afterRunning(systemScheduler, END_GRACE_MS, () => this.socket.destroy());
+    const cancelDestroy = afterRunningTime(systemScheduler, END_GRACE_MS, () => this.socket.destroy());
     this.socket.once('close', cancelDestroy);
   }
 

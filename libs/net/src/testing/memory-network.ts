@@ -157,7 +157,7 @@ class MemoryLink implements ByteLink {
   }
 
   tellHandedOn(waited: boolean): void {
-    if (!this.finished) this.connection?.handedOn(waited);
+    if (!this.finished) this.connection?.onFlushed(waited);
   }
 
   remoteEnded(): void {

@@ -62,7 +62,7 @@ describe('a barrier', () => {
     expect(new Set(all.map((each) => each.value!.time)).size).toBe(1);
   });
 
-  test('of a log that has been idle commits a beacon first, and one does for a second', () => {
+  test('of a log that has been idle commits a time record first, and one does for a second', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     cluster.write('value');
@@ -71,9 +71,9 @@ describe('a barrier', () => {
     const point = cluster.finish(cluster.barrier(leader));
     expect(point.time).toBeGreaterThanOrEqual(wall);
     const batches = batchesOf(cluster.readAll(leader));
-    const beacon = batches[batches.length - 1];
-    expect(batchIsControl(beacon) && batchControlKind(beacon) === ControlKind.Beacon).toBe(true);
-    expect(batchLogTime(beacon)).toBe(point.time);
+    const timeRecord = batches[batches.length - 1];
+    expect(batchIsControl(timeRecord) && batchControlKind(timeRecord) === ControlKind.TimeRecord).toBe(true);
+    expect(batchLogTime(timeRecord)).toBe(point.time);
     expect(point.offset).toBe(leader.group().commitOffset);
     cluster.time.pass(500);
     cluster.finish(cluster.barrier(leader));

@@ -68,7 +68,7 @@ export class Reads {
 
   private proposeTimeRecord(time: LogTime): boolean {
     const { group } = this;
-    const { ok } = group.propose([group.controlBatch(ControlKind.Beacon)], time);
+    const { ok } = group.propose([group.controlBatch(ControlKind.TimeRecord)], time);
     if (ok) group.counters.timeRecords++;
     return ok;
   }

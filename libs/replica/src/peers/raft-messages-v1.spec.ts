@@ -42,7 +42,7 @@ const messages: PeerMessage[] = [
       entry(6),
       entry(7, 'y'.repeat(10_000)),
       control(8, ControlKind.Configuration, encodeConfiguration(configuration)),
-      control(9, ControlKind.Beacon, Buffer.alloc(0)),
+      control(9, ControlKind.TimeRecord, Buffer.alloc(0)),
     ],
   },
   { ...base, type: 'append-request', prevOffset: asOffset(4), prevTerm: asTerm(6), commit: asOffset(3), entries: [] },

@@ -135,7 +135,7 @@ type Step =
       readonly later: number;
       readonly damage: number | null;
     }
-  | { readonly do: 'beacon'; readonly later: number }
+  | { readonly do: 'time record'; readonly later: number }
   | { readonly do: 'expire'; readonly ahead: number; readonly max: number }
   | { readonly do: 'reclaim'; readonly bytes: number }
   | { readonly do: 'restart'; readonly piece: number }
@@ -152,7 +152,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
       damage: fc.option(fc.nat(400), { freq: 6 }),
     }),
   },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant('beacon' as const), later: fc.constantFrom(0, 3, 30) }) },
+  { weight: 1, arbitrary: fc.record({ do: fc.constant('time record' as const), later: fc.constantFrom(0, 3, 30) }) },
   {
     weight: 4,
     arbitrary: fc.record({ do: fc.constant('expire' as const), ahead: fc.constantFrom(-3, 0, 1000), max: fc.nat(6) }),
@@ -242,9 +242,9 @@ describe('a map view', () => {
           null;
 
         for (const next of steps) {
-          if (next.do === 'append' || next.do === 'beacon') {
+          if (next.do === 'append' || next.do === 'time record') {
             source.logTime += next.later;
-            const batch = next.do === 'beacon' ? source.beacon() : source.records(next.records);
+            const batch = next.do === 'time record' ? source.timeRecord() : source.records(next.records);
             if (next.do === 'append' && next.damage !== null) {
               const at = BATCH_HEADER_BYTES + (next.damage % (batch.length - BATCH_HEADER_BYTES));
               batch[at] ^= 0x91;

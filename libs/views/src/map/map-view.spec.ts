@@ -57,7 +57,7 @@ describe('applying', () => {
     const view = new MapView();
     const first = source.records([put('a', '1')]);
     source.logTime += 10;
-    const run = Buffer.concat([first, source.beacon(), source.records([put('a', '2'), put('b', '3')])]);
+    const run = Buffer.concat([first, source.timeRecord(), source.records([put('a', '2'), put('b', '3')])]);
     view.applyBatches(first);
     view.applyBatches(new Uint8Array(run));
     view.applyBatches(run);
@@ -274,7 +274,7 @@ describe('expiry', () => {
     expect(view.nextExpiry()).toBe(1010);
     expect(view.expire({ until: asLogTime(5000), max: 10 })).toBe(0);
     source.logTime = 1025;
-    view.applyBatches(source.beacon());
+    view.applyBatches(source.timeRecord());
     expect(view.expire({ until: asLogTime(5000), max: 1 })).toBe(1);
     expect(view.expire({ until: asLogTime(5000), max: 10 })).toBe(1);
     expect(gone).toEqual(['a', 'b']);
@@ -289,7 +289,7 @@ describe('expiry', () => {
     view.applyBatches(source.records(keys.map((key) => put(key, '1', 10))));
     view.applyBatches(source.records([...keys.map((key) => put(key, '2')), put('late', '', 10)]));
     source.logTime = 1010;
-    view.applyBatches(source.beacon());
+    view.applyBatches(source.timeRecord());
     let slices = 0;
     let removed = 0;
     for (; (view.nextExpiry() ?? Infinity) <= view.logTime; slices++) {

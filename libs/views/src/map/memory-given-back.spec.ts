@@ -65,7 +65,7 @@ const feeding = (...views: MapView[]): { fill(of: readonly Buffer[], valueBytes:
     },
     lapse() {
       source.logTime += 2 * TTL_MS;
-      apply(source.beacon());
+      apply(source.timeRecord());
     },
   };
 };

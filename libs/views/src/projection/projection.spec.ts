@@ -113,7 +113,7 @@ describe('a projection', () => {
     projection.applyBatches(source.records([add('a', 5), { type: 'paid', key: 'a' }, add('b', 1)].map(recordOf)));
     expect(keysBy(projection, 'status', 'paid')).toEqual(['a']);
     source.logTime += 1000;
-    projection.applyBatches(source.beacon());
+    projection.applyBatches(source.timeRecord());
     expect(keysBy(projection, 'status', 'paid')).toEqual([]);
     projection.map.expire({ until: projection.logTime, max: 10 });
     expect(keysBy(projection, 'status', 'open')).toEqual(['b']);
@@ -271,7 +271,7 @@ describe('an event that cannot be applied', () => {
     const projection = start(Halting);
     expect(projection.applyWithin(batch, () => false)).toBe(true);
     expect([projection.offset, projection.halt]).toEqual([1, { offset: 2, reason: 'Error: no' }]);
-    projection.applyBatches(source.beacon());
+    projection.applyBatches(source.timeRecord());
     expect(projection.offset).toBe(1);
     const again = restarted(projection, Halting);
     again.applyBatches(batch);

@@ -27,7 +27,7 @@ const start = (): { source: BatchSource; view: MapView; apply(at: number, ...rec
     view,
     apply: (at, ...records) => {
       source.logTime = at;
-      view.applyBatches(records.length === 0 ? source.beacon() : source.records(records));
+      view.applyBatches(records.length === 0 ? source.timeRecord() : source.records(records));
     },
   };
 };
@@ -299,7 +299,7 @@ describe('what is on its way to the archive, by key', () => {
     const view = new MapView();
     view.applyBatches(source.records([put('a', '1', 10)]));
     source.logTime = 1010;
-    view.applyBatches(source.beacon());
+    view.applyBatches(source.timeRecord());
     expect([view.get(Buffer.from('a'), view.logTime), leaving(view, 'a')]).toEqual([null, null]);
   });
 });

@@ -114,7 +114,7 @@ test('the live entries of a snapshot are given, a slot at a time, however it is 
   const source = new BatchSource();
   const view = applied(history(source, 200));
   source.logTime += 300;
-  view.applyBatches(source.beacon());
+  view.applyBatches(source.timeRecord());
   const file = snapshotOf(view);
   let count = 0;
   const entries = new SnapshotEntries((given) => {

@@ -14,8 +14,8 @@ export class BatchSource {
     return this.stamp(this.builder.finish(), records.length);
   }
 
-  beacon(): Buffer {
-    return this.stamp(encodeControlBatch(ControlKind.Beacon, new Uint8Array(0), this.logTime), 1);
+  timeRecord(): Buffer {
+    return this.stamp(encodeControlBatch(ControlKind.TimeRecord, new Uint8Array(0), this.logTime), 1);
   }
 
   private stamp(batch: Buffer, offsets: number): Buffer {

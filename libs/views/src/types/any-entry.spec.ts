@@ -95,7 +95,7 @@ const world = (options: MapViewOptions) => {
   view.onChange((change) => changes.push(change));
   const at = (logTime: number, ...records: RecordInput[]): void => {
     source.logTime = logTime;
-    view.applyBatches(records.length === 0 ? source.beacon() : source.records(records));
+    view.applyBatches(records.length === 0 ? source.timeRecord() : source.records(records));
   };
   const shown = (): string =>
     view

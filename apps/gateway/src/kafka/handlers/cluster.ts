@@ -1,13 +1,13 @@
 import { toTidelineError } from '#kernel';
 import { describeCluster, describeLogDirs } from '#kafka';
-import { ITSELF } from '../../access/user.js';
+import { SYSTEM_USER } from '../../access/user.js';
 import { KafkaError, errorNumberOf } from '../errors.js';
 import { handler, type AnyHandler } from './handler.js';
 
 const clusterHandler = handler({
   api: describeCluster,
   async answer(_request, { server, client }) {
-    const cluster = await server.services.topics.describe(ITSELF);
+    const cluster = await server.services.topics.describe(SYSTEM_USER);
     const { all, own } = server.brokersOf(cluster);
     const answer = { clusterId: cluster.clusterId, controllerId: own.nodeId };
     try {

@@ -1,6 +1,6 @@
 import { GROUP_COORDINATOR, findCoordinator, type WrittenResponseOf } from '#kafka';
 import { toTidelineError } from '#kernel';
-import { ITSELF } from '../../access/user.js';
+import { SYSTEM_USER } from '../../access/user.js';
 import { NO_BROKER } from '../brokers.js';
 import { KafkaError, groupErrorNumberOf } from '../errors.js';
 import { handler, type KafkaCall } from './handler.js';
@@ -36,7 +36,7 @@ const coordinator = async ({ server, client }: KafkaCall): Promise<Omit<Coordina
     client.user.enter();
     await system.groups.open();
     const { node } = system.groups.leader;
-    const leader = server.brokersOf(await topics.describe(ITSELF)).all.find(({ nodeId }) => nodeId === node);
+    const leader = server.brokersOf(await topics.describe(SYSTEM_USER)).all.find(({ nodeId }) => nodeId === node);
     if (leader === undefined)
       return { ...NOWHERE, errorCode: KafkaError.coordinatorNotAvailable, errorMessage: 'no node leads the groups' };
     const { nodeId, host, port } = leader;

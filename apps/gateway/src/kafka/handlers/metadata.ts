@@ -1,7 +1,7 @@
 import { nameProblem, type GivenTopicSettings } from '#kernel';
 import { metadata, type RequestOf, type WrittenResponseOf } from '#kafka';
 import type { ClusterDescription, PartitionDescription, TopicDescription } from '#command-log';
-import { ITSELF } from '../../access/user.js';
+import { SYSTEM_USER } from '../../access/user.js';
 import { NO_BROKER, type Brokers } from '../brokers.js';
 import { KafkaError, errorNumberOf } from '../errors.js';
 import { handler, type KafkaCall } from './handler.js';
@@ -16,7 +16,7 @@ export const metadataHandler = handler({
   api: metadata,
   async answer({ topics: asked, allowAutoTopicCreation }, call) {
     const { server, client, version } = call;
-    const describe = (): Promise<ClusterDescription> => server.services.topics.describe(ITSELF);
+    const describe = (): Promise<ClusterDescription> => server.services.topics.describe(SYSTEM_USER);
     let cluster = await describe();
     const wantsAll = asked === null || (version === 0 && asked.length === 0);
     const missing = new Map<AskedTopic, number>();

@@ -1,5 +1,5 @@
 import { initProducerId } from '#kafka';
-import { ITSELF } from '../../access/user.js';
+import { SYSTEM_USER } from '../../access/user.js';
 import { KafkaError, errorNumberOf } from '../errors.js';
 import { handler } from './handler.js';
 
@@ -12,7 +12,7 @@ export const producerIdHandler = handler({
     try {
       client.user.enter();
       await groups.open();
-      const producerId = await writes.openSession(ITSELF, groups.target);
+      const producerId = await writes.openSession(SYSTEM_USER, groups.target);
       return { errorCode: KafkaError.none, producerId, producerEpoch: 0 };
     } catch (error) {
       return { errorCode: errorNumberOf(error) };

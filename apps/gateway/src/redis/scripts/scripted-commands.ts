@@ -24,7 +24,7 @@ export class NeedsViewAnswer extends Error {
 const ALLOWED = new Set(['ping', 'echo', 'time', 'publish', 'spublish', 'keys', 'scan', 'dbsize', 'randomkey', 'role']);
 
 /** A stub client for sessions without a connection. */
-export const NOBODY = {
+export const NO_CLIENT = {
   remoteAddress: '',
   localAddress: '',
   unreadBytes: 0,
@@ -42,7 +42,7 @@ export interface ScriptPlace {
 
 /** Creates the session for a script's commands. They are planned as within MULTI, so none blocks. */
 export const scriptSession = (server: RedisServer, { user, database, partition }: ScriptPlace): RedisSession => {
-  const session = new RedisSession(0, server, NOBODY);
+  const session = new RedisSession(0, server, NO_CLIENT);
   session.become(user);
   session.database = database;
   session.beginTransaction(partition);

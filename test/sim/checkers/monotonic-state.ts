@@ -2,7 +2,7 @@ import type { Checker, Replica } from '../observer.js';
 import { must } from '../violation.js';
 
 /** 7: terms and a process's commit offset do not go back, and terms and votes survive restarts. */
-export class NoWayBackChecker implements Checker {
+export class MonotonicStateChecker implements Checker {
   termMoved({ node, group }: Replica, from: number): void {
     must(group.term > from, 7, () => `node ${node} goes back from term ${from} to ${group.term} in group ${group.id}`);
   }

@@ -30,7 +30,7 @@ interface PartitionEvent {
 }
 
 /** An event that a host of views reports, for metrics and logs. */
-export type ViewEvent =
+export type HostEvent =
   /** `count` entries expired, were evicted, or were copied from another host's archive. */
   | (PartitionEvent & { readonly type: 'expired' | 'evicted' | 'archive-copied'; readonly count: number })
   /** An archive write failed and is retried; or a snapshot could not be written or read, or no source could build a view. */

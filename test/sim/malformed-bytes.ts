@@ -4,7 +4,7 @@ import type { GatewayServices } from '../../apps/gateway/src/service/gateway-ser
 import { serveGateway } from '../../apps/gateway/src/native/native-service.js';
 import { DeadlineWheel, FramedConnection, withDefaults, type ByteLink } from '../../libs/net/src/testing/index.js';
 import { EVENTS } from './place.js';
-import { ITSELF } from '../../apps/gateway/src/access/user.js';
+import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
 
 const HELLO = { nodeId: 0, clusterId: '', service: 'gateway', software: 'rude', addresses: {} };
 const FRAME_BYTES_MAX = 64 * 1024;
@@ -61,7 +61,7 @@ const bytesOf = (rng: Rng): Buffer => {
 };
 
 /** Sends malformed bytes to a gateway's native service and hangs up. Any exception that escapes ends the run. */
-export const talkRudely = (
+export const sendMalformedBytes = (
   gateway: GatewayServices,
   time: { readonly clock: Clock; readonly scheduler: Scheduler },
   rng: Rng,
@@ -70,7 +70,7 @@ export const talkRudely = (
   const link: ByteLink = {
     remoteAddress: 'rude',
     pendingBytes: 0,
-    send: () => time.scheduler.defer(() => !closed && connection.handedOn(false)),
+    send: () => time.scheduler.defer(() => !closed && connection.onFlushed(false)),
     pauseReading: () => undefined,
     resumeReading: () => undefined,
     end: () => (closed = true),
@@ -81,7 +81,7 @@ export const talkRudely = (
     link,
     role: 'accepting',
     hello: { ...HELLO, software: 'tideline' },
-    handler: serveGateway(gateway, { guest: () => ITSELF, identify: async () => ITSELF }),
+    handler: serveGateway(gateway, { guest: () => SYSTEM_USER, identify: async () => SYSTEM_USER }),
     limits: withDefaults({ frameBytesMax: FRAME_BYTES_MAX }),
     environment: {
       ...time,

@@ -2,7 +2,7 @@ import { randomBelow, type Rng } from '#kernel';
 import type { CallResult } from './chaos-client.js';
 
 /** How long a client waits. */
-export interface Patience {
+export interface Timeouts {
   /** The timeout of one request, after which another gateway is asked. */
   readonly attemptMs: number;
   /** The time for a call with all its requests. No request begins after it. */
@@ -12,9 +12,9 @@ export interface Patience {
 /** Longest time a call is tried for. */
 export const CALL_MS_MAX = 15_000;
 
-export const PATIENT: Patience = { attemptMs: 4_000, callMs: CALL_MS_MAX };
+export const PATIENT: Timeouts = { attemptMs: 4_000, callMs: CALL_MS_MAX };
 /** Short timeouts without retries, so that some requests are always fresh when a paused or cut-off node answers again. */
-export const IMPATIENT: Patience = { attemptMs: 1_000, callMs: 0 };
+export const IMPATIENT: Timeouts = { attemptMs: 1_000, callMs: 0 };
 
 export interface Rejection {
   readonly code: string;
@@ -42,12 +42,12 @@ const PAUSE_MS_MAX = 500;
  * Retries a call as a careful user without an SDK would: at one gateway after the other, until the outcome is certain or the
  * time is over. A write has the same idempotency key in every attempt.
  */
-export class Persistence<Gateway> {
+export class Retries<Gateway> {
   constructor(
     /** The gateways, in the order in which they are tried. */
     private readonly gateways: readonly Gateway[],
     private readonly rng: Rng,
-    private readonly patience: Patience,
+    private readonly patience: Timeouts,
   ) {}
 
   /** `attempt` resolves with a value or a `Rejection`, and never throws. */

@@ -2,7 +2,7 @@ import type { Position } from '#views';
 import { must } from '../violation.js';
 
 /** 38: a client's reads never go back, through any gateways, when each read names the offset that the client has seen. */
-export class TravellersChecker {
+export class MonotonicReadsChecker {
   /** Highest offset that the client has seen, by partition. */
   private readonly seen = new Map<number, number>();
   reads = 0;
