@@ -121,9 +121,7 @@ class LogService implements OnModuleInit, OnApplicationShutdown, BeforeApplicati
           if (rttMs !== null) series.set({ peer: String(peer) }, rttMs / 1000);
         }
       }),
-      metrics.collect('tideline_raft_frames_dropped_total', (series) =>
-        series.set({}, log.node.counters.framesDropped),
-      ),
+      metrics.collect('tideline_raft_frames_dropped_total', (series) => series.set({}, log.network.framesDropped)),
       metrics.collect('tideline_cluster_problems', (series) => {
         for (const { code } of log.local.leader?.problems ?? []) series.set({ code }, 1);
       }),

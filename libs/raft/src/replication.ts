@@ -51,7 +51,7 @@ const replicateTo = (state: CoreState, peer: Progress): void => {
       return;
     }
     if (peer.next > log.lastOffset) break;
-    if (peer.state === 'replicate' && !peer.canPipeline(options.inflightBytesMax)) break;
+    if (peer.state === 'replicate' && isWindowFull(state, peer)) break;
     if (peer.next < log.cachedFrom) {
       requestLogRead(state, peer);
       break;
@@ -74,6 +74,10 @@ const replicateTo = (state: CoreState, peer: Progress): void => {
     sendAppend(state, peer, asOffset(peer.next - 1), NO_ENTRIES);
   }
 };
+
+const isWindowFull = ({ options, configuration }: CoreState, peer: Progress): boolean =>
+  !peer.canPipeline(options.inflightBytesMax) ||
+  (configuration.learners.includes(peer.id) && options.learnerWindow?.holdsBack(peer.id, peer.inflightBytes) === true);
 
 const requestLogRead = (state: CoreState, peer: Progress): void => {
   if (peer.readStalled || state.readsOutstanding.has(peer.id)) return;

@@ -59,6 +59,12 @@ export interface ReadLeaseOptions {
   readonly startMs: number;
 }
 
+/** A limit on the bytes in flight that the learners of several logs share. */
+export interface SharedWindow {
+  /** Whether a learner with these bytes in flight gets no more entries for now. It is false for 0 bytes, so the learner's next response ends the wait. */
+  holdsBack(learner: NodeId, inflightBytes: number): boolean;
+}
+
 export interface RaftOptions {
   readonly id: NodeId;
   /** Ticks without a leader before an election; the actual timeout is drawn from [electionTicks, 2 × electionTicks). */
@@ -68,6 +74,7 @@ export interface RaftOptions {
   readonly messageBytesMax: number;
   /** Bytes of entries sent to one follower and not yet acknowledged. */
   readonly inflightBytesMax: number;
+  readonly learnerWindow?: SharedWindow;
   /** Bytes of entries not yet committed; beyond it proposals answer `overloaded`. */
   readonly uncommittedBytesMax: number;
   /**

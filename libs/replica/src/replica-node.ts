@@ -13,6 +13,7 @@ import {
 import type { PartitionLog } from '#storage';
 import { decodeCheckpoint } from './log-state/checkpoint-v1.js';
 import { storageFull } from './group/group-errors.js';
+import { LearnerWindow } from './group/learner-window.js';
 import { MoveRates } from './group/move-rates.js';
 import { FullDisks, type LogDisk } from './group/full-disks.js';
 import type { DamageState } from './group/peer-repair.js';
@@ -82,8 +83,6 @@ export interface OpenGroup {
 export interface NodeCounters {
   framesSent: number;
   framesReceived: number;
-  /** Frames that did not fit into the send buffer of an open connection. */
-  framesDropped: number;
   bytesSent: number;
   bytesReceived: number;
   messagesSent: number;
@@ -127,7 +126,6 @@ export class ReplicaNode {
   readonly counters: NodeCounters = {
     framesSent: 0,
     framesReceived: 0,
-    framesDropped: 0,
     bytesSent: 0,
     bytesReceived: 0,
     messagesSent: 0,
@@ -149,6 +147,7 @@ export class ReplicaNode {
   readonly fullDisks: FullDisks;
   /** Rate limits for filling learners, per receiving node. */
   readonly moveRates: MoveRates;
+  readonly learnerWindow: LearnerWindow;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** Linearizable reads by lease: the election timeout in ms, which followers promise. null: each waits for a heartbeat round. */
@@ -177,6 +176,7 @@ export class ReplicaNode {
     this.wallClocks = new WallClocks(nodeId, clock);
     this.fullDisks = new FullDisks(nodeId, disk, this.limits);
     this.moveRates = new MoveRates(clock);
+    this.learnerWindow = new LearnerWindow(this.groups, this.limits);
     this.electionTicks = ticks(electionTimeoutMs);
     this.heartbeatTicks = ticks(options.heartbeatMs ?? HEARTBEAT_MS);
     this.leaseMs = options.readLease === true ? electionTimeoutMs : null;
@@ -186,17 +186,6 @@ export class ReplicaNode {
   /** The rate at which learners on each other node are filled; 0 means unlimited. */
   set moveBytesPerSecond(bytes: number) {
     this.moveRates.bytesPerSecond = bytes;
-  }
-
-  /** Bytes in flight to all learners on this copy's node, except those of the metadata. */
-  inflightToLearners(copy: NodeId): number {
-    const node = nodeOfCopy(copy);
-    let bytes = 0;
-    for (const { id, configuration, core } of this.groups.values()) {
-      if (id === META_GROUP) continue;
-      for (const name of configuration.learners) if (nodeOfCopy(name) === node) bytes += core.inflightBytesTo(name);
-    }
-    return bytes;
   }
 
   /** Starts the tick timer and the scrub. Without this call, the owner must call `tick` itself. */
@@ -514,7 +503,7 @@ export class ReplicaNode {
       if (this.options.network.post(peer.id, frame.length === 1 ? frame[0] : frame)) {
         counters.framesSent++;
         counters.bytesSent += bytes;
-      } else if (this.options.network.isConnected(peer.id)) counters.framesDropped++;
+      }
     }
   }
 }

@@ -136,6 +136,7 @@ export class Group extends GroupListeners {
       heartbeatTicks: host.heartbeatTicks,
       messageBytesMax: limits.messageBytesMax,
       inflightBytesMax: limits.inflightBytesMax,
+      ...(this.id !== META_GROUP && { learnerWindow: host.learnerWindow }),
       get uncommittedBytesMax() {
         return host.memory.uncommittedBytesMax;
       },

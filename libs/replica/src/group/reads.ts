@@ -175,7 +175,7 @@ export class Reads {
     const isData = group.id !== META_GROUP;
     const isClosed = isData && host.fullDisks.stateOf(peer) === 'closed';
     const rate = isData && group.configuration.learners.includes(peer) ? host.moveRates.into(peer) : null;
-    const isFull = rate !== null && host.inflightToLearners(peer) >= host.limits.learnersInflightBytesMax;
+    const isFull = rate !== null && host.learnerWindow.isFull(peer);
     // Entries that are not read are not sent; the core asks again with the next heartbeat.
     if (from <= log.baseOffset || from > to || isClosed || isFull || (rate !== null && rate.waitMs > 0)) {
       answer(NO_BYTES);

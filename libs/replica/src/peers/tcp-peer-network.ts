@@ -54,6 +54,8 @@ const NEWS_METHOD = peerServiceV1.directoryNews.method;
  * The end of either connection is reported as `peerLost`, and the dialling side reconnects.
  */
 export class TcpPeerNetwork implements PeerNetwork {
+  /** Frames that did not fit into the send buffer of an open connection. */
+  framesDropped = 0;
   private readonly dialled = new Map<NodeId, ReconnectingPeer>();
   /** Accepted connections whose peer has passed `rejection`. */
   private readonly admitted = new Set<Connection>();
@@ -202,9 +204,13 @@ export class TcpPeerNetwork implements PeerNetwork {
 
   post(peer: NodeId, payload: Uint8Array | readonly Uint8Array[]): boolean {
     const dialled = this.dialled.get(peer);
-    if (dialled === undefined || !dialled.post(METHOD, payload)) return false;
+    if (dialled === undefined || dialled.connection === null) return false;
+    if (!dialled.post(METHOD, payload)) {
+      this.framesDropped++;
+      return false;
+    }
     // A node posts all its messages once or twice a turn, so buffering would gain nothing.
-    dialled.connection?.flush();
+    dialled.connection.flush();
     return true;
   }
 
