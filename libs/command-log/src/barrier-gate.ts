@@ -4,6 +4,10 @@ import type { Barrier } from './command-log.js';
 
 /** The most callers that may wait for one partition's barrier. Further callers get `overloaded`. */
 export const BARRIER_WAITERS_MAX = 100_000;
+/** Requests overlap while they take this long, one every OVERLAP_EVERY_MS. */
+const SLOW_MS = 20;
+export const OVERLAP_EVERY_MS = 2;
+const REQUESTS_MAX = 256;
 
 interface Waiter {
   /** By the monotonic clock. */
@@ -12,19 +16,26 @@ interface Waiter {
   readonly reject: (error: TidelineError) => void;
 }
 
+/** A request that is about to be sent, in flight, or waiting for its retry. */
+interface BarrierRequest {
+  waiters: Waiter[];
+}
+
 /**
  * Shares barriers of one partition among concurrent reads.
  *
- * A barrier proves that the leader was the leader *after it was asked*, so it serves only the callers that came before the request. At most
- * one request is in flight, and one group of callers gathers behind it. A failed request is retried, and the retry also serves the callers
- * that have come meanwhile.
+ * A barrier proves that the leader was the leader *after it was asked*, so it serves only the callers that came before the request. One
+ * request is in flight, and callers gather behind it. A failed request is retried, and the retry also serves the callers that have come
+ * meanwhile. Between regions requests overlap, since a caller would else wait for up to two round trips.
  *
  *     callers ──► gathering ──(end of turn, or the request in flight ends)──► asked ──► answered
  */
 export class BarrierGate {
   private gathering: Waiter[] = [];
-  private asked: Waiter[] = [];
-  private busy = false;
+  private readonly requests = new Set<BarrierRequest>();
+  /** Whether the last request was answered, and took a round trip to another region. */
+  private overlaps = false;
+  private isOverlapScheduled = false;
   /** Time of the next sweep for timed-out waiters, one timer for all of them; Infinity if there are no waiters. */
   private sweepAtMs = Number.POSITIVE_INFINITY;
   private forgetSweep: () => void = () => undefined;
@@ -38,6 +49,8 @@ export class BarrierGate {
       readonly ask: () => Promise<Barrier>;
       /** Returns the delay before a retry after this error, ms, or null for no retry. */
       readonly retryAfterMs: (error: TidelineError, attempt: number) => number | null;
+      /** Within one region a slow request means a busy leader, which overlapping requests would make busier. */
+      readonly cluster?: { readonly hasSeveralRegions: boolean };
     },
   ) {}
 
@@ -46,55 +59,70 @@ export class BarrierGate {
       return Promise.reject(new TidelineError('overloaded', `${BARRIER_WAITERS_MAX} reads wait for a barrier`));
     }
     return new Promise((resolve, reject) => {
-      const deadlineMs = this.options.clock.monotonicMs() + timeoutMs;
+      const { clock, scheduler } = this.options;
+      const deadlineMs = clock.monotonicMs() + timeoutMs;
       this.gathering.push({ deadlineMs, resolve, reject });
       if (deadlineMs < this.sweepAtMs) this.sweepAfter(timeoutMs, deadlineMs);
-      if (!this.busy) {
-        this.busy = true;
-        this.options.scheduler.defer(this.askFirst);
+      if (this.requests.size === 0) {
+        const request = this.newRequest();
+        scheduler.defer(() => this.send(request, 0));
+      } else if (this.overlaps && !this.isOverlapScheduled) {
+        this.isOverlapScheduled = true;
+        scheduler.after(OVERLAP_EVERY_MS, this.overlap);
       }
     });
   }
 
-  private readonly askFirst = (): void => this.askOnce(0);
+  private readonly overlap = (): void => {
+    this.isOverlapScheduled = false;
+    if (this.overlaps && this.requests.size < REQUESTS_MAX) this.send(this.newRequest(), 0);
+  };
 
-  private askOnce(attempt: number): void {
-    // The reads of a failed request are retried together with the new ones.
-    this.asked = this.asked.length === 0 ? this.gathering : [...this.asked, ...this.gathering];
+  private newRequest(): BarrierRequest {
+    const request = { waiters: [] };
+    this.requests.add(request);
+    return request;
+  }
+
+  private send(request: BarrierRequest, attempt: number): void {
+    const { clock, cluster } = this.options;
+    request.waiters = request.waiters.length === 0 ? this.gathering : [...request.waiters, ...this.gathering];
     this.gathering = [];
-    if (this.asked.length === 0) {
-      this.busy = false;
-      this.stopSweeping();
+    if (request.waiters.length === 0) {
+      this.end(request);
       return;
     }
+    const askedMs = clock.monotonicMs();
     this.options.ask().then(
       (barrier) => {
-        const answered = this.asked;
-        this.asked = [];
-        this.proceed();
-        for (let i = 0; i < answered.length; i++) answered[i].resolve(barrier);
+        this.overlaps = clock.monotonicMs() - askedMs >= SLOW_MS && cluster?.hasSeveralRegions === true;
+        this.end(request);
+        const { waiters } = request;
+        for (let i = 0; i < waiters.length; i++) waiters[i].resolve(barrier);
       },
-      (thrown: unknown) => {
-        const error = toTidelineError(thrown);
-        const delayMs = this.options.retryAfterMs(error, attempt);
-        if (delayMs !== null) {
-          this.options.scheduler.after(delayMs, () => this.askOnce(attempt + 1));
-          return;
-        }
-        const refused = this.asked;
-        this.asked = [];
-        this.proceed();
-        for (const waiter of refused) waiter.reject(error);
-      },
+      (thrown: unknown) => this.failed(request, attempt, toTidelineError(thrown)),
     );
   }
 
-  private proceed(): void {
-    if (this.gathering.length > 0) this.askOnce(0);
+  private failed(request: BarrierRequest, attempt: number, error: TidelineError): void {
+    this.overlaps = false;
+    const delayMs = this.options.retryAfterMs(error, attempt);
+    if (delayMs === null) {
+      this.end(request);
+      for (const waiter of request.waiters) waiter.reject(error);
+    } else if (this.requests.size === 1) this.options.scheduler.after(delayMs, () => this.send(request, attempt + 1));
     else {
-      this.busy = false;
-      this.stopSweeping();
+      // Overlapping requests fail together. Only the last one is retried, for the callers of all.
+      this.gathering = [...request.waiters, ...this.gathering];
+      this.end(request);
     }
+  }
+
+  private end(request: BarrierRequest): void {
+    this.requests.delete(request);
+    if (this.requests.size > 0) return;
+    if (this.gathering.length > 0) this.send(this.newRequest(), 0);
+    else this.stopSweeping();
   }
 
   private sweepAfter(delayMs: number, atMs: number): void {
@@ -117,7 +145,7 @@ export class BarrierGate {
       else next = Math.min(next, waiter.deadlineMs);
       return waiter.deadlineMs > now;
     };
-    this.asked = this.asked.filter(stay);
+    for (const request of this.requests) request.waiters = request.waiters.filter(stay);
     this.gathering = this.gathering.filter(stay);
     this.sweepAtMs = Number.POSITIVE_INFINITY;
     if (next < this.sweepAtMs) this.sweepAfter(next - now, next);

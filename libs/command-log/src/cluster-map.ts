@@ -301,6 +301,11 @@ export class ClusterMap {
     return this.known.nodes.find((node) => node.id === directory.local?.id)?.region ?? region;
   }
 
+  get hasSeveralRegions(): boolean {
+    const { nodes } = this.known;
+    return nodes.some(({ region }) => region !== nodes[0].region);
+  }
+
   /** Returns the region of the partition's voters if it is a remote region and none of them is alive, else null. */
   regionOutOfReach({ replicas }: PartitionDescription): string | null {
     const { region } = this;

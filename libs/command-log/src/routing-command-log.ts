@@ -337,6 +337,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
           return barrier;
         }),
       retryAfterMs: (error, attempt) => this.calls.retryAfterMs(error, attempt),
+      cluster: this.map,
     });
   }
 

@@ -6,8 +6,8 @@ import { untilTrue } from '../../support/until-true.js';
 import { quantile, type Benchmark, type BenchmarkSettings, type Contender, type Sample } from '../bench.js';
 
 /**
- * Reads in a region far from home: three nodes in eu, one in au, 75 ms apart one way, and a client in au that knows the address there alone. `frozen`: the node
- * nearby stands still for a while in each run.
+ * Measures reads far from home: three nodes are in eu and one in au, 75 ms apart one way. The client is in au and is given only that node's address. It
+ * starts reads at a steady rate without waiting for earlier ones, as a server with many users does. In the case `frozen` the nearby node is stopped for a while.
  */
 const HOME = 0;
 const FAR = 2;
@@ -61,13 +61,17 @@ const contender = async ({ directory }: BenchmarkSettings, which: string): Promi
     const latencies: number[] = [];
     const end = performance.now() + seconds * 1000;
     const frozen = which === 'frozen' ? freeze(seconds) : Promise.resolve();
-    while (performance.now() < end) {
+    const read = async (): Promise<void> => {
       const began = performance.now();
       await client.get('default', 'key', READS[which]);
       latencies.push(performance.now() - began);
+    };
+    const reads: Promise<void>[] = [];
+    while (performance.now() < end) {
+      reads.push(read());
       await pause(BETWEEN_READS_MS);
     }
-    await frozen;
+    await Promise.all([frozen, ...reads]);
     const longest = Math.max(...latencies);
     const p99Ms = quantile(latencies, 0.99);
     return {
