@@ -29,7 +29,7 @@ class FarLeader {
   }
 
   private ask(): Promise<Barrier> {
-    const barrier = { offset: asOffset(this.time.now), time: asLogTime(0) };
+    const barrier = { offset: asOffset(this.time.monotonicMs()), time: asLogTime(0) };
     this.requests++;
     return new Promise((resolve, reject) => {
       this.time.after(ROUND_TRIP_MS, () =>
@@ -45,11 +45,11 @@ class FarLeader {
     this.requests = 0;
     const reads: Promise<number>[] = [];
     while (reads.length < ROUND_TRIP_MS - 1) {
-      const beganMs = time.now;
+      const beganMs = time.monotonicMs();
       reads.push(
         gate.wait(TIMEOUT_MS).then(({ offset }) => {
           expect(offset).toBeGreaterThanOrEqual(beganMs);
-          return time.now - beganMs;
+          return time.monotonicMs() - beganMs;
         }),
       );
       await time.advance(1);

@@ -53,6 +53,9 @@ const differOnlyInOffsets = (one: unknown, other: unknown): boolean => {
   );
 };
 
+export const spansRegions = ({ nodes }: ClusterDescription): boolean =>
+  nodes.some(({ region }) => region !== nodes[0].region);
+
 /** The id is unique, because no later topic gets the same first group. */
 export const topicIdOf = (clusterId: string, firstGroup: GroupId): string => `${clusterId}-${firstGroup}`;
 
@@ -302,8 +305,7 @@ export class ClusterMap {
   }
 
   get hasSeveralRegions(): boolean {
-    const { nodes } = this.known;
-    return nodes.some(({ region }) => region !== nodes[0].region);
+    return spansRegions(this.known);
   }
 
   /** Returns the region of the partition's voters if it is a remote region and none of them is alive, else null. */

@@ -6,15 +6,15 @@ import { untilTrue } from '../../support/until-true.js';
 import { quantile, type Benchmark, type BenchmarkSettings, type Contender, type Sample } from '../bench.js';
 
 /**
- * Measures reads far from home: three nodes are in eu and one in au, 75 ms apart one way. The client is in au and is given only that node's address. It
- * starts reads at a steady rate without waiting for earlier ones, as a server with many users does. In the case `frozen` the nearby node is stopped for a while.
+ * Measures requests far from home: three nodes are in eu and one in au, 75 ms apart one way. The client is in au and is given only that node's address. It
+ * starts requests at a steady rate without waiting for earlier ones, as a server with many users does. In the case `frozen` the nearby node is stopped for a while.
  */
 const HOME = 0;
 const FAR = 2;
 const NODES = [HOME, HOME, HOME, FAR];
 const READY_MS_MAX = 60_000;
 const FROZEN_MS = 2_500;
-const BETWEEN_READS_MS = 2;
+const BETWEEN_REQUESTS_MS = 2;
 const MAX_LAG_MS = 2_000;
 
 const READS: Readonly<Record<string, ReadOptions>> = {
@@ -24,6 +24,7 @@ const READS: Readonly<Record<string, ReadOptions>> = {
   linearizable: { consistency: 'linearizable' },
   frozen: { consistency: 'stale' },
 };
+const WRITE = 'write';
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -61,17 +62,17 @@ const contender = async ({ directory }: BenchmarkSettings, which: string): Promi
     const latencies: number[] = [];
     const end = performance.now() + seconds * 1000;
     const frozen = which === 'frozen' ? freeze(seconds) : Promise.resolve();
-    const read = async (): Promise<void> => {
+    const request = async (): Promise<void> => {
       const began = performance.now();
-      await client.get('default', 'key', READS[which]);
+      await (which === WRITE ? client.set('default', 'key', 'value') : client.get('default', 'key', READS[which]));
       latencies.push(performance.now() - began);
     };
-    const reads: Promise<void>[] = [];
+    const requests: Promise<void>[] = [];
     while (performance.now() < end) {
-      reads.push(read());
-      await pause(BETWEEN_READS_MS);
+      requests.push(request());
+      await pause(BETWEEN_REQUESTS_MS);
     }
-    await Promise.all([frozen, ...reads]);
+    await Promise.all([frozen, ...requests]);
     const longest = Math.max(...latencies);
     const p99Ms = quantile(latencies, 0.99);
     return {
@@ -102,8 +103,9 @@ export const regions: Benchmark = {
   name: 'regions',
   unit: 'ms',
   higherIsBetter: false,
-  summary: 'p99 of reads in a region far from home, by consistency; frozen: the node nearby stands still for 2.5 s',
-  cases: Object.keys(READS),
+  summary:
+    'p99 of reads, by consistency, and of writes in a region far from home; frozen: the node nearby stands still for 2.5 s',
+  cases: [...Object.keys(READS), WRITE],
   peers: [],
   ours: contender,
 };

@@ -1,6 +1,6 @@
 import { BatchingProducer, type AppendReceipt } from '#client';
 import { asOffset, toTidelineError, type Offset } from '#kernel';
-import type { CommandLog, ProducerSessions, Target } from '#command-log';
+import { spansRegions, type ClusterAdmin, type CommandLog, type ProducerSessions, type Target } from '#command-log';
 import type { RecordInput } from '#wire';
 import type { GatewayLimits, GatewayTime } from './gateway-options.js';
 import type { ProducedRecords, RecordProducer, WriteAcks } from './write-path.js';
@@ -16,16 +16,22 @@ export class GatewayProducer implements RecordProducer {
   constructor({
     log,
     sessions,
+    cluster,
     limits,
     time,
   }: {
     readonly log: CommandLog;
     readonly sessions: ProducerSessions;
+    /** Null if the log is not a Tideline cluster. */
+    readonly cluster: Pick<ClusterAdmin, 'describe'> | null;
     readonly limits: GatewayLimits;
     readonly time: GatewayTime;
   }) {
     this.producer = new BatchingProducer(
       {
+        get hasSeveralRegions() {
+          return cluster !== null && spansRegions(cluster.describe());
+        },
         append: (target, batch, { timeoutMs }) => log.append(target, batch, { timeoutMs }),
         openSession: (target) => sessions.openSession(target),
       },

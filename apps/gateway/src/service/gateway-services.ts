@@ -107,7 +107,7 @@ export class GatewayServices {
     this.level = level;
     this.scriptPorts = { calls: ports.scripts, localNode: ports.localNode };
     const parts = { log, sessions, views, limits: this.limits, time: this.time, rng, topics: this.topics, level };
-    this.producer = new GatewayProducer(parts);
+    this.producer = new GatewayProducer({ ...parts, cluster });
     this.writes = new WritePath({ ...parts, producer: this.producer });
     this.reads = new ReadPath({ ...parts, readSeconds });
     this.producers = new ProducerAppends(parts);

@@ -40,6 +40,8 @@ export interface BatchOptions {
 export interface AppendPort<Receipt extends AppendReceipt = AppendReceipt> {
   /** Set if the port calls `released`. Any other port may keep a batch's bytes indefinitely, as a log does. */
   readonly releasesBatches?: true;
+  /** True if the cluster has several regions, so that a slow answer is more likely a long way than a busy log. */
+  readonly hasSeveralRegions?: boolean;
   append(target: AppendTarget, batch: Buffer, options: BatchOptions): Promise<Receipt>;
   /** Rejects with `method-not-allowed` when the log has no sessions. */
   openSession(target: AppendTarget): Promise<number>;

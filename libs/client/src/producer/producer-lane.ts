@@ -14,6 +14,8 @@ const REOPEN_PAUSE_MS = 50;
 const LONG_RESULTS_MAX = 12;
 /** Initial capacity of a lane's first batch. */
 const FIRST_BATCH_BYTES = 4096;
+/** A batch that took this long in a cluster of several regions has crossed between them. */
+const FAR_MS = 20;
 
 export interface LaneOptions {
   readonly batchBytesMax: number;
@@ -62,6 +64,8 @@ interface Batch<Receipt> {
  * pipelineBytesMin have gathered, so small commands gather and large ones stream. Nothing waits for a clock: an idle lane sends at
  * the end of the turn. Only with `awaitsCallers` does it wait briefly for the callers that were just answered (returning-callers.ts).
  *
+ * Between regions small batches overlap, spread evenly over the round trip, since a record would else wait for up to two of them.
+ *
  * Exactly once: batches of a session are numbered 1, 2, 3 … when they are sent. As soon as one fails its session is retired: the batches in
  * flight finish (a batch after a gap can never be appended), and only then a new session begins. A number is never
  * used for a second batch, so a late copy of a batch that has failed cannot be taken for another one.
@@ -84,6 +88,10 @@ export class ProducerLane<Receipt extends AppendReceipt> {
   /** True if the log has sessions. Without them, one batch is in flight at a time, and a batch in doubt is never sent again. */
   private exactlyOnce = true;
   private scheduled = false;
+  /** The time between two small batches while they overlap, or null if they do not. */
+  private overlapEveryMs: number | null = null;
+  private lastSentMs = 0;
+  private isOverlapScheduled = false;
   private readonly returning: ReturningCallers | null;
 
   constructor(
@@ -120,7 +128,8 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     this.completions.push(done);
     this.indexes.push(index);
     if (options.acks === 'applied') this.acks = 'applied';
-    if (this.inflight === 0 || builder.byteLength >= this.options.pipelineBytesMin) this.schedule();
+    if (this.inflight === 0 || this.overlapEveryMs !== null || builder.byteLength >= this.options.pipelineBytesMin)
+      this.schedule();
     return builder.byteLength - before;
   }
 
@@ -149,9 +158,23 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     if (sealed) return sealed;
     if (this.builder.recordCount === 0) return null;
     if (this.builder.byteLength < this.options.pipelineBytesMin) {
-      if (this.inflight > 0 || this.returning?.shouldWait(this.completions.length)) return null;
+      if (this.inflight > 0 ? this.waitsForOverlap() : this.returning?.shouldWait(this.completions.length)) return null;
     }
     return this.seal();
+  }
+
+  /** Returns false if a small batch may follow those in flight now. Otherwise the lane is pumped again when it may. */
+  private waitsForOverlap(): boolean {
+    if (this.overlapEveryMs === null || this.isOverlapScheduled) return true;
+    const { clock, scheduler } = this.options;
+    const waitMs = this.lastSentMs + this.overlapEveryMs - clock.monotonicMs();
+    if (waitMs < 1) return false;
+    this.isOverlapScheduled = true;
+    scheduler.after(waitMs, () => {
+      this.isOverlapScheduled = false;
+      this.schedule();
+    });
+    return true;
   }
 
   private seal(): Batch<Receipt> {
@@ -244,17 +267,21 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     }
     batch.order = this.sent++;
     this.inflight++;
+    const sentMs = (this.lastSentMs = this.options.clock.monotonicMs());
     const released = (): void => {
       batch.released = true;
     };
     this.port.append(this.target, batch.bytes, { acks: batch.acks, timeoutMs, released }).then(
-      (receipt) => this.appended(batch, receipt),
+      (receipt) => this.appended(batch, receipt, sentMs),
       (thrown: unknown) => this.failed(batch, toTidelineError(thrown)),
     );
   }
 
-  private appended(batch: Batch<Receipt>, receipt: Receipt): void {
+  private appended(batch: Batch<Receipt>, receipt: Receipt, sentMs: number): void {
     this.inflight--;
+    const tookMs = this.options.clock.monotonicMs() - sentMs;
+    const isFar = tookMs >= FAR_MS && this.port.hasSeveralRegions === true;
+    this.overlapEveryMs = isFar ? tookMs / this.options.inflightBatchesMax : null;
     if (this.inflight === 0) this.returning?.batchEnded(batch.completions.length, this.completions.length);
     this.complete(batch, null, receipt);
     if (batch.released) this.options.memory?.give(batch.bytes);

@@ -126,6 +126,10 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     this.connectElsewhere();
   }
 
+  get hasSeveralRegions(): boolean {
+    return this.near.length > 0;
+  }
+
   /** Keeps a connection to another region, so that a read takes one round trip, not two or three, when the nearby nodes stall. */
   private connectElsewhere(): void {
     const { near } = this;
