@@ -3,7 +3,15 @@ import { Inject, Module, type DynamicModule, type OnApplicationShutdown } from '
 import { RemoteLogNodeDirectory, RoutingCommandLog, type LogPorts } from '#command-log';
 import { NO_NODE, systemClock, systemRng, systemScheduler } from '#kernel';
 import { tcpTransportWith } from '#net';
-import { HealthRegistry, PlatformModule, formatAddress, peerTlsOf, runServer, type TidelineOptions } from '#platform';
+import {
+  HealthRegistry,
+  PlatformModule,
+  formatAddress,
+  peerTlsOf,
+  portsOf,
+  runServer,
+  type TidelineOptions,
+} from '#platform';
 import { GatewayModule } from './gateway.module.js';
 import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
 
@@ -81,8 +89,8 @@ await runServer({
     }),
   started: (options, logger) =>
     logger.log(
-      `HTTP on ${options.bind}:${options.httpPort}, native on ${options.bind}:${options.nativePort}, ` +
-        `Nest TCP on ${options.bind}:${options.nestPort}, Redis protocol on ${options.bind}:${options.respPort}, ` +
-        `gRPC on ${options.bind}:${options.grpcPort}`,
+      portsOf(options)
+        .map(({ option, port }) => `${option} ${options.bind}:${port}`)
+        .join(', '),
     ),
 });

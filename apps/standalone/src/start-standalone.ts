@@ -1,7 +1,7 @@
 import 'reflect-metadata';
 import { existsSync } from 'node:fs';
 import { ViewFiles } from '#apps/materializer';
-import { isLoopback, runServer, type TidelineOptions } from '#platform';
+import { isLoopback, portsOf, runServer, type TidelineOptions } from '#platform';
 import { StandaloneModule, type StandaloneParts } from './standalone.module.js';
 
 /** Runs one complete node, with the caller's projections, until it is stopped. `argv` excludes the node binary and the script. */
@@ -22,25 +22,15 @@ const banner = (options: TidelineOptions): string => {
   const { bind, dataDir, adminPasswordFile } = options;
   const http = `${options.tlsCert === null ? 'http' : 'https'}://${bind}:${options.httpPort}`;
   const curl = adminPasswordFile === null ? 'curl' : 'curl -u admin';
-  const rows = [
-    ['REST, health, metrics', http],
-    ['API description', `${http}/docs`],
-    ['native clients', `${bind}:${options.nativePort}`],
-    ['Nest TCP clients', `${bind}:${options.nestPort}`],
-    ['Redis clients', `${bind}:${options.respPort}`],
-    ['gRPC clients', `${bind}:${options.grpcPort}`],
-    ['Kafka clients', `${bind}:${options.kafkaPort}`],
-    ['log service', `${bind}:${options.logPort}`],
-    ['Raft peers', `${bind}:${options.peerPort}`],
-    ['view service', `${bind}:${options.viewPort}`],
-  ];
-  const list = rows.map(([name, address]) => `  ${name.padEnd(24)}${address}`).join('\n');
+  const list = portsOf(options)
+    .map(({ port, text }) => `  ${bind}:${port}  ${text}`)
+    .join('\n');
   return `
 Tideline is running: open ${http} in a browser
 
 ${list}
 
-Its data are in ${dataDir}.
+The REST API is described at ${http}/docs. Data are in ${dataDir}.
 ${
   isLoopback(bind) && isInContainer()
     ? `\nOnly programs in this container reach it: published ports need TIDELINE_BIND=0.0.0.0, with users and TLS or with TIDELINE_INSECURE=true.\n`

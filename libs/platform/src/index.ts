@@ -28,6 +28,7 @@ export {
   type OptionSources,
   type TidelineOptions,
 } from './options/options.js';
+export { portsOf } from './options/ports.js';
 export { OPTIONS, PlatformModule, type PlatformParts } from './platform-module.js';
 export { probeSchema } from './probes.js';
 export * from './process-end.js';

@@ -5,8 +5,8 @@ import { RecordUser, checkEncodedHeaders, checkHeaders, type RecordCursor, type 
 /** The reason why a client was rejected. */
 export type Rejection = 'no-credentials' | 'wrong-credentials' | 'credentials-ended' | 'not-allowed' | 'too-many-tries';
 
-/** The protocol that a client uses. */
-export type DoorName = 'http' | 'native' | 'nest-tcp' | 'redis' | 'grpc' | 'kafka';
+/** The protocol that a client uses, such as `http` or `redis`, as log lines and the label `door` of metrics name it. */
+export type DoorName = string;
 
 export interface RejectionReport {
   readonly door: DoorName;

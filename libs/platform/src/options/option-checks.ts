@@ -1,7 +1,7 @@
 import { isLoopback, isWildcard } from './address.js';
 import type { AppName, OptionName } from './option-table.js';
-import { OPTION_TABLE } from './option-table.js';
 import type { TidelineOptions } from './options.js';
+import { portsOf } from './ports.js';
 
 interface Conflict {
   readonly option: OptionName;
@@ -10,18 +10,6 @@ interface Conflict {
 
 /** A segment holds a batch, which is at most a request and this much framing. */
 const SEGMENT_SPARE_BYTES = 128 * 1024;
-
-const PORTS = {
-  'http-port': 'httpPort',
-  'native-port': 'nativePort',
-  'nest-port': 'nestPort',
-  'resp-port': 'respPort',
-  'grpc-port': 'grpcPort',
-  'kafka-port': 'kafkaPort',
-  'log-port': 'logPort',
-  'peer-port': 'peerPort',
-  'view-port': 'viewPort',
-} as const satisfies Partial<Record<OptionName, keyof TidelineOptions>>;
 
 /** Finds values that are each allowed, but conflict with each other. */
 export function checkTogether(options: TidelineOptions): Conflict[] {
@@ -81,12 +69,10 @@ const needsLog = (app: AppName): boolean => app === 'materializer' || app === 'g
 
 function checkPorts(options: TidelineOptions, reject: (option: OptionName, message: string) => void): void {
   const taken = new Map<number, string>();
-  for (const [name, key] of Object.entries(PORTS) as Array<[keyof typeof PORTS, (typeof PORTS)[keyof typeof PORTS]]>) {
-    const port = options[key];
-    if (port === 0 || !OPTION_TABLE[name].apps.includes(options.app)) continue;
+  for (const { option, port } of portsOf(options)) {
     const other = taken.get(port);
-    if (other === undefined) taken.set(port, name);
-    else reject(name, `${port} is the ${other} as well`);
+    if (other !== undefined) reject(option, `${port} is the ${other} as well`);
+    else if (port !== 0) taken.set(port, option);
   }
 }
 

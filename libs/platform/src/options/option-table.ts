@@ -210,7 +210,7 @@ export const OPTION_TABLE = {
     'moves all ports below; 0: any free ports',
   ),
   'http-port': portAt(ALL, 0, 'REST, event streams, health and metrics'),
-  'native-port': portAt(EDGE, 1, 'native framed protocol'),
+  'native-port': portAt(EDGE, 1, 'TypeScript clients and the command line'),
   'nest-port': portAt(EDGE, 2, 'Nest microservice TCP (JSON)'),
   'resp-port': portAt(EDGE, 3, 'Redis clients'),
   'resp-databases': net(
@@ -378,3 +378,7 @@ export const OPTION_TABLE = {
 export type OptionName = keyof typeof OPTION_TABLE;
 
 export const OPTION_NAMES = Object.keys(OPTION_TABLE) as readonly OptionName[];
+
+/** Returns the name that an option has in TidelineOptions. */
+export const camelCase = (name: string): string =>
+  name.replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());

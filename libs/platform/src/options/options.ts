@@ -17,6 +17,7 @@ import * as kind from './option-kind.js';
 import {
   OPTION_NAMES,
   OPTION_TABLE,
+  camelCase,
   type AppName,
   type Basis,
   type OptionName,
@@ -79,7 +80,6 @@ const CONFIG_FILE = 'tideline.yaml';
 const CONFIG_FILE_CHARS_MAX = 1024 * 1024;
 const SHOWN_VALUE_CHARS_MAX = 120;
 
-const camelCase = (name: string): string => name.replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
 const envName = (name: string): string => ENV_PREFIX + name.toUpperCase().replaceAll('-', '_');
 
 export const flagOf = (name: OptionName): string => `--${name}`;
