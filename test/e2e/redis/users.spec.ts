@@ -23,7 +23,11 @@ const scheduler: Scheduler = {
 
 beforeAll(async () => {
   gateway = await startRedisGateway({ time: { clock: systemClock, scheduler } });
-  const users = { root: ['admin'], ada: ['read,write default/mine:*', 'read default/seen:*'] };
+  const users = {
+    root: ['admin'],
+    ada: ['read,write default/mine:*', 'read default/seen:*'],
+    reader: ['read default/seen:*'],
+  };
   for (const [name, allow] of Object.entries(users)) {
     await request(gateway.server)
       .put(`/v1/users/${name}`)
@@ -34,6 +38,7 @@ beforeAll(async () => {
   const root = await RawRedis.connect(gateway.respPort);
   await root.exchange(lines('AUTH root secret', 'MSET mine:s 1 seen:s 1 other:s 1'));
   await root.exchange(lines('RPUSH mine:l 1', 'RPUSH seen:l 1', 'RPUSH other:l 1', 'SADD other:set a'));
+  await root.command('XADD', 'seen:x', '1-1', 'f', 'v');
   root.close();
 });
 afterAll(() => gateway.stop());
@@ -91,6 +96,27 @@ describe('a user of some keys', () => {
   test('has all commands on the own keys', async () => {
     const commands = ['COPY mine:s mine:t', 'RENAME mine:t mine:u', 'KEYS mine:u*', 'DEL mine:u'];
     expect(await ada.exchange(lines(...commands))).toBe(':1\r\n+OK\r\n*1\r\n$6\r\nmine:u\r\n:1\r\n');
+  });
+});
+
+describe('XREAD', () => {
+  test.each([
+    [['XREAD', 'STREAMS', 'seen:x', '1-0']],
+    [['XREAD', 'BLOCK', '0', 'STREAMS', 'seen:x', '1-0']],
+    [['EVAL_RO', "return redis.call('xread', 'streams', KEYS[1], '1-0')", '1', 'seen:x']],
+  ])('needs only the right to read: %j', async (command) => {
+    await ada.command('AUTH', 'reader', 'secret');
+    expect(await ada.command(...command)).toContain('\r\n1-1\r\n');
+  });
+
+  test('waits for a user who may only read, but not on the keys of others', async () => {
+    await ada.command('AUTH', 'reader', 'secret');
+    expect(await ada.command('XREAD', 'BLOCK', '1', 'STREAMS', 'seen:x', '$')).toBe('*-1\r\n');
+    expect(await ada.command('XREAD', 'BLOCK', '0', 'STREAMS', 'other:x', '$')).toBe(NO_PERMISSION);
+  });
+
+  test('is described as a read that may block', async () => {
+    expect(await ada.command('COMMAND', 'INFO', 'xread')).toContain('*2\r\n+readonly\r\n+blocking\r\n');
   });
 });
 

@@ -58,6 +58,8 @@ export type CommandKind = 'read' | 'write' | 'connection' | 'server' | 'pubsub' 
 
 export interface RedisCommand {
   readonly kind: CommandKind;
+  /** True for a read that may wait. The kind `blocking` is for commands that wait and then write. */
+  readonly mayBlock?: boolean;
   /** The arguments as Redis's documentation writes them; see command-shape.ts. */
   readonly usage: string;
   /** The usage of each subcommand, if the first argument names one. */

@@ -14,10 +14,10 @@ import { subcommands } from './subcommands.js';
 export const REDIS_VERSION = '7.2.0';
 
 /** The row of a command in COMMAND INFO: name, number of arguments, flags, first key, last key, step … */
-const describe = ({ name, kind, shape }: NamedCommand): Reply => {
+const describe = ({ name, kind, mayBlock, shape }: NamedCommand): Reply => {
   const arity = shape.argsMin === shape.argsMax ? shape.argsMin + 1 : -(shape.argsMin + 1);
   const flags = kind === 'read' ? ['readonly'] : kind === 'write' || kind === 'blocking' ? ['write'] : [];
-  if (kind === 'blocking') flags.push('blocking');
+  if (kind === 'blocking' || mayBlock) flags.push('blocking');
   if (shape.countAt > 0) flags.push('movablekeys');
   return list([
     text(name),

@@ -7,7 +7,6 @@ import { timeoutMsOf } from './blocking.js';
 import { checked } from './checked-plan.js';
 import {
   callOf,
-  command,
   fields,
   mapped,
   planOne,
@@ -144,7 +143,7 @@ const describeStream = ([key]: readonly Buffer[]): Plan =>
 /** Commands on streams that differ in Redis from those of the data type, or that the data type lacks. */
 export const streams: CommandRows = {
   xadd: (name) => ({ ...typeCommand(name), plan: xadd }),
-  xread: command('blocking', '[COUNT count] [BLOCK ms] STREAMS stream… id…', xread),
+  xread: () => ({ kind: 'read', mayBlock: true, usage: '[COUNT count] [BLOCK ms] STREAMS stream… id…', plan: xread }),
   xinfo: subcommands('read', {
     stream: ['key', describeStream],
     groups: [
