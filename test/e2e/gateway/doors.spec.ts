@@ -406,6 +406,19 @@ describe('native', () => {
     });
     expect(outcomes).toEqual(expected(needs));
   });
+
+  test('commitOffsets needs the right to read the topics as well as the group', async () => {
+    const connection = await tcpTransport.connect(`127.0.0.1:${gateway.nativePort}`, hello, null);
+    try {
+      await ask(connection, gatewayLoginV1, { name: userFor(READ), secret: 'right' }, 5000);
+      const commit = (topic: string): Promise<unknown> =>
+        call(connection, 'commitOffsets', { ...member, generation: 1, offsets: [{ topic, partition: 0, offset: 1 }] });
+      const codes = [await commit('default'), await commit('wide'), await commit('absent')];
+      expect(codes.map(outcomeOf)).toEqual(['let in', 'forbidden', 'forbidden']);
+    } finally {
+      connection.close();
+    }
+  });
 });
 
 describe('Nest TCP', () => {

@@ -1,15 +1,29 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import request from 'supertest';
-import { createTopics, deleteTopics, metadata, produce, saslAuthenticate, saslHandshake, writeBatch } from '#kafka';
+import {
+  createTopics,
+  deleteTopics,
+  metadata,
+  offsetDelete,
+  produce,
+  saslAuthenticate,
+  saslHandshake,
+  writeBatch,
+} from '#kafka';
+import { systemClock, systemScheduler } from '#kernel';
+import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { RawKafka } from './raw-kafka.js';
 
 let gateway: TestGateway;
 let kafka: RawKafka;
+let host: ViewHost;
 
 beforeAll(async () => {
-  gateway = await startTestGateway();
+  gateway = await startTestGateway({
+    viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })),
+  });
   const users = { root: ['admin'], ada: ['read,write orders*'] };
   for (const [name, allow] of Object.entries(users)) {
     await request(gateway.server)
@@ -19,7 +33,10 @@ beforeAll(async () => {
       .expect(204);
   }
 });
-afterAll(() => gateway.stop());
+afterAll(async () => {
+  await gateway.stop();
+  host.close();
+});
 beforeEach(async () => {
   kafka = await RawKafka.connect(gateway.kafkaPort);
 });
@@ -80,6 +97,22 @@ test('a password opens what the rules of its user allow', async () => {
   expect(
     await kafka.ask(deleteTopics, { topics: [{ name: 'orders', topicId: Buffer.alloc(16) }], timeoutMs: 1 }),
   ).toMatchObject({ topics: [{ errorCode: 29 }] });
+});
+
+test('OffsetDelete keeps the offsets of a topic that the user may not read', async () => {
+  const asRoot = (method: 'get' | 'put' | 'post', path: string) =>
+    request(gateway.server)[method](path).auth('root', 'secret');
+  await asRoot('post', '/v1/topics').send({ name: 'orders-paid' }).expect(200);
+  const names = ['default', 'orders-paid'];
+  for (const topic of names)
+    await asRoot('put', '/v1/groups/orders-billing/offsets').send({ topic, to: 'earliest' }).expect(200);
+  await plain('ada', 'secret');
+  const topics = names.map((name) => ({ name, partitions: [{ partition: 0 }] }));
+  expect(await kafka.ask(offsetDelete, { groupId: 'orders-billing', topics })).toMatchObject({
+    errorCode: 0,
+    topics: [{ partitions: [{ errorCode: 29 }] }, { partitions: [{ errorCode: 0 }] }],
+  });
+  expect((await asRoot('get', '/v1/groups/orders-billing')).body.partitions).toMatchObject([{ topic: 'default' }]);
 });
 
 test('with SCRAM each side proves that it knows the password', async () => {

@@ -128,9 +128,10 @@ export class Groups {
     await this.store.change(group, version, { record, commits });
   }
 
-  /** Deletes offsets of an empty group. @throws (rejects) TidelineError `unknown-group` · `group-not-empty` */
+  /** Deletes offsets of an empty group. @throws (rejects) TidelineError `forbidden` · `unknown-group` · `group-not-empty` */
   async forget(user: User, group: string, partitions: readonly TopicPartition[]): Promise<void> {
     this.allow(user, group);
+    for (const { topic } of partitions) user.allowAll('read', topic);
     await this.existing(group);
     const { version } = await this.empty(group);
     const forgotten = await Promise.all(partitions.map((place) => this.offsets.placeOf(place)));

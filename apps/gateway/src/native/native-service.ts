@@ -98,7 +98,10 @@ const serveUser = (services: GatewayServices, user: User): ConnectionHandler => 
         return (await groups.membersOf(user, request.group)).join(request);
       },
       groupHeartbeat: async (request) => (await groups.membersOf(user, request.group)).heartbeat(request),
-      commitOffsets: async (request) => (await groups.membersOf(user, request.group)).commit(request),
+      commitOffsets: async (request) => {
+        for (const { topic } of request.offsets) user.allowAll('read', topic);
+        return (await groups.membersOf(user, request.group)).commit(request);
+      },
       leaveGroup: async (request) => (await groups.membersOf(user, request.group)).leave(request),
       tail: ({ topic, partition, topicGroup, from }, producer) => {
         const id = topicGroup > 0 ? topics.idOf(topicGroup) : undefined;

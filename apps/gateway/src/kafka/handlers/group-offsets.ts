@@ -118,7 +118,11 @@ export const offsetFetchHandler = handler({
 export const offsetDeleteHandler = handler({
   api: offsetDelete,
   async answer({ groupId, topics }, { server, client }) {
-    const places = topics.flatMap(({ name: topic, partitions }) => partitions.map((each) => ({ topic, ...each })));
+    // As in Kafka, a topic that the user may not read fails alone.
+    const readable = new Set(topics.map(({ name }) => name).filter((name) => client.user.may('read', name)));
+    const places = topics
+      .filter(({ name }) => readable.has(name))
+      .flatMap(({ name: topic, partitions }) => partitions.map((each) => ({ topic, ...each })));
     try {
       await server.services.groups.forget(client.user, groupId, places);
     } catch (error) {
@@ -128,7 +132,10 @@ export const offsetDeleteHandler = handler({
       errorCode: KafkaError.none,
       topics: topics.map(({ name, partitions }) => ({
         name,
-        partitions: partitions.map(({ partition }) => ({ partition, errorCode: KafkaError.none })),
+        partitions: partitions.map(({ partition }) => ({
+          partition,
+          errorCode: readable.has(name) ? KafkaError.none : KafkaError.topicAuthorizationFailed,
+        })),
       })),
     };
   },
