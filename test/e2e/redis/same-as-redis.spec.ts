@@ -98,9 +98,9 @@ const streams: Grammar = {
   XLEN: [key],
   XDEL: [key, some(id)],
   XTRIM: [key, fc.constantFrom('MAXLEN', 'MINID'), index],
-  XRANGE: [key, fc.constantFrom('-', '(1', '2-1', 'x'), fc.constantFrom('+', '3', '(3-1')],
-  XREVRANGE: [key, fc.constant('+'), id, fc.constant('COUNT'), index],
-  XREAD: [fc.constant('COUNT'), fc.constantFrom('1', '5'), fc.constant('STREAMS'), key, id],
+  XRANGE: [key, fc.constantFrom('-', '(1', '(2', '2-1', 'x'), fc.constantFrom('+', '3', '(3', '(3-1')],
+  XREVRANGE: [key, fc.constantFrom('+', '(2'), fc.oneof(id, fc.constant('(2')), fc.constant('COUNT'), index],
+  XREAD: [fc.constant('COUNT'), fc.constantFrom('1', '5'), fc.constant('STREAMS'), key, fc.oneof(id, fc.constant('2'))],
   DEL: [key],
   TYPE: [key],
 };

@@ -21,16 +21,18 @@ export const compareIds = (one: StreamId, other: StreamId): number => one.ms - o
 
 export const textOfId = ({ ms, seq }: StreamId): string => `${ms}-${seq}`;
 
-/** Parses a bound of a range: `-`, `+`, an id, or `(` and an exclusive id. Returns null if it is invalid. */
+/**
+ * Parses a bound of a range: `-`, `+`, an id, or `(` and an exclusive id. Returns null if it is invalid. As in Redis, a missing sequence
+ * number is filled in before the id is excluded, so the start `(5` leaves out only 5-0.
+ */
 export const boundOf = (argument: Buffer, end: 'start' | 'end'): StreamId | null => {
   const text = argument.toString('latin1');
   if (text === '-') return FIRST_ID;
   if (text === '+') return LAST_ID;
   const isExclusive = text.startsWith('(');
   const isStart = end === 'start';
-  const id = streamIdOf(isExclusive ? text.slice(1) : text, isStart === isExclusive ? Number.MAX_SAFE_INTEGER : 0);
-  if (id === null) return null;
-  if (!isExclusive) return isStart || text.includes('-') ? id : { ms: id.ms, seq: Number.MAX_SAFE_INTEGER };
+  const id = streamIdOf(isExclusive ? text.slice(1) : text, isStart ? FIRST_ID.seq : LAST_ID.seq);
+  if (id === null || !isExclusive) return id;
   const { ms, seq } = id;
   if (isStart) return seq < Number.MAX_SAFE_INTEGER ? { ms, seq: seq + 1 } : { ms: ms + 1, seq: 0 };
   return seq > 0 ? { ms, seq: seq - 1 } : { ms: ms - 1, seq: Number.MAX_SAFE_INTEGER };

@@ -20,6 +20,18 @@ test('ids rise, whatever the clock says', () => {
   ]);
 });
 
+test('a bound without a sequence number means the first id at the start and the last at the end, also if exclusive', () => {
+  const e = new TypedEntry([streamType]);
+  for (const id of ['4-1', '5-0', '5-1', '6-0']) e.run('xadd', id, 'f', 'v');
+  const ids = (name: string, from: string, to: string): string[] =>
+    (e.run(name, from, to) as [string][]).map(([id]) => id);
+  expect(ids('xrange', '5', '5')).toEqual(['5-0', '5-1']);
+  expect(ids('xrange', '(5', '+')).toEqual(['5-1', '6-0']);
+  expect(ids('xrange', '-', '(5')).toEqual(['4-1', '5-0', '5-1']);
+  expect(ids('xrevrange', '+', '(5')).toEqual(['6-0', '5-1']);
+  expect(ids('xrevrange', '(5', '-')).toEqual(['5-1', '5-0', '4-1']);
+});
+
 test('a stream keeps so many of its newest entries, or about 64 kB of them', () => {
   const e = new TypedEntry([streamType]);
   for (let i = 1; i <= 10; i++) e.run('xadd', 'maxlen', 4, `${i}-0`, 'f', i);
