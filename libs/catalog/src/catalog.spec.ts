@@ -251,6 +251,15 @@ describe('opening a catalog', () => {
     expect((error as Error).message).not.toContain('hunter2');
   });
 
+  test.each([
+    ['postgres://h/d?user=u&password=hunter2', 'postgres://h/d?user=u&password=***'],
+    ['postgres://h/d?password=hunter#2&sslkey=/a/key', 'postgres://h/d?password=***&sslkey=/a/key'],
+    ['postgres://u:hunter2@h/d?sslpassword=a&password=b', 'postgres://u:***@h/d?sslpassword=***&password=***'],
+    ['postgres://u:hunter2@/d?password=a', 'postgres://u:***@/d?password=***'],
+  ])('shows %s without the passwords in its parameters', (url, shown) => {
+    expect(withoutPassword(url)).toBe(shown);
+  });
+
   test('of another kind is refused', () => {
     expect(() => dataSourceOptions('mysql://h/d')).toThrow('sqlite:PATH or postgres://');
     expect(withoutPassword('sqlite::memory:')).toBe('sqlite::memory:');

@@ -135,8 +135,12 @@ function unusable(url: string, error: unknown): unknown {
   );
 }
 
-/** The URL as messages and logs may show it. */
+/** The URL as messages and logs may show it. Postgres takes passwords before the host and as parameters. */
 export function withoutPassword(url: string): string {
+  return withoutUserPassword(url).replaceAll(/([?&](?:ssl)?password=)[^&]*/gi, '$1***');
+}
+
+function withoutUserPassword(url: string): string {
   if (!URL.canParse(url)) return url.replace(/:[^:@/]*@/, ':***@');
   const parsed = new URL(url);
   if (parsed.password === '') return url;
