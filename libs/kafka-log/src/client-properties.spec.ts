@@ -89,3 +89,13 @@ test('a broker is asked over TLS, and not at all when another authority has sign
     await broker.close();
   }
 });
+
+test('a password in the URL of the schema registry is a login, and stays out of messages', () => {
+  const registryOf = (url: string) =>
+    new ClientProperties(write('client.properties', `schema.registry.url=${url}`)).registry;
+  expect(registryOf('https://ada:hunter%402@registry/v1')).toEqual({
+    url: 'https://registry/v1',
+    login: 'ada:hunter@2',
+  });
+  expect(() => registryOf('https://ada:hunter2@registry:port')).toThrow(/client\.properties is no URL$/);
+});

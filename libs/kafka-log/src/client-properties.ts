@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
+import { unescape } from 'node:querystring';
 import { TidelineError } from '#kernel';
 import type { BrokerAccess, BrokerAddress } from './broker-access.js';
 import type { RegistryAccess } from './schemas/schema-registry.js';
@@ -46,9 +47,15 @@ export class ClientProperties {
   get registry(): RegistryAccess | null {
     const url = this.get('schema.registry.url').split(',')[0];
     if (url === '') return null;
-    if (!URL.canParse(url)) throw this.reject('schema.registry.url', `is ${url}, which is no URL`);
+    if (!URL.canParse(url)) throw this.reject('schema.registry.url', 'is no URL');
     const login = this.get('basic.auth.user.info') || this.get('schema.registry.basic.auth.user.info');
-    return { url, login: login || null };
+    const parsed = new URL(url);
+    if (parsed.username === '' && parsed.password === '') return { url, login: login || null };
+    // `fetch` rejects a URL with credentials, and quotes them in its error.
+    const loginOfUrl = unescape(`${parsed.username}:${parsed.password}`);
+    parsed.username = '';
+    parsed.password = '';
+    return { url: parsed.href, login: login || loginOfUrl };
   }
 
   private seeds(): BrokerAddress[] {
