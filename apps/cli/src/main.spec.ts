@@ -1,4 +1,4 @@
-import { createServer } from 'node:http';
+import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { TidelineError } from '#kernel';
@@ -46,6 +46,68 @@ describe('exit codes', () => {
     expect(await exitCodeFor('get', 'x', '--address', '127.0.0.1:1', '--timeout', '200ms')).toBe(ExitCode.Failed);
     expect(await exitCodeFor('--address', '127.0.0.1:1', '--timeout', '200ms', 'get', 'x')).toBe(ExitCode.Failed);
     expect(await exitCodeFor('set', 'k', 'v', '-a', '127.0.0.1:1', '--timeout', '200ms')).toBe(ExitCode.Failed);
+  });
+});
+
+describe('a REST request', () => {
+  const servers: Server[] = [];
+  const serve = async (listener: RequestListener): Promise<string> => {
+    const server = createServer(listener);
+    servers.push(server);
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  };
+  const stopServers = async (): Promise<void> => {
+    for (const server of servers.splice(0)) {
+      server.closeAllConnections();
+      await new Promise((resolve) => server.close(resolve));
+    }
+  };
+  afterEach(stopServers);
+
+  const hangUp: RequestListener = (request) => request.resume().on('end', () => request.socket.destroy());
+  const answering =
+    (methods: unknown[]): RequestListener =>
+    (request, response) => {
+      methods.push(request.method);
+      response.end('{"users":[]}');
+    };
+
+  test.each([
+    'user token ada',
+    'user remove ada',
+    'cluster drain 2',
+    'cluster remove 2',
+    'cluster replace 2',
+    'snapshot create',
+  ])('of %s is not repeated after a broken connection, and its outcome is unknown', async (line) => {
+    const methods: unknown[] = [];
+    const http = `${await serve(hangUp)},${await serve(answering(methods))}`;
+    const code = await exitCodeFor('--http', http, ...line.split(' '));
+    expect({ code, methods }).toEqual({ code: ExitCode.OutcomeUnknown, methods: [] });
+  });
+
+  test('that writes has an unknown outcome if the answer is cut off', async () => {
+    const http = await serve((request, response) => response.write('{', () => request.socket.end()));
+    expect(await exitCodeFor('--http', http, 'user', 'token', 'ada')).toBe(ExitCode.OutcomeUnknown);
+  });
+
+  test('that reads goes to the next node after a broken connection', async () => {
+    const methods: unknown[] = [];
+    const http = `${await serve(hangUp)},${await serve(answering(methods))}`;
+    expect(await exitCodeFor('--http', http, 'user', 'list')).toBeUndefined();
+    expect(methods).toEqual(['GET']);
+  });
+
+  test('that writes goes to the next node if it was never sent, and fails if there is none', async () => {
+    const methods: unknown[] = [];
+    const closed = await serve(hangUp);
+    await stopServers();
+    expect(await exitCodeFor('--http', closed, 'user', 'remove', 'ada')).toBe(ExitCode.Failed);
+    const open = await serve(answering(methods));
+    expect(await exitCodeFor('--http', open, '--tls', 'user', 'remove', 'ada')).toBe(ExitCode.Failed);
+    expect(await exitCodeFor('--http', `${closed},${open}`, 'user', 'remove', 'ada')).toBeUndefined();
+    expect(methods).toEqual(['DELETE']);
   });
 });
 

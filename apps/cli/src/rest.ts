@@ -1,3 +1,4 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { TidelineError, isErrorCode } from '#kernel';
 import type { Command } from 'commander';
 import { authorization, credentials } from './credentials.js';
@@ -5,6 +6,9 @@ import { durationOption } from './session.js';
 
 /** The REST port is the native port minus this, unless --http is given (docs/operations.md, Ports). */
 const PORT_DISTANCE = 1;
+
+/** Node's `fetch` reports here that it begins to send a request. Its errors do not tell whether it got that far. */
+const SENDING_CHANNEL = 'undici:client:sendHeaders';
 
 type RestMethod = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
 
@@ -27,7 +31,10 @@ export const restAddressesOf = (command: Command): string[] => {
   });
 };
 
-/** Asks the first node that can be reached. @throws (rejects) TidelineError as the server's problem says, or `connection-lost` */
+/**
+ * Asks the first node that can be reached. A write that was sent is never repeated, because it may have taken effect.
+ * @throws (rejects) TidelineError as the server's problem says, `timeout` or `connection-lost`
+ */
 export const askRest = async (
   command: Command,
   method: RestMethod,
@@ -44,9 +51,15 @@ export const askRest = async (
 ): Promise<Response> => {
   const timeoutMs = durationOption('--timeout', command.optsWithGlobals<RestOptions>().timeout);
   const addresses = restAddressesOf(command);
+  const hint = '--http says where REST is, --tls that nodes have certificates';
   let why = 'nobody answers';
   for (const address of addresses) {
     let response: Response;
+    let isSent = false;
+    const noteSent = (): void => {
+      isSent = true;
+    };
+    subscribe(SENDING_CHANNEL, noteSent);
     try {
       const signal = untilBody ? null : AbortSignal.timeout(timeoutMs);
       const headers = { ...authorization(credentials()), ...(json && { 'content-type': 'application/json' }) };
@@ -62,12 +75,14 @@ export const askRest = async (
       }
       const { cause } = error as { cause?: unknown };
       if (cause instanceof Error && cause.message !== '') why = cause.message;
-      continue;
+      if (!isSent || method === 'GET') continue;
+      throw new TidelineError('connection-lost', `${address} has not answered: ${why} (${hint})`, { cause: error });
+    } finally {
+      unsubscribe(SENDING_CHANNEL, noteSent);
     }
     if (response.ok) return response;
     throw await problemOf(response);
   }
-  const hint = '--http says where REST is, --tls that nodes have certificates';
   throw new TidelineError('connection-lost', `cannot reach ${addresses.join(', ')}: ${why} (${hint})`, {
     outcome: 'rejected',
   });
@@ -81,5 +96,10 @@ const problemOf = async (response: Response): Promise<TidelineError> => {
   return new TidelineError(code, message, outcome === 'unknown' || outcome === 'rejected' ? { outcome } : {});
 };
 
-export const restJson = async <T>(command: Command, method: RestMethod, path: string, json?: object): Promise<T> =>
-  (await (await askRest(command, method, path, { ...(json && { json }) })).json()) as T;
+export const restJson = async <T>(command: Command, method: RestMethod, path: string, json?: object): Promise<T> => {
+  const response = await askRest(command, method, path, { ...(json && { json }) });
+  const text = await response.text().catch((cause: unknown) => {
+    throw new TidelineError('connection-lost', `the answer from ${response.url} is incomplete`, { cause });
+  });
+  return JSON.parse(text) as T;
+};

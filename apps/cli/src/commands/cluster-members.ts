@@ -4,7 +4,7 @@ import { TidelineError } from '#kernel';
 import { UsageError } from '../exit-code.js';
 import { printObject } from '../output.js';
 import { restJson } from '../rest.js';
-import { formatOf } from '../session.js';
+import { asWrite, formatOf } from '../session.js';
 
 interface MovingCluster {
   readonly nodes: readonly { readonly id: number }[];
@@ -99,7 +99,7 @@ export const registerMemberCommands = (cluster: Command): void => {
     .action(async (text: string, { off = false }: { off?: boolean }, command: Command) => {
       const node = nodeOf(text);
       const path = `/v1/cluster/members/${node}`;
-      await restJson(command, 'PUT', path, { state: off ? 'up' : 'draining' });
+      await asWrite(restJson(command, 'PUT', path, { state: off ? 'up' : 'draining' }));
       if (off) return print(command, node, 'up', `node ${node} may have copies again`);
       await follow(command, node, isEmpty);
       print(
@@ -115,7 +115,7 @@ export const registerMemberCommands = (cluster: Command): void => {
     .description('move the copies of a node to others, then forget it')
     .action(async (text: string, _options: unknown, command: Command) => {
       const node = nodeOf(text);
-      await restJson(command, 'DELETE', `/v1/cluster/members/${node}`);
+      await asWrite(restJson(command, 'DELETE', `/v1/cluster/members/${node}`));
       await follow(command, node, ({ nodes }) => nodes.every(({ id }) => id !== node));
       print(command, node, 'gone', `node ${node} is removed; its data directory is of no use any more`);
     });
@@ -125,7 +125,7 @@ export const registerMemberCommands = (cluster: Command): void => {
     .description('the disk of a node is lost: others get its copies now')
     .action(async (text: string, _options: unknown, command: Command) => {
       const node = nodeOf(text);
-      await restJson(command, 'POST', `/v1/cluster/members/${node}/replace`);
+      await asWrite(restJson(command, 'POST', `/v1/cluster/members/${node}/replace`));
       await follow(command, node, isEmpty);
       print(command, node, 'gone', `the copies of node ${node} are replaced`);
     });
@@ -138,7 +138,9 @@ export const registerMemberCommands = (cluster: Command): void => {
       const [, topic, number] = /^(.+)\/(\d+)$/.exec(partition) ?? [];
       if (topic === undefined)
         throw new UsageError(`${partition}: a topic and the number of a partition, such as orders/5`);
-      await restJson(command, 'POST', `/v1/cluster/partitions/${encodeURIComponent(topic)}/${number}/leader`, { node });
+      await asWrite(
+        restJson(command, 'POST', `/v1/cluster/partitions/${encodeURIComponent(topic)}/${number}/leader`, { node }),
+      );
       if (formatOf(command) === 'json') printObject('json', { topic, partition: Number(number), leader: node });
       else console.log(`node ${node} leads ${partition}`);
     });
@@ -158,11 +160,7 @@ export const registerMemberCommands = (cluster: Command): void => {
         nodes,
         givenUp,
         lost: missing,
-      } = await restJson<Recovery>(command, 'POST', path, {
-        lost,
-        id,
-        without: plan.givenUp,
-      });
+      } = await asWrite(restJson<Recovery>(command, 'POST', path, { lost, id, without: plan.givenUp }));
       if (formatOf(command) === 'json') printObject('json', { home, nodes, givenUp, lost: missing });
       else
         console.log(

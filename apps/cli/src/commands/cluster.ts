@@ -3,7 +3,7 @@ import { UsageError } from '../exit-code.js';
 import { registerMemberCommands } from './cluster-members.js';
 import { printObject, printRows } from '../output.js';
 import { restJson } from '../rest.js';
-import { durationOption, formatOf, sizeOption } from '../session.js';
+import { asWrite, durationOption, formatOf, sizeOption } from '../session.js';
 
 interface NodeStatus {
   readonly id: number;
@@ -145,7 +145,7 @@ export const registerClusterCommands = (program: Command): void => {
     .action(async (setting: string, value: string, _options: unknown, command: Command) => {
       const read = Object.hasOwn(SETTINGS, setting) ? SETTINGS[setting] : undefined;
       if (read === undefined) throw new UsageError(`${setting}: there are ${Object.keys(SETTINGS).join(', ')}`);
-      const changed = await restJson<Record<string, unknown>>(command, 'PATCH', '/v1/cluster', read(value));
+      const changed = await asWrite(restJson<Record<string, unknown>>(command, 'PATCH', '/v1/cluster', read(value)));
       const { replaceAfterMs, moveRateBytes, home = null } = changed;
       printObject(formatOf(command), { replaceAfterMs, moveRateBytes, ...(home !== null && { home }) });
     });

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { printRows } from '../output.js';
 import { startProgress } from '../progress.js';
 import { restJson } from '../rest.js';
-import { countOption, formatOf } from '../session.js';
+import { asWrite, countOption, formatOf } from '../session.js';
 
 interface Snapshot {
   readonly host: string;
@@ -82,7 +82,7 @@ export const registerSnapshotCommands = (program: Command): void => {
     .description('take one of each partition now, on the host that answers; the view goes on meanwhile')
     .option('-v, --view <view>', 'the view', 'default')
     .option('-p, --partition <n>', 'of this partition only')
-    .action((options: ViewOptions, command: Command) => printSnapshots('POST', options, command));
+    .action((options: ViewOptions, command: Command) => asWrite(printSnapshots('POST', options, command)));
 
   snapshot
     .command('restore')
@@ -99,7 +99,7 @@ export const registerSnapshotCommands = (program: Command): void => {
           ? null
           : countOption('--offset', options.offset, { min: 1, max: Number.MAX_SAFE_INTEGER });
       const path = pathOf(options, 'snapshots/restore', offset === null ? {} : { offset: String(offset) });
-      const { restored } = await restJson<{ restored: Record<string, unknown>[] }>(command, 'POST', path);
+      const { restored } = await asWrite(restJson<{ restored: Record<string, unknown>[] }>(command, 'POST', path));
       if (options.wait) await untilServed(command, options.view);
       printRows(formatOf(command), restored);
     });
