@@ -173,6 +173,19 @@ describe('a cluster that looks after itself', () => {
     expectWhole([id]);
   });
 
+  test('gives a new topic one copy when only two nodes are left', async () => {
+    for (const dead of cluster.others(cluster.elect(0)).slice(0, 3)) {
+      crash(dead);
+      await wish(dead.id, 'replace');
+      await pass(30_000);
+    }
+    const created = nodes.get(cluster.elect(0))!.leader.createTopic({ name: 'late', view: { kind: 'none' } });
+    await pass(5000);
+    await created;
+    const holders = holdersOf(leading().topics.get('late')!.partitions[0]);
+    expect(holders.map((id) => leading().members.nodes.get(id)!.state)).toEqual(['up']);
+  });
+
   test('hands leaderships over from a node that has more than its share', async () => {
     const led = (id: NodeId): number => groups().filter((group) => cluster.elect(group).id === id).length;
     const [most] = cluster.ids.toSorted(

@@ -53,6 +53,18 @@ describe('places of a new topic', () => {
     expect(voters(choosePlaces({ partitions: 1, copies: 3 }, some(1, 2, 3, 4), []))).toEqual([[5]]);
   });
 
+  test('are never on a removed node, be it for a voter, a learner or a view', () => {
+    const all = [
+      node(1, { region: 'eu' }),
+      node(2, { region: 'eu' }),
+      node(3, { region: 'eu', state: 'gone' }),
+      node(4, { region: 'eu', state: 'gone', holds: ['views'] }),
+      node(5, { region: 'us', state: 'gone' }),
+    ];
+    const [{ voters, far, hosts }] = choosePlaces({ partitions: 1, copies: 3, home: 'eu', far: ['us'] }, all, []);
+    expect({ voters, far, hosts }).toEqual({ voters: [1], far: {}, hosts: [] });
+  });
+
   test('name the nodes without logs that host the views', () => {
     const split = [...nodes(3), ...[4, 5, 6, 7].map((id) => node(id, { holds: ['views'] }))];
     const places = choosePlaces({ partitions: 4, copies: 1 }, split, []);

@@ -75,13 +75,14 @@ interface NewPartitions {
 /**
  * Places for the partitions of a new topic: copies are spread evenly over the nodes that are up, no two of a partition in one zone while
  * another has a node. One, three or five copies vote: with two nodes it is one. Nodes that are away get copies only when too few are up,
- * and never half of a partition's.
+ * and never half of a partition's. Removed nodes get none, and do not count.
  */
 export const choosePlaces = (
   { partitions, copies, home = null, far: regions = [], spread = false }: NewPartitions,
-  nodes: readonly NodeRecord[],
+  known: readonly NodeRecord[],
   places: Iterable<Place>,
 ): Place[] => {
+  const nodes = known.filter(({ state }) => state !== 'gone');
   const spreadIn = (isLog: boolean, region: string | null): Spread =>
     new Spread(
       nodes.filter((node) => node.holds.includes('log') === isLog && (region === null || node.region === region)),

@@ -148,3 +148,14 @@ test('the newest copy is the one with the last term, and then the longest', () =
   expect(canElect({ voters: ids(1, 2, 3), outgoing: [] }, isLeft)).toBe(true);
   expect(canElect({ voters: ids(2, 3), outgoing: ids(1, 2) }, isLeft)).toBe(false);
 });
+
+test('a new topic is refused if the nodes with logs of its home region are all gone', () => {
+  const cluster = new Cluster('eu eu eu au', {});
+  const { metadata } = cluster;
+  const removed = metadata.members.nodes.get(asNodeId(4))!;
+  cluster.write([
+    recordOf(nodeKey(removed.id), { ...removed, state: 'gone' }),
+    recordOf(nodeKey(asNodeId(5)), { ...removed, id: 5, directory: 'another', holds: ['views'] }),
+  ]);
+  expect(() => createTopic({ name: 'late', regions: ['au'] }, metadata, [])).toThrow('no node in region au holds logs');
+});

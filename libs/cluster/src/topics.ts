@@ -82,6 +82,9 @@ export const createTopic = (
     checkSpread(settings, members);
     const wanted = { ...settings, ...regionsOf(settings, members) };
     const chosen = choosePlaces(wanted, members.withConfigured(configured), places.values());
+    if (chosen.some(({ voters }) => voters.length === 0)) {
+      throw new TidelineError('bad-request', `no node in region ${wanted.home} holds logs: start one there first`);
+    }
     return [
       recordOfTopic({ ...settings, name, partitions }),
       ...chosen.map((place, i) => recordOf(placeKey(partitions[i]), place)),
