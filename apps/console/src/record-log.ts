@@ -57,6 +57,8 @@ export class RecordLog {
   /** The cursor of the search; empty until its start is known, null at its end. */
   private cursor: string | null = '';
   private readonly lifetime = new AbortController();
+  /** Ends the requests that belong to the present rows, at a jump or when the log is closed. */
+  private loading = new AbortController();
   private stream: AbortController | null = null;
   private showTimer: ReturnType<typeof setTimeout> | null = null;
   private retryMs = 1000;
@@ -69,6 +71,7 @@ export class RecordLog {
 
   close(): void {
     this.lifetime.abort();
+    this.loading.abort();
     this.stream?.abort();
     if (this.showTimer !== null) clearTimeout(this.showTimer);
   }
@@ -88,6 +91,10 @@ export class RecordLog {
   /** Starts again at the end of the log, and drops the buffered rows. */
   async jumpToNow(): Promise<void> {
     this.stopStream();
+    this.loading.abort();
+    this.loading = new AbortController();
+    this.searching.value = false;
+    this.progress.value = null;
     this.state.value = 'connecting';
     this.pending = [];
     this.waiting.value = 0;
@@ -112,10 +119,11 @@ export class RecordLog {
   async older(): Promise<void> {
     if (this.cursor === '' || this.searching.value || this.complete.value || this.rows.value.length >= ROWS_MAX) return;
     this.searching.value = true;
-    const { signal: ended } = this.lifetime;
+    const { signal: ended } = this.loading;
     try {
       for (const wanted = this.rows.value.length + PAGE; this.cursor !== null && this.rows.value.length < wanted;) {
         const { data } = await getJson<SearchPage>(this.searchPath(this.cursor), ended);
+        if (ended.aborted) return;
         this.rows.value = [
           ...this.rows.value,
           ...data.records.map((record) => new LogRow(`${record.partition}:${record.offset}`, record)),
@@ -127,14 +135,17 @@ export class RecordLog {
     } catch (error) {
       if (!ended.aborted && error instanceof Problem) this.problem.value = error;
     } finally {
-      this.searching.value = false;
+      // After a jump the flag belongs to the new search.
+      if (!ended.aborted) this.searching.value = false;
     }
   }
 
   private async start(): Promise<void> {
     const { topic, partition, to } = this.query;
+    const { signal: ended } = this.loading;
     try {
-      const { data } = await getJson<TopicEnds>(`/v1/topics/${encodeURIComponent(topic)}`, this.lifetime.signal);
+      const { data } = await getJson<TopicEnds>(`/v1/topics/${encodeURIComponent(topic)}`, ended);
+      if (ended.aborted) return;
       const asked = data.partitions.filter((each) => partition === null || String(each.partition) === partition);
       // A partition without a leader cannot be read; its tail is tried again until it has one.
       const ends = asked.flatMap(({ partition, commitOffset }) =>
@@ -144,7 +155,7 @@ export class RecordLog {
       // The search begins where the tail does: a cursor names the first offset that is left out.
       this.cursor = ends.map(({ partition, commitOffset }) => `${partition}:${commitOffset + 1}`).join(',');
     } catch (error) {
-      if (this.lifetime.signal.aborted) return;
+      if (ended.aborted) return;
       this.state.value = 'closed';
       if (error instanceof Problem) this.problem.value = error;
       return;
@@ -184,8 +195,9 @@ export class RecordLog {
         return;
       }
       if (this.state.value === 'live') this.state.value = 'connecting';
+      const { signal: ended } = this.loading;
       setTimeout(() => {
-        if (!this.lifetime.signal.aborted && this.stream === null && !document.hidden) void this.follow();
+        if (!ended.aborted && this.stream === null && !document.hidden) void this.follow();
       }, this.retryMs);
       this.retryMs = Math.min(RETRY_MS_MAX, this.retryMs * 2);
     }
