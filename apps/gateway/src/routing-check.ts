@@ -1,4 +1,4 @@
-import type { ClusterDescription, LogPorts } from '#command-log';
+import { isCutOff, type ClusterDescription, type LogPorts } from '#command-log';
 import type { Clock } from '#kernel';
 import type { CheckResult } from '#platform';
 
@@ -27,6 +27,7 @@ export class RoutingCheck {
     const leaderless = cluster ? partitionsWithoutLeader(cluster) : [];
     if (cluster && leaderless.length > 0) {
       const detail = `no leader of ${leaderless.slice(0, PARTITIONS_NAMED_MAX).join(', ')}`;
+      // A region that is cut off stays ready for the reads that it can answer.
       if (!isCutOff(cluster)) return { ok: false, detail };
       return { ok: true, detail: `${detail}: writes and linearizable reads are refused` };
     }
@@ -44,13 +45,6 @@ const partitionsWithoutLeader = ({ topics }: ClusterDescription): string[] =>
   topics.flatMap(({ name, partitions }) =>
     partitions.filter(({ leader, term }) => leader === 0 && term > 0).map(({ partition }) => `${name}/${partition}`),
   );
-
-/** All nodes of other regions are unreachable. This node then stays ready for the reads that it can answer. */
-const isCutOff = ({ node: own, nodes }: ClusterDescription): boolean => {
-  const region = nodes.find(({ id }) => id === own)?.region;
-  const others = nodes.filter((node) => node.region !== region);
-  return others.length > 0 && others.every(({ alive }) => !alive);
-};
 
 const isLevelAboutToRise = ({ level, nodes }: ClusterDescription): boolean =>
   nodes.length > 0 && nodes.every(({ alive, program }) => alive && program.level > level);

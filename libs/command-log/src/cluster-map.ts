@@ -56,6 +56,13 @@ const differOnlyInOffsets = (one: unknown, other: unknown): boolean => {
 export const spansRegions = ({ nodes }: ClusterDescription): boolean =>
   nodes.some(({ region }) => region !== nodes[0].region);
 
+/** Whether the describing node reaches no node of another region, although there are some. */
+export const isCutOff = ({ node: own, nodes }: ClusterDescription): boolean => {
+  const region = nodes.find(({ id }) => id === own)?.region;
+  const others = nodes.filter((node) => node.region !== region);
+  return others.length > 0 && others.every(({ alive }) => !alive);
+};
+
 /** The id is unique, because no later topic gets the same first group. */
 export const topicIdOf = (clusterId: string, firstGroup: GroupId): string => `${clusterId}-${firstGroup}`;
 
@@ -308,11 +315,12 @@ export class ClusterMap {
     return spansRegions(this.known);
   }
 
-  /** Returns the region of the partition's voters if it is a remote region and none of them is alive, else null. */
+  /** Returns a region with voters of the partition if a majority of them are in other regions and none of those is alive, else null. */
   regionOutOfReach({ replicas }: PartitionDescription): string | null {
     const { region } = this;
     const voters = this.known.nodes.filter(({ id }) => replicas.includes(id));
-    return voters.length > 0 && voters.every((node) => node.region !== region && !node.alive) ? voters[0].region : null;
+    const remote = voters.filter((node) => node.region !== region);
+    return 2 * remote.length > voters.length && remote.every(({ alive }) => !alive) ? remote[0].region : null;
   }
 
   /** Replicas to read from, best first: this process, then nodes that are up, of the same region first, equals in random order. */

@@ -3,7 +3,7 @@ export * from './beats.js';
 export * from './channels.js';
 export * from './scripts.js';
 export * from './cluster-admin.js';
-export { logTopicOf, topicIdOf, wasDeleted, spansRegions } from './cluster-map.js';
+export { isCutOff, logTopicOf, topicIdOf, wasDeleted, spansRegions } from './cluster-map.js';
 export * from './command-log.js';
 export * from './groups.js';
 export { withSharedTopics } from './log-by-topic.js';

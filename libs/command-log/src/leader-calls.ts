@@ -4,6 +4,7 @@ import {
   TidelineError,
   asNodeId,
   errorOfCall,
+  isRegionUnreachable,
   isTidelineError,
   retryDelayMs,
   toTidelineError,
@@ -96,7 +97,7 @@ export class LeaderCalls {
         error = toTidelineError(thrown);
       }
       if (error.outcome === 'unknown') inDoubt = true;
-      if (isOutOfReach(error)) void this.map.refresh();
+      if (isRegionUnreachable(error)) void this.map.refresh();
       if (!this.mayRepeat(error, call)) throw errorOfCall(error, inDoubt, false);
       if (namesLeader(error) && hints < HINTS_FOLLOWED_MAX && deadline > this.clock.monotonicMs()) {
         hints++;
@@ -118,8 +119,8 @@ export class LeaderCalls {
 
   /** Returns the delay before a barrier request is retried, or null for no retry. */
   retryAfterMs(error: TidelineError, attempt: number): number | null {
-    if (isOutOfReach(error)) void this.map.refresh();
-    if (this.isClosed || !error.retriable || isOutOfReach(error)) return null;
+    if (isRegionUnreachable(error)) void this.map.refresh();
+    if (this.isClosed || !error.retriable || isRegionUnreachable(error)) return null;
     if (namesLeader(error) && attempt < HINTS_FOLLOWED_MAX) return 0;
     void this.map.refresh();
     return retryDelayMs(attempt, { rng: this.rng });
@@ -128,7 +129,7 @@ export class LeaderCalls {
   private mayRepeat(error: TidelineError, { repeatable, retriesSequenceGaps = true }: Call<unknown>): boolean {
     if (error.code === 'sequence-gap' && !retriesSequenceGaps) return false;
     // An unreachable region or a full disk is unlikely to clear within the timeout, so the call fails at once.
-    if (isOutOfReach(error)) return false;
+    if (isRegionUnreachable(error)) return false;
     return error.retriable && error.code !== 'storage-full' && (repeatable || error.outcome === 'rejected');
   }
 
@@ -231,10 +232,6 @@ export class LeaderCalls {
     return this.nextTopicRefresh;
   }
 }
-
-/** Calls to an unreachable region fail at once, because the outage may be long. */
-const isOutOfReach = ({ code, details }: TidelineError): boolean =>
-  code === 'no-leader' && details['region'] !== undefined;
 
 const noLeader = ({ topic, partition }: Target): TidelineError =>
   new TidelineError('no-leader', `no leader of ${topic}/${partition} is known`);

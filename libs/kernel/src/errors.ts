@@ -145,6 +145,10 @@ export const isTidelineError = <Code extends ErrorCode = ErrorCode>(
 ): error is TidelineError & { readonly code: Code } =>
   error instanceof TidelineError && (code === undefined || error.code === code);
 
+/** Whether the voters of a partition are in a region that cannot be reached. Such calls fail at once, because the outage may be long. */
+export const isRegionUnreachable = ({ code, details }: TidelineError): boolean =>
+  code === 'no-leader' && details['region'] !== undefined;
+
 /** Converts any thrown value to a TidelineError. Other errors become `internal`, with the original as `cause`. */
 export const toTidelineError = (error: unknown): TidelineError =>
   error instanceof TidelineError

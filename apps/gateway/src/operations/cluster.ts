@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import type { ClusterAdmin, ClusterDescription } from '#command-log';
+import { isCutOff, type ClusterAdmin, type ClusterDescription } from '#command-log';
 import { FIRST_PROGRAM, TidelineError, asNodeId, isReservedName, toTidelineError } from '#kernel';
 import type { ClusterStatus } from '#wire';
 import type { User } from '../access/user.js';
@@ -137,7 +137,15 @@ const statusOf = async (cluster: ClusterAdmin): Promise<ClusterStatus> => {
   }
 };
 
-const statusWithoutLeader = ({ clusterId, node, nodes, topics }: ClusterDescription): ClusterStatus => {
+const CUT_OFF = {
+  code: 'region-cut-off',
+  detail:
+    'no node of another region answers: topics whose home is elsewhere take stale and session reads here, but no writes and no linearizable reads. ' +
+    'This heals by itself with the network; if a region is lost for good: tideline cluster recover --lost REGION',
+};
+
+const statusWithoutLeader = (description: ClusterDescription): ClusterStatus => {
+  const { clusterId, node, nodes, topics } = description;
   const partitions = topics.flatMap((topic) => topic.partitions);
   const away = nodes.filter(({ alive }) => !alive).map(({ id }) => id);
   const start = away.length > 0 ? `: start node ${away.join(' or ')}` : '';
@@ -171,6 +179,7 @@ const statusWithoutLeader = ({ clusterId, node, nodes, topics }: ClusterDescript
         code: 'no-leader',
         detail: `the metadata have no leader, so nothing is created or changed, and nobody knows how the nodes are${start}`,
       },
+      ...(isCutOff(description) ? [CUT_OFF] : []),
     ],
     events: [],
     replaceAfterMs: null,

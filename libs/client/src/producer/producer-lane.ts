@@ -1,4 +1,4 @@
-import { TidelineError, assert, toTidelineError, type Clock, type Scheduler } from '#kernel';
+import { TidelineError, assert, isRegionUnreachable, toTidelineError, type Clock, type Scheduler } from '#kernel';
 import { BATCH_HEADER_BYTES, BatchBuilder, setBatchSession, type BatchMemory, type RecordInput } from '#wire';
 import { hasLongResult } from '#views';
 import type { AppendPort, AppendReceipt, AppendTarget, BatchAcks } from './append-port.js';
@@ -233,8 +233,8 @@ export class ProducerLane<Receipt extends AppendReceipt> {
           cause: error,
           details: error.details,
         });
-        // A full disk is unlikely to clear within the timeout of an append.
-        const mayRetry = error.retriable && error.code !== 'storage-full';
+        // A full disk or a region that is cut off is unlikely to clear within the timeout of an append.
+        const mayRetry = error.retriable && error.code !== 'storage-full' && !isRegionUnreachable(error);
         if (this.builder.recordCount > 0) this.sealed.push(this.seal());
         const kept: Batch<Receipt>[] = [];
         for (const batch of this.sealed.splice(0)) {

@@ -2,6 +2,7 @@ import {
   NO_NODE,
   TidelineError,
   errorOfCall,
+  isRegionUnreachable,
   retryDelayMs,
   toTidelineError,
   unknownTopic,
@@ -132,10 +133,17 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
 
   /** Keeps a connection to another region, so that a read takes one round trip, not two or three, when the nearby nodes stall. */
   private connectElsewhere(): void {
+    this.elsewhere()
+      ?.connect()
+      .catch(() => undefined);
+  }
+
+  /** Returns a gateway of another region, a connected one if possible, or null if none is known. */
+  private elsewhere(): Gateway | null {
     const { near } = this;
-    if (near.length === 0) return;
-    const elsewhere = this.options.pool.choose([], { has: ({ node }) => near.includes(node) });
-    if (!near.includes(elsewhere.node)) elsewhere.connect().catch(() => undefined);
+    if (near.length === 0) return null;
+    const gateway = this.options.pool.choose([], { has: ({ node }) => near.includes(node) });
+    return near.includes(gateway.node) ? null : gateway;
   }
 
   /**
@@ -265,8 +273,9 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     const deadline = clock.monotonicMs() + call.timeoutMs;
     const avoided = new Set<Gateway>();
     let inDoubt = false;
+    let detour: Gateway | null = null;
     for (let attempt = 0; ; attempt++) {
-      const gateway = this.chooseFor(call, avoided);
+      const gateway: Gateway = detour?.isOpen ? detour : this.chooseFor(call, avoided);
       let error: TidelineError;
       try {
         const { kind } = call;
@@ -292,6 +301,11 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       const mayRepeat =
         error.retriable && !FINAL_CODES.has(error.code) && (call.repeatable || error.outcome === 'rejected');
       if (!mayRepeat) throw errorOfCall(error, inDoubt, false);
+      if (isRegionUnreachable(error) && error.details['region'] !== this.region) {
+        // The nearby nodes are cut off from the partition's home. This client is too, unless it has a connection of its own to another region.
+        detour = this.elsewhere();
+        if (!detour?.isOpen || detour === gateway) throw errorOfCall(error, inDoubt, false);
+      }
       if (clock.monotonicMs() >= deadline) throw errorOfCall(error, inDoubt, true);
       this.learnFromError(error, gateway, avoided);
       await this.sleep(Math.min(retryDelayMs(attempt, { rng }), Math.max(0, deadline - clock.monotonicMs())));
