@@ -5,10 +5,10 @@ import { ClusterLauncher } from './cluster-launcher.js';
 /** `npm run cluster`: three nodes on this machine, until Ctrl-C. */
 const usage = `Usage: npm run cluster -- [--nodes 3] [--data ./data/cluster] [--base-port 7400] [--split] [--topics default,orders:8]
 
-  --nodes N        log nodes, 1 to 7 (default 3)
-  --data DIR       each node keeps its data in a folder of its own in there (default ./data/cluster)
+  --nodes N        number of log nodes, 1 to 7 (default 3)
+  --data DIR       parent directory of the nodes' data directories (default ./data/cluster)
   --base-port P    node k listens on P + 100·(k−1) (default 7400)
-  --split          the production shape: N raft-log, 2 materializers, 1 gateway
+  --split          run separate processes, as in production: N raft-log, 2 materializers, 1 gateway
   --OPTION VALUE   any other option is passed to every process
 `;
 

@@ -22,28 +22,22 @@ import { terminalText } from './terminal-text.js';
 export const buildProgram = (): Command => {
   const program = new Command('tideline')
     .description('A replicated append log with materialized, expiring map views')
-    .version(VERSION, '-V, --version', 'the version of this program')
+    .version(VERSION, '-V, --version', 'print the version')
     .addOption(
-      new Option('-a, --address <host:port,…>', 'native addresses of one or more nodes')
+      new Option('-a, --address <host:port,…>', 'addresses of one or more nodes (native protocol port)')
         .default('127.0.0.1:7401')
         .env('TIDELINE_ADDRESS'),
     )
-    .addOption(
-      new Option('-o, --output <format>', 'how results are printed').choices(['table', 'json']).default('table'),
-    )
+    .addOption(new Option('-o, --output <format>', 'output format').choices(['table', 'json']).default('table'))
     .option('--json', 'the same as --output json')
     .addOption(
       new Option(
         '--http <host:port,…>',
-        'REST addresses of the nodes, where they are not one below the native ones',
+        'REST addresses of the nodes; by default each --address with its port minus 1',
       ).env('TIDELINE_HTTP'),
     )
-    .addOption(
-      new Option('--tls', 'the nodes have certificates; NODE_EXTRA_CA_CERTS names an authority of your own').env(
-        'TIDELINE_TLS',
-      ),
-    )
-    .option('--timeout <duration>', 'whole time of one request, e.g. 500ms or 10s', '10s')
+    .addOption(new Option('--tls', 'connect over TLS; for a private CA, set NODE_EXTRA_CA_CERTS').env('TIDELINE_TLS'))
+    .option('--timeout <duration>', 'total time allowed for each request, e.g. 500ms or 10s', '10s')
     .showHelpAfterError('(tideline --help lists the commands)')
     .exitOverride();
   registerStartCommand(program);

@@ -29,13 +29,16 @@ const rowOf = (entry: ArchivedViewEntry): Record<string, unknown> => ({
 export const registerArchiveCommand = (program: Command): void => {
   program
     .command('archive')
-    .description('list entries that left a view for its archive, in the order in which they expired')
+    .description("list a view's archived (expired or evicted) entries, in order of expiry")
     .argument('<view>')
-    .option('-k, --key <key>', 'only of this key')
-    .option('--from <time>', 'expired at this time or later, e.g. 2026-03-01T09:00, 2026-03-01T09:00:00Z or 10m ago')
-    .option('--to <time>', 'expired before this time')
-    .option('--newest-first', 'what expired last comes first')
-    .option('-n, --limit <n>', 'at most so many', LIMIT)
+    .option('-k, --key <key>', 'only entries with this key')
+    .option(
+      '--from <time>',
+      'only entries that expired at or after this time, e.g. 2026-03-01T09:00, 2026-03-01T09:00:00Z or 10m ago',
+    )
+    .option('--to <time>', 'only entries that expired before this time')
+    .option('--newest-first', 'list the most recently expired entries first')
+    .option('-n, --limit <n>', 'maximum number of entries', LIMIT)
     .action(async (view: string, options: ArchiveCommandOptions, command: Command) => {
       const { key, newestFirst = false } = options;
       const from = options.from === undefined ? undefined : timeOption('--from', options.from);

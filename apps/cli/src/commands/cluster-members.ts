@@ -94,8 +94,8 @@ export const registerMemberCommands = (cluster: Command): void => {
 
   cluster
     .command('drain <node>')
-    .description('move the copies of a node to others; it stays a member')
-    .option('--off', 'it may have copies again')
+    .description("move a node's replicas to other nodes; the node stays in the cluster")
+    .option('--off', 'undo the drain: the node may hold replicas again')
     .action(async (text: string, { off = false }: { off?: boolean }, command: Command) => {
       const node = nodeOf(text);
       const path = `/v1/cluster/members/${node}`;
@@ -112,7 +112,7 @@ export const registerMemberCommands = (cluster: Command): void => {
 
   cluster
     .command('remove <node>')
-    .description('move the copies of a node to others, then forget it')
+    .description("move a node's replicas to other nodes, then remove it from the cluster")
     .action(async (text: string, _options: unknown, command: Command) => {
       const node = nodeOf(text);
       await asWrite(restJson(command, 'DELETE', `/v1/cluster/members/${node}`));
@@ -122,7 +122,7 @@ export const registerMemberCommands = (cluster: Command): void => {
 
   cluster
     .command('replace <node>')
-    .description('the disk of a node is lost: others get its copies now')
+    .description('give up a node whose disk is lost, and rebuild its replicas on other nodes now')
     .action(async (text: string, _options: unknown, command: Command) => {
       const node = nodeOf(text);
       await asWrite(restJson(command, 'POST', `/v1/cluster/members/${node}/replace`));
@@ -132,7 +132,7 @@ export const registerMemberCommands = (cluster: Command): void => {
 
   cluster
     .command('transfer <partition> <node>')
-    .description('have a node lead a partition, such as orders/5; done when it does')
+    .description('transfer leadership of a partition, such as orders/5, to a node, and wait until it leads')
     .action(async (partition: string, text: string, _options: unknown, command: Command) => {
       const node = nodeOf(text);
       const [, topic, number] = /^(.+)\/(\d+)$/.exec(partition) ?? [];
@@ -147,9 +147,9 @@ export const registerMemberCommands = (cluster: Command): void => {
 
   cluster
     .command('recover')
-    .description('a region is lost for good, with its disks: the others go on without it')
-    .requiredOption('--lost <region>', 'the region; refused while a node of it answers')
-    .option('-y, --yes', 'do not ask for the id of the cluster')
+    .description('continue without a region whose nodes and disks are permanently lost')
+    .requiredOption('--lost <region>', 'the lost region; the command fails if any of its nodes responds')
+    .option('-y, --yes', 'skip the confirmation prompt')
     .action(async ({ lost, yes = false }: { lost: string; yes?: boolean }, command: Command) => {
       const path = '/v1/cluster/recover';
       const plan = await restJson<Recovery>(command, 'POST', path, { lost });

@@ -107,12 +107,15 @@ const SETTINGS: Readonly<Record<string, (text: string) => object>> = {
 
 /** `tideline cluster status|set|…`. */
 export const registerClusterCommands = (program: Command): void => {
-  const cluster = program.command('cluster').description('the cluster and its nodes');
+  const cluster = program.command('cluster').description('inspect and manage the cluster and its nodes');
 
   cluster
     .command('status')
-    .description('who is up, leads what and has how much room; what is wrong, and what helps')
-    .option('--join-secret', 'instead: what to enter on a new machine to add it, for users with admin')
+    .description("show each node's state, leaderships and free space, and any problems with their fixes")
+    .option(
+      '--join-secret',
+      'instead, print the commands that join a new machine, including the join secret; requires admin',
+    )
     .action(async ({ joinSecret = false }: { joinSecret?: boolean }, command: Command) => {
       const format = formatOf(command);
       const status = await restJson<ClusterStatus>(command, 'GET', '/v1/cluster');
@@ -140,7 +143,7 @@ export const registerClusterCommands = (program: Command): void => {
   cluster
     .command('set <setting> <value>')
     .description(
-      'replace-after 10m: the copies of a node that is away for longer are replaced (0s: never); move-rate 50MiB: a second into a node, of copies on their way (0: as fast as it goes); home eu: the region whose copies vote, unless a topic names another',
+      'change a cluster setting. replace-after 10m: how long a node may be unreachable before its replicas are replaced (0s: never); move-rate 50MiB: maximum bytes per second that a node receives for replica moves (0: unlimited); home eu: the region of the voting replicas, unless a topic sets its own',
     )
     .action(async (setting: string, value: string, _options: unknown, command: Command) => {
       const read = Object.hasOwn(SETTINGS, setting) ? SETTINGS[setting] : undefined;

@@ -36,7 +36,7 @@ export const registerEntryCommands = (program: Command): void => {
     .description('print the value of an entry as it was stored')
     .argument('<key>')
     .option('-v, --view <view>', 'the view', 'default')
-    .option('--at <moment>', 'as it was after the record at this offset, or at this time: 2026-03-01T09:00, 10m ago')
+    .option('--at <moment>', 'read the value as of this offset or time, e.g. 2026-03-01T09:00 or 10m ago')
     .action(async (key: string, options: { view: string; at?: string }, command: Command) => {
       if (options.at !== undefined) {
         const path = `/v1/views/${encodeURIComponent(options.view)}/entries/${Buffer.from(key).toString('base64url')}`;
@@ -71,9 +71,9 @@ export const registerEntryCommands = (program: Command): void => {
     .argument('<key>')
     .argument('<value>')
     .option('-v, --view <view>', 'the view', 'default')
-    .option('--ttl <duration>', 'it expires after this long, e.g. 30s')
-    .option('--if-absent', 'only if there is no entry')
-    .option('--if-offset <offset>', 'only if the entry was last written at this offset')
+    .option('--ttl <duration>', 'time to live, e.g. 30s')
+    .option('--if-absent', 'write only if the key does not exist')
+    .option('--if-offset <offset>', 'write only if the entry was last written at this offset')
     .action(async (key: string, value: string, options: SetOptions, command: Command) => {
       const conditions = {
         ...(options.ttl === undefined ? {} : { ttlMs: durationOption('--ttl', options.ttl) }),
@@ -102,9 +102,9 @@ export const registerEntryCommands = (program: Command): void => {
 
   program
     .command('command')
-    .description('run a command of a data type on an entry: command visits incrby 5')
+    .description('run a data type command on an entry, e.g. command visits incrby 5')
     .argument('<key>')
-    .argument('<name>', 'such as incrby, hset, lpush or json.set')
+    .argument('<name>', 'command name, such as incrby, hset, lpush or json.set')
     .argument('[args...]')
     .option('-v, --view <view>', 'the view', 'default')
     .action(async (key: string, name: string, args: string[], options: { view: string }, command: Command) => {
@@ -116,11 +116,11 @@ export const registerEntryCommands = (program: Command): void => {
 
   program
     .command('scan')
-    .description('list entries in the order of their keys')
+    .description('list entries in key order')
     .option('-v, --view <view>', 'the view', 'default')
-    .option('-p, --prefix <prefix>', 'keys that begin so')
-    .option('-i, --index <name=value>', 'instead: the states to which an index of a projection gives this value')
-    .option('-n, --limit <n>', 'at most so many', SCAN_LIMIT)
+    .option('-p, --prefix <prefix>', 'only keys with this prefix')
+    .option('-i, --index <name=value>', 'look up entries by value in an index of a projection; not with --prefix')
+    .option('-n, --limit <n>', 'maximum number of entries', SCAN_LIMIT)
     .action(async (options: ScanOptions, command: Command) => {
       const limit = countOption('--limit', options.limit, { min: 1, max: 10_000_000 });
       const { view, prefix, index } = options;

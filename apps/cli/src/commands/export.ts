@@ -16,11 +16,16 @@ interface ExportOptions {
 export const registerExportCommand = (program: Command): void => {
   program
     .command('export')
-    .description('write all entries of a view to one file, of a snapshot that is taken now, or the records of a topic')
-    .argument('<view>', 'the view; with --log the topic')
+    .description("write a view's entries (from a fresh snapshot) or a topic's records to a file")
+    .argument('<view>', 'the view, or the topic with --log')
     .argument('<file>')
-    .option('--log', 'the records of the topic: a line of JSON each or, to a file named .csv, a table for spreadsheets')
-    .addOption(new Option('--format <format>', 'the same, whatever the file is called').choices(['json', 'csv']))
+    .option('--log', "export the topic's records as JSON lines, or as CSV if the file name ends in .csv")
+    .addOption(
+      new Option(
+        '--format <format>',
+        "export the topic's records in this format, regardless of the file name; implies --log",
+      ).choices(['json', 'csv']),
+    )
     .action(async (name: string, file: string, { log, format }: ExportOptions, command: Command) => {
       const isTable = format === undefined ? file.toLowerCase().endsWith('.csv') : format === 'csv';
       if (log || format !== undefined) {

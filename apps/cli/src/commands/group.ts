@@ -50,7 +50,7 @@ export const registerGroupCommands = (program: Command): void => {
 
   group
     .command('list')
-    .description('all consumer groups')
+    .description('list all consumer groups')
     .action(async (_options: unknown, command: Command) => {
       const { groups } = await restJson<{ readonly groups: readonly GroupJson[] }>(command, 'GET', '/v1/groups');
       printRows(
@@ -61,7 +61,7 @@ export const registerGroupCommands = (program: Command): void => {
 
   group
     .command('describe')
-    .description('the members of a group, and how far it is in each partition')
+    .description("show a group's members, and its committed offset and lag in each partition")
     .argument('<group>')
     .action(async (name: string, _options: unknown, command: Command) =>
       printProgress(command, await restJson<ProgressJson>(command, 'GET', pathOf(name))),
@@ -69,11 +69,11 @@ export const registerGroupCommands = (program: Command): void => {
 
   group
     .command('reset')
-    .description('say where a group without members goes on')
+    .description("reset a group's offsets in a topic; the group must have no members")
     .argument('<group>')
     .argument('<topic>')
     .requiredOption('--to <start>', 'earliest, latest, an offset, or a time such as 2026-03-01T09:00Z or "2h ago"')
-    .option('-p, --partition <n>', 'this one alone')
+    .option('-p, --partition <n>', 'reset only this partition')
     .action(async (name: string, topic: string, options: { to: string; partition?: string }, command: Command) => {
       const { to, partition } = options;
       const asked = { topic, to, ...(partition !== undefined && { partition: Number(partition) }) };
@@ -82,7 +82,7 @@ export const registerGroupCommands = (program: Command): void => {
 
   group
     .command('delete')
-    .description('remove a group without members, and its offsets')
+    .description('delete a group and its offsets; the group must have no members')
     .argument('<group>')
     .action(async (name: string, _options: unknown, command: Command) => {
       await asWrite(askRest(command, 'DELETE', pathOf(name)));

@@ -69,10 +69,10 @@ const valueOf = ({ value, valueBase64 }: Version): string | null => {
 const registerHistoryCommand = (program: Command): void => {
   program
     .command('history')
-    .description('what was under a key, newest first, as far as the log reaches')
+    .description('list the versions of a key that are still in the log, newest first')
     .argument('<key>')
     .option('-v, --view <view>', 'the view', 'default')
-    .option('-n, --limit <n>', 'at most so many', '50')
+    .option('-n, --limit <n>', 'maximum number of results', '50')
     .action(async (key: string, options: { view: string; limit: string }, command: Command) => {
       const limit = countOption('--limit', options.limit, { min: 1, max: LIMIT_MAX });
       const path = `/v1/views/${encodeURIComponent(options.view)}/entries/${Buffer.from(key).toString('base64url')}/history`;
@@ -101,16 +101,19 @@ const registerHistoryCommand = (program: Command): void => {
 const registerSearchCommand = (program: Command): void => {
   program
     .command('search')
-    .description('records of a topic by what they hold, newest first, one JSON object a line')
+    .description("search a topic's records and print matches as JSON lines, newest first")
     .argument('<topic>')
-    .argument('[text]', 'it stands in the key, the value, the type or a header')
-    .option('-k, --key <key>', 'only with this key')
-    .option('-p, --prefix <prefix>', 'keys that begin so')
-    .option('-t, --type <type>', 'event type')
-    .option('-w, --where <conditions>', 'members of a JSON value, e.g. \'qty>1 to.city="New York"\'')
-    .option('--from <time>', 'appended at this time or later, e.g. 2026-03-01T09:00, 2026-03-01T09:00:00Z or 10m ago')
-    .option('--to <time>', 'appended before this time')
-    .option('-n, --limit <n>', 'at most so many', '100')
+    .argument('[text]', 'text to find in the key, value, event type or headers')
+    .option('-k, --key <key>', 'only records with this key')
+    .option('-p, --prefix <prefix>', 'only keys with this prefix')
+    .option('-t, --type <type>', 'only records of this event type')
+    .option('-w, --where <conditions>', 'conditions on fields of a JSON value, e.g. \'qty>1 to.city="New York"\'')
+    .option(
+      '--from <time>',
+      'only records appended at or after this time, e.g. 2026-03-01T09:00, 2026-03-01T09:00:00Z or 10m ago',
+    )
+    .option('--to <time>', 'only records appended before this time')
+    .option('-n, --limit <n>', 'maximum number of results', '100')
     .action(async (topic: string, contains: string | undefined, options: SearchOptions, command: Command) => {
       const limit = countOption('--limit', options.limit, { min: 1, max: LIMIT_MAX });
       const { key, prefix: keyPrefix, type, where } = options;

@@ -33,25 +33,25 @@ const FORMATS = {
 export const registerImportCommand = (program: Command): void => {
   program
     .command('import')
-    .description('append every value of a JSON or CSV file as a record, or with --view every entry of an export')
+    .description('append each value of a JSON or CSV file as a record, or restore a view export with --view')
     .argument(
       '<file>',
-      'JSON values, a JSON array, a CSV table, or records as tail and kcat -J print them; - is standard input',
+      'JSON values, a JSON array, CSV, or the output of tideline tail or kcat -J; - reads standard input',
     )
     .option('-t, --topic <topic>', 'the topic', 'default')
     .option(
       '-v, --view <view>',
-      'the file is of `tideline export`: its entries, with what is left of their time to live',
+      'restore a file from `tideline export` into this view; entries keep their remaining time to live',
     )
-    .option('-k, --key <member>', 'member of each value that becomes the record key')
-    .option('--type <type>', 'event type of records that have none')
+    .option('-k, --key <member>', 'JSON field or CSV column to use as the record key')
+    .option('--type <type>', 'event type for records that have none')
     .addOption(
-      new Option('-f, --format <format>', 'what the file holds, where its beginning does not tell').choices(
+      new Option('-f, --format <format>', 'file format; by default detected from the start of the file').choices(
         Object.keys(FORMATS),
       ),
     )
-    .option('-b, --batch <n>', 'records in one batch, at most', '5000')
-    .option('--resume <position>', 'go on with an import that broke off, at the position it printed')
+    .option('-b, --batch <n>', 'maximum records per batch', '5000')
+    .option('--resume <position>', 'resume an interrupted import from the position it printed')
     .action(async (file: string, options: ImportOptions, command: Command) => {
       const batch = countOption('--batch', options.batch, { min: 1, max: 10_000 });
       const position = options.resume === undefined ? ImportPosition.start() : ImportPosition.parse(options.resume);

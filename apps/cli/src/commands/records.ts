@@ -27,11 +27,11 @@ export const registerRecordCommands = (program: Command): void => {
     .description('append a record to a topic')
     .argument('<topic>')
     .argument('<value>', 'the value: a JSON object or array, or any text; - reads it from standard input')
-    .option('-k, --key <key>')
+    .option('-k, --key <key>', 'record key')
     .option('-t, --type <type>', 'event type')
-    .option('--ttl <duration>', 'lifetime of the entry in the view')
-    .option('-p, --partition <n>')
-    .option('--acks <acks>', ACKS.join(', '), 'quorum')
+    .option('--ttl <duration>', "time to live of the record's entry in the view, e.g. 30s")
+    .option('-p, --partition <n>', 'append to this partition')
+    .option('--acks <acks>', `acknowledgement to wait for: ${ACKS.join(', ')}`, 'quorum')
     .action(async (topic: string, value: string, options: AppendOptions, command: Command) => {
       const acks = ACKS.find((one) => one === options.acks);
       if (!acks) throw new UsageError(`--acks ${options.acks}: ${ACKS.join(', ')}`);
@@ -52,15 +52,15 @@ export const registerRecordCommands = (program: Command): void => {
 
   program
     .command('tail')
-    .description('print records of a topic as they are committed, one JSON object a line')
+    .description("print a topic's records as JSON lines as they are committed")
     .argument('<topic>')
     .option(
       '-f, --from <position>',
-      'earliest, latest, an offset (with --partition) or a time: 2026-03-01T09:00, 10m ago',
+      'where to start: earliest, latest, an offset (with --partition), or a time such as 2026-03-01T09:00 or 10m ago',
       'latest',
     )
-    .option('-p, --partition <n>')
-    .option('-n, --limit <n>', 'stop after so many records')
+    .option('-p, --partition <n>', 'read only this partition')
+    .option('-n, --limit <n>', 'stop after this many records')
     .action(async (topic: string, options: TailCommandOptions, command: Command) => {
       const from = fromOption(options.from);
       const partition = partitionOption(options.partition);

@@ -69,28 +69,33 @@ const printSnapshots = async (method: 'GET' | 'POST', options: ViewOptions, comm
 
 /** `tideline snapshot list|create|restore`. */
 export const registerSnapshotCommands = (program: Command): void => {
-  const snapshot = program.command('snapshot').description('snapshots of a view');
+  const snapshot = program.command('snapshot').description('view snapshots: list, create, restore');
 
   snapshot
     .command('list')
-    .description('the snapshots that the hosts of the view have, newest first')
+    .description("list a view's snapshots on all nodes, newest first within each partition")
     .option('-v, --view <view>', 'the view', 'default')
     .action((options: ViewOptions, command: Command) => printSnapshots('GET', options, command));
 
   snapshot
     .command('create')
-    .description('take one of each partition now, on the host that answers; the view goes on meanwhile')
+    .description('snapshot each partition of a view on the node that handles the request; the view keeps serving')
     .option('-v, --view <view>', 'the view', 'default')
-    .option('-p, --partition <n>', 'of this partition only')
+    .option('-p, --partition <n>', 'snapshot only this partition')
     .action((options: ViewOptions, command: Command) => asWrite(printSnapshots('POST', options, command)));
 
   snapshot
     .command('restore')
-    .description('build the view anew from a snapshot and the log, on the host that answers; it serves meanwhile')
+    .description(
+      'rebuild a view from a snapshot and the log on the node that handles the request; the view keeps serving',
+    )
     .option('-v, --view <view>', 'the view', 'default')
-    .option('-p, --partition <n>', 'this partition only')
-    .option('--offset <offset>', 'from the snapshot at this offset (with --partition); else the best')
-    .option('--no-wait', 'do not wait until it is done')
+    .option('-p, --partition <n>', 'restore only this partition')
+    .option(
+      '--offset <offset>',
+      'use the snapshot at this offset (requires --partition); by default the one that restores fastest',
+    )
+    .option('--no-wait', 'do not wait for the restore to finish')
     .action(async (options: ViewOptions & { offset?: string; wait: boolean }, command: Command) => {
       if (options.offset !== undefined && options.partition === undefined)
         throw new UsageError('--offset is that of one partition: name it with --partition');

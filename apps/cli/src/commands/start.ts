@@ -10,5 +10,7 @@ export const runStart = async (args: readonly string[]): Promise<void> => {
 
 /** Registers `start` for the list of commands only; main() runs it before anything else reads its options. */
 export const registerStartCommand = (program: Command): void => {
-  program.command('start').description('run one node with everything in it (start --help lists its options)');
+  program
+    .command('start')
+    .description('run a standalone node: log, views and gateway (start --help lists its options)');
 };

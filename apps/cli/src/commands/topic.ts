@@ -88,11 +88,12 @@ const readsText = ({ consistency, maxLagMs }: TopicReads): string =>
   maxLagMs === null ? consistency : `${consistency}=${formatDurationMs(maxLagMs)}`;
 
 const SPREAD_HELP =
-  'copies vote in three regions, and the topic survives any one of them; writes wait for the nearest other';
+  'place voting replicas in three regions, so the topic survives the loss of any one; writes wait for the nearest other region';
 
-const READS_HELP = 'how fresh reads are that do not say it: linearizable, session, bounded=2s or stale';
+const READS_HELP = 'consistency of reads that specify none: linearizable, session, bounded=2s or stale';
 
-const REGIONS_HELP = 'eu,au: these have copies, and those of the first vote; all: home votes, all others have copies';
+const REGIONS_HELP =
+  'regions that hold replicas, e.g. eu,au, with the voters in the first; all: every region, with the voters in the home region';
 
 const retentionText = (retention: Retention): string => {
   if (retention === 'state') return 'state';
@@ -169,20 +170,23 @@ export const registerTopicCommands = (program: Command): void => {
 
   topic
     .command('create')
-    .description('create a topic; done when it takes writes')
+    .description('create a topic and wait until it accepts writes')
     .argument('<topic>')
-    .option('-p, --partitions <n>', 'for ever: a key stays in its partition', '1')
-    .option('--copies <n>', `nodes that keep each partition: ${TOPIC_COPIES.join(', ')} (default: 3)`)
-    .option('--retention <what>', 'records to keep: 7d, 50GiB, 7d,50GiB, or state: what views need (default: all)')
+    .option('-p, --partitions <n>', 'number of partitions; cannot be changed later', '1')
+    .option('--copies <n>', `replicas per partition: ${TOPIC_COPIES.join(', ')} (default: 3)`)
+    .option(
+      '--retention <what>',
+      'records to keep: a time (7d), a size (50GiB), both (7d,50GiB), state (only what views need) or all (default: all)',
+    )
     .option('--regions <names>', `${REGIONS_HELP} (default: all)`)
     .option('--spread', SPREAD_HELP)
     .option('--reads <how>', `${READS_HELP} (default: linearizable)`)
-    .option('--view <kind>', 'map, or none', 'map')
-    .option('--archive', 'entries that expire or are evicted go to the archive')
-    .option('--ttl <duration>', 'time to live of entries written without one')
-    .option('--max-idle <duration>', 'entries go when they were not written for so long')
-    .option('--max-entries <n>', 'the least recently written entries go above it')
-    .option('--max-bytes <size>', 'the same, of what entries take')
+    .option('--view <kind>', 'map: build a key-value view of the topic; none: keep only the log', 'map')
+    .option('--archive', 'archive entries that expire or are evicted')
+    .option('--ttl <duration>', 'default time to live, for entries written without one')
+    .option('--max-idle <duration>', 'expire entries that have not been written or touched for this long')
+    .option('--max-entries <n>', 'maximum number of entries; the least recently written are evicted')
+    .option('--max-bytes <size>', 'maximum total size of entries; the least recently written are evicted')
     .action(async (name: string, options: CreateOptions, command: Command) => {
       const {
         copies,
@@ -223,7 +227,7 @@ export const registerTopicCommands = (program: Command): void => {
 
   topic
     .command('list')
-    .description('all topics')
+    .description('list all topics')
     .action(async (_options: unknown, command: Command) => {
       await withClient(command, async ({ client, format }) => {
         if (format === 'json') {
@@ -245,7 +249,7 @@ export const registerTopicCommands = (program: Command): void => {
 
   topic
     .command('describe')
-    .description('one topic and its partitions')
+    .description("show a topic's settings and partitions")
     .argument('<topic>')
     .action(async (name: string, _options: unknown, command: Command) => {
       await withClient(command, async ({ client, format }) => {
@@ -270,13 +274,16 @@ export const registerTopicCommands = (program: Command): void => {
 
   topic
     .command('alter')
-    .description('change which records a topic keeps, how many copies, in which regions, and how it is read')
+    .description("change a topic's retention, replica count, regions or default read consistency")
     .argument('<topic>')
-    .option('--copies <n>', `nodes that keep each partition: ${TOPIC_COPIES.join(', ')}`)
-    .option('--retention <what>', 'records to keep: 7d, 50GiB, 7d,50GiB, state (what views need) or all')
+    .option('--copies <n>', `replicas per partition: ${TOPIC_COPIES.join(', ')}`)
+    .option(
+      '--retention <what>',
+      'records to keep: a time (7d), a size (50GiB), both (7d,50GiB), state (only what views need) or all',
+    )
     .option('--regions <names>', REGIONS_HELP)
     .option('--spread', SPREAD_HELP)
-    .option('--no-spread', 'copies vote in one region')
+    .option('--no-spread', 'keep the voting replicas in one region')
     .option('--reads <how>', READS_HELP)
     .action(async (name: string, { copies, retention, regions, spread, reads }: ChangeOptions, command: Command) => {
       if ([copies, retention, regions, spread, reads].every((each) => each === undefined))
@@ -299,7 +306,7 @@ export const registerTopicCommands = (program: Command): void => {
     .command('delete')
     .description('delete a topic with its records, its views and their archives')
     .argument('<topic>')
-    .option('-y, --yes', 'do not ask for the name')
+    .option('-y, --yes', 'skip the confirmation prompt')
     .action(async (name: string, { yes = false }: { yes?: boolean }, command: Command) => {
       await withClient(command, async ({ client, format }) => {
         await client.describeTopic(name);

@@ -36,20 +36,20 @@ const printToken = (command: Command, name: string, { id, token }: Token): void 
 
 /** `tideline user add|list|remove|password|token`. */
 export const registerUserCommands = (program: Command): void => {
-  const user = program.command('user').description('who may do what: add, list, remove, password, token');
+  const user = program.command('user').description('users and permissions: add, list, remove, password, token');
 
   user
     .command('add')
-    .description('add a user; its password is asked for, or read from standard input')
+    .description('add a user; the password is read from a prompt or standard input')
     .argument('<name>')
     .option(
       '--allow <rule>',
-      'read, write, monitor or admin, and topics: "read,write orders*", "read default/session:*"; may be repeated',
+      'access rule: actions (read, write, monitor, admin) and a topic pattern, e.g. "read,write orders*" or "read default/session:*"; repeatable',
       (rule: string, rules: readonly string[]) => [...rules, rule],
       [] as readonly string[],
     )
-    .option('--token', 'a token instead of a password')
-    .option('--no-password', 'neither, for a user of an OpenID Connect provider (--jwt-user)')
+    .option('--token', 'create a token instead of a password')
+    .option('--no-password', 'create no password, for a user who logs in through OpenID Connect (--jwt-user)')
     .action(async (name: string, options: AddOptions, command: Command) => {
       const { allow, token = false } = options;
       const password = token || !options.password ? undefined : await readPassword(`Password of ${name}: `);
@@ -66,7 +66,7 @@ export const registerUserCommands = (program: Command): void => {
 
   user
     .command('list')
-    .description('all users and their rules')
+    .description('list all users and their access rules')
     .action(async (_options: unknown, command: Command) => {
       const users = await listed(command);
       const format = formatOf(command);
@@ -85,7 +85,7 @@ export const registerUserCommands = (program: Command): void => {
 
   user
     .command('remove')
-    .description('remove a user; its connections end')
+    .description('remove a user and close their connections')
     .argument('<name>')
     .action(async (name: string, _options: unknown, command: Command) => {
       await asWrite(askRest(command, 'DELETE', pathOf(name)));
@@ -94,9 +94,9 @@ export const registerUserCommands = (program: Command): void => {
 
   user
     .command('password')
-    .description('change a password; it is asked for, or read from standard input')
+    .description("change a user's password; the new one is read from a prompt or standard input")
     .argument('<name>')
-    .option('--keep', 'the last one stays valid until the next change')
+    .option('--keep', 'keep the previous password valid until the next change')
     .action(async (name: string, { keep = false }: { keep?: boolean }, command: Command) => {
       const password = await readPassword(`New password of ${name}: `);
       await asWrite(askRest(command, 'PUT', pathOf(name), { json: { password, keepPassword: keep } }));
@@ -105,9 +105,9 @@ export const registerUserCommands = (program: Command): void => {
 
   user
     .command('token')
-    .description('make a token, or end one; a user may have two, to exchange them without a gap')
+    .description('create or revoke a token; a user can have two, for rotation without downtime')
     .argument('<name>')
-    .option('--remove <id>', 'end this one; user list shows them')
+    .option('--remove <id>', 'revoke the token with this id (see user list)')
     .action(async (name: string, { remove }: { remove?: string }, command: Command) => {
       if (remove === undefined)
         return printToken(command, name, await asWrite(restJson<Token>(command, 'POST', `${pathOf(name)}/tokens`)));

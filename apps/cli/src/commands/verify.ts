@@ -6,7 +6,7 @@ import { formatOf } from '../session.js';
 export const registerVerifyCommand = (program: Command): void => {
   program
     .command('verify')
-    .description('check a data directory without starting a node: says what is wrong, where, and what to do')
+    .description('check a data directory offline, and report any damage and how to repair it')
     .argument('<directory>')
     .action(async (directory: string, _options: unknown, command: Command) => {
       const { nodeFileSystem, verifyDataDirectory } = await import('#storage');

@@ -89,9 +89,9 @@ const positionOption = (text: string): string => {
 const registerDeadLetterCommands = (view: Command): void => {
   view
     .command('dead-letters')
-    .description('events that a projection could not apply, in the order of the log')
+    .description('list the events that a projection failed to apply, in log order')
     .argument('<view>')
-    .option('-n, --limit <n>', 'at most so many', LIST_LIMIT)
+    .option('-n, --limit <n>', 'maximum number of events', LIST_LIMIT)
     .action(async (name: string, options: { limit: string }, command: Command) => {
       const limit = countOption('--limit', options.limit, { min: 1, max: LIST_LIMIT_MAX });
       const events: DeadLetter[] = [];
@@ -114,10 +114,10 @@ const registerDeadLetterCommands = (view: Command): void => {
 
   view
     .command('replay')
-    .description('try events again that a projection could not apply, when its code is mended on every host')
+    .description("retry a projection's dead letters, after its code is fixed on every node")
     .argument('<view>')
-    .option('--offset <partition:offset>', 'this event; a number alone is an offset of partition 0')
-    .option('--all', 'all of them')
+    .option('--offset <partition:offset>', 'retry only this event; a bare number is an offset in partition 0')
+    .option('--all', 'retry all dead letters')
     .action(async (name: string, options: { offset?: string; all?: boolean }, command: Command) => {
       if ((options.offset === undefined) === (options.all !== true))
         throw new UsageError('say which: --offset PARTITION:OFFSET, or --all');
@@ -140,10 +140,10 @@ const registerDeadLetterCommands = (view: Command): void => {
 };
 
 export const registerViewCommands = (program: Command): void => {
-  const view = program.command('view').description('the views, how far they are, and what they could not apply');
+  const view = program.command('view').description('views and projections: list, describe, dead-letters, replay');
   view
     .command('list')
-    .description('all views: kind, version, state, entries, lag, what is being built')
+    .description('list all views with their kind, version, state, entries, lag and build progress')
     .action(async (_options: unknown, command: Command) => {
       await withClient(command, async ({ client, format }) => {
         const [views, loading] = await Promise.all([client.views(), loadingTexts(command)]);
@@ -156,7 +156,7 @@ export const registerViewCommands = (program: Command): void => {
     });
   view
     .command('describe')
-    .description('one view in full; of a projection also the version that is being built, with its progress')
+    .description('show a view in detail, including the progress of a projection version that is being built')
     .argument('<view>')
     .action(async (name: string, _options: unknown, command: Command) => {
       await withClient(command, async ({ client, format }) => {
