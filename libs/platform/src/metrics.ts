@@ -30,73 +30,85 @@ const histogram = kind('histogram');
 export const METRICS = {
   tideline_raft_has_leader: gauge('1 if this node knows a leader of the partition', PARTITION),
   tideline_raft_is_leader: gauge('1 if this node leads the partition', PARTITION),
-  tideline_raft_leader_changes_total: counter('leaders this node has followed or been, one after another', PARTITION),
-  tideline_raft_term: gauge('current term', PARTITION),
+  tideline_raft_leader_changes_total: counter(
+    'leader changes seen by this node, including its own elections',
+    PARTITION,
+  ),
+  tideline_raft_term: gauge('current Raft term', PARTITION),
   tideline_raft_proposals_committed_total: counter('batches that this node committed as the leader', PARTITION),
   tideline_raft_proposals_failed_total: counter(
-    'batches that this node rejected, or lost with its leadership',
+    'batches that this node rejected, or that were pending when it lost leadership',
     PARTITION,
   ),
   // These names of 0.1.0 are gauges, because Prometheus wants counters to end in _total.
   tideline_raft_proposals_committed: gauge('the same as tideline_raft_proposals_committed_total', PARTITION),
   tideline_raft_proposals_failed: gauge('the same as tideline_raft_proposals_failed_total', PARTITION),
   tideline_raft_proposals_pending: gauge('batches not committed yet', PARTITION),
-  tideline_raft_commit_offset: gauge('last offset known committed', PARTITION),
+  tideline_raft_commit_offset: gauge('highest offset that this node knows to be committed', PARTITION),
   tideline_raft_peer_rtt_seconds: gauge(
-    'last round trip of a heartbeat to another log node, while this node leads a partition',
+    'latest heartbeat round-trip time to another log node; measured while this node leads a partition',
     ['peer'],
   ),
   tideline_raft_frames_dropped_total: counter(
-    'frames for other log nodes that did not fit into the send buffer; Raft sends their entries again',
+    'frames to other log nodes dropped because the send buffer was full; Raft resends their entries',
     [],
   ),
   tideline_cluster_problems: gauge(
-    'what `tideline cluster status` finds wrong, by its code, on the node that leads the metadata',
+    'problems that `tideline cluster status` reports, by code; exported by the metadata leader',
     ['code'],
   ),
-  tideline_storage_sync_seconds: histogram('one synced write', PARTITION, SYNC_SECONDS),
+  tideline_storage_sync_seconds: histogram('duration of a synced write to the log', PARTITION, SYNC_SECONDS),
   tideline_storage_bytes_written_total: counter('bytes written to the log', PARTITION),
-  tideline_storage_segments: gauge('segments kept', PARTITION),
-  tideline_view_applied_offset: gauge('last offset applied', VIEW),
-  tideline_view_lag_records: gauge('committed records not applied yet', VIEW),
-  tideline_view_lag_seconds: gauge('age of the oldest committed record not applied yet', VIEW),
+  tideline_storage_segments: gauge('log segment files on disk', PARTITION),
+  tideline_view_applied_offset: gauge('last offset that the view has applied', VIEW),
+  tideline_view_lag_records: gauge('committed records that the view has not applied yet', VIEW),
+  tideline_view_lag_seconds: gauge('age of the oldest committed record that the view has not applied yet', VIEW),
   tideline_view_entries: gauge('entries in memory', VIEW),
-  tideline_view_bytes: gauge('bytes of memory', VIEW),
+  tideline_view_bytes: gauge('memory used by the view, in bytes', VIEW),
   tideline_view_dead_letters: gauge('events that a projection could not apply', VIEW),
   tideline_view_expired_total: counter('entries removed after they expired', VIEW),
-  tideline_view_evicted_total: counter('live entries removed to make room', VIEW),
-  tideline_view_defects_total: counter('commands on which a data type failed; they had no effect', VIEW),
+  tideline_view_evicted_total: counter("entries evicted to stay within the view's entry or byte limit", VIEW),
+  tideline_view_defects_total: counter('commands that had no effect because the code of their data type failed', VIEW),
   tideline_view_nearly_full_total: counter(
-    'entries that commands have made grow beyond 80 % of the size at which they end; the log names them',
+    'times a command grew an entry beyond 80 % of its size limit; the node logs the key',
     VIEW,
   ),
   tideline_view_digest_mismatches_total: counter(
-    'partitions found to differ from other hosts or from their own digest',
+    'times a view partition did not match its own checksum (digest) or that of other nodes',
     VIEW,
   ),
-  tideline_view_archive_incomplete: gauge('1 while the archive lacks entries that other hosts have', VIEW),
-  tideline_view_archive_copied_total: counter("entries copied from other hosts' archives", VIEW),
+  tideline_view_archive_incomplete: gauge("1 while this node's archive lacks entries that other nodes have", VIEW),
+  tideline_view_archive_copied_total: counter("entries copied from other nodes' archives", VIEW),
   tideline_view_archive_failures_total: counter('archive writes that failed', VIEW),
   tideline_view_archive_refused_total: counter(
-    'entries that expired without being archived, because the database refuses their content; the log names them',
+    'expired entries not archived because the database rejected their content; the node logs their keys',
     VIEW,
   ),
-  tideline_gateway_request_seconds: histogram('requests by route and outcome', ['route', 'outcome'], REQUEST_SECONDS),
-  tideline_access_denied_total: counter('requests refused for want of credentials or permission', ['door', 'reason']),
-  tideline_gateway_write_seconds: histogram('time from an append of any protocol to its commit', [], REQUEST_SECONDS),
-  tideline_gateway_read_seconds: histogram('time that reads of entries take, of any protocol', [], REQUEST_SECONDS),
+  tideline_gateway_request_seconds: histogram(
+    'request duration, by route and outcome',
+    ['route', 'outcome'],
+    REQUEST_SECONDS,
+  ),
+  tideline_access_denied_total: counter(
+    'requests denied for lack of valid credentials or permission, by protocol (door) and reason',
+    ['door', 'reason'],
+  ),
+  tideline_gateway_write_seconds: histogram(
+    'time from an append to its commit, across all protocols',
+    [],
+    REQUEST_SECONDS,
+  ),
+  tideline_gateway_read_seconds: histogram('duration of entry reads, across all protocols', [], REQUEST_SECONDS),
   tideline_gateway_records_written_total: counter('records that clients of this gateway have appended', ['topic']),
-  tideline_gateway_records_read_total: counter('records that clients of this gateway have been given from logs', [
-    'topic',
-  ]),
-  tideline_node_memory_bytes: gauge('memory that the process has of the machine', []),
-  tideline_node_disk_free_bytes: gauge('free room of the volume that has the data directory', []),
-  tideline_node_disk_bytes: gauge('size of the volume that has the data directory', []),
+  tideline_gateway_records_read_total: counter('log records that clients have read through this gateway', ['topic']),
+  tideline_node_memory_bytes: gauge('resident memory (RSS) of the process', []),
+  tideline_node_disk_free_bytes: gauge('free space on the volume that holds the data directory', []),
+  tideline_node_disk_bytes: gauge('size of the volume that holds the data directory', []),
   tideline_consumergroup_lag: gauge(
-    'offsets from what a consumer group has committed to the end of the records, on the node that coordinates the groups',
+    "end offset of the partition minus the group's committed offset; exported by the group coordinator",
     ['group', 'topic', 'partition'],
   ),
-  tideline_tail_subscribers: gauge('live tails and watches', ['kind']),
+  tideline_tail_subscribers: gauge('open tail and watch streams', ['kind']),
 };
 
 /** The table as docs/reference.md has it. */
@@ -104,7 +116,7 @@ export const metricsMarkdown = (): string => {
   const lines = Object.entries(METRICS).map(
     ([name, { type, help, labels }]) => `| \`${name}\` | ${type} | ${labels.join(', ')} | ${help} |`,
   );
-  return `${['| metric | type | labels | what it is |', '|---|---|---|---|', ...lines].join('\n')}\n`;
+  return `${['| metric | type | labels | description |', '|---|---|---|---|', ...lines].join('\n')}\n`;
 };
 
 type Table = typeof METRICS;

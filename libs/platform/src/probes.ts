@@ -37,16 +37,14 @@ export const registerProbes = (
 
   fastify.get(
     '/livez',
-    { schema: probeSchema('Whether the process lives'), config: { access: 'open' } },
+    { schema: probeSchema('Liveness check: responds while the process is running'), config: { access: 'open' } },
     (_request, reply) => {
       const { status, body } = health.live();
       return reply.code(status).header('cache-control', 'no-store').send(body);
     },
   );
 
-  const readiness = probeSchema(
-    'Whether the process should get work: 200 or 503, with the checks that fail, or all if `?verbose`',
-  );
+  const readiness = probeSchema('Readiness check: 200 or 503, with the failing checks, or all checks with `?verbose`');
   const open = { schema: readiness, config: { access: 'open' } } as const;
   fastify.get<{ Querystring: { verbose?: string } }>('/readyz', open, async (request, reply) => {
     const { query } = request;
@@ -57,7 +55,7 @@ export const registerProbes = (
   });
 
   const figures = {
-    schema: probeSchema('Figures for Prometheus', 'text/plain'),
+    schema: probeSchema('Metrics in Prometheus format', 'text/plain'),
     config: { access: 'monitor' },
   } as const;
   fastify.get('/metrics', figures, async (request, reply) => {

@@ -16,9 +16,9 @@ export function optionsHelp(app: AppName, usage: string): string {
     `usage: ${usage}`,
     '',
     'Each option may also be set in the environment (--base-port: TIDELINE_BASE_PORT) or in tideline.yaml',
-    '(basePort: 7400). A flag wins over the environment, the environment over the file.',
+    '(basePort: 7400). Flags override environment variables, which override the file.',
     '',
-    ...row('--config FILE', 'file of options', ['default: tideline.yaml, if there is one']),
+    ...row('--config FILE', 'YAML file with options', ['default: tideline.yaml, if it exists']),
   ];
   let title = '';
   for (const name of OPTION_NAMES) {
@@ -51,7 +51,7 @@ export function optionsMarkdown(): string {
     if (spec.group !== title) {
       if (title !== '') lines.push('');
       title = spec.group;
-      lines.push(`### ${title}`, '', '| option | default | allowed | what it is |');
+      lines.push(`### ${title}`, '', '| option | default | allowed | description |');
       lines.push('|---|---|---|---|');
     }
     const cells = [

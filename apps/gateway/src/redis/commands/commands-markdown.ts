@@ -4,10 +4,10 @@ import type { CommandKind } from './command.js';
 const TITLES: Readonly<Record<CommandKind, string>> = {
   read: 'Reads',
   write: 'Writes',
-  blocking: 'Waiting for elements',
+  blocking: 'Blocking commands',
   transaction: 'Transactions',
   script: 'Scripts',
-  pubsub: 'Channels',
+  pubsub: 'Pub/Sub',
   connection: 'Connection',
   server: 'Server',
 };
