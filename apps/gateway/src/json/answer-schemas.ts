@@ -33,9 +33,9 @@ const place = integers('partition', 'offset', 'logTime');
 const range = integers('partition', 'firstOffset', 'lastOffset');
 
 const writeOutcome =
-  'On writes. rejected: it has not and will not take effect; unknown: it may still, retry with the same Idempotency-Key';
+  'For writes. rejected: the write did not and will not take effect; unknown: it may have or still may, so retry with the same Idempotency-Key';
 const inputValue =
-  'A string is its UTF-8 bytes; null deletes the key; other JSON is kept as its compact text with content-type application/json';
+  'A string is stored as UTF-8; null deletes the key; any other JSON is stored as compact text with content-type application/json';
 
 export const components = {
   Problem: object(
@@ -72,7 +72,7 @@ export const components = {
       ...integers('offset', 'logTime'),
       change: Type.Enum(['put', 'touch', 'delete', 'none', 'unknown'], {
         description:
-          'touch: the same value, another lifetime; none: the record had no effect; unknown: it builds on records that were not read',
+          'touch: only the time to live changed; none: the record had no effect; unknown: the result depends on records that were not read',
       }),
     },
     { command: string, user: string, contentType: string, expiresAt: time, value: anything, valueBase64: string },
@@ -101,7 +101,7 @@ export const components = {
     ...all(string, 'view', 'topic'),
     kind: Type.Enum(['map']),
     ...integers('slots', 'entries', 'bytes', 'lag'),
-    restoring: { ...array(ref('Restoring')), description: 'Partitions that are not served, or not in full' },
+    restoring: { ...array(ref('Restoring')), description: 'Partitions that are being rebuilt or cannot be built' },
     settings: orNull(object(viewSettings)),
     partitions: array(object({ ...place, ...integers('commitOffset', 'entries', 'bytes', 'lag'), digest: string })),
   }),
@@ -120,7 +120,7 @@ export const components = {
   Group: object({
     group: string,
     state: Type.Enum(['empty', 'rebalancing', 'stable']),
-    protocol: { ...orNull(string), description: 'How its members share out partitions' },
+    protocol: { ...orNull(string), description: "The group's partition assignment strategy" },
     members: integer,
   }),
   GroupProgress: object({
@@ -139,9 +139,12 @@ export const components = {
       object({
         topic: string,
         partition: integer,
-        committedOffset: { ...orNull(integer), description: 'Where the group goes on; null: it has committed nothing' },
-        endOffset: { ...orNull(integer), description: 'One past the last record; null: nobody can tell now' },
-        lag: { ...orNull(integer), description: 'Offsets from one to the other' },
+        committedOffset: {
+          ...orNull(integer),
+          description: 'Next offset that the group reads; null if it has committed none',
+        },
+        endOffset: { ...orNull(integer), description: 'Offset after the last record; null if currently unavailable' },
+        lag: { ...orNull(integer), description: 'endOffset minus committedOffset' },
         member: orNull(string),
       }),
     ),
@@ -151,18 +154,24 @@ export const components = {
     keyAndValue,
   ),
   Snapshot: object({
-    host: { ...string, description: 'The view service of the host whose disk it is on' },
+    host: { ...string, description: 'View service address of the node that stores the snapshot' },
     ...place,
     ...all(string, 'view', 'digest'),
     ...integers('bytes', 'entries'),
-    slots: { ...integer, description: 'Slots that have ever been used' },
+    slots: { ...integer, description: "Number of the partition's hash ranges (slots) that have ever been used" },
     createdAt: time,
-    verified: { ...boolean, description: 'Read back whole when it was written, and not found damaged since' },
+    verified: {
+      ...boolean,
+      description: 'The snapshot was read back in full after writing, and no damage has been found since',
+    },
   }),
   Restoring: object(
     {
       partition: integer,
-      problem: { ...orNull(string), description: 'Why it cannot be built for now; it is tried again' },
+      problem: {
+        ...orNull(string),
+        description: 'Why the partition currently cannot be built; the node keeps retrying',
+      },
     },
     {
       phase: Type.Enum(['snapshot', 'log']),
@@ -174,12 +183,12 @@ export const components = {
   User: object({
     name: string,
     allow: array(string),
-    passwords: { ...integer, description: 'How many are valid' },
+    passwords: { ...integer, description: 'Number of valid passwords' },
     tokens: array(
       object({
         id: string,
         since: time,
-        lastUsed: { ...orNull(string), description: 'The day on which it last let somebody in' },
+        lastUsed: { ...orNull(string), description: 'Date of the last successful login with this token' },
       }),
     ),
   }),
@@ -187,12 +196,16 @@ export const components = {
     id: string,
     replaceAfterMs: orNull(integer),
     moveRateBytes: orNull(integer),
-    home: { ...orNull(string), description: 'Region whose copies vote; null while all nodes are in one' },
+    home: { ...orNull(string), description: 'Region of the voting replicas; null if all nodes are in one region' },
     regions: {
       ...array(object({ region: string, nodes: integer, ...all(orNull(integer), 'rttMs', 'behindMs') })),
-      description: 'Home first: the round trip from there, and for how long copies have lacked what home has',
+      description:
+        'Regions, home first, each with its round-trip time from home (rttMs) and replication lag (behindMs)',
     },
-    level: { ...integer, description: 'What all nodes understand; it rises when the last one was upgraded' },
+    level: {
+      ...integer,
+      description: 'Feature version that all nodes support; it rises after the last node is upgraded',
+    },
     node: integer,
     nodes: array(
       object({
@@ -216,7 +229,7 @@ export const components = {
             ...all(array(integer), 'replicas', 'learners', 'hosts'),
             ends: {
               ...array(object(integers('node', 'offset', 'bytes'))),
-              description: 'How far the log of each copy goes, and the bytes that it takes',
+              description: "Last offset and size in bytes of each replica's log",
             },
           }),
         ),
@@ -226,7 +239,7 @@ export const components = {
     problems: array(object(all(string, 'code', 'detail'))),
     events: {
       ...array(object({ at: time, ...all(string, 'code', 'detail') })),
-      description: 'The last 50, newest first',
+      description: 'The last 50 cluster events, newest first',
     },
   }),
 };
@@ -242,7 +255,10 @@ export const json = (description: string, schema: TSchema, headers?: Json): Json
 export const done = (description: string): Json => ({ description });
 
 /** A write with acks `none` may be answered before its offsets are known. */
-export const sent = json('Acks none: sent, nothing is known', object({ partition: integer }));
+export const sent = json(
+  'With acks=none: the write was sent, and its outcome is unknown',
+  object({ partition: integer }),
+);
 
 /** The progress of a search or history, in offsets scanned out of the total. */
 export const progress = integers('searched', 'total');
@@ -250,21 +266,29 @@ export const progress = integers('searched', 'total');
 /** Every answer about data has these headers: the offset that it reflects, and the partition's leader. */
 export const dataHeaders = {
   'Tideline-Offset': Type.String({
-    description: 'The offset the answer reflects; partition:offset pairs for several partitions',
+    description: 'The offset that the response reflects; partition:offset pairs for several partitions',
   }),
-  'Tideline-Term': Type.Integer({ minimum: 0, description: 'Term of the leader the answer rests on' }),
-  'Tideline-Node': Type.Integer({ minimum: 0, description: 'Id of that leader' }),
+  'Tideline-Term': Type.Integer({
+    minimum: 0,
+    description: 'Raft term of the partition leader that the response is based on',
+  }),
+  'Tideline-Node': Type.Integer({
+    minimum: 0,
+    description: 'Node id of the partition leader that the response is based on',
+  }),
 };
 
 const timeHeader = (description: string) => Type.String({ format: 'date-time', description });
 
 export const logTimeHeader = {
   'Tideline-Log-Time': timeHeader(
-    'Time of the log at which the read judged what has expired; of several partitions the latest',
+    'Log time that the read used to decide which entries have expired; for several partitions, the latest',
   ),
 };
 
-export const entityTagHeader = { ETag: Type.String({ description: '"OFFSET" of the record that wrote the entry' }) };
+export const entityTagHeader = {
+  ETag: Type.String({ description: 'Offset of the record that wrote the entry, in double quotes' }),
+};
 
 /** REST returns an entry's value as the body, and its other fields as headers. */
 export const valueAnswers = {
@@ -275,12 +299,12 @@ export const valueAnswers = {
       ...dataHeaders,
       ...logTimeHeader,
       ...entityTagHeader,
-      'Tideline-Expires-At': timeHeader('When the entry is removed, or was'),
+      'Tideline-Expires-At': timeHeader('When the entry expires, or when it expired or was evicted'),
       'Tideline-Removed': Type.Enum(['expired', 'evicted'], {
-        description: 'With archived=true: the entry is not in the view any more, and why',
+        description: 'With archived=true: why the entry is no longer in the view',
       }),
-      'Tideline-Archived-At': timeHeader('When it was archived; missing while it waits in memory for the archive'),
+      'Tideline-Archived-At': timeHeader('When the entry was archived; absent while it is waiting to be archived'),
     },
   },
-  304: { description: 'The caller has it', type: 'null' },
+  304: { description: "Not modified: the client's cached value is current", type: 'null' },
 };

@@ -34,14 +34,18 @@ const PARTITION_MAX = PARTITIONS_MAX - 1;
 /** The upper bound of `maxLagMs` and `timeoutMs`: ten minutes. */
 const WAIT_MS_MAX = 600_000;
 
-export const partition = wholeNumber('One partition only', 0, PARTITION_MAX);
+export const partition = wholeNumber('Only this partition', 0, PARTITION_MAX);
 
 export const acks = Type.Enum([...WRITE_ACKS], {
   default: 'quorum',
-  description: 'When to answer: at once (none), durable on a majority (leader is the same), or applied by the view',
+  description:
+    'When to respond. none: immediately; quorum or leader: once a majority has the write on disk; applied: once the view has also applied it',
 });
 
-export const keyEncoding = Type.Enum(['utf8', 'base64url'], { default: 'utf8', description: 'How the key is spelled' });
+export const keyEncoding = Type.Enum(['utf8', 'base64url'], {
+  default: 'utf8',
+  description: 'Encoding of the key; use base64url for binary keys',
+});
 
 /** Keys are text; other bytes come as `keyEncoding=base64url`. @throws TidelineError `bad-request` · `key-too-large` */
 export const keyOf = (key: string, encoding: Static<typeof keyEncoding>, limits: GatewayLimits): Buffer =>
@@ -50,12 +54,16 @@ export const keyOf = (key: string, encoding: Static<typeof keyEncoding>, limits:
 export const consistencyParameters = {
   consistency: Type.Optional(
     Type.Enum([...CONSISTENCIES], {
-      description: 'How fresh the answer is; linearizable unless the topic says otherwise',
+      description: "Read consistency; defaults to the topic's setting, which is linearizable unless changed",
     }),
   ),
-  minOffset: text('Not before this offset, or position (0:12,1:7)'),
-  maxLagMs: wholeNumber('With bounded: at most this old', 0, WAIT_MS_MAX),
-  timeoutMs: wholeNumber('How long to wait for the view', 1, WAIT_MS_MAX),
+  minOffset: text('Wait until the view has applied this offset, or these partition:offset pairs (0:12,1:7)'),
+  maxLagMs: wholeNumber('With consistency=bounded: maximum staleness in milliseconds', 0, WAIT_MS_MAX),
+  timeoutMs: wholeNumber(
+    "How long to wait for the view, in milliseconds; defaults to and is capped by the node's request-timeout-ms",
+    1,
+    WAIT_MS_MAX,
+  ),
 };
 
 /** @throws TidelineError `bad-request` */
@@ -90,23 +98,31 @@ export const timeOf = (given: string | undefined, name: string): LogTime | null 
 };
 
 export const fetchParameters = ({ fetchRecordsMax, fetchBytesMax, fetchWaitMsMax }: GatewayLimits) => ({
-  partition: wholeNumberOr(0, 'One partition', 0, PARTITION_MAX),
-  from: Type.String({ default: 'earliest', description: 'earliest, latest, an offset, or an ISO 8601 time' }),
-  limit: wholeNumberOr(100, 'Records at most', 1, fetchRecordsMax),
-  maxBytes: wholeNumberOr(Math.min(1024 * 1024, fetchBytesMax), 'Bytes at most, in the log', 1, fetchBytesMax),
-  waitMs: wholeNumberOr(0, 'How long to wait for the first record', 0, fetchWaitMsMax),
+  partition: wholeNumberOr(0, 'Partition to read', 0, PARTITION_MAX),
+  from: Type.String({
+    default: 'earliest',
+    description: 'Where to start: earliest, latest, an offset, or an ISO 8601 time',
+  }),
+  limit: wholeNumberOr(100, 'Maximum number of records', 1, fetchRecordsMax),
+  maxBytes: wholeNumberOr(
+    Math.min(1024 * 1024, fetchBytesMax),
+    'Maximum bytes to read, as stored in the log',
+    1,
+    fetchBytesMax,
+  ),
+  waitMs: wholeNumberOr(0, 'How long to wait for the first record, in milliseconds', 0, fetchWaitMsMax),
 });
 
-export const cursor = text('The cursor of the page before');
+export const cursor = text('The cursor from the previous page');
 
 export const scanParameters = ({ scanEntriesMax }: GatewayLimits) => ({
   ...consistencyParameters,
-  prefix: text('Only keys that begin so'),
-  index: text('Instead of a prefix: entries by this index of a projection'),
-  value: text('and this value'),
-  limit: wholeNumberOr(100, 'Entries at most', 1, scanEntriesMax),
+  prefix: text('Only keys with this prefix'),
+  index: text('Name of a projection index to look up entries in; requires value, and excludes prefix'),
+  value: text('Value to look up in the index'),
+  limit: wholeNumberOr(100, 'Maximum number of entries', 1, scanEntriesMax),
   cursor,
-  values: flag('With values'),
+  values: flag('Include the values of the entries'),
   partition,
 });
 
@@ -142,10 +158,12 @@ export const ttlMsOf = (ttl: string | undefined): number | null => {
 const recordParameters = {
   key: text('Only records with this key'),
   keyEncoding,
-  keyPrefix: text('Only records whose key begins so'),
-  type: text('Only records of this type'),
-  contains: text('Only records that have this text in the key, the value, the type or a header'),
-  where: text('Only records whose JSON value has such members: qty>1 to.city="New York"; = != < > <= >='),
+  keyPrefix: text('Only records whose key has this prefix'),
+  type: text('Only records of this event type'),
+  contains: text('Only records that contain this text in the key, value, event type or headers'),
+  where: text(
+    'Only records whose JSON value meets these conditions, e.g. qty>1 to.city="New York"; operators: = != < > <= >=',
+  ),
   partition,
 };
 
@@ -161,13 +179,16 @@ const recordQueryOf = (asked: Given<typeof recordParameters>, limits: GatewayLim
   };
 };
 
-const lastEventId = text('As the header, for clients that cannot set it');
+const lastEventId = text('Same as the Last-Event-ID header, for clients that cannot set headers');
 
 export const tailParameters = {
   ...recordParameters,
-  from: Type.String({ default: 'latest', description: 'latest, earliest, an offset, or an ISO 8601 time' }),
+  from: Type.String({
+    default: 'latest',
+    description: 'Where to start: latest, earliest, an offset, or an ISO 8601 time',
+  }),
   lastEventId,
-  positions: flag('WebSocket and Nest TCP: first say where the stream begins, as SSE does'),
+  positions: flag('For WebSocket and Nest TCP: send the starting position first, as Server-Sent Events always do'),
 };
 
 const afterOf = (given: string | undefined): StreamPosition | null =>
@@ -184,9 +205,9 @@ export const tailOf = (topic: string, asked: Given<typeof tailParameters>, limit
 
 export const searchParameters = {
   ...recordParameters,
-  from: text('Appended at this time or later: ISO 8601, or milliseconds since 1970'),
-  to: text('Appended before this time'),
-  limit: wholeNumberOr(100, 'Records at most', 1, 1000),
+  from: text('Only records appended at or after this time: ISO 8601 or Unix milliseconds'),
+  to: text('Only records appended before this time'),
+  limit: wholeNumberOr(100, 'Maximum number of records', 1, 1000),
   cursor,
 };
 
@@ -206,9 +227,9 @@ export const searchOf = (
 });
 
 export const watchParameters = {
-  prefix: text('Only keys that begin so'),
+  prefix: text('Only keys with this prefix'),
   partition,
-  current: Type.Boolean({ default: true, description: 'Whether the current entries come first' }),
+  current: Type.Boolean({ default: true, description: 'Send the current entries before the changes' }),
   lastEventId,
 };
 
@@ -228,7 +249,8 @@ export const tagOf = (given: string | undefined): string | undefined =>
 const anything = Type.Optional(Type.Unknown());
 export const conditionsSchema = Type.Optional(
   Type.Array(parameters({ key: anything, keyBase64: anything, ifMatch: tag, ifNoneMatch: tag }), {
-    description: 'Each of one entry, as the headers If-Match and If-None-Match',
+    description:
+      'Conditions on one entry each; ifMatch and ifNoneMatch work like the If-Match and If-None-Match headers',
   }),
 );
 

@@ -11,7 +11,7 @@ import { operation, type Answer } from './operation.js';
 
 const NODE_ID_MAX = 2 ** 31 - 1;
 const described = { 200: json('The cluster', ref('Cluster')) };
-const recorded = { 202: json('It is recorded; GET /v1/cluster shows how far it is', ref('Cluster')) };
+const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref('Cluster')) };
 
 /** Operations that describe the cluster and manage its nodes. */
 export const clusterOperations = ({ administration, topics }: GatewayServices) => {
@@ -30,7 +30,7 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
     operation({
       id: 'describeCluster',
       route: 'GET /v1/cluster',
-      summary: 'Nodes, who leads what, and what is wrong: as the nodes reported it within the last seconds',
+      summary: 'Returns the nodes, partition leaders and problems, as reported by the nodes in the last few seconds',
       answers: described,
       run: (_asked, { user }) => describe(user),
     }),
@@ -40,9 +40,11 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
       summary: 'Changes settings of the cluster',
       body: parameters(
         {
-          replaceAfterMs: wholeNumber('The copies of a node that is away for longer are replaced; 0: they never are'),
-          moveRateBytes: wholeNumber('Bytes a second into a node, of copies on their way; 0: as fast as it goes'),
-          home: textParameter('Region whose copies vote, unless a topic names another'),
+          replaceAfterMs: wholeNumber(
+            'How long a node may be unreachable before its replicas are replaced, in milliseconds; 0: never',
+          ),
+          moveRateBytes: wholeNumber('Maximum bytes per second that a node receives for replica moves; 0: unlimited'),
+          home: textParameter('Region of the voting replicas, unless a topic sets its own'),
         },
         { minProperties: 1 },
       ),
@@ -55,14 +57,19 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
     operation({
       id: 'showJoinSecret',
       route: 'GET /v1/cluster/join-secret',
-      summary: 'What a new node has to know: whoever has it may do everything',
-      answers: { 200: json('The first line of its join-secret-file', object({ secret: string })) },
+      summary: 'Returns the secret that a new node needs to join; it grants full access to the cluster',
+      answers: {
+        200: json(
+          "The secret, to be stored as the first line of the new node's join-secret-file",
+          object({ secret: string }),
+        ),
+      },
       run: (_asked, { user }) => ({ json: { secret: administration.joinSecret(user) }, isSecret: true }),
     }),
     operation({
       id: 'drainNode',
       route: 'PUT /v1/cluster/members/:node',
-      summary: 'Has the copies of a node moved to others, or takes that back; it stays a member',
+      summary: "Moves a node's replicas to other nodes (draining), or undoes that (up); the node stays in the cluster",
       body: parameters({ state: Type.Enum(['draining', 'up']) }),
       answers: recorded,
       run: ({ node, state }, { user }) => change(user, node, state === 'up' ? 'stay' : 'drain'),
@@ -70,14 +77,15 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
     operation({
       id: 'removeNode',
       route: 'DELETE /v1/cluster/members/:node',
-      summary: 'Has the copies of a node moved to others, and then forgets it; its id is never used again',
+      summary: "Moves a node's replicas to other nodes, then removes it from the cluster; its id is never reused",
       answers: recorded,
       run: ({ node }, { user }) => change(user, node, 'remove'),
     }),
     operation({
       id: 'replaceNode',
       route: 'POST /v1/cluster/members/:node/replace',
-      summary: 'Gives up a node whose disk is lost: others get its copies now, and its id is never used again',
+      summary:
+        'Gives up a node whose disk is lost, and rebuilds its replicas on other nodes now; its id is never reused',
       answers: recorded,
       run: ({ node }, { user }) => change(user, node, 'replace'),
     }),
@@ -85,19 +93,19 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
       id: 'recoverCluster',
       route: 'POST /v1/cluster/recover',
       summary:
-        'Goes on without a region that is lost for good; without the id of the cluster it says what would be left, and changes nothing',
+        'Continues without a permanently lost region; without the cluster id, this is a dry run that reports what would remain',
       body: parameters({
-        lost: Type.String({ description: 'The region; refused while a node of it answers' }),
-        id: textParameter('The id of the cluster, which says that this is meant'),
+        lost: Type.String({ description: 'The lost region; the request fails if any of its nodes responds' }),
+        id: textParameter('The cluster id, as confirmation; omit it for a dry run'),
         without: Type.Optional(
           Type.Array(Type.Integer({ minimum: 1, maximum: NODE_ID_MAX }), {
-            description: 'Nodes of other regions that may be given up, too, if they do not answer',
+            description: 'Nodes in other regions that may also be given up if they do not respond',
           }),
         ),
       }),
       answers: {
         200: json(
-          'The region that is home then, nodes that go on and that are given up, partitions without a copy',
+          'The new home region, the remaining nodes, the nodes given up, and the partitions with no replica left',
           object({ home: string, nodes: array(integer), givenUp: array(integer), lost: array(string) }),
         ),
       },
@@ -108,9 +116,9 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
     operation({
       id: 'transferLeadership',
       route: 'POST /v1/cluster/partitions/:topic/:partition/leader',
-      summary: 'Hands the leadership of a partition to a node; answers when that node leads',
+      summary: 'Transfers leadership of a partition to a node; responds once that node leads',
       body: parameters({ node: Type.Integer({ minimum: 1, maximum: NODE_ID_MAX }) }),
-      answers: { 200: json('The node leads', object({ topic: string, partition: integer, leader: integer })) },
+      answers: { 200: json('The node is the leader', object({ topic: string, partition: integer, leader: integer })) },
       run: async ({ topic: name, partition: text, node }, { user }) => {
         const cluster = administration.cluster(user, 'admin');
         const topic = await topics.topic(name);

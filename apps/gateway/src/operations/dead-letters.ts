@@ -34,8 +34,8 @@ export const deadLetterOperations = (services: GatewayServices) => {
     operation({
       id: 'listDeadLetters',
       route: 'GET /v1/views/:view/dead-letters',
-      summary: 'Events that a projection could not apply, oldest first, page by page',
-      query: parameters({ limit: wholeNumberOr(100, 'Events at most', 1, LIMIT_MAX), cursor }),
+      summary: 'Lists the events that a projection failed to apply (dead letters), oldest first, paginated',
+      query: parameters({ limit: wholeNumberOr(100, 'Maximum number of events', 1, LIMIT_MAX), cursor }),
       answers: { 200: json('A page', pageOf({ events: array(ref('DeadLetter')) })) },
       run: async ({ view, limit, cursor: given }, { user, reserve }) => {
         const after = given ? positionOf(given, 'cursor') : FROM_START;
@@ -49,10 +49,10 @@ export const deadLetterOperations = (services: GatewayServices) => {
     operation({
       id: 'replayDeadLetters',
       route: 'POST /v1/views/:view/dead-letters/replay',
-      summary: 'Tries all dead letters again; what fails stays',
+      summary: 'Retries all dead letters; those that fail again remain listed',
       answers: {
         200: json(
-          'Done on every host at these offsets; so many dead letters are left',
+          'The offsets at which every node runs the retry, and the number of dead letters left',
           object({ replays: array(object(integers('partition', 'offset'))), deadLetters: integer, more: boolean }),
         ),
       },
@@ -71,10 +71,10 @@ export const deadLetterOperations = (services: GatewayServices) => {
     operation({
       id: 'replayDeadLetter',
       route: 'POST /v1/views/:view/dead-letters/:position/replay',
-      summary: 'Tries one dead letter again',
+      summary: 'Retries one dead letter',
       answers: {
         200: json(
-          'Whether it was applied, and what was wrong if not',
+          'Whether the event was applied, and the error if it was not',
           object({ partition: integer, offset: integer, applied: boolean }, { error: string }),
           dataHeaders,
         ),

@@ -45,8 +45,8 @@ export const entryOperations = (services: GatewayServices) => {
       id: 'putEntry',
       route: 'PUT /v1/views/:view/entries/:key',
       pattern: 'set',
-      summary: 'Stores the body as it is, with its content type',
-      query: parameters({ ttl: text('Time to live: 30s, 1500ms, 2h; a number alone is milliseconds'), acks }),
+      summary: 'Stores the request body unchanged as the value of the key, with its content type',
+      query: parameters({ ttl: text('Time to live, such as 30s, 1500ms or 2h; a bare number is milliseconds'), acks }),
       takes: ['value', 'condition', 'idempotencyKey'],
       answers: { 200: json('Written', ref('Written'), { ...dataHeaders, ...entityTagHeader }), 202: sent },
       run: async ({ view, key, ttl, value, condition, ...options }, { user }) => {
@@ -59,7 +59,7 @@ export const entryOperations = (services: GatewayServices) => {
       id: 'deleteEntry',
       route: 'DELETE /v1/views/:view/entries/:key',
       pattern: 'del',
-      summary: 'Removes the entry; there need not be one',
+      summary: 'Deletes an entry; also succeeds if the key does not exist',
       query: parameters({ acks }),
       takes: ['condition', 'idempotencyKey'],
       answers: { 200: json('Removed', ref('Written'), dataHeaders), 202: sent },
@@ -70,12 +70,12 @@ export const entryOperations = (services: GatewayServices) => {
       id: 'getEntry',
       route: 'GET /v1/views/:view/entries/:key',
       pattern: 'get',
-      summary: 'The value as stored, with its content type; HEAD: without the value',
+      summary: 'Returns the value as stored, with its content type; HEAD returns only the headers',
       query: parameters({
         ...consistencyParameters,
-        at: text('As it was after the record at this offset, or at this ISO 8601 time; as far as the log reaches'),
+        at: text('Read the value as of this offset or ISO 8601 time; limited to the retained log'),
         archived: flag(
-          'Where no entry is live, the one of that key that expired or was evicted last, whether it is archived yet or not',
+          'If the key has no live entry, return its most recently expired or evicted one, even if not yet archived',
         ),
       }),
       answers: valueAnswers,
@@ -99,7 +99,7 @@ export const entryOperations = (services: GatewayServices) => {
       id: 'scanEntries',
       route: 'GET /v1/views/:view/entries',
       pattern: 'scan',
-      summary: 'Entries in the order of their keys, page by page',
+      summary: 'Lists entries in key order, paginated',
       query: parameters(scanParameters(limits)),
       answers: {
         200: json('A page', pageOf({ entries: array(ref('Entry')) }), { ...dataHeaders, ...logTimeHeader }),
@@ -121,12 +121,12 @@ export const entryOperations = (services: GatewayServices) => {
       id: 'commandEntry',
       route: 'POST /v1/views/:view/entries/:key/commands',
       pattern: 'command',
-      summary: 'A command of the data type of the entry; consistency is for those that only ask',
+      summary: 'Runs a data type command, such as incrby, on an entry; consistency applies to read-only commands',
       query: parameters(consistencyParameters),
       body: parameters({ op: Type.String(), args: Type.Optional(Type.Array(Type.Unknown())) }),
       takes: ['idempotencyKey'],
       answers: {
-        200: json('Its result', object({ result: {}, partition: integer, offset: integer }), {
+        200: json('The result of the command', object({ result: {}, partition: integer, offset: integer }), {
           ...dataHeaders,
           ...entityTagHeader,
         }),
@@ -147,14 +147,15 @@ export const entryOperations = (services: GatewayServices) => {
     operation({
       id: 'getEntryHistory',
       route: 'GET /v1/views/:view/entries/:key/history',
-      summary: 'What was under a key, newest first, as far as the log reaches; deleted and expired entries included',
+      summary:
+        'Lists the versions of a key that are still in the log, newest first, including deleted and expired ones',
       query: parameters({
-        limit: wholeNumberOr(50, 'Versions at most', 1, VERSIONS_MAX),
-        cursor: text('The cursor of the page before, or an offset: only what was written before it'),
+        limit: wholeNumberOr(50, 'Maximum number of versions', 1, VERSIONS_MAX),
+        cursor: text('The cursor from the previous page, or an offset to list only earlier versions'),
       }),
       answers: {
         200: json(
-          'What was found within a second, maybe nothing yet; the log holds no more when cursor is null',
+          'The versions found within one second, possibly none; continue until cursor is null',
           pageOf({ versions: array(ref('EntryVersion')), ...progress, ...integers('partition', 'logStartOffset') }),
         ),
       },

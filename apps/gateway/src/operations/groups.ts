@@ -19,7 +19,7 @@ export const groupOperations = ({ groups, records, recordsEnd, topics }: Gateway
       id: 'listGroups',
       route: 'GET /v1/groups',
       pattern: 'groups',
-      summary: 'All consumer groups',
+      summary: 'Lists all consumer groups',
       answers: { 200: json('Groups', object({ groups: array(ref('Group')) })) },
       run: async (_asked, { user }) => ({ json: { groups: await groups.list(user) } }),
     }),
@@ -27,7 +27,7 @@ export const groupOperations = ({ groups, records, recordsEnd, topics }: Gateway
       id: 'getGroup',
       route: 'GET /v1/groups/:group',
       pattern: 'group',
-      summary: 'The members of a consumer group, and how far it is in each partition',
+      summary: "Returns a consumer group's members, and its committed offset and lag in each partition",
       answers: { 200: json('The group', ref('GroupProgress')) },
       run: async ({ group }, { user }) => ({ json: await groups.describe(user, group) }),
     }),
@@ -35,11 +35,11 @@ export const groupOperations = ({ groups, records, recordsEnd, topics }: Gateway
       id: 'resetGroup',
       route: 'PUT /v1/groups/:group/offsets',
       pattern: 'resetGroup',
-      summary: 'Says where a consumer group without members goes on; one that is new is made',
+      summary: 'Resets the offsets of a consumer group that has no members; creates the group if it does not exist',
       body: parameters({
         topic: Type.String(),
-        partition: wholeNumber('All of them unless said'),
-        to: Type.String({ description: 'earliest, latest, an offset, or a time: the first record at or after it' }),
+        partition: wholeNumber('Reset only this partition; by default all'),
+        to: Type.String({ description: 'earliest, latest, an offset, or a time (the first record at or after it)' }),
       }),
       answers: { 200: json('The group', ref('GroupProgress')) },
       run: async ({ group, topic, partition, to }, { user }) => {
@@ -58,8 +58,8 @@ export const groupOperations = ({ groups, records, recordsEnd, topics }: Gateway
     operation({
       id: 'deleteGroup',
       route: 'DELETE /v1/groups/:group',
-      summary: 'Removes a consumer group without members, and its offsets',
-      answers: { 204: done('It is gone') },
+      summary: 'Deletes a consumer group and its offsets; the group must have no members',
+      answers: { 204: done('The group is deleted') },
       run: async ({ group }, { user }) => {
         await groups.remove(user, group);
         return { json: null };

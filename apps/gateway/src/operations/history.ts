@@ -11,25 +11,26 @@ export const historyOperations = ({ administration }: GatewayServices) => [
   operation({
     id: 'getHistory',
     route: 'GET /v1/history',
-    summary: 'The last hour of a node: throughput, latencies, lag, memory and disk, a value every ten seconds',
+    summary:
+      "Returns a node's metrics for the last hour at ten-second intervals: throughput, latency, lag, memory and disk",
     query: parameters({
-      node: wholeNumber('Id of the node; the one that answers unless said'),
+      node: wholeNumber('Node id; by default the node that handles the request'),
       of: text(
-        'Only the series of this topic, view or group; empty: one of each name for the whole node, with the sum of all rates and the highest lag',
+        'Only the series of this topic, view or group; if empty, one series per name for the whole node, with rates summed and the highest lag',
       ),
     }),
     answers: {
       200: json(
-        'Its series',
+        "The node's time series",
         object({
           node: orNull(integer),
           stepMs: integer,
-          at: { ...string, format: 'date-time', description: 'When the last values were taken' },
+          at: { ...string, format: 'date-time', description: 'Time of the latest sample' },
           series: array(
             object({
               name: string,
               of: { ...orNull(string), description: 'The topic, view or group; null: the whole node' },
-              values: { ...array(orNull(Type.Number())), description: 'Oldest first; null: there was none' },
+              values: { ...array(orNull(Type.Number())), description: 'Samples, oldest first; null: no sample' },
             }),
           ),
         }),

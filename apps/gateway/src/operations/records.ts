@@ -15,10 +15,10 @@ export const recordOperations = (services: GatewayServices) => {
       id: 'appendRecords',
       route: 'POST /v1/topics/:topic/records',
       pattern: 'append',
-      summary: 'Appends records: all of a request or, when one is not valid, none',
+      summary: 'Appends records; one invalid record rejects the whole request',
       query: parameters({ acks }),
       takes: ['records', 'idempotencyKey'],
-      answers: { 200: json('Where they are', ref('Appended'), dataHeaders), 202: sent },
+      answers: { 200: json('The partitions and offsets of the records', ref('Appended'), dataHeaders), 202: sent },
       run: async ({ topic, records: given, ...options }, { user }) => {
         const appended = await writes.append(user, topic, given, options);
         const answer = appendedOf(appended);
@@ -31,7 +31,7 @@ export const recordOperations = (services: GatewayServices) => {
       id: 'fetchRecords',
       route: 'GET /v1/topics/:topic/records',
       pattern: 'fetch',
-      summary: 'Committed records of one partition',
+      summary: 'Reads committed records from one partition',
       query: parameters(fetchParameters(limits)),
       answers: {
         200: json(
@@ -55,11 +55,11 @@ export const recordOperations = (services: GatewayServices) => {
     operation({
       id: 'searchTopic',
       route: 'GET /v1/topics/:topic/search',
-      summary: 'Records by what they hold, newest first over all partitions, page by page',
+      summary: 'Searches the records of all partitions by content, newest first, paginated',
       query: parameters(searchParameters),
       answers: {
         200: json(
-          'What was found within a second, maybe nothing yet, and how many offsets of all have been looked at; the search is over when cursor is null',
+          'The matches found within one second, possibly none, and how many of the total offsets have been searched; continue until cursor is null',
           pageOf({ records: array(ref('Record')), ...progress }),
         ),
       },

@@ -17,8 +17,8 @@ export const snapshotOperations = ({ administration }: GatewayServices) => [
   operation({
     id: 'listSnapshots',
     route: 'GET /v1/views/:view/snapshots',
-    summary: 'Snapshots that the hosts of the view have, newest first within a partition',
-    query: parameters({ host: text('Of this host only') }),
+    summary: "Lists a view's snapshots on all nodes, newest first within each partition",
+    query: parameters({ host: text('Only snapshots whose host field has this value') }),
     answers: { 200: json('Snapshots', snapshots) },
     run: async ({ view, host }, { user }) => {
       const upkeep = await administration.upkeep(user, view);
@@ -29,9 +29,10 @@ export const snapshotOperations = ({ administration }: GatewayServices) => [
   operation({
     id: 'createSnapshots',
     route: 'POST /v1/views/:view/snapshots',
-    summary: 'Takes one of each partition now, on the host that answers; one that has not moved on keeps its newest',
+    summary:
+      'Snapshots each partition on the node that handles the request; an unchanged partition keeps its latest snapshot',
     query: parameters({ partition }),
-    answers: { 201: json('What there is now', snapshots) },
+    answers: { 201: json('The latest snapshot of each partition', snapshots) },
     run: async ({ view, partition: one = null }, { user }) => {
       const upkeep = await administration.upkeep(user, view);
       return { json: toJson(await upkeep.createSnapshots({ view, partition: one })) };
@@ -41,14 +42,17 @@ export const snapshotOperations = ({ administration }: GatewayServices) => [
     id: 'restoreSnapshots',
     route: 'POST /v1/views/:view/snapshots/restore',
     summary:
-      'Builds the view anew from a snapshot and the log, on the host that answers; the old state serves meanwhile',
+      'Rebuilds the view from a snapshot and the log on the node that handles the request; the old view keeps serving meanwhile',
     query: parameters({
       partition,
-      offset: wholeNumber('From the snapshot at this offset, with partition; else from the best', 1),
+      offset: wholeNumber(
+        'Use the snapshot at this offset (requires partition); by default the one that restores fastest',
+        1,
+      ),
     }),
     answers: {
       202: json(
-        'Begun; how far it is: GET /v1/views/{view}, restoring',
+        'The restore has started; restoring in GET /v1/views/{view} shows the progress',
         object({ restored: array(object({ partition: integer, source: string, offset: integer })) }),
       ),
     },

@@ -12,57 +12,91 @@ const orNone = (minimum: number, maximum: number, description: string) =>
 const changeable = {
   copies: Type.Optional(
     Type.Enum([...TOPIC_COPIES], {
-      description: 'Nodes that keep each partition, as many as there are until there are so many; 3 unless said',
+      description: 'Replicas per partition, 3 by default; fewer are kept until the cluster has enough nodes',
     }),
   ),
   retention: Type.Optional(
     Type.Union(
       [
-        Type.Literal('state', { description: 'Only what views and nodes that are behind need' }),
+        Type.Literal('state', { description: 'Keep only the records that views and lagging nodes still need' }),
         Type.Object(
           {
-            ms: orNone(1, Number.MAX_SAFE_INTEGER, 'Records younger than this'),
-            bytes: orNone(1, Number.MAX_SAFE_INTEGER, 'The newest records, of all partitions together'),
+            ms: orNone(1, Number.MAX_SAFE_INTEGER, 'Keep records younger than this many milliseconds'),
+            bytes: orNone(
+              1,
+              Number.MAX_SAFE_INTEGER,
+              'Keep this many bytes of the newest records, across all partitions',
+            ),
           },
           { additionalProperties: false },
         ),
       ],
-      { description: 'Which records are kept at least; all of them unless said' },
+      { description: 'Which records are guaranteed to be kept; by default all' },
     ),
   ),
   regions: Type.Optional(
     Type.Array(Type.String(), {
       maxItems: TOPIC_REGIONS_MAX,
-      description: 'Regions with copies; those of the first vote. None: home votes, and all others have copies',
+      description:
+        'Regions that hold replicas, with the voters in the first. Empty: every region, with the voters in the home region',
     }),
   ),
   spread: Type.Optional(
-    Type.Boolean({ description: 'The copies that vote are in three regions, and the topic survives any of them' }),
+    Type.Boolean({ description: 'Place voting replicas in three regions, so the topic survives the loss of any one' }),
   ),
   reads: Type.Optional(
     Type.Object(
       {
         consistency: Type.Enum([...CONSISTENCIES]),
-        maxLagMs: Type.Optional(Type.Union([Type.Integer({ minimum: 0 }), Type.Null()], { description: 'Of bounded' })),
+        maxLagMs: Type.Optional(
+          Type.Union([Type.Integer({ minimum: 0 }), Type.Null()], {
+            description: 'For bounded: maximum staleness in milliseconds',
+          }),
+        ),
       },
-      { additionalProperties: false, description: 'Of reads that name no consistency; linearizable unless said' },
+      { additionalProperties: false, description: 'Consistency of reads that specify none; linearizable by default' },
     ),
   ),
 };
 const { defaultTtlMs, maxIdleMs, maxEntries, maxBytes } = VIEW_LIMITS;
 const fixed = {
-  partitions: Type.Optional(Type.Integer({ minimum: 1, maximum: PARTITIONS_MAX, description: '1 unless said' })),
+  partitions: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: PARTITIONS_MAX,
+      description: 'Number of partitions, 1 by default; cannot be changed later',
+    }),
+  ),
   view: Type.Optional(
     Type.Object(
       {
         kind: Type.Optional(Type.Enum(['map', 'none'])),
         archive: Type.Optional(Type.Boolean({ description: 'Entries that expire or are evicted are archived' })),
-        defaultTtlMs: orNone(defaultTtlMs.min, defaultTtlMs.max, 'Time to live of what is written without one'),
-        maxIdleMs: orNone(maxIdleMs.min, maxIdleMs.max, 'An entry goes when it was not written for so long'),
-        maxEntries: orNone(maxEntries.min, maxEntries.max, 'The least recently written go above it'),
-        maxBytes: orNone(maxBytes.min, maxBytes.max, 'The same, of what entries take'),
+        defaultTtlMs: orNone(
+          defaultTtlMs.min,
+          defaultTtlMs.max,
+          'Time to live for entries written without one, in milliseconds',
+        ),
+        maxIdleMs: orNone(
+          maxIdleMs.min,
+          maxIdleMs.max,
+          'Entries expire when not written or touched for this many milliseconds',
+        ),
+        maxEntries: orNone(
+          maxEntries.min,
+          maxEntries.max,
+          'Maximum number of entries; the least recently written are evicted',
+        ),
+        maxBytes: orNone(
+          maxBytes.min,
+          maxBytes.max,
+          'Maximum total size of entries in bytes; the least recently written are evicted',
+        ),
       },
-      { additionalProperties: false, description: 'The view of its name' },
+      {
+        additionalProperties: false,
+        description: "Settings of the topic's own view, which has the same name; cannot be changed later",
+      },
     ),
   ),
 };
@@ -80,7 +114,8 @@ export const topicOperations = ({ topics }: GatewayServices) => {
     operation({
       id: 'createTopic',
       route: 'POST /v1/topics',
-      summary: 'Creates a topic; answers when it takes writes, also when it is there already with these settings',
+      summary:
+        'Creates a topic and responds once it accepts writes; also succeeds if it already exists with the same settings',
       body: parameters({ name: Type.String(), ...fixed, ...changeable }),
       answers: described,
       run: async ({ name, ...settings }, { user }) => {
@@ -91,21 +126,22 @@ export const topicOperations = ({ topics }: GatewayServices) => {
     operation({
       id: 'listTopics',
       route: 'GET /v1/topics',
-      summary: 'All topics',
+      summary: 'Lists all topics',
       answers: { 200: json('Topics', object({ topics: array(ref('Topic')) })) },
       run: async (_asked, { user }) => ({ json: { topics: await topics.describeTopics(user) } }),
     }),
     operation({
       id: 'getTopic',
       route: 'GET /v1/topics/:topic',
-      summary: 'One topic',
+      summary: "Returns a topic's settings and partitions",
       answers: described,
       run: async ({ topic }, { user }) => ({ json: await describe(user, topic) }),
     }),
     operation({
       id: 'alterTopic',
       route: 'PATCH /v1/topics/:topic',
-      summary: 'Changes which records of a topic are kept, how many copies, and where; what is left out stays',
+      summary:
+        "Changes a topic's retention, replica count, regions or default read consistency; omitted settings are unchanged",
       body: parameters({ ...fixed, ...changeable }),
       answers: described,
       run: async ({ topic: name, partitions, view, ...changes }, { user }) => {
@@ -123,7 +159,7 @@ export const topicOperations = ({ topics }: GatewayServices) => {
       id: 'deleteTopic',
       route: 'DELETE /v1/topics/:topic',
       summary: 'Deletes a topic with its records, its views and their archives',
-      answers: { 204: done('It is deleted') },
+      answers: { 204: done('The topic is deleted') },
       run: async ({ topic }, { user }) => {
         await topics.delete(user, topic);
         return { json: null };

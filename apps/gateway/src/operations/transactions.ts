@@ -11,14 +11,20 @@ export const transactionOperations = ({ writes, limits }: GatewayServices) => [
     id: 'transact',
     route: 'POST /v1/views/:view/transactions',
     pattern: 'transaction',
-    summary: 'Several commands in one step, if all conditions hold; their keys are in one partition',
+    summary: 'Runs several commands atomically if all conditions hold; all keys must be in the same partition',
     body: parameters({
       conditions: conditionsSchema,
-      commands: Type.Array(Type.Unknown(), { description: 'Records as of POST …/records, each with a key' }),
+      commands: Type.Array(Type.Unknown(), {
+        description: 'Records in the format of POST /v1/topics/{topic}/records; each needs a key',
+      }),
     }),
     takes: ['idempotencyKey'],
     answers: {
-      200: json('Their results', object({ partition: integer, results: array(object({ ok: boolean })) }), dataHeaders),
+      200: json(
+        'The result of each command',
+        object({ partition: integer, results: array(object({ ok: boolean })) }),
+        dataHeaders,
+      ),
     },
     run: async ({ view, idempotencyKey, ...body }, { user }) => {
       const answer = await writes.transaction(user, view, await transactionOf(body, limits), idempotencyKey);

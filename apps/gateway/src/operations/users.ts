@@ -6,14 +6,16 @@ import { flag, parameters } from '../json/request-schema.js';
 import { operation } from './operation.js';
 
 const changes = {
-  password: Type.Optional(Type.String({ description: 'Takes the place of those before' })),
+  password: Type.Optional(Type.String({ description: 'New password; replaces the existing ones' })),
   keepPassword: Type.Optional(
-    Type.Boolean({ description: 'The last password stays valid until the next change, to change it without a gap' }),
+    Type.Boolean({
+      description: 'Keep the previous password valid until the next change, for rotation without downtime',
+    }),
   ),
   allow: Type.Optional(
     Type.Array(Type.String(), {
       description:
-        'Rules: read, write, monitor or admin (which includes the others), then topics and views: "read,write orders*", "read default/session:*"',
+        'Access rules: actions (read, write, monitor, or admin, which includes the others) and a topic or view pattern, e.g. "read,write orders*" or "read default/session:*"',
     }),
   ),
 };
@@ -33,24 +35,28 @@ export const userOperations = (users: UserAdministration) => [
   operation({
     id: 'listUsers',
     route: 'GET /v1/users',
-    summary: 'All users, without their passwords and tokens',
+    summary: 'Lists all users, without their secrets',
     answers: { 200: json('Users', object({ users: array(ref('User')) })) },
     run: (_asked, { user }) => ({ json: { users: users.list(user).map(toJson) } }),
   }),
   operation({
     id: 'createUser',
     route: 'POST /v1/users',
-    summary: 'Adds a user; from the first one on everybody needs credentials',
-    body: parameters({ name: Type.String(), ...changes, token: flag('With a token, which is shown this once') }),
-    answers: { 201: json('The user is there', object({ name: string }, { id: string, token: string })) },
+    summary: 'Adds a user; once the first user exists, all clients need credentials',
+    body: parameters({
+      name: Type.String(),
+      ...changes,
+      token: flag('Also create a token, which is shown only in this response'),
+    }),
+    answers: { 201: json('The user is created', object({ name: string }, { id: string, token: string })) },
     run: async ({ name, ...given }, { user }) => ({ json: { name, ...(await users.create(user, name, given)) } }),
   }),
   operation({
     id: 'putUser',
     route: 'PUT /v1/users/:user',
-    summary: 'Changes a user, or adds it; what is left out stays',
+    summary: 'Updates or creates a user; omitted fields are unchanged',
     body: parameters(changes),
-    answers: { 204: done('It is so, on every node within a second') },
+    answers: { 204: done('Saved; takes effect on every node within a second') },
     run: async ({ user: name, ...given }, { user }) => {
       await users.put(user, name, given);
       return { json: null };
@@ -59,8 +65,8 @@ export const userOperations = (users: UserAdministration) => [
   operation({
     id: 'deleteUser',
     route: 'DELETE /v1/users/:user',
-    summary: 'Removes a user; its connections and streams end',
-    answers: { 204: done('It is removed') },
+    summary: 'Removes a user and closes their connections and streams',
+    answers: { 204: done('The user is removed') },
     run: async ({ user: name }, { user }) => {
       await users.remove(user, name);
       return { json: null };
@@ -69,15 +75,15 @@ export const userOperations = (users: UserAdministration) => [
   operation({
     id: 'createToken',
     route: 'POST /v1/users/:user/tokens',
-    summary: 'Makes a token, for Authorization: Bearer or in the place of a password. It is shown this once',
+    summary: 'Creates a token for use as a bearer token or password; it is shown only in this response',
     answers: { 201: json('The token', object({ id: string, token: string })) },
     run: async ({ user: name }, { user }) => ({ json: await users.addToken(user, name) }),
   }),
   operation({
     id: 'deleteToken',
     route: 'DELETE /v1/users/:user/tokens/:token',
-    summary: 'Ends a token',
-    answers: { 204: done('It is not valid any more') },
+    summary: 'Revokes a token',
+    answers: { 204: done('The token is revoked') },
     run: async ({ user: name, token }, { user }) => {
       await users.removeToken(user, name, token);
       return { json: null };

@@ -64,14 +64,14 @@ export const viewOperations = (services: GatewayServices) => {
     operation({
       id: 'listViews',
       route: 'GET /v1/views',
-      summary: 'All views',
+      summary: 'Lists all views',
       answers: { 200: json('Views', object({ views: array(described) })) },
       run: async (_asked, { user }) => ({ json: { views: await list(user) } }),
     }),
     operation({
       id: 'getView',
       route: 'GET /v1/views/:view',
-      summary: 'One view',
+      summary: "Returns a view's state and statistics",
       answers: { 200: json('The view', described) },
       run: async ({ view: name }, { user }) => {
         user.know(name);
@@ -87,15 +87,15 @@ export const viewOperations = (services: GatewayServices) => {
       id: 'queryArchive',
       route: 'GET /v1/views/:view/archive',
       summary:
-        'Entries that have expired and are in the archive, not those on their way there, in the order in which they expired, page by page',
+        'Lists archived entries in order of expiry, paginated; entries still waiting to be archived are not included',
       query: parameters({
-        key: text('Only this key'),
+        key: text('Only entries with this key'),
         keyEncoding,
-        from: text('Expired at this time or later: ISO 8601, or milliseconds since 1970'),
-        to: text('Expired before this time'),
-        newestFirst: flag('What expired last comes first'),
-        limit: wholeNumberOr(100, 'Entries at most', 1, ARCHIVE_LIMIT_MAX),
-        cursor: Type.Optional(Type.String({ maxLength: 256, description: 'The cursor of the page before' })),
+        from: text('Only entries that expired at or after this time: ISO 8601 or Unix milliseconds'),
+        to: text('Only entries that expired before this time'),
+        newestFirst: flag('List the most recently expired entries first'),
+        limit: wholeNumberOr(100, 'Maximum number of entries', 1, ARCHIVE_LIMIT_MAX),
+        cursor: Type.Optional(Type.String({ maxLength: 256, description: 'The cursor from the previous page' })),
       }),
       answers: {
         200: json('A page; empty for a view without an archive', pageOf({ entries: array(ref('ArchivedEntry')) })),

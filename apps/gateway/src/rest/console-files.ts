@@ -57,7 +57,7 @@ export const registerConsole = (
   };
   const schema = {
     ...probeSchema('A script, a style or an image of the console', '*/*'),
-    params: Type.Object({ file: Type.String({ description: 'As its page names it' }) }),
+    params: Type.Object({ file: Type.String({ description: 'File name, as referenced by the console page' }) }),
   };
   const open = { schema, config: { access: 'open' } } as const;
   fastify.get<{ Params: { file: string } }>('/assets/:file', open, (request, reply) => {

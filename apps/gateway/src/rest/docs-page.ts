@@ -69,7 +69,7 @@ const info = {
   title: 'Tideline',
   version: '1',
   description:
-    'A replicated append log with materialized, expiring map views. Errors are problems (RFC 9457) with a stable code.',
+    'A replicated append log with materialized, expiring map views. Errors are problem details (RFC 9457) with a stable code.',
   license: { name: 'Apache-2.0' },
 };
 
@@ -79,16 +79,16 @@ const securitySchemes = {
 } as const;
 
 const tags = [
-  { name: 'topics', description: 'Append to the log and read it' },
-  { name: 'views', description: 'The current entries' },
-  { name: 'cluster', description: 'Who is there and who leads' },
-  { name: 'users', description: 'Who may do what' },
-  { name: 'login', description: 'For browsers' },
-  { name: 'probes', description: 'For supervisors and monitoring' },
+  { name: 'topics', description: 'Manage topics, and append and read records' },
+  { name: 'views', description: 'Read and write entries, and manage views' },
+  { name: 'cluster', description: 'Nodes, partition leaders and cluster maintenance' },
+  { name: 'users', description: 'Users, tokens and access rules' },
+  { name: 'login', description: 'Cookie login for browsers' },
+  { name: 'probes', description: 'Health checks, metrics and documentation' },
 ];
 
 const problem = {
-  description: 'A problem (RFC 9457)',
+  description: 'An error, as problem details (RFC 9457)',
   content: { 'application/problem+json': { schema: ref('Problem') } },
 };
 
@@ -121,12 +121,17 @@ export const registerDocs = (fastify: FastifyInstance): void => {
   });
   void fastify.register(async (plain: FastifyInstance) => {
     const scope = useRouteSchemas(plain);
-    scope.get('/openapi.json', { schema: probeSchema('This description (OpenAPI 3.1)') }, () => fastify.swagger());
+    scope.get('/openapi.json', { schema: probeSchema('This API description as OpenAPI 3.1 JSON') }, () =>
+      fastify.swagger(),
+    );
     const sendConsole = registerConsole(plain);
     scope.get(
       '/',
       {
-        schema: probeSchema('The console; for programs, where to go on', 'text/plain'),
+        schema: probeSchema(
+          'The web console for browsers; a plain-text list of entry points for other clients',
+          'text/plain',
+        ),
         config: { access: 'open' },
       },
       (request, reply) => {
@@ -141,11 +146,14 @@ export const registerDocs = (fastify: FastifyInstance): void => {
       },
     );
     let page: string | undefined;
-    scope.get('/docs', { schema: probeSchema('This description, for people', 'text/html') }, (_request, reply) =>
-      reply
-        .type('text/html; charset=utf-8')
-        .header('content-security-policy', "default-src 'none'; style-src 'unsafe-inline'")
-        .send((page ??= render(fastify.swagger().paths as never))),
+    scope.get(
+      '/docs',
+      { schema: probeSchema('This API description as an HTML page', 'text/html') },
+      (_request, reply) =>
+        reply
+          .type('text/html; charset=utf-8')
+          .header('content-security-policy', "default-src 'none'; style-src 'unsafe-inline'")
+          .send((page ??= render(fastify.swagger().paths as never))),
     );
   });
 };

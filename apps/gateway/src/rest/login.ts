@@ -15,7 +15,7 @@ const LOGIN_MS = 12 * 60 * 60_000;
 /** Browsers silently drop a cookie of more than 4,096 bytes, including its name and attributes. */
 const COOKIE_CHARS_MAX = 3_900;
 
-const account = json('Who asks; empty while there are no users', object({ user: string }));
+const account = json('Name of the authenticated user; empty if the cluster has no users', object({ user: string }));
 
 /** Routes by which browsers get a cookie in the place of credentials. */
 export const registerLoginRoutes = (
@@ -37,11 +37,10 @@ export const registerLoginRoutes = (
     bodyLimit: LOGIN_BYTES_MAX,
     schema: {
       operationId: 'logIn',
-      summary:
-        'Gives a cookie that stands for the credentials, for 12 hours or as long as a token lasts; scripts of a page cannot read it',
+      summary: 'Logs in and sets an HttpOnly cookie, valid for 12 hours or until the token expires if that is sooner',
       body: parameters({
-        user: Type.Optional(Type.String({ description: 'Its name; not with a token' })),
-        password: Type.String({ description: 'Or a token' }),
+        user: Type.Optional(Type.String({ description: 'User name; omit it with a token' })),
+        password: Type.String({ description: 'Password or token' }),
       }),
       response: { 200: account },
     },
@@ -64,7 +63,11 @@ export const registerLoginRoutes = (
   fastify.route({
     method: 'GET',
     url: '/v1/login',
-    schema: { operationId: 'whoAmI', summary: 'Who the credentials of this request are', response: { 200: account } },
+    schema: {
+      operationId: 'whoAmI',
+      summary: 'Returns the user that this request is authenticated as',
+      response: { 200: account },
+    },
     handler: async ({ user }) => ({ user: user.name }),
   });
 
@@ -72,7 +75,7 @@ export const registerLoginRoutes = (
     method: 'DELETE',
     url: '/v1/login',
     config: { access: 'open' },
-    schema: { operationId: 'logOut', summary: 'Takes the cookie back', response: { 204: done('Done') } },
+    schema: { operationId: 'logOut', summary: 'Logs out by clearing the cookie', response: { 204: done('Done') } },
     handler: async (_request, reply) => setCookie(reply, '', 0).code(204).send(),
   });
 };

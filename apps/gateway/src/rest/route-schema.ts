@@ -47,7 +47,7 @@ export const useRouteSchemas = (scope: FastifyInstance): RestServer => {
 const IN_PATH = {
   topic: 'Name of a topic',
   partition: 'Number of the partition',
-  view: 'Name of a view; a topic has a map view of its own name',
+  view: "Name of a view; a topic's map view has the same name as the topic",
   key: 'Key of an entry, percent-encoded',
   position: 'partition:offset of the event',
   node: 'Id of a node',
@@ -74,13 +74,13 @@ export const headers = (described: Readonly<Record<string, string>>): Json => ({
 });
 
 export const WRITE_CONDITIONS = {
-  'If-Match': '"OFFSET", or several: only if the entry is one of them; *: only if there is one',
-  'If-None-Match': '*: only if there is none; ETags: only if the entry is none of them',
-  'If-Unmodified-Since': 'Only if the entry was not written after this Last-Modified',
+  'If-Match': 'One or more ETags ("OFFSET"): only if the entry\'s ETag is among them; *: only if the entry exists',
+  'If-None-Match': "*: only if the entry does not exist; ETags: only if the entry's ETag is not among them",
+  'If-Unmodified-Since': 'Only if the entry was not written after this time, as given by Last-Modified',
 };
 export const READ_CONDITIONS = {
   ...WRITE_CONDITIONS,
-  'If-None-Match': 'ETags the caller has: 304 when one is current',
+  'If-None-Match': 'ETags that the client has cached; the response is 304 if one is current',
 };
 
 /** Headers that change the meaning of a write. */

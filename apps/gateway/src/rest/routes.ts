@@ -17,7 +17,7 @@ import { conditionOf, sendValue, valueOf } from './entry-values.js';
 import { READ_CONDITIONS, WRITE_CONDITIONS, headers, inPath, leaderHeaders } from './route-schema.js';
 
 const IDEMPOTENCY_KEY = {
-  'Idempotency-Key': 'A retry with the same key takes effect once and gets the same answer',
+  'Idempotency-Key': 'Retries with the same idempotency key take effect once and get the same response',
 };
 
 /** The header is a quoted string (draft-ietf-httpapi-idempotency-key-header); without quotes it is the same key. @throws TidelineError `bad-request` */
@@ -37,7 +37,7 @@ const BODIES: Readonly<Partial<Record<keyof Taken, Json>>> = {
   records: {
     content: {
       'application/json': { schema: object({ records: array(ref('RecordInput')) }) },
-      'application/x-ndjson': { schema: Type.String({ description: 'One record a line' }) },
+      'application/x-ndjson': { schema: Type.String({ description: 'One JSON record per line' }) },
     },
   },
 };

@@ -81,11 +81,11 @@ export const registerStreamRoutes = (fastify: RestServer, services: GatewayServi
     ...webSocketTail(services),
     schema: {
       operationId: 'tailTopic',
-      summary: 'Records as they are committed: Server-Sent Events, or WebSocket when upgraded',
+      summary: 'Streams records as they are committed, as Server-Sent Events or over a WebSocket',
       params: inPath('topic'),
       querystring: parameters(tailParameters),
-      headers: headers({ 'Last-Event-ID': 'Goes on after this position; wins over from' }),
-      response: { 200: events('Events: record (id is the position, data a Record), end (data is a problem)') },
+      headers: headers({ 'Last-Event-ID': 'Resume after this position; overrides from' }),
+      response: { 200: events('Events: record (id is the position, data is a Record), end (data is a Problem)') },
     },
     handler: async ({ user, params: { topic }, query, headers }, reply) => {
       const asked = tailOf(topic, withLastEventId(query, headers), limits);
@@ -104,13 +104,13 @@ export const registerStreamRoutes = (fastify: RestServer, services: GatewayServi
     exposeHeadRoute: false,
     schema: {
       operationId: 'watchView',
-      summary: 'The current entries, then changes, as Server-Sent Events',
+      summary: 'Streams the current entries and then their changes, as Server-Sent Events',
       params: inPath('view'),
       querystring: parameters(watchParameters),
-      headers: headers({ 'Last-Event-ID': 'Goes on after this position' }),
+      headers: headers({ 'Last-Event-ID': 'Resume after this position' }),
       response: {
         200: events(
-          'Events: put (data is an Entry), delete, expire (key and offset), live (the current entries have been sent), restart (what changed since Last-Event-ID is not known; data is a problem), end',
+          'Events: put (data is an Entry), delete and expire (key and offset), live (all current entries have been sent), restart (the changes since Last-Event-ID are unavailable; data is a Problem), end',
         ),
       },
     },
@@ -131,12 +131,11 @@ export const registerStreamRoutes = (fastify: RestServer, services: GatewayServi
     exposeHeadRoute: false,
     schema: {
       operationId: 'exportView',
-      summary: 'All entries of a map view in one file, of a snapshot of each partition that is taken now',
+      summary: 'Exports all entries of a map view as one file, from a fresh snapshot of each partition',
       params: inPath('view'),
       response: {
         200: {
-          description:
-            'An export of the view, for tideline import --view; without its end when something went wrong on the way',
+          description: 'The export, for tideline import --view; truncated if an error occurs during the transfer',
           content: { [EXPORT_TYPE]: { schema: { type: 'string', format: 'binary' } } },
         },
       },
