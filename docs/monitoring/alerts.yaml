@@ -22,8 +22,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'A node or copies of partitions are missing ({{ $labels.code }})'
-          description: '`tideline cluster status` says which, and what helps.'
+          summary: 'A node or partition replicas are missing ({{ $labels.code }})'
+          description: '`tideline cluster status` lists the affected nodes and partitions, and how to fix them.'
 
       - alert: TidelineProblem
         expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*"}) > 0
@@ -31,7 +31,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The cluster has a problem: {{ $labels.code }}'
-          description: '`tideline cluster status` says where, and what helps.'
+          description: '`tideline cluster status` describes the problem and how to fix it.'
 
       - alert: TidelineDiskNearlyFull
         expr: tideline_node_disk_free_bytes < 20 * 2^30 and tideline_node_disk_free_bytes <= 0.2 * tideline_node_disk_bytes
@@ -44,8 +44,8 @@ groups:
         expr: max by (job) (tideline_cluster_problems{code="disk-full"}) > 0
         labels: { severity: critical }
         annotations:
-          summary: A disk is full and takes no more records
-          description: '`tideline cluster status` names the command that frees most.'
+          summary: A disk is full, so its node cannot store new records
+          description: '`tideline cluster status` shows the command that frees the most space.'
 
       - alert: TidelineViewLag
         expr: max by (job, instance, view) (tideline_view_lag_seconds) > 30
