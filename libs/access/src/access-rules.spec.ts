@@ -8,19 +8,19 @@ const rules = (...texts: string[]): AccessRules => {
 };
 const bytes = (text: string): Buffer => Buffer.from(text);
 
-describe('rules', () => {
-  test('name topics whole, or by their beginning', () => {
-    const some = rules('read,write orders*', 'read public');
-    expect(some.allow('write', 'orders-2026', bytes('k'))).toBe(true);
-    expect(some.allow('write', 'order', bytes('k'))).toBe(false);
-    expect(some.allow('read', 'public', bytes('k'))).toBe(true);
-    expect(some.allow('read', 'public2', bytes('k'))).toBe(false);
-    expect(some.allow('write', 'public', bytes('k'))).toBe(false);
-    expect(some.mayKnow('public')).toBe(true);
-    expect(some.mayKnow('private')).toBe(false);
+describe('access rules', () => {
+  test('match a topic by exact name or by prefix', () => {
+    const access = rules('read,write orders*', 'read public');
+    expect(access.allow('write', 'orders-2026', bytes('k'))).toBe(true);
+    expect(access.allow('write', 'order', bytes('k'))).toBe(false);
+    expect(access.allow('read', 'public', bytes('k'))).toBe(true);
+    expect(access.allow('read', 'public2', bytes('k'))).toBe(false);
+    expect(access.allow('write', 'public', bytes('k'))).toBe(false);
+    expect(access.mayKnow('public')).toBe(true);
+    expect(access.mayKnow('private')).toBe(false);
   });
 
-  test('narrow a topic to keys: one by one, or all that begin so, but never the whole topic', () => {
+  test('can be limited to one key or a key prefix, and then do not cover the whole topic', () => {
     const sessions = rules('read default/session:*', 'write default/lock');
     expect(sessions.allow('read', 'default', bytes('session:1'))).toBe(true);
     expect(sessions.allow('read', 'default', bytes('sessio'))).toBe(false);
@@ -32,7 +32,7 @@ describe('rules', () => {
     expect(sessions.allowSome('write', 'default')).toBe(true);
   });
 
-  test('of an administrator include the rest, within the topics they name', () => {
+  test('with admin include the other permissions, within the topics they name', () => {
     const owner = rules('admin orders*');
     expect(owner.allowAll('write', 'orders', bytes(''))).toBe(true);
     expect(owner.allowEverywhere('admin')).toBe(false);
@@ -46,7 +46,7 @@ describe('rules', () => {
     ['read a b', 'a b names no topic'],
     ['read a*b', 'names no topic'],
     ['admin default/x', 'keys narrow read and write only'],
-  ])('that make no sense are told apart: %s', (text, why) => {
-    expect(AccessRules.parse([text])).toContain(why);
+  ])('that are invalid are rejected with a reason: %s', (text, reason) => {
+    expect(AccessRules.parse([text])).toContain(reason);
   });
 });
