@@ -5,7 +5,7 @@ import { balance, spreadLeaders, type BalancedNode, type BalancedPartition, type
 
 const MIB = 1024 ** 2;
 
-const node = (id: number, more: Partial<BalancedNode> = {}): BalancedNode => {
+const node = (id: number, overrides: Partial<BalancedNode> = {}): BalancedNode => {
   return {
     id: asNodeId(id),
     region: 'eu',
@@ -13,21 +13,21 @@ const node = (id: number, more: Partial<BalancedNode> = {}): BalancedNode => {
     isUp: true,
     isLeaving: false,
     roomBytes: 1024 ** 4,
-    ...more,
+    ...overrides,
   };
 };
 const partition = (
   group: number,
   voters: readonly number[],
-  more: Partial<BalancedPartition> = {},
+  overrides: Partial<BalancedPartition> = {},
 ): BalancedPartition => {
   const names = voters.map(asNodeId);
   const place = { first: names, added: 0, voters: names, far: {}, hosts: [], move: null };
-  return { group: asGroupId(group), place, voting: null, spread: false, copies: 3, bytes: MIB, lost: [], ...more };
+  return { group: asGroupId(group), place, voting: null, spread: false, copies: 3, bytes: MIB, lost: [], ...overrides };
 };
 
 /** The partitions after the moves. */
-const done = (partitions: readonly BalancedPartition[], moves: ReturnType<typeof balance>): BalancedPartition[] =>
+const afterMoves = (partitions: readonly BalancedPartition[], moves: ReturnType<typeof balance>): BalancedPartition[] =>
   partitions.map((each) => {
     const move = moves.find(({ group }) => group === each.group);
     if (move === undefined) return each;
@@ -37,8 +37,8 @@ const done = (partitions: readonly BalancedPartition[], moves: ReturnType<typeof
 
 const nodesOf = ({ place }: BalancedPartition): NodeId[] => place.voters.map(nodeOfCopy).sort((a, b) => a - b);
 
-describe('where copies belong', () => {
-  test('one copy becomes three in one move, when there are three nodes', () => {
+describe('balancing copies', () => {
+  test('turns one copy into three in a single move, once there are three nodes', () => {
     const one = [partition(1, [1])];
     expect(balance([node(1)], one)).toEqual([]);
     expect(balance([node(1), node(2)], one)).toEqual([]);
@@ -46,7 +46,7 @@ describe('where copies belong', () => {
     expect(move).toEqual({ group: 1, in: [2 + 65_536, 3 + 2 * 65_536], out: [] });
   });
 
-  test('a copy whose node or whose log is lost is replaced, those of partitions with fewest left first', () => {
+  test('replaces a copy whose node or log is lost, starting with the partitions that have fewest left', () => {
     const nodes = [node(1), node(2), node(3, { isUp: false, isLeaving: true }), node(4), node(5)];
     const moves = balance(nodes, [
       partition(1, [1, 2, 4]),
@@ -59,7 +59,7 @@ describe('where copies belong', () => {
     ]);
   });
 
-  test('where no node can take it a partition keeps what it has, and without a majority nothing is planned', () => {
+  test('plans no move if no node can take the copy, or if the partition has no majority', () => {
     const gone = { isUp: false, isLeaving: true };
     expect(balance([node(1), node(2), node(3, gone)], [partition(1, [1, 2, 3])])).toEqual([]);
     expect(balance([node(1), node(2), node(3, gone), node(4, { roomBytes: MIB })], [partition(1, [1, 2, 3])])).toEqual(
@@ -68,22 +68,22 @@ describe('where copies belong', () => {
     expect(balance([node(1), node(2, gone), node(3, gone), node(4)], [partition(1, [1, 2, 3])])).toEqual([]);
   });
 
-  test('a lost copy may be replaced on its own node; a partition that is to have fewer copies loses them', () => {
+  test('replaces a lost copy on its own node, and removes copies beyond the configured count', () => {
     const nodes = [node(1), node(2), node(3)];
     const [own] = balance(nodes, [partition(1, [1, 2, 3], { lost: [asNodeId(2)] })]);
     expect(own).toEqual({ group: 1, in: [2 + 65_536], out: [2] });
     expect(balance(nodes, [partition(1, [1, 2, 3], { copies: 1 })])[0].out).toHaveLength(2);
   });
 
-  test('a lost copy is replaced also while the other nodes are to leave and nobody can take their copies', () => {
+  test('replaces a lost copy even while the other nodes are leaving and their copies cannot move', () => {
     const nodes = [node(1, { isLeaving: true }), node(2), node(3, { isLeaving: true })];
     const partitions = [partition(1, [1, 2, 3], { lost: [asNodeId(2)] })];
     const moves = balance(nodes, partitions);
     expect(moves).toEqual([{ group: 1, in: [2 + 65_536], out: [2] }]);
-    expect(balance(nodes, done(partitions, moves))).toEqual([]);
+    expect(balance(nodes, afterMoves(partitions, moves))).toEqual([]);
   });
 
-  test('voters move home together, and a copy that learns there gets the vote under its own name', () => {
+  test('moves all voters to a new home region at once, promoting its learner under the same name', () => {
     const learner = copyName(asNodeId(4), 1);
     const nodes = [1, 2, 3].map((id) => node(id)).concat([4, 5, 6].map((id) => node(id, { region: 'au' })));
     const [moved] = [partition(1, [1, 2, 3], { voting: ['au'] })].map((each) => {
@@ -96,7 +96,7 @@ describe('where copies belong', () => {
     expect(balance(nodes.slice(0, 5), [moved])).toEqual([]);
   });
 
-  test('a partition that is spread has one copy in each region, and learners get the vote there', () => {
+  test('gives a spread partition one voter in each region, promoting learners', () => {
     const learner = copyName(asNodeId(4), 1);
     const nodes = [1, 2, 3].map((id) => node(id)).concat([node(4, { region: 'au' }), node(5, { region: 'us' })]);
     const spread = { voting: ['eu', 'au', 'us'], spread: true };
@@ -105,31 +105,32 @@ describe('where copies belong', () => {
     });
     const moves = balance(nodes, [one]);
     expect(moves).toEqual([{ group: 1, in: [learner], out: [2] }]);
-    const [two] = done([one], moves);
+    const [two] = afterMoves([one], moves);
     expect(balance(nodes, [two])[0]).toMatchObject({ in: [copyName(asNodeId(5), 3)], out: [3] });
   });
 
-  test('two copies are not in one zone while another has a node', () => {
+  test('separates two copies in one zone if another zone has a node', () => {
     const nodes = [node(1, { zone: 'a' }), node(2, { zone: 'a' }), node(3, { zone: 'b' }), node(4, { zone: 'c' })];
     const [move] = balance(nodes, [partition(1, [1, 2, 3])]);
     expect(move).toMatchObject({ in: [4 + 65_536], out: [2] });
   });
 
-  test('a large copy goes alone, small ones together', () => {
+  test('moves a large copy alone and small copies together', () => {
     const nodes = [node(1), node(2), node(3, { isLeaving: true }), node(4)];
-    const of = (bytes: number) => Array.from({ length: 40 }, (_, i) => partition(i + 1, [1, 2, 3], { bytes }));
-    expect(balance(nodes, of(1024 * MIB))).toHaveLength(1);
-    expect(balance(nodes, of(100 * MIB))).toHaveLength(2);
-    expect(balance(nodes, of(0))).toHaveLength(40);
+    const partitionsOfSize = (bytes: number) =>
+      Array.from({ length: 40 }, (_, i) => partition(i + 1, [1, 2, 3], { bytes }));
+    expect(balance(nodes, partitionsOfSize(1024 * MIB))).toHaveLength(1);
+    expect(balance(nodes, partitionsOfSize(100 * MIB))).toHaveLength(2);
+    expect(balance(nodes, partitionsOfSize(0))).toHaveLength(40);
   });
 
-  test('a copy stays where it would make the other node the fuller one: it would soon come back', () => {
+  test('does not move a copy if that would make the target node the fuller one', () => {
     const single = (group: number, on: number, bytes: number) => partition(group, [on], { copies: 1, bytes });
     expect(balance([node(1), node(2)], [single(1, 1, 2 * MIB), single(2, 1, MIB), single(3, 2, MIB)])).toEqual([]);
     expect(balance([node(1), node(2)], [single(1, 1, MIB), single(2, 1, MIB)])).toHaveLength(1);
   });
 
-  test('it comes to rest, with no node far above another, and keeps three copies of everything on the way', () => {
+  test('converges, empties leaving nodes, and keeps three copies of every partition at each step', () => {
     const cluster = fc.record({
       nodes: fc.integer({ min: 3, max: 8 }),
       zones: fc.integer({ min: 1, max: 8 }),
@@ -150,7 +151,7 @@ describe('where copies belong', () => {
         );
         let rounds = 0;
         for (let moves = balance(nodes, partitions); moves.length > 0; moves = balance(nodes, partitions)) {
-          partitions = done(partitions, moves);
+          partitions = afterMoves(partitions, moves);
           expect(++rounds).toBeLessThan(200);
           for (const each of partitions) expect(new Set(nodesOf(each)).size).toBe(3);
         }
@@ -161,7 +162,7 @@ describe('where copies belong', () => {
   });
 });
 
-describe('transfers of leaderships', () => {
+describe('leadership transfers', () => {
   const partition = (group: number, leader: number, voters = [1, 2, 3]): LedPartition => {
     return { group: asGroupId(group), leader: asNodeId(leader), voters: voters.map(asNodeId) };
   };
@@ -174,13 +175,13 @@ describe('transfers of leaderships', () => {
       expect(spreadLeaders([partition(1, 1), partition(2, 1), partition(3, 2)], nodes(1, 2, 3))).toEqual([]);
     });
 
-    test('do not go to a node that takes none now, nor to one without a copy', () => {
+    test('are not moved to a node that accepts no leaderships or has no copy', () => {
       const partitions = Array.from({ length: 9 }, (_, i) => partition(i + 1, 1, [1, 2]));
       expect(spreadLeaders(partitions, nodes(1, 2, 3).set(asNodeId(2), false))).toEqual([]);
       expect(new Set(spreadLeaders(partitions, nodes(1, 2, 3)).map(({ to }) => to))).toEqual(new Set([2]));
     });
 
-    test('are spread by a few transfers at a time, and then rest', () => {
+    test('are spread by at most 8 transfers a round, until they are balanced', () => {
       const cluster = fc.tuple(
         fc.integer({ min: 1, max: 7 }),
         fc.array(fc.integer({ min: 0, max: 6 }), { maxLength: 80 }),

@@ -45,11 +45,11 @@ class MixedCluster {
   }
 }
 
-describe('the level of a cluster', () => {
+describe('the feature level of a cluster', () => {
   let mixed: MixedCluster;
   afterEach(() => mixed.close());
 
-  test('rises on every node when the last one knows it, and not before', async () => {
+  test('rises on every node once the last node supports it, and not before', async () => {
     mixed = new MixedCluster([THIS_PROGRAM, THIS_PROGRAM, FIRST_PROGRAM]);
     await mixed.beatFor(5);
     expect(mixed.levels).toEqual([1, 1, 1]);
@@ -58,7 +58,7 @@ describe('the level of a cluster', () => {
     expect(mixed.levels).toEqual(Array(3).fill(THIS_PROGRAM.level));
   });
 
-  test('does not rise while a node is away that may come back with the program of before', async () => {
+  test('does not rise while a node is away that last ran the old version', async () => {
     mixed = new MixedCluster([THIS_PROGRAM, THIS_PROGRAM, FIRST_PROGRAM]);
     await mixed.beatFor(2);
     mixed.programs[2] = THIS_PROGRAM;
@@ -66,7 +66,7 @@ describe('the level of a cluster', () => {
     expect(mixed.levels).toEqual([1, 1, 1]);
   });
 
-  test('is that of its program from the first record on where one node founds it', () => {
+  test('starts at the level of the founder in a single-node cluster', () => {
     mixed = new MixedCluster([THIS_PROGRAM]);
     const { leader, metadata } = mixed.leading;
     leader.ensureTopics([{ name: 'orders' }]);
@@ -74,24 +74,24 @@ describe('the level of a cluster', () => {
     expect(mixed.levels).toEqual([THIS_PROGRAM.level]);
   });
 
-  test('keeps out programs that do not know it, and tells them what to start', async () => {
+  test('rejects nodes whose version does not support it, and names the version to start', async () => {
     mixed = new MixedCluster([THIS_PROGRAM, THIS_PROGRAM, THIS_PROGRAM]);
     await mixed.beatFor(3);
     const { leader } = mixed.leading;
-    const way =
+    const advice =
       /runs Tideline 0\.1\.0.*start Tideline 0\.2\.0 or later with the same data directory; nothing in it is lost/;
     // A node of 0.1.0 stops when it reads this code and its own id.
     await expect(leader.beat(beatOf(2, { program: FIRST_PROGRAM }))).rejects.toMatchObject({
       code: 'directory-foreign',
       details: { removed: 2 },
-      message: expect.stringMatching(way),
+      message: expect.stringMatching(advice),
     });
     const { directory, addresses, region, zone, holds } = beatOf(4);
     const newcomer: Newcomer = { directory, addresses, region, zone, holds, program: FIRST_PROGRAM };
-    await expect(leader.join(newcomer)).rejects.toMatchObject({ message: expect.stringMatching(way) });
+    await expect(leader.join(newcomer)).rejects.toMatchObject({ message: expect.stringMatching(advice) });
   });
 
-  test('that a program does not know ends its part, before it opens anything', async () => {
+  test('triggers onOutdated on a node whose version does not support it', async () => {
     mixed = new MixedCluster([NEXT, NEXT, NEXT]);
     mixed.programs[2] = NEXT;
     await mixed.beatFor(3);

@@ -13,7 +13,7 @@ import { EVENTS_MAX, RecentEvents } from './events.js';
 import { CLUSTER_DEFAULTS, type NodeRecord, type Place, type TopicEntry } from './records.js';
 
 const [one, two, three, four] = [1, 2, 3, 4].map(asNodeId);
-const node = (id: number, more: Partial<NodeRecord> = {}): NodeRecord => ({
+const node = (id: number, overrides: Partial<NodeRecord> = {}): NodeRecord => ({
   id: asNodeId(id),
   directory: `d${id}`,
   addresses: {},
@@ -24,7 +24,7 @@ const node = (id: number, more: Partial<NodeRecord> = {}): NodeRecord => ({
   leaving: null,
   program: THIS_PROGRAM,
   since: 0,
-  ...more,
+  ...overrides,
 });
 const place: Place = { first: [one, two, three], added: 0, voters: [one, two, three], far: {}, hosts: [], move: null };
 const topic: TopicEntry = {
@@ -35,15 +35,15 @@ const topic: TopicEntry = {
 
 describe('recent events', () => {
   /** The events that result from everything noted so far, oldest first. */
-  const told = (note: (events: RecentEvents) => void): string[] => {
+  const eventsAfter = (note: (events: RecentEvents) => void): string[] => {
     const events = new RecentEvents();
     note(events);
     return events.newestFirst.map(({ detail }) => detail).toReversed();
   };
   const at = asLogTime(1000);
 
-  test('tell what became of a node, and nothing of a record that changes its address only', () => {
-    const life: Partial<NodeRecord>[] = [
+  test('report the state changes of a node, but not a change of address', () => {
+    const history: Partial<NodeRecord>[] = [
       { directory: '', state: 'away' },
       {},
       { addresses: { http: 'elsewhere:7400' } },
@@ -54,7 +54,7 @@ describe('recent events', () => {
       { state: 'draining', leaving: 'removed' },
       { state: 'gone', leaving: 'removed' },
     ];
-    expect(told((events) => life.forEach((more) => events.noteMember(node(2, more), at)))).toEqual([
+    expect(eventsAfter((events) => history.forEach((overrides) => events.noteMember(node(2, overrides), at)))).toEqual([
       'node 2 joined',
       'node 2 does not answer any more',
       'node 2 is back',
@@ -64,20 +64,20 @@ describe('recent events', () => {
       'node 2 has no copies left and was removed',
     ]);
     expect(
-      told((events) => [node(3), node(3, { state: 'gone' })].forEach((record) => events.noteMember(record, at))),
+      eventsAfter((events) => [node(3), node(3, { state: 'gone' })].forEach((record) => events.noteMember(record, at))),
     ).toEqual(['node 3 joined', 'node 3 was given up: others get its copies']);
   });
 
-  test('tell which topics and settings were changed', () => {
+  test('report changes of topics and settings', () => {
     const settings = [CLUSTER_DEFAULTS, { ...CLUSTER_DEFAULTS, replaceAfterMs: 7_200_000 }];
     expect(
-      told((events) => {
+      eventsAfter((events) => {
         settings.forEach((record) => events.noteMember(record, at));
         events.noteTopic(undefined, topic, at);
         events.noteTopic(topic, { ...topic, copies: 5 }, at);
         events.noteTopic(topic, null, at);
         events.noteTopic(undefined, null, at);
-        // Users do not see it.
+        // The internal topic causes no event.
         events.noteTopic(undefined, { ...topic, name: GROUPS_TOPIC }, at);
       }),
     ).toEqual([
@@ -88,11 +88,11 @@ describe('recent events', () => {
     ]);
   });
 
-  test('tell where copies go and that they have arrived, those that go the same way together', () => {
+  test('report the start and end of moves, and merge moves between the same nodes', () => {
     const moving = { ...place, move: { in: [copyName(four, 1)], out: [two] } };
     const moved = { ...place, voters: [one, three, copyName(four, 1)] };
     expect(
-      told((events) => {
+      eventsAfter((events) => {
         for (const partition of ['orders/0', 'orders/1', 'orders/2']) events.notePlace(partition, place, moving, at);
         for (const partition of ['orders/0', 'orders/1']) events.notePlace(partition, moving, moved, at);
         events.notePlace('orders/2', moving, place, at);
@@ -110,14 +110,14 @@ describe('recent events', () => {
     ]);
   });
 
-  test('tell of lost copies that are replaced, and of copies more or less', () => {
+  test('report replaced, added and removed copies', () => {
     const moves = [
       { in: [copyName(two, 1)], out: [two] },
       { in: [copyName(four, 1)], out: [three] },
       { in: [four], out: [] },
       { in: [], out: [one] },
     ];
-    const details = told((events) => {
+    const details = eventsAfter((events) => {
       events.noteMember(node(3), at);
       events.noteMember(node(3, { state: 'away' }), at);
       for (const move of moves) events.notePlace('orders/0', place, { ...place, move }, at);
@@ -130,7 +130,7 @@ describe('recent events', () => {
     ]);
   });
 
-  test('are the last ones, newest first, with their log times', () => {
+  test('are limited to the latest, newest first, with their log times', () => {
     const events = new RecentEvents();
     for (let id = 1; id <= EVENTS_MAX + 10; id++) events.noteMember(node(id), asLogTime(id));
     expect(events.newestFirst).toHaveLength(EVENTS_MAX);

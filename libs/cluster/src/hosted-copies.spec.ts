@@ -12,11 +12,11 @@ const FOURTH = copyName(asNodeId(4), 1);
 describe('a partition that moves', () => {
   let cluster: ReplicaCluster;
   let nodes: Map<ClusterMachine, MetadataNode>;
-  let refused: string[];
+  let openFailures: string[];
 
-  const control = (machine: ClusterMachine): void => {
+  const startMetadata = (machine: ClusterMachine): void => {
     const node = new MetadataNode(cluster, machine, {
-      onOpenFailed: ({ group, name }, error) => refused.push(`${name}/${group} ${error.code}`),
+      onOpenFailed: ({ group, name }, error) => openFailures.push(`${name}/${group} ${error.code}`),
     });
     node.leader.ensureTopics([{ name: 'orders' }]);
     nodes.set(machine, node);
@@ -28,7 +28,7 @@ describe('a partition that moves', () => {
   };
   const restart = (machine: ClusterMachine): void => {
     machine.start();
-    control(machine);
+    startMetadata(machine);
   };
   const machine = (id: number): ClusterMachine => cluster.machine(asNodeId(id));
   const folders = (id: number): string[] =>
@@ -36,7 +36,7 @@ describe('a partition that moves', () => {
       .disk.readdirSync('data')
       .filter((name) => name.startsWith('group-0000000001'));
 
-  const place = (change: Partial<Place>): void => {
+  const writePlace = (change: Partial<Place>): void => {
     const leader = cluster.elect(0);
     const now = nodes.get(leader)!.metadata.places.get(GROUP)!;
     const value = Buffer.from(JSON.stringify({ ...now, ...change }));
@@ -46,7 +46,7 @@ describe('a partition that moves', () => {
     cluster.finish(pending);
     cluster.time.pass(500);
   };
-  const members = (voters: readonly NodeId[], learners: readonly NodeId[] = []): void => {
+  const changeMembers = (voters: readonly NodeId[], learners: readonly NodeId[] = []): void => {
     const pending = new Pending<true>();
     const group = cluster.elect(1).group(1);
     const { configuration: from } = group;
@@ -59,24 +59,24 @@ describe('a partition that moves', () => {
     const log = { segmentBytes: 4096, preallocateFirstBytes: 0, preallocateBytes: 0 };
     cluster = new ReplicaCluster({ nodes: 4, groups: [0], log });
     nodes = new Map();
-    refused = [];
-    cluster.machines.forEach(control);
+    openFailures = [];
+    cluster.machines.forEach(startMetadata);
     cluster.time.runUntil(() => [1, 2, 3].every((id) => machine(id).has(1)));
     cluster.write('before', { group: 1 });
   });
 
   const [one, two, three] = [1, 2, 3].map(asNodeId);
 
-  test('is opened where it comes to, follows its leader, and is deleted where it leaves when a record no longer names it', () => {
+  test('is opened on the new node, replicates, and is deleted on the old node once its place no longer names that copy', () => {
     expect(folders(4)).toEqual([]);
-    place({ added: 1, move: { in: [FOURTH], out: [three] } });
+    writePlace({ added: 1, move: { in: [FOURTH], out: [three] } });
     expect(folders(4)).toEqual(['group-0000000001-65540']);
-    members([one, two, three], [FOURTH]);
+    changeMembers([one, two, three], [FOURTH]);
     cluster.time.pass(2000);
-    members([one, two, FOURTH]);
+    changeMembers([one, two, FOURTH]);
     cluster.time.pass(500);
     expect(folders(3)).toEqual(['group-0000000001']);
-    place({ voters: [one, two, FOURTH], move: null });
+    writePlace({ voters: [one, two, FOURTH], move: null });
     expect(folders(3)).toEqual([]);
     expect(machine(3).has(1)).toBe(false);
     cluster.finish(cluster.append(cluster.elect(1), textBatch('after'), { group: 1 }));
@@ -85,22 +85,22 @@ describe('a partition that moves', () => {
     for (const each of cluster.machines) restart(each);
     cluster.elect(1);
     expect([1, 2, 3, 4].map((id) => machine(id).has(1))).toEqual([true, true, false, true]);
-    expect(refused).toEqual([]);
+    expect(openFailures).toEqual([]);
   });
 
   test('is deleted also on a node that was down meanwhile, and comes back to it under a new name', () => {
     crash(machine(3));
-    place({ voters: [one, two, FOURTH], added: 1 });
+    writePlace({ voters: [one, two, FOURTH], added: 1 });
     restart(machine(3));
     cluster.time.runUntil(() => folders(3).length === 0);
-    place({ added: 2, move: { in: [copyName(three, 2)], out: [] } });
+    writePlace({ added: 2, move: { in: [copyName(three, 2)], out: [] } });
     expect(folders(3)).toEqual(['group-0000000001-131075']);
   });
 
-  test('is not looked for where it was by metadata of which a part is damaged', () => {
-    place({ voters: [one, two, FOURTH], added: 1 });
+  test('is not reopened on its old node when part of the metadata log is damaged', () => {
+    writePlace({ voters: [one, two, FOURTH], added: 1 });
     expect(folders(3)).toEqual([]);
-    for (let added = 2; added < 30; added++) place({ added });
+    for (let added = 2; added < 30; added++) writePlace({ added });
     crash(machine(3));
     const { disk } = machine(3);
     // Damage in a sealed segment is found only by a read.
@@ -109,7 +109,7 @@ describe('a partition that moves', () => {
     restart(machine(3));
     cluster.time.runUntil(() => nodes.get(machine(3))!.metadata.places.get(GROUP)?.added === 29);
     expect(machine(3).damage).toEqual(['found', 'repaired']);
-    expect(refused).toEqual([]);
+    expect(openFailures).toEqual([]);
   });
 
   const filesOf = ({ disk }: ClusterMachine): string[] =>
@@ -138,7 +138,7 @@ describe('a partition that moves', () => {
       },
     ],
     [
-      'all that counts of the end of its log',
+      'the last committed batch of its log',
       (victim) => {
         victim.group(1).campaign();
         cluster.time.runUntil(() => cluster.leader(1) === victim);
@@ -156,10 +156,10 @@ describe('a partition that moves', () => {
   ])('gets a new copy on a node that has lost %s; the lost one is not created again', (_what, lose) => {
     lose(machine(2));
     restart(machine(2));
-    cluster.time.runUntil(() => refused.length > 0);
-    expect(refused).toEqual(['2/1 storage-damaged']);
+    cluster.time.runUntil(() => openFailures.length > 0);
+    expect(openFailures).toEqual(['2/1 storage-damaged']);
     expect([...nodes.get(machine(2))!.follower.lostCopies]).toEqual([[1, 2]]);
-    place({ added: 1, move: { in: [copyName(two, 1)], out: [two] } });
+    writePlace({ added: 1, move: { in: [copyName(two, 1)], out: [two] } });
     expect(machine(2).group(1).name).toBe(copyName(two, 1));
     expect(nodes.get(machine(2))!.follower.lostCopies.size).toBe(0);
   });

@@ -54,7 +54,7 @@ const memberOf = ({ end = 1000, snapshots, view, projection, ...host }: Host, i:
 });
 
 const needs = new LogNeeds();
-const needed = (
+const needOf = (
   hosts: readonly Host[],
   { nowMs = 0, log = needs, mapView = 'orders' as string | null, replaceAfterMs = REPLACE_AFTER_MS } = {},
 ) => {
@@ -71,47 +71,47 @@ const needed = (
 
 describe('a log is needed', () => {
   test('from the older of two snapshots where a view has one host', () => {
-    expect(needed([{ snapshots: [900, 700] }])).toEqual({ from: 701, heldBy: null });
-    expect(needed([{ snapshots: [900] }]).from).toBe(1);
-    // A host that keeps a single one.
-    expect(needed([{ snapshots: [900, 900] }]).from).toBe(901);
-    expect(needed([{ snapshots: [] }]).from).toBe(1);
+    expect(needOf([{ snapshots: [900, 700] }])).toEqual({ from: 701, heldBy: null });
+    expect(needOf([{ snapshots: [900] }]).from).toBe(1);
+    // This host keeps only one snapshot.
+    expect(needOf([{ snapshots: [900, 900] }]).from).toBe(901);
+    expect(needOf([{ snapshots: [] }]).from).toBe(1);
   });
 
   test('from the newest snapshot that a majority of several hosts has reached', () => {
-    expect(needed([{ snapshots: [900] }, { snapshots: [100] }, { snapshots: [500] }]).from).toBe(501);
-    expect(needed([{ snapshots: [900] }, { snapshots: [800] }]).from).toBe(801);
-    expect(needed([{ snapshots: [900] }, { snapshots: [] }, { snapshots: [] }]).from).toBe(1);
+    expect(needOf([{ snapshots: [900] }, { snapshots: [100] }, { snapshots: [500] }]).from).toBe(501);
+    expect(needOf([{ snapshots: [900] }, { snapshots: [800] }]).from).toBe(801);
+    expect(needOf([{ snapshots: [900] }, { snapshots: [] }, { snapshots: [] }]).from).toBe(1);
   });
 
-  test('from the end of the shortest copy that is up or was until a moment ago', () => {
+  test('from the end of the shortest copy whose node is up, or away for less than replace-after', () => {
     const hosts = (awaySinceMs?: number): Host[] => [
       { snapshots: [900] },
       { snapshots: [900] },
       { snapshots: [900], end: 300, ...(awaySinceMs !== undefined && { awaySinceMs }) },
     ];
-    expect(needed(hosts()).from).toBe(301);
-    expect(needed(hosts(0), { nowMs: REPLACE_AFTER_MS - 1 }).from).toBe(301);
-    expect(needed(hosts(0), { nowMs: REPLACE_AFTER_MS }).from).toBe(901);
+    expect(needOf(hosts()).from).toBe(301);
+    expect(needOf(hosts(0), { nowMs: REPLACE_AFTER_MS - 1 }).from).toBe(301);
+    expect(needOf(hosts(0), { nowMs: REPLACE_AFTER_MS }).from).toBe(901);
   });
 
-  test('by no copy that cannot be opened any more', () => {
-    expect(needed([{ snapshots: [900] }, { snapshots: [900] }, { snapshots: [900], end: 0, log: 'lost' }]).from).toBe(
+  test('only by copies that are not lost', () => {
+    expect(needOf([{ snapshots: [900] }, { snapshots: [900] }, { snapshots: [900], end: 0, log: 'lost' }]).from).toBe(
       901,
     );
   });
 
-  test('whole, while the map view of its topic has not been reported by anybody', () => {
-    expect(needed([{}, {}, {}]).from).toBe(1);
-    expect(needed([{}, {}, {}], { mapView: null }).from).toBe(1001);
+  test('in full while no node has reported the map view of its topic', () => {
+    expect(needOf([{}, {}, {}]).from).toBe(1);
+    expect(needOf([{}, {}, {}], { mapView: null }).from).toBe(1001);
   });
 
-  test('from where a view is being built', () => {
+  test('from the offset of a view that is being built', () => {
     const building = { state: 'building', offset: asOffset(40) } as const;
-    expect(needed([{ snapshots: [900] }, { snapshots: [900] }, { snapshots: [], view: building }]).from).toBe(41);
+    expect(needOf([{ snapshots: [900] }, { snapshots: [900] }, { snapshots: [], view: building }]).from).toBe(41);
     // A host that is away begins anew, from a snapshot of the others.
     const away = { snapshots: [], view: building, awaySinceMs: 0 };
-    expect(needed([{ snapshots: [900] }, { snapshots: [900] }, away]).from).toBe(901);
+    expect(needOf([{ snapshots: [900] }, { snapshots: [900] }, away]).from).toBe(901);
   });
 
   test.each<[string, Host, number]>([
@@ -121,20 +121,20 @@ describe('a log is needed', () => {
   ])('for 7 days at most when %s', (heldBy, stuck, from) => {
     const log = new LogNeeds();
     const hosts = [{ snapshots: [900] }, { snapshots: [900] }, stuck];
-    expect(needed(hosts, { log })).toEqual({ from, heldBy });
-    expect(needed(hosts, { log, nowMs: STUCK_HOLD_MS - 1 })).toEqual({ from, heldBy });
-    expect(needed(hosts, { log, nowMs: STUCK_HOLD_MS })).toEqual({ from: 901, heldBy: null });
+    expect(needOf(hosts, { log })).toEqual({ from, heldBy });
+    expect(needOf(hosts, { log, nowMs: STUCK_HOLD_MS - 1 })).toEqual({ from, heldBy });
+    expect(needOf(hosts, { log, nowMs: STUCK_HOLD_MS })).toEqual({ from: 901, heldBy: null });
     // The holder has advanced and is stuck again, so its time is counted from the start.
     const moved = { ...stuck, end: stuck.end === null ? null : 60, snapshots: [900], view: { offset: asOffset(60) } };
-    if (stuck.log) expect(needed([...hosts.slice(0, 2), moved], { log, nowMs: STUCK_HOLD_MS }).from).toBe(61);
+    if (stuck.log) expect(needOf([...hosts.slice(0, 2), moved], { log, nowMs: STUCK_HOLD_MS }).from).toBe(61);
   });
 
-  test('by a node that is away and never replaced for 7 days', () => {
+  test('for 7 days at most by a node that is away and never replaced', () => {
     const log = new LogNeeds();
     const hosts = [{ snapshots: [900] }, { snapshots: [900] }, { snapshots: [900], end: 10, awaySinceMs: 0 }];
     const never = { log, replaceAfterMs: 0 };
-    expect(needed(hosts, { ...never, nowMs: 1 })).toEqual({ from: 11, heldBy: 'node 3 is away' });
-    expect(needed(hosts, { ...never, nowMs: 1 + STUCK_HOLD_MS }).from).toBe(901);
+    expect(needOf(hosts, { ...never, nowMs: 1 })).toEqual({ from: 11, heldBy: 'node 3 is away' });
+    expect(needOf(hosts, { ...never, nowMs: 1 + STUCK_HOLD_MS }).from).toBe(901);
   });
 
   test('by the hosts of its views, not by nodes that have no copy', () => {
@@ -151,14 +151,14 @@ describe('a log is needed', () => {
     expect(from(1)).toBe(801);
     expect(from(1, 2)).toBe(701);
     expect(from(1, 2, 3)).toBe(701);
-    // A host that has not begun yet.
+    // Host 3 has not started to build the view yet.
     expect(from(1, 3)).toBe(1);
-    // While a copy moves, by a majority before and one after.
+    // During a move, a majority of the old hosts and a majority of the new hosts both count.
     expect(between([1, 2], [1, 3])).toBe(1);
     expect(between([1], [2, 1])).toBe(701);
   });
 
-  test('by views of its own topic alone', () => {
+  test('only by views of its own topic', () => {
     const other = { ...viewOf([]), group: asGroupId(8) };
     const member = memberOf({ snapshots: [900, 800] }, 0);
     const views = [...member.beat!.views, { name: 'sums@1', copies: [other] }];

@@ -26,16 +26,16 @@ const neighbours = (...names: string[]): Neighbour[] =>
   }));
 
 describe('a new node', () => {
-  test('founds with all others when it is the first of the list and they have answered that they are new', () => {
+  test('founds the cluster if it is first in the list and all other nodes answer that they are new', () => {
     expect(decideEntry('a', neighbours('a', 'b', 'c'))).toEqual({ kind: 'found', founders: ['a', 'b', 'c'] });
     expect(decideEntry('a', neighbours('a'))).toEqual({ kind: 'found', founders: ['a'] });
-    // The same node under two addresses.
+    // Node a is listed under two addresses.
     expect(decideEntry('a', neighbours('a', 'b', 'a'))).toEqual({ kind: 'found', founders: ['a', 'b'] });
   });
 
   test.each([
-    ['somebody is silent', 'a', ['a', 'b', 'c?'], 'host-c:7410 does not answer yet'],
-    ['another one is the first', 'b', ['a', 'b', 'c'], 'host-a:7410 is about to found the cluster'],
+    ['a node does not answer', 'a', ['a', 'b', 'c?'], 'host-c:7410 does not answer yet'],
+    ['another node is first in the list', 'b', ['a', 'b', 'c'], 'host-a:7410 is about to found the cluster'],
     ['it is not in the list', 'd', ['a', 'b'], 'start one of them without --join'],
     ['a name stands for several nodes', 'a', ['a+'], 'start one of them without --join'],
   ])('waits when %s', (_, directory, names, reason) => {
@@ -45,7 +45,7 @@ describe('a new node', () => {
     });
   });
 
-  test('joins whoever has a cluster, also if it is the first of the list, or others are silent', () => {
+  test('joins a node that has a cluster, even if it is first in the list or other nodes do not answer', () => {
     for (const names of [
       ['a', 'b', 'c*'],
       ['a', 'b?', 'c*'],
@@ -64,7 +64,7 @@ test('founders get ids in the order of the list, and one or three of them vote',
   expect(votersAmong(ids('x', 'y', 'z', 'w'))).toEqual([1, 2, 3]);
 });
 
-describe('records of nodes', () => {
+describe('node records', () => {
   const VOTERS = [1, 2, 3].map(asNodeId);
   const WALL_MS = 1_700_000_000_000;
 
@@ -93,7 +93,7 @@ describe('records of nodes', () => {
     }
   }
 
-  test('nodes are recorded when they are heard, and again only when something about them has changed', () => {
+  test('a node is recorded at its first beat, and again only when its record changes', () => {
     const leader = new Leader();
     leader.hear(beatOf(1), beatOf(2), beatOf(3));
     expect(leader.states()).toEqual(['1 up', '2 up', '3 up']);
@@ -138,7 +138,7 @@ describe('records of nodes', () => {
     expect(leader.states()).toEqual(['3 up']);
   });
 
-  test('a new leader takes nobody for away, nor for back, before it could have heard', () => {
+  test('a new leader marks no node as away before a lease has passed, nor as up without a beat', () => {
     const { members } = (() => {
       const before = new Leader();
       before.hear(beatOf(1), beatOf(2));
@@ -157,7 +157,7 @@ describe('records of nodes', () => {
     expect(leader.states()).toEqual(['2 away']);
   });
 
-  test('a node without an id gets one that nobody ever had, and keeps it', () => {
+  test('a node without an id gets an unused one, and keeps it', () => {
     const leader = new Leader();
     const host = beatOf(0, { directory: 'host-a', holds: ['views'] });
     const other = beatOf(0, { directory: 'host-b', holds: ['views'] });
@@ -170,7 +170,7 @@ describe('records of nodes', () => {
     expect(leader.states()).toEqual(['4 up']);
   });
 
-  test('newcomers get the next ids, two that come at once different ones, and are not away before their first beat', () => {
+  test('nodes that join together get distinct new ids, and are not away before their first beat', () => {
     const leader = new Leader();
     leader.hear(beatOf(1), beatOf(2), beatOf(3));
     leader.decide();
@@ -186,7 +186,7 @@ describe('records of nodes', () => {
     expect(leader.states()).toEqual([]);
   });
 
-  test('a node that is drained stays so, and one that was removed is never up again, though both are heard', () => {
+  test('beats do not bring a draining or removed node back to up', () => {
     const leader = new Leader();
     leader.hear(beatOf(1), beatOf(2), beatOf(3));
     for (const record of leader.decide()) {
@@ -209,7 +209,7 @@ describe('members of group 0', () => {
   const decide = (
     members: string,
     nodes: string,
-    more: {
+    options: {
       readonly states?: Record<number, NodeRecord['state']>;
       readonly lost?: string;
       readonly home?: string;
@@ -223,11 +223,11 @@ describe('members of group 0', () => {
         id,
         directory: `d${id}`,
         addresses: {},
-        region: more.regions?.[id] ?? '',
+        region: options.regions?.[id] ?? '',
         zone: '',
         holds: id === 9 ? ['views'] : ['log', 'views'],
-        state: more.states?.[id] ?? 'up',
-        leaving: more.states?.[id] === 'draining' ? 'drained' : null,
+        state: options.states?.[id] ?? 'up',
+        leaving: options.states?.[id] === 'draining' ? 'drained' : null,
         since: 0,
         program: THIS_PROGRAM,
       },
@@ -235,13 +235,13 @@ describe('members of group 0', () => {
     const target = decideMetadataMembers({
       configuration: { voters: ids(voters), outgoing: [], learners: ids(learners) },
       nodes: new Map(records),
-      home: more.home ?? null,
-      lost: new Set(ids(more.lost ?? '')),
+      home: options.home ?? null,
+      lost: new Set(ids(options.lost ?? '')),
     });
     return target === null ? null : `${target.voters.join('')}+${target.learners.join('')}`;
   };
 
-  test('a node that joins learns first; one votes of two, and three of three or more', () => {
+  test('a joining node starts as a learner; one of two nodes votes, and three of three or more', () => {
     expect(decide('1', '1')).toBeNull();
     expect(decide('1', '12')).toBe('1+2');
     expect(decide('1+2', '12')).toBeNull();
@@ -256,7 +256,7 @@ describe('members of group 0', () => {
     expect(decide('123', '12')).toBeNull();
   });
 
-  test('a node that is lost, drained or gone loses its vote to one that is up, as soon as there is one', () => {
+  test('a lost, drained or removed voter is replaced as soon as another node is up', () => {
     expect(decide('123', '123', { states: { 3: 'away' }, lost: '3' })).toBeNull();
     expect(decide('123+4', '1234', { states: { 3: 'away' } })).toBeNull();
     expect(decide('123+4', '1234', { states: { 3: 'away' }, lost: '3' })).toBe('124+3');
@@ -265,7 +265,7 @@ describe('members of group 0', () => {
     expect(decide('123', '123', { states: { 3: 'gone' } })).toBe('1+2');
   });
 
-  test('nodes of other regions vote only where home has fewer than three', () => {
+  test('nodes of other regions vote only if the home region has fewer than three', () => {
     const regions = { 1: 'eu', 2: 'au', 3: 'eu', 4: 'eu' };
     expect(decide('123+4', '1234', { home: 'eu', regions })).toBe('134+2');
     expect(decide('134+2', '1234', { home: 'eu', regions })).toBeNull();
@@ -294,11 +294,12 @@ describe('a node that is to leave', () => {
     stampBatch(batch, { firstOffset, term: asTerm(1), logTime: asLogTime(1), group: asGroupId(0) });
     metadata.apply(batch);
   };
-  const wish = (node: number, what: NodeWish) => decideNodeChange(asNodeId(node), what, { metadata, beats });
-  const grant = (node: number, what: NodeWish): void => record({ [nodeKey(asNodeId(node))]: wish(node, what)! });
+  const decideWish = (node: number, what: NodeWish) => decideNodeChange(asNodeId(node), what, { metadata, beats });
+  const applyWish = (node: number, what: NodeWish): void =>
+    record({ [nodeKey(asNodeId(node))]: decideWish(node, what)! });
   const rejection = (node: number, what: NodeWish): unknown => {
     try {
-      return wish(node, what);
+      return decideWish(node, what);
     } catch (error) {
       return error;
     }
@@ -313,24 +314,24 @@ describe('a node that is to leave', () => {
     for (const group of [1, 2]) record({ [`place/${group}`]: { first: [1, 2, 3], voters: [1, 2, 3] } });
   });
 
-  test('is drained, and stays when that is taken back; asked again there is nothing to do', () => {
-    expect(wish(2, 'drain')).toMatchObject({ id: 2, state: 'draining', leaving: 'drained' });
-    grant(2, 'drain');
-    expect(wish(2, 'drain')).toBeNull();
-    expect(wish(2, 'stay')).toMatchObject({ state: 'up', leaving: null });
-    expect(wish(3, 'stay')).toBeNull();
+  test('can be drained and undrained, and a repeated request changes nothing', () => {
+    expect(decideWish(2, 'drain')).toMatchObject({ id: 2, state: 'draining', leaving: 'drained' });
+    applyWish(2, 'drain');
+    expect(decideWish(2, 'drain')).toBeNull();
+    expect(decideWish(2, 'stay')).toMatchObject({ state: 'up', leaving: null });
+    expect(decideWish(3, 'stay')).toBeNull();
   });
 
-  test('is not drained when the others are too few, or have no room', () => {
+  test('is not drained if the other nodes are too few or lack disk space', () => {
     beats.set(asNodeId(2), beatOf(2, { logs: [{ ...emptyLog(1), bytes: 5000 * 1024 ** 3 }] }));
     expect(rejection(2, 'drain')).toMatchObject({ code: 'no-room', details: { missing: 'disk' } });
-    grant(4, 'drain');
-    const few = { code: 'no-room', details: { missing: 'nodes' }, message: expect.stringContaining('--join') };
-    expect(rejection(1, 'drain')).toMatchObject(few);
-    expect(rejection(1, 'remove')).toMatchObject(few);
+    applyWish(4, 'drain');
+    const tooFewNodes = { code: 'no-room', details: { missing: 'nodes' }, message: expect.stringContaining('--join') };
+    expect(rejection(1, 'drain')).toMatchObject(tooFewNodes);
+    expect(rejection(1, 'remove')).toMatchObject(tooFewNodes);
   });
 
-  test('is drained when its topic is spread and nodes of other regions can vote; else those of home have to be enough', () => {
+  test('is drained only if its home region keeps enough nodes, unless its topic is spread over regions', () => {
     const regions = ['eu', 'us', 'au', 'eu'];
     for (const [id, { directory, addresses, zone, holds }] of beats)
       record({
@@ -342,14 +343,14 @@ describe('a node that is to leave', () => {
       message: expect.stringContaining('there is 1 node in region eu'),
     });
     record({ 'topic/orders': { name: 'orders', partitions: [1, 2], spread: true } });
-    expect(wish(1, 'drain')).toMatchObject({ state: 'draining' });
+    expect(decideWish(1, 'drain')).toMatchObject({ state: 'draining' });
   });
 
-  test('is not removed while it is away; is replaced only then, and only if that leaves a majority', () => {
+  test('can be removed only while up, and replaced only while away and if a majority remains', () => {
     expect(rejection(2, 'replace')).toMatchObject({ code: 'node-up', message: expect.stringContaining('remove 2') });
     beats.delete(asNodeId(2));
     expect(rejection(2, 'remove')).toMatchObject({ code: 'node-away', message: expect.stringContaining('replace 2') });
-    expect(wish(2, 'replace')).toMatchObject({ state: 'gone' });
+    expect(decideWish(2, 'replace')).toMatchObject({ state: 'gone' });
     beats.delete(asNodeId(3));
     expect(rejection(2, 'replace')).toMatchObject({
       code: 'majority-lost',
@@ -357,8 +358,8 @@ describe('a node that is to leave', () => {
     });
   });
 
-  test('is gone when it has neither a copy nor a vote; its id is not used again', () => {
-    grant(2, 'remove');
+  test('is gone once it has neither a copy nor a vote, and is then no longer a member', () => {
+    applyWish(2, 'remove');
     expect(emptiedNodes(metadata, [])).toEqual([]);
     for (const group of [1, 2]) record({ [`place/${group}`]: { first: [1, 2, 3], voters: [1, 3, 65_540], added: 1 } });
     expect(emptiedNodes(metadata, [asNodeId(2)])).toEqual([]);
@@ -366,7 +367,7 @@ describe('a node that is to leave', () => {
     expect(gone).toMatchObject({ id: 2, state: 'gone' });
     record({ [nodeKey(gone.id)]: gone });
     expect(emptiedNodes(metadata, [])).toEqual([]);
-    expect(wish(2, 'remove')).toBeNull();
+    expect(decideWish(2, 'remove')).toBeNull();
     for (const [id, what] of [
       [2, 'drain'],
       [9, 'remove'],

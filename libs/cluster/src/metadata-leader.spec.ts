@@ -69,8 +69,8 @@ class TopicCluster {
   }
 }
 
-describe('the leader of the metadata, about topics', () => {
-  test('opens partitions that found no room on the disk when there is some', () => {
+describe('the metadata leader, managing topics,', () => {
+  test('opens partitions that failed on a full disk once there is space', () => {
     const meta = new TopicCluster([{ name: 'default' }]);
     for (const { disk } of meta.cluster.machines) disk.faults.capacityBytes = disk.usedBytes + 100_000;
     meta.agree(['default']);
@@ -81,7 +81,7 @@ describe('the leader of the metadata, about topics', () => {
     expect(meta.cluster.elect(1)).toBeDefined();
   });
 
-  test('creates no topic while the disks of a majority are full, and a wanted one later', async () => {
+  test('creates no topic while a majority of disks is full, and creates configured topics afterwards', async () => {
     const meta = new TopicCluster([], 1024 * 1024);
     meta.cluster.elect(0);
     meta.cluster.time.pass(5000);
@@ -95,7 +95,7 @@ describe('the leader of the metadata, about topics', () => {
     meta.agree(['default']);
   });
 
-  test('creates the wanted topics at the first start, and every node opens their partitions', () => {
+  test('creates the configured topics at the first start, and every node opens their partitions', () => {
     const meta = new TopicCluster([{ name: 'default' }, { name: 'orders', partitions: 3 }]);
     meta.agree(['default', 'orders']);
     const { topics } = meta.leading.metadata;
@@ -107,7 +107,7 @@ describe('the leader of the metadata, about topics', () => {
     }
   });
 
-  test('knows them when it answers the first question for a topic', async () => {
+  test('has created the configured topics when catchUp resolves', async () => {
     // Each is a commit of its own, so that together they take longer than the answer would.
     const names = Array.from({ length: 50 }, (_, i) => `topic-${i}`);
     const meta = new TopicCluster(names.map((name) => ({ name })));
@@ -117,7 +117,7 @@ describe('the leader of the metadata, about topics', () => {
     expect([...metadata.topics.keys()]).toEqual(names);
   });
 
-  test('creates them once, whoever leads and however often all of them start', () => {
+  test('creates the configured topics only once, across restarts of all nodes', () => {
     const meta = new TopicCluster([{ name: 'default' }]);
     meta.agree(['default']);
     for (let round = 0; round < 3; round++) {
@@ -128,7 +128,7 @@ describe('the leader of the metadata, about topics', () => {
     expect(meta.leading.metadata.nextGroup).toBe(2);
   });
 
-  test('does not bring back a wanted topic that was deleted', async () => {
+  test('does not recreate a configured topic that was deleted', async () => {
     const meta = new TopicCluster([{ name: 'default' }]);
     meta.agree(['default']);
     await meta.remove('default');
@@ -138,7 +138,7 @@ describe('the leader of the metadata, about topics', () => {
     meta.agree(['other']);
   });
 
-  test('gives every topic groups of its own, also those asked for at the same moment', async () => {
+  test('gives distinct groups to topics that are created concurrently', async () => {
     const meta = new TopicCluster();
     const { leader, metadata } = meta.leading;
     const created = Array.from({ length: 10 }, (_, i) => leader.createTopic({ name: `t${i}`, partitions: 2 }));
@@ -147,7 +147,7 @@ describe('the leader of the metadata, about topics', () => {
     expect(new Set(groups).size).toBe(20);
   });
 
-  test('has a topic open on its node when it says that it is created', async () => {
+  test('has opened the partitions on its own node when createTopic resolves', async () => {
     const meta = new TopicCluster();
     const topic = await meta.create({ name: 'orders', partitions: 2, retention: { ms: 1000 }, view: { kind: 'none' } });
     expect(topic).toMatchObject({ copies: 3, retention: { ms: 1000, bytes: null } });
@@ -156,7 +156,7 @@ describe('the leader of the metadata, about topics', () => {
     for (const group of topic.partitions) expect(machine.replica!.group(group)).toBeDefined();
   });
 
-  test('refuses a topic that exists, names and numbers that are not allowed, and what is not there', async () => {
+  test('rejects an existing topic, invalid names and settings, and altering an unknown topic', async () => {
     const meta = new TopicCluster();
     await meta.create({ name: 'a' });
     const specs: TopicSpec[] = [
@@ -178,7 +178,7 @@ describe('the leader of the metadata, about topics', () => {
     await expect(altered).rejects.toMatchObject({ code: 'unknown-topic' });
   });
 
-  test('refuses at a node that does not lead, and names the leader', async () => {
+  test('is named in the not-leader error of another node', async () => {
     const meta = new TopicCluster();
     const leader = meta.cluster.elect(0);
     meta.cluster.time.pass(500);
@@ -186,7 +186,7 @@ describe('the leader of the metadata, about topics', () => {
     await expect(created).rejects.toMatchObject({ code: 'not-leader', details: { leader: leader.id } });
   });
 
-  test('closes the partitions of a deleted topic everywhere and lets their folders go', async () => {
+  test('closes the partitions of a deleted topic on every node and deletes their folders', async () => {
     const meta = new TopicCluster();
     const { partitions } = await meta.create({ name: 'gone', partitions: 1 });
     meta.agree(['gone']);
@@ -198,7 +198,7 @@ describe('the leader of the metadata, about topics', () => {
     expect((await meta.create({ name: 'gone' })).partitions).toEqual([asGroupId(2)]);
   });
 
-  test('lets the folders of a topic go that was deleted while its node was down, and no others', async () => {
+  test('deletes only the folders of the topic that was deleted while a node was down', async () => {
     const meta = new TopicCluster();
     await meta.create({ name: 'gone', partitions: 2 });
     await meta.create({ name: 'stays' });
@@ -213,7 +213,7 @@ describe('the leader of the metadata, about topics', () => {
     expect(foldersOf(down)).toEqual([0, 3, 4]);
   });
 
-  test('goes on deciding after its leader is gone', async () => {
+  test('creates topics after a failover', async () => {
     const meta = new TopicCluster();
     await meta.create({ name: 'a' });
     meta.crash(meta.cluster.elect(0));
@@ -222,7 +222,7 @@ describe('the leader of the metadata, about topics', () => {
     expect(meta.leading.metadata.topics.get('b')!.partitions).toEqual([2]);
   });
 
-  test('does not create a log again that it has lost, also when the power fails as soon as a topic is there', async () => {
+  test('does not recreate a lost log, even if the power fails right after the topic was created', async () => {
     const meta = new TopicCluster();
     const { cluster } = meta;
     await meta.create({ name: 'a', partitions: 2 });
@@ -241,7 +241,7 @@ describe('the leader of the metadata, about topics', () => {
     expect([1, 2, 3].map((group) => machine.has(group))).toEqual([true, false, true]);
   });
 
-  test('opens one partition a turn, and is done with a topic when all are open', async () => {
+  test('opens one partition per event loop turn, and resolves createTopic when all are open', async () => {
     const meta = new TopicCluster();
     const { cluster } = meta;
     const { replica } = cluster.elect(0);
@@ -256,15 +256,15 @@ describe('the leader of the metadata, about topics', () => {
     expect(mostInTurn).toBe(1);
   });
 
-  test('tells who listens of every change until they stop', async () => {
+  test('notifies a listener of every change until it unsubscribes', async () => {
     const meta = new TopicCluster();
     const { follower } = meta.leading;
-    const heard: string[][] = [];
-    const stop = follower.onChange(({ topics }) => heard.push([...topics.keys()]));
+    const changes: string[][] = [];
+    const stop = follower.onChange(({ topics }) => changes.push([...topics.keys()]));
     await meta.create({ name: 'a' });
     await meta.create({ name: 'b' });
     stop();
     await meta.create({ name: 'c' });
-    expect(heard).toEqual([['a'], ['a', 'b']]);
+    expect(changes).toEqual([['a'], ['a', 'b']]);
   });
 });

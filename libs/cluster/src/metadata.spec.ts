@@ -19,9 +19,9 @@ const log = (...batches: (readonly RecordInput[] | null)[]): Buffer => {
   );
 };
 
-const topic = (name: string, partitions: number[], more: object = {}): RecordInput => ({
+const topic = (name: string, partitions: number[], overrides: object = {}): RecordInput => ({
   key: Buffer.from(`topic/${name}`),
-  value: Buffer.from(JSON.stringify({ name, partitions, ...more })),
+  value: Buffer.from(JSON.stringify({ name, partitions, ...overrides })),
 });
 
 const place = (group: number | string, value: object | null): RecordInput => ({
@@ -30,7 +30,7 @@ const place = (group: number | string, value: object | null): RecordInput => ({
 });
 
 describe('the metadata', () => {
-  test('holds what was created and not deleted', () => {
+  test('holds the topics that were created and not deleted', () => {
     const metadata = new ClusterMetadata();
     const run = log(null, [topic('a', [1]), topic('b', [2, 3])], [{ key: Buffer.from('topic/a'), value: null }]);
     expect(metadata.apply(run)).toBe(true);
@@ -49,7 +49,7 @@ describe('the metadata', () => {
     expect(metadata.offset).toBe(4);
   });
 
-  test('has defaults for settings of a view that are not said, and passes over a topic whose settings make no sense', () => {
+  test('fills in default view settings, and skips a topic with invalid ones', () => {
     const metadata = new ClusterMetadata();
     const view = { kind: 'map', archive: true, defaultTtlMs: 5000, maxEntries: 10, later: 'unknown' };
     const wrong = [{ maxEntries: 0 }, { defaultTtlMs: '5s' }, { maxIdleMs: 1.5 }, { maxBytes: -1 }, { archive: 1 }];
@@ -68,7 +68,7 @@ describe('the metadata', () => {
     expect(metadata.nextGroup).toBe(8);
   });
 
-  test('passes over what it has, whatever way the log is cut into runs', () => {
+  test('skips batches that it has already applied', () => {
     const run = log([topic('a', [1])], [topic('b', [2])]);
     const whole = new ClusterMetadata();
     whole.apply(run);
@@ -78,9 +78,9 @@ describe('the metadata', () => {
     expect([...twice.topics]).toEqual([...whole.topics]);
   });
 
-  test('passes over records that are no topic', () => {
+  test('skips records that are not valid topics', () => {
     const metadata = new ClusterMetadata();
-    const odd: RecordInput[] = [
+    const invalid: RecordInput[] = [
       { key: Buffer.from('topic/a'), value: Buffer.from('{') },
       { key: Buffer.from('topic/b'), value: Buffer.from('null') },
       { key: Buffer.from('member/1'), value: Buffer.from('{}') },
@@ -92,17 +92,17 @@ describe('the metadata', () => {
       topic('h', [1], { view: { kind: 'odd' } }),
       topic('i', [1], { retention: { ms: -1 } }),
     ];
-    expect(metadata.apply(log(odd))).toBe(false);
+    expect(metadata.apply(log(invalid))).toBe(false);
     expect(metadata.topics.size).toBe(0);
     expect(metadata.nextGroup).toBe(1);
   });
 
-  test('drops members it does not know', () => {
+  test('drops unknown JSON properties of a topic', () => {
     const json = JSON.stringify({ name: 'a', partitions: [1], __proto__x: 1, extra: {} });
     expect(Object.keys(parseTopicEntry(json)!)).not.toContain('extra');
   });
 
-  test('says where a partition is until its topic is deleted', () => {
+  test('keeps the place of a partition until its topic is deleted', () => {
     const first = { first: [1, 2, 3], added: 0, voters: [1, 2, 3], far: {}, hosts: [], move: null };
     const moving = { ...first, added: 1, move: { in: [65_540], out: [2] } };
     const batches = [[topic('a', [1, 2]), place(1, first), place(2, first)], [place(2, moving)]];
@@ -113,24 +113,24 @@ describe('the metadata', () => {
     expect(metadata.places.size).toBe(0);
   });
 
-  test('passes over places that make no sense, and those of partitions that no topic has', () => {
+  test('skips invalid places, and places of partitions that belong to no topic', () => {
     const metadata = new ClusterMetadata();
-    const right = { first: [1], voters: [1] };
-    metadata.apply(log([topic('a', [1]), place(1, right)]));
-    const odd = [
-      place(2, right),
-      place('01', right),
+    const valid = { first: [1], voters: [1] };
+    metadata.apply(log([topic('a', [1]), place(1, valid)]));
+    const invalid = [
+      place(2, valid),
+      place('01', valid),
       place(1, null),
       place(1, { first: [1] }),
       place(1, { first: [], voters: [1] }),
       place(1, { first: [1], voters: [0] }),
       place(1, { first: [1], voters: ['2'] }),
-      place(1, { ...right, added: -1 }),
-      place(1, { ...right, hosts: 2 }),
-      place(1, { ...right, far: { us: 2 } }),
-      place(1, { ...right, move: { in: [2] } }),
+      place(1, { ...valid, added: -1 }),
+      place(1, { ...valid, hosts: 2 }),
+      place(1, { ...valid, far: { us: 2 } }),
+      place(1, { ...valid, move: { in: [2] } }),
     ];
-    metadata.apply(log([topic('a', [1]), place(1, right)], odd));
-    expect([...metadata.places]).toEqual([[1, { ...right, added: 0, far: {}, hosts: [], move: null }]]);
+    metadata.apply(log([topic('a', [1]), place(1, valid)], invalid));
+    expect([...metadata.places]).toEqual([[1, { ...valid, added: 0, far: {}, hosts: [], move: null }]]);
   });
 });

@@ -20,20 +20,22 @@ import { MetadataNode, beatOf } from './testing/index.js';
 const PARTITIONS = 6;
 
 /** Five nodes, each with a MetadataLeader. Partitions have a log and no view. */
-describe('a cluster that looks after itself', () => {
+describe('a self-healing cluster', () => {
   let cluster: ReplicaCluster;
   let nodes: Map<ClusterMachine, MetadataNode>;
 
-  const asked = (call: (done: (error: TidelineError | null) => void) => void): Promise<void> =>
+  const promised = (call: (done: (error: TidelineError | null) => void) => void): Promise<void> =>
     new Promise((resolve, reject) => call((error) => (error === null ? resolve() : reject(error))));
   const logNodes: LogNodes = {
     nodeAt: (id) => ({
-      changeMembers: (group, change) => asked((done) => cluster.machine(id).group(group).changeMembers(change, done)),
-      transferLeadership: (group, to) => asked((done) => cluster.machine(id).group(group).transferLeadership(to, done)),
+      changeMembers: (group, change) =>
+        promised((done) => cluster.machine(id).group(group).changeMembers(change, done)),
+      transferLeadership: (group, to) =>
+        promised((done) => cluster.machine(id).group(group).transferLeadership(to, done)),
     }),
   };
 
-  const run = (machine: ClusterMachine): void => {
+  const startMetadata = (machine: ClusterMachine): void => {
     const node = new MetadataNode(cluster, machine, { nodes: logNodes, onOpenFailed: () => undefined });
     node.leader.ensureTopics([{ name: 'orders', partitions: PARTITIONS, view: { kind: 'none' } }]);
     nodes.set(machine, node);
@@ -76,21 +78,21 @@ describe('a cluster that looks after itself', () => {
     cluster.finish(pending);
   };
 
-  const wish = async (node: number, what: NodeWish): Promise<void> => {
+  const changeNode = async (node: number, what: NodeWish): Promise<void> => {
     const granted = nodes.get(cluster.elect(0))!.leader.changeNode({ node: asNodeId(node), wish: what });
     await pass(3000);
     await granted;
   };
 
-  const leading = () => nodes.get(cluster.elect(0))!.metadata;
-  const holdersOf = (group: GroupId): NodeId[] => leading().places.get(group)!.voters.map(nodeOfCopy);
-  const groups = (): readonly GroupId[] => leading().topics.get('orders')!.partitions;
+  const leaderMetadata = () => nodes.get(cluster.elect(0))!.metadata;
+  const holdersOf = (group: GroupId): NodeId[] => leaderMetadata().places.get(group)!.voters.map(nodeOfCopy);
+  const groups = (): readonly GroupId[] => leaderMetadata().topics.get('orders')!.partitions;
 
-  /** Every partition takes writes, has three copies and rests. */
-  const expectWhole = (without: readonly NodeId[]): void => {
+  /** Every partition takes writes, has three copies and is not moving. */
+  const expectHealthy = (without: readonly NodeId[]): void => {
     for (const group of groups()) {
       const holders = holdersOf(group);
-      expect(leading().places.get(group)!.move).toBeNull();
+      expect(leaderMetadata().places.get(group)!.move).toBeNull();
       expect(new Set(holders).size).toBe(3);
       for (const id of without) expect(holders).not.toContain(id);
       cluster.finish(cluster.append(cluster.elect(group), textBatch('after'), { group }));
@@ -102,8 +104,8 @@ describe('a cluster that looks after itself', () => {
   beforeEach(async () => {
     cluster = new ReplicaCluster({ nodes: 5, groups: [0] });
     nodes = new Map();
-    cluster.machines.forEach(run);
-    cluster.time.runUntil(() => cluster.elect(0) !== undefined && leading().topics.has('orders'));
+    cluster.machines.forEach(startMetadata);
+    cluster.time.runUntil(() => cluster.elect(0) !== undefined && leaderMetadata().topics.has('orders'));
     await pass(2000);
     for (const group of groups()) cluster.write('before', { group });
   });
@@ -113,34 +115,34 @@ describe('a cluster that looks after itself', () => {
     const dead = cluster.elect(0);
     crash(dead);
     await pass(45_000);
-    expectWhole([dead.id]);
+    expectHealthy([dead.id]);
   });
 
-  test('moves everything away from nodes that are drained, two at once', async () => {
-    await wish(1, 'drain');
-    await wish(2, 'drain');
+  test('moves all copies off two nodes that are drained at once', async () => {
+    await changeNode(1, 'drain');
+    await changeNode(2, 'drain');
     await pass(45_000);
-    expectWhole([1, 2].map(asNodeId));
+    expectHealthy([1, 2].map(asNodeId));
     for (const id of [1, 2]) expect(logCopiesOf(cluster.machine(asNodeId(id)).replica!, [])).toHaveLength(1);
   });
 
-  test('brings no copy to a node whose memory is nearly full', async () => {
+  test('moves no copy to a node whose memory is nearly full', async () => {
     const namesOn = (node: number): NodeId[] =>
-      [...leading().places.values()].flatMap(({ voters }) => voters.filter((name) => nodeOfCopy(name) === node));
+      [...leaderMetadata().places.values()].flatMap(({ voters }) => voters.filter((name) => nodeOfCopy(name) === node));
     const before = namesOn(5);
     crowded.add(asNodeId(5));
-    await wish(1, 'drain');
+    await changeNode(1, 'drain');
     await pass(30_000);
     crowded.clear();
     expect(namesOn(1)).toEqual([]);
     for (const name of namesOn(5)) expect(before).toContain(name);
   });
 
-  test('brings no copy to a node that is drained meanwhile', async () => {
-    const names = (): NodeId[] => [...leading().places.values()].flatMap(({ voters }) => voters);
+  test('moves no copy to a node that is drained during the move', async () => {
+    const names = (): NodeId[] => [...leaderMetadata().places.values()].flatMap(({ voters }) => voters);
     const before = names();
     const drained = nodes.get(cluster.elect(0))!.leader.changeNode({ node: asNodeId(1), wish: 'drain' });
-    const targets = () => [...leading().places.values()].flatMap(({ move }) => move?.in.map(nodeOfCopy) ?? []);
+    const targets = () => [...leaderMetadata().places.values()].flatMap(({ move }) => move?.in.map(nodeOfCopy) ?? []);
     while (targets().length === 0) await pass(250);
     const [target] = targets();
     const alsoDrained = nodes.get(cluster.elect(0))!.leader.changeNode({ node: target, wish: 'drain' });
@@ -151,42 +153,42 @@ describe('a cluster that looks after itself', () => {
     }
     await Promise.all([drained, alsoDrained]);
     expect([...added].map(nodeOfCopy)).not.toContain(target);
-    expectWhole([asNodeId(1), target]);
+    expectHealthy([asNodeId(1), target]);
   });
 
-  test('forgets a node that is removed when it has nothing left, also the one that leads the metadata', async () => {
+  test('removes a node once it holds no copies, even the metadata leader', async () => {
     const { id } = cluster.elect(0);
-    await wish(id, 'remove');
+    await changeNode(id, 'remove');
     await pass(45_000);
-    expect(leading().members.nodes.get(id)!.state).toBe('gone');
+    expect(leaderMetadata().members.nodes.get(id)!.state).toBe('gone');
     expect(cluster.elect(0).group(0).configuration.voters).not.toContain(id);
-    expectWhole([id]);
+    expectHealthy([id]);
   });
 
-  test('replaces a node at once whose disk is lost, though its lease still runs', async () => {
+  test('replaces a crashed node on request, before its lease expires', async () => {
     const dead = cluster.machines.find((machine) => machine !== cluster.elect(0))!;
     const { id } = dead;
-    await expect(wish(id, 'replace')).rejects.toMatchObject({ code: 'node-up' });
+    await expect(changeNode(id, 'replace')).rejects.toMatchObject({ code: 'node-up' });
     crash(dead);
-    await wish(id, 'replace');
+    await changeNode(id, 'replace');
     await pass(30_000);
-    expectWhole([id]);
+    expectHealthy([id]);
   });
 
   test('gives a new topic one copy when only two nodes are left', async () => {
     for (const dead of cluster.others(cluster.elect(0)).slice(0, 3)) {
       crash(dead);
-      await wish(dead.id, 'replace');
+      await changeNode(dead.id, 'replace');
       await pass(30_000);
     }
     const created = nodes.get(cluster.elect(0))!.leader.createTopic({ name: 'late', view: { kind: 'none' } });
     await pass(5000);
     await created;
-    const holders = holdersOf(leading().topics.get('late')!.partitions[0]);
-    expect(holders.map((id) => leading().members.nodes.get(id)!.state)).toEqual(['up']);
+    const holders = holdersOf(leaderMetadata().topics.get('late')!.partitions[0]);
+    expect(holders.map((id) => leaderMetadata().members.nodes.get(id)!.state)).toEqual(['up']);
   });
 
-  test('hands leaderships over from a node that has more than its share', async () => {
+  test('transfers leaderships away from a node that has more than its share', async () => {
     const led = (id: NodeId): number => groups().filter((group) => cluster.elect(group).id === id).length;
     const [most] = cluster.ids.toSorted(
       (a, b) =>
@@ -212,18 +214,18 @@ describe('steps of a move', () => {
   /** Partition on nodes 1, 2 and 3, led by 3, whose copy is to go to node 4. */
   const step = (
     members: { readonly voters: readonly NodeId[]; readonly learners?: readonly NodeId[]; readonly leader?: NodeId },
-    more: Partial<MovingPartition> & { readonly isResting?: boolean } = {},
+    overrides: Partial<MovingPartition> & { readonly isResting?: boolean } = {},
   ): MoveStep | null => {
     const { voters, learners = [], leader = three } = members;
     const names = [one, two, three];
-    const move = more.isResting === true ? null : { in: [four], out: [three] };
+    const move = overrides.isResting === true ? null : { in: [four], out: [three] };
     return decideMove({
       place: { first: names, added: 1, voters: names, far: {}, hosts: [], move },
       leading: { leader, term: asTerm(2), voters, learners },
       log: () => ({ name: four, state: 'ready', logStartOffset: asOffset(1) }),
       view: () => ({ state: 'ready', snapshotOffsets: [] }),
       isLeaving: () => false,
-      ...more,
+      ...overrides,
     });
   };
 
@@ -231,7 +233,7 @@ describe('steps of a move', () => {
   const learning = { voters: [one, two, three], learners: [four] };
 
   describe('a move', () => {
-    test('goes step by step, each following from what is there', () => {
+    test('adds a learner, transfers leadership, changes the voters, then records the place', () => {
       expect(step(before)).toEqual({ kind: 'members', from: before, to: learning });
       expect(step(learning)).toEqual({ kind: 'leader', to: one });
       const after = { voters: [one, two, four], learners: [] };
@@ -242,7 +244,7 @@ describe('steps of a move', () => {
       });
     });
 
-    test('waits for the node that opens the copy, for its log, for its view and archive, and for a snapshot if the log was trimmed', () => {
+    test('waits for the log, view and archive of the new copy, and for a snapshot if the log was trimmed', () => {
       const copy = { name: four, state: 'ready' as const, logStartOffset: asOffset(1) };
       expect(step(before, { log: () => undefined })).toBeNull();
       expect(step(learning, { log: () => ({ ...copy, state: 'damaged' }) })).toBeNull();
@@ -253,7 +255,7 @@ describe('steps of a move', () => {
       expect(step(learning, { leading: null })).toBeNull();
     });
 
-    test('is taken back while the copy that comes does not vote, and finished once it does', () => {
+    test('to a leaving node is cancelled while the new copy is a learner, and completed once it votes', () => {
       const isLeaving = (node: NodeId): boolean => node === 4;
       expect(step(learning, { isLeaving })).toEqual({ kind: 'members', from: learning, to: before });
       expect(step(before, { isLeaving })).toMatchObject({
@@ -263,12 +265,12 @@ describe('steps of a move', () => {
       expect(step({ voters: [one, two, four] }, { isLeaving })).toMatchObject({ place: { voters: [one, two, four] } });
     });
 
-    test('leaves no learner behind that no record names', () => {
+    test('removes a learner that the place does not name', () => {
       expect(step(learning, { isResting: true })).toEqual({ kind: 'members', from: learning, to: before });
       expect(step(before, { isResting: true })).toBeNull();
     });
 
-    test('hands a leadership to a voter that answers, not to one that is away and not given up yet', () => {
+    test('transfers leadership to a voter that reports, not to one that is away', () => {
       const copy = { name: four, state: 'ready' as const, logStartOffset: asOffset(1) };
       const log = (node: NodeId) => (node === one ? undefined : copy);
       expect(step(learning, { log })).toEqual({ kind: 'leader', to: two });

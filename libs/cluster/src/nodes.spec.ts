@@ -5,7 +5,7 @@ import { ReplicaCluster, type ClusterMachine } from '../../replica/src/testing/i
 import { LEASE_MS, logCopiesOf } from './reports.js';
 import { MetadataNode, beatOf, passing } from './testing/index.js';
 
-describe('the leader of the metadata, about nodes', () => {
+describe('the metadata leader, tracking nodes,', () => {
   let cluster: ReplicaCluster;
   let nodes: Map<ClusterMachine, MetadataNode>;
 
@@ -27,12 +27,15 @@ describe('the leader of the metadata, about nodes', () => {
   const leading = (): MetadataNode => nodes.get(cluster.elect(0))!;
 
   /** Beats of each machine that is up, once a second. */
-  const beatFor = async (ms: number, more: (machine: ClusterMachine) => Partial<Beat> = () => ({})): Promise<void> => {
+  const beatFor = async (
+    ms: number,
+    overrides: (machine: ClusterMachine) => Partial<Beat> = () => ({}),
+  ): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 1000) {
       const { leader } = leading();
       for (const machine of cluster.up) {
         const logs = logCopiesOf(machine.replica!, []);
-        await leader.beat(beatOf(machine.id, { logs, ...more(machine) }));
+        await leader.beat(beatOf(machine.id, { logs, ...overrides(machine) }));
       }
       cluster.time.pass(1000);
     }
@@ -46,7 +49,7 @@ describe('the leader of the metadata, about nodes', () => {
     return dead;
   };
 
-  test('says which copies are missing when there is no node to take them', async () => {
+  test('reports missing copies when no node can take them', async () => {
     void leading().leader.alter({ replaceAfterMs: 1000, moveRateBytes: null, home: null });
     await beatFor(2000);
     crashOne();
@@ -56,7 +59,7 @@ describe('the leader of the metadata, about nodes', () => {
     expect(problems).toContainEqual({ code: 'copy-missing', detail });
   });
 
-  test('the leader alone knows the problems, once it has heard the nodes', async () => {
+  test('is the only node that knows the problems', async () => {
     await beatFor(3000);
     crashOne();
     await beatFor(LEASE_MS + 3000);
@@ -66,7 +69,7 @@ describe('the leader of the metadata, about nodes', () => {
     expect(other.leader.problems).toBeNull();
   });
 
-  test('names the node that has died, and takes it back', async () => {
+  test('reports a crashed node as away, with advice', async () => {
     await beatFor(3000);
     const before = await leading().leader.status();
     expect(before.nodes.map(({ state }) => state)).toEqual(['up', 'up', 'up']);
@@ -83,7 +86,7 @@ describe('the leader of the metadata, about nodes', () => {
     expect(status.events[0].detail).toBe(`node ${dead.id} does not answer any more`);
   });
 
-  test('is that of the leader: others say who leads', async () => {
+  test('is named in the not-leader error when another node gets a status request or a beat', async () => {
     const machine = cluster.elect(0);
     cluster.time.pass(500);
     const [other] = cluster.others(machine);
@@ -92,7 +95,7 @@ describe('the leader of the metadata, about nodes', () => {
     }
   });
 
-  test('does not take another directory for the node that it knows', async () => {
+  test('rejects a beat of a known node id from another data directory', async () => {
     await beatFor(2000);
     const stranger = beatOf(2, { directory: 'new' });
     await expect(leading().leader.beat(stranger)).rejects.toMatchObject({ code: 'directory-foreign' });
@@ -130,7 +133,7 @@ describe('the leader of the metadata, about nodes', () => {
     expect(await join('d6')).toBe(6);
   });
 
-  test('keeps the settings that were asked for last, and the next leader knows them', async () => {
+  test('merges concurrent settings changes in order, and the next leader knows them', async () => {
     const { leader } = leading();
     const first = leader.alter({ replaceAfterMs: 5000, moveRateBytes: 9, home: null });
     const second = leader.alter({ replaceAfterMs: 2000, moveRateBytes: null, home: null });
@@ -144,7 +147,7 @@ describe('the leader of the metadata, about nodes', () => {
     expect(status).toMatchObject({ replaceAfterMs: 2000, moveRateBytes: 9 });
   });
 
-  test('says of each partition and each disk what is wrong, and what helps', async () => {
+  test('reports the problems of partitions, disks, memory and views, with advice', async () => {
     const copy = {
       group: asGroupId(1),
       logStartOffset: asOffset(1),
@@ -180,7 +183,7 @@ describe('the leader of the metadata, about nodes', () => {
     expect(described.map(({ viewBytes }) => viewBytes)).toEqual([70, 70, 70]);
   });
 
-  test('says once how far log time is from the clocks of the nodes, and what follows', async () => {
+  test('reports in one problem how far log time is ahead of the clocks of several nodes', async () => {
     const logTime = asLogTime(100 * 3_600_000);
     const behind = { logTime, clockTime: asLogTime(logTime - 25 * 3_600_000) };
     await beatFor(2000, ({ id }) => ({ wrongClock: id === 3 ? null : behind }));
@@ -190,12 +193,12 @@ describe('the leader of the metadata, about nodes', () => {
     });
   });
 
-  test('has nothing to say of a topic that was created since the last beats', async () => {
+  test('reports no problem for a topic that was created since the last beats', async () => {
     await beatFor(2000, () => ({ logs: [] }));
     expect((await leading().leader.status()).problems).toEqual([]);
   });
 
-  test('names a node that came with an older copy of its disk, and what helps', async () => {
+  test('reports a node that started from an older copy of its disk, with advice', async () => {
     await beatFor(2000, () => ({ logs: [] }));
     const outdated = cluster.others(cluster.elect(0))[0].id;
     const { directory, node } = leading().follower.parts;
@@ -205,7 +208,7 @@ describe('the leader of the metadata, about nodes', () => {
     ]);
   });
 
-  test('says where most copies of a partition are lost, and what helps', async () => {
+  test('reports a partition that has lost most of its copies, with advice', async () => {
     const copy = {
       group: asGroupId(1),
       logStartOffset: asOffset(1),
@@ -222,7 +225,7 @@ describe('the leader of the metadata, about nodes', () => {
     });
   });
 
-  test('believes the leader of the highest term', async () => {
+  test('reports the partition leader with the highest term', async () => {
     const extent = { logStartOffset: asOffset(1), endOffset: asOffset(9), bytes: 1 };
     const copy = { group: asGroupId(1), ...extent, orphaned: null };
     const members = { voters: [1, 2, 3].map(asNodeId), learners: [] };
@@ -232,14 +235,14 @@ describe('the leader of the metadata, about nodes', () => {
     expect((await leading().leader.status()).topics[0].partitions[0].leader).toBe(1);
   });
 
-  test('waits for the first beats of its term before it says how the nodes are', async () => {
+  test('waits for the first beats of its term before it reports node states', async () => {
     const { leader } = leading();
     const status = leader.status();
     await beatFor(1000);
     expect((await passing(cluster, status)).nodes.map(({ state }) => state)).toEqual(['up', 'up', 'up']);
   });
 
-  test('waits for them, too, before it says that there is no room without a node', async () => {
+  test('waits for the first beats of its term before it refuses a drain for lack of nodes', async () => {
     await beatFor(2000);
     const machine = cluster.elect(0);
     const { leader } = nodes.get(cluster.others(machine)[0])!;
@@ -250,7 +253,7 @@ describe('the leader of the metadata, about nodes', () => {
     expect(await passing(cluster, rejection)).toContain('has 3 copies, and without node 1 there are 2 nodes');
   });
 
-  test('knows the last leader of a partition until the next one reports itself', async () => {
+  test('keeps the last leader of a partition for a while before it reports no-leader', async () => {
     const copy = {
       group: asGroupId(1),
       logStartOffset: asOffset(1),
@@ -272,7 +275,7 @@ describe('the leader of the metadata, about nodes', () => {
     expect((await leading().leader.status()).problems).toMatchObject([{ code: 'no-leader' }]);
   });
 
-  test('answers from where on each log is needed, and says who holds it', async () => {
+  test('answers a beat with the first needed offset of each log, and reports what blocks trimming', async () => {
     const copy = {
       group: asGroupId(1),
       logStartOffset: asOffset(1),

@@ -3,7 +3,7 @@ import { THIS_PROGRAM, asNodeId, copyName, nodeOfCopy, type NodeId } from '#kern
 import { choosePlaces, decideHosts, viewHostsOf } from './places.js';
 import type { NodeRecord, Place } from './records.js';
 
-const node = (id: number, more: Partial<NodeRecord> = {}): NodeRecord => ({
+const node = (id: number, overrides: Partial<NodeRecord> = {}): NodeRecord => ({
   id: asNodeId(id),
   directory: `directory-${id}`,
   addresses: {},
@@ -14,7 +14,7 @@ const node = (id: number, more: Partial<NodeRecord> = {}): NodeRecord => ({
   leaving: null,
   program: THIS_PROGRAM,
   since: 0,
-  ...more,
+  ...overrides,
 });
 const nodes = (count: number): NodeRecord[] => Array.from({ length: count }, (_, i) => node(i + 1));
 const voters = (places: readonly Place[]): (readonly NodeId[])[] => places.map((place) => place.voters);
@@ -28,14 +28,14 @@ describe('places of a new topic', () => {
     expect(first[0]).toEqual({ first: [1, 2, 3], added: 0, voters: [1, 2, 3], far: {}, hosts: [], move: null });
   });
 
-  test('have one copy that votes on one or two nodes, and never four', () => {
-    const chosen = (count: number, copies: number): number =>
+  test('have one voter on one or two nodes, and never four voters', () => {
+    const voterCount = (count: number, copies: number): number =>
       choosePlaces({ partitions: 1, copies }, nodes(count), [])[0].voters.length;
-    expect([1, 2, 3, 4].map((count) => chosen(count, 3))).toEqual([1, 1, 3, 3]);
-    expect([3, 4, 5, 6].map((count) => chosen(count, 5))).toEqual([3, 3, 5, 5]);
+    expect([1, 2, 3, 4].map((count) => voterCount(count, 3))).toEqual([1, 1, 3, 3]);
+    expect([3, 4, 5, 6].map((count) => voterCount(count, 5))).toEqual([3, 3, 5, 5]);
   });
 
-  test('are in different zones while there is one more', () => {
+  test('are in different zones as long as an unused zone is left', () => {
     const zones = ['a', 'a', 'a', 'b', 'c'].map((zone, i) => node(i + 1, { zone }));
     expect(voters(choosePlaces({ partitions: 3, copies: 3 }, zones, []))).toEqual([
       [1, 4, 5],
@@ -46,14 +46,14 @@ describe('places of a new topic', () => {
   });
 
   test('are on nodes that are away only when too few are up, and then on fewer than half', () => {
-    const some = (...away: number[]): NodeRecord[] =>
+    const withAway = (...away: number[]): NodeRecord[] =>
       nodes(5).map((each) => (away.includes(each.id) ? { ...each, state: 'away' as const } : each));
-    expect(voters(choosePlaces({ partitions: 1, copies: 3 }, some(1, 2), []))).toEqual([[3, 4, 5]]);
-    expect(voters(choosePlaces({ partitions: 1, copies: 3 }, some(1, 2, 3), []))).toEqual([[1, 4, 5]]);
-    expect(voters(choosePlaces({ partitions: 1, copies: 3 }, some(1, 2, 3, 4), []))).toEqual([[5]]);
+    expect(voters(choosePlaces({ partitions: 1, copies: 3 }, withAway(1, 2), []))).toEqual([[3, 4, 5]]);
+    expect(voters(choosePlaces({ partitions: 1, copies: 3 }, withAway(1, 2, 3), []))).toEqual([[1, 4, 5]]);
+    expect(voters(choosePlaces({ partitions: 1, copies: 3 }, withAway(1, 2, 3, 4), []))).toEqual([[5]]);
   });
 
-  test('are never on a removed node, be it for a voter, a learner or a view', () => {
+  test('are never on a removed node, whether as voter, learner or view host', () => {
     const all = [
       node(1, { region: 'eu' }),
       node(2, { region: 'eu' }),
@@ -72,9 +72,9 @@ describe('places of a new topic', () => {
     expect(voters(places)).toEqual([[1], [2], [3], [1]]);
   });
 
-  test('vote at home, and have one copy more in each other region', () => {
-    const apart = ['eu', 'eu', 'eu', 'au', 'au', 'us'].map((region, i) => node(i + 1, { region }));
-    const places = choosePlaces({ partitions: 2, copies: 3, home: 'eu', far: ['au', 'us'] }, apart, []);
+  test('have their voters in the home region, and one learner in each other region', () => {
+    const inRegions = ['eu', 'eu', 'eu', 'au', 'au', 'us'].map((region, i) => node(i + 1, { region }));
+    const places = choosePlaces({ partitions: 2, copies: 3, home: 'eu', far: ['au', 'us'] }, inRegions, []);
     expect(voters(places)).toEqual([
       [1, 2, 3],
       [1, 2, 3],
@@ -85,18 +85,18 @@ describe('places of a new topic', () => {
     ]);
   });
 
-  test('are in three regions where the topic is spread', () => {
-    const apart = ['eu', 'eu', 'eu', 'au', 'us', 'sa'].map((region, i) => node(i + 1, { region }));
+  test('have voters in three regions if the topic is spread', () => {
+    const inRegions = ['eu', 'eu', 'eu', 'au', 'us', 'sa'].map((region, i) => node(i + 1, { region }));
     const [place] = choosePlaces(
       { partitions: 1, copies: 3, home: 'eu', far: ['au', 'us', 'sa'], spread: true },
-      apart,
+      inRegions,
       [],
     );
     expect(place.voters).toEqual([1, 4, 5]);
     expect(place.far).toEqual({ sa: [copyName(asNodeId(6), 1)] });
   });
 
-  test('count copies that are on their way, and no longer those that go', () => {
+  test('count copies that are moving in, but not copies that are moving out', () => {
     const move = { in: [copyName(asNodeId(3), 1)], out: [asNodeId(1)] };
     const moving = { ...choosePlaces({ partitions: 1, copies: 1 }, nodes(1), [])[0], move };
     expect(voters(choosePlaces({ partitions: 2, copies: 1 }, nodes(3), [moving]))).toEqual([[1], [2]]);
@@ -123,12 +123,12 @@ describe('hosts of the views of a partition', () => {
     },
   ];
 
-  const place = (more: Partial<Place> = {}): Place => {
+  const place = (overrides: Partial<Place> = {}): Place => {
     const voters = [one, two];
-    return { first: voters, added: 0, voters, far: {}, hosts: [], move: null, ...more };
+    return { first: voters, added: 0, voters, far: {}, hosts: [], move: null, ...overrides };
   };
 
-  test('views are hosted where the log is, and by the nodes without logs that the place names, or all', () => {
+  test('are the nodes with its log, plus the view-only nodes that the place names (by default all)', () => {
     const nodes = new Map([node(one, 'log', 'views'), node(two, 'log'), node(four, 'views'), node(five, 'views')]);
     expect(viewHostsOf(place(), nodes)).toEqual({ hosts: [one, four, five], nextHosts: [] });
     expect(viewHostsOf(place({ hosts: [five] }), nodes)).toEqual({ hosts: [one, five], nextHosts: [] });
@@ -136,7 +136,7 @@ describe('hosts of the views of a partition', () => {
     expect(viewHostsOf(place(), new Map())).toEqual({ hosts: [one, two], nextHosts: [] });
   });
 
-  test('a partition that moves is hosted where it was until the move is done', () => {
+  test('stay the same until a move is complete', () => {
     const nodes = new Map([one, two, three].map((id) => node(id, 'log', 'views')));
     const moving = place({ move: { in: [copyName(three, 1)], out: [two] } });
     expect(viewHostsOf(moving, nodes)).toEqual({ hosts: [one, two], nextHosts: [three] });
@@ -152,7 +152,7 @@ describe('hosts without logs', () => {
   const decide = (
     hosts: readonly number[],
     candidates: readonly number[],
-    more: {
+    overrides: {
       readonly lost?: readonly number[];
       readonly drained?: readonly number[];
       readonly building?: readonly number[];
@@ -161,24 +161,24 @@ describe('hosts without logs', () => {
     decideHosts(ids(...hosts), {
       copies: 2,
       candidates: ids(...candidates),
-      isLost: (id) => more.lost?.includes(id) === true,
-      isDrained: (id) => more.drained?.includes(id) === true,
-      serves: (id) => more.building?.includes(id) !== true,
+      isLost: (id) => overrides.lost?.includes(id) === true,
+      isDrained: (id) => overrides.drained?.includes(id) === true,
+      serves: (id) => overrides.building?.includes(id) !== true,
     });
 
-  test('views are where there are enough hosts, and a new one takes what is missing', () => {
+  test('are added only while there are too few', () => {
     expect(decide([4, 5], [4, 5, 6])).toBeNull();
     expect(decide([4], [4])).toBeNull();
     expect(decide([4], [4, 6])).toEqual([4, 6]);
   });
 
-  test('a host that is lost is replaced, one that is away for a while is not; the last one stays until there is another', () => {
+  test('are replaced when lost but not when briefly away, and the last one stays until there is another', () => {
     expect(decide([4, 5], [4, 6], { lost: [5] })).toEqual([4, 6]);
     expect(decide([4, 5], [4, 6])).toBeNull();
     expect(decide([5], [], { lost: [5] })).toBeNull();
   });
 
-  test('a host that is drained goes on until others serve in its place', () => {
+  test('stay while drained until their replacement serves the view', () => {
     expect(decide([4, 5], [4, 6], { drained: [5] })).toEqual([4, 5, 6]);
     expect(decide([4, 5, 6], [4, 6], { drained: [5], building: [6] })).toBeNull();
     expect(decide([4, 5, 6], [4, 6], { drained: [5] })).toEqual([4, 6]);

@@ -77,7 +77,7 @@ const copyOf = (
 describe('partitions that have lost most of their voters with a region', () => {
   const place = { far: { au: [far(4)], us: [far(5)] } };
 
-  test('go on from the copy with the newest entry, and the others learn from it', () => {
+  test('are revived from the copy with the newest entry, and the other copies become learners', () => {
     const cluster = new Cluster('eu eu eu au us', place);
     cluster.giveUp(1, 2, 3);
     const copies = [copyOf(far(4), { lastTerm: 2, end: 90 }), copyOf(far(5))];
@@ -88,7 +88,7 @@ describe('partitions that have lost most of their voters with a region', () => {
     });
   });
 
-  test('wait until the nodes are gone, until all that are left have heard it, and while one of them leads', () => {
+  test('are revived only once the lost nodes are gone, all survivors know it, and none of them leads', () => {
     const cluster = new Cluster('eu eu eu au us', place);
     const copies = [copyOf(far(4)), copyOf(far(5))];
     expect(cluster.revived(copies)).toBeNull();
@@ -100,7 +100,7 @@ describe('partitions that have lost most of their voters with a region', () => {
     expect(cluster.revived(copies)).not.toBeNull();
   });
 
-  test('are left alone where the voters that are left elect a leader', () => {
+  test('are not revived if the remaining voters can elect a leader', () => {
     const cluster = new Cluster('eu au us', { voters: ids(1, 2, 3) });
     cluster.giveUp(1);
     expect(cluster.revived([copyOf(asNodeId(2)), copyOf(asNodeId(3))])).toBeNull();
@@ -109,7 +109,7 @@ describe('partitions that have lost most of their voters with a region', () => {
     expect(cluster.revived([copyOf(asNodeId(2), joint), copyOf(asNodeId(3), joint)])).toMatchObject({ voters: [2] });
   });
 
-  test('have no leader where no copy is left', () => {
+  test('are not revived if no copy is left', () => {
     const cluster = new Cluster('eu eu eu au', {}, { regions: ['eu'] });
     expect(partitionsOnlyOn(cluster.metadata, ids(1, 2, 3))).toEqual(['orders/0']);
     cluster.giveUp(1, 2, 3);
@@ -118,7 +118,7 @@ describe('partitions that have lost most of their voters with a region', () => {
   });
 });
 
-test('the first record without a region says who is gone and where home is, once', () => {
+test('giving up a region marks its nodes as gone and moves the home region, only once', () => {
   const cluster = new Cluster('eu eu eu au', {}, { regions: ['eu', 'au'] });
   cluster.giveUp(1, 2, 3);
   const { members, topics, lostAt, offset } = cluster.metadata;
@@ -132,7 +132,7 @@ test('the first record without a region says who is gone and where home is, once
   expect(() => regionLossRecords(cluster.metadata, { ...again, configuration })).toThrow('it is not lost');
 });
 
-test('no log is kept for nodes that are gone, whoever leads the metadata since', () => {
+test('no log is retained for nodes that are gone, even under a new metadata leader', () => {
   const cluster = new Cluster('eu eu eu au', { far: { au: [far(4)] } });
   cluster.giveUp(1, 2, 3);
   const reports = new Reports({ monotonicMs: () => 0 });
@@ -140,7 +140,7 @@ test('no log is kept for nodes that are gone, whoever leads the metadata since',
   expect(new LogNeeds().follow(cluster.metadata, reports, 0).get(GROUP)?.heldBy).toBeNull();
 });
 
-test('the newest copy is the one with the last term, and then the longest', () => {
+test('the newest copy has the highest last term, then the longest log', () => {
   const copies = [copyOf(far(1), { lastTerm: 2, end: 90 }), copyOf(far(2)), copyOf(far(3), { end: 51 })];
   expect(newestCopy(copies)!.name).toBe(far(3));
   expect(newestCopy([])).toBeUndefined();

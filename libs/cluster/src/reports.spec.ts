@@ -2,8 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import { ReplicaCluster } from '../../replica/src/testing/index.js';
 import { logCopiesOf } from './reports.js';
 
-describe('what a node reports of its logs', () => {
-  test('names the copies that go as voters until nothing can bring them back', () => {
+describe('the log report of a node', () => {
+  test('lists outgoing voters until the final configuration is committed', () => {
     const cluster = new ReplicaCluster();
     cluster.write('before');
     const leader = cluster.elect();

@@ -12,7 +12,7 @@ test('a disk that loses a gibibyte an hour is full in as many hours as it has fr
   expect(trend.daysUntilFull({ free: 400 * GIB, atMs: 100 * HOUR })).toBe(16);
 });
 
-test('what was long ago does not count, and a disk that does not fill is never full', () => {
+test('old samples do not count, and a disk with stable usage is never predicted to be full', () => {
   const trend = new DiskTrend({ free: 500 * GIB, atMs: 0 });
   for (let hour = 1; hour <= 48; hour++) trend.note({ free: 100 * GIB, atMs: hour * HOUR });
   expect(trend.daysUntilFull({ free: 100 * GIB, atMs: 48 * HOUR })).toBeNull();
@@ -34,7 +34,7 @@ const topic = (name: string, groups: number[], kind: 'map' | 'none', retention: 
   view: { kind },
 });
 
-test('names the topic whose change frees most, with the command', () => {
+test('the advice for a full disk names the topic that frees the most, and the command', () => {
   const orders = topic('orders', [1, 2], 'map');
   const events = topic('events', [3], 'none');
   const sessions = topic('sessions', [4], 'map', 'state');
@@ -47,13 +47,13 @@ test('names the topic whose change frees most, with the command', () => {
   expect(mostToFree([sessions], bytesOf)).toBe('Give the node a larger disk.');
 });
 
-test('a node says once that its views fill their memory, and once that they do no more', () => {
-  const said: string[] = [];
-  const memory = new ViewMemory(1000, (message) => said.push(message));
+test('a node logs once when its views fill their memory, and once when they no longer do', () => {
+  const messages: string[] = [];
+  const memory = new ViewMemory(1000, (message) => messages.push(message));
   expect(memory.room(850)).toEqual({ free: 150, size: 1000 });
-  expect(said).toEqual([]);
+  expect(messages).toEqual([]);
   memory.room(950);
   expect(memory.room(1200)).toEqual({ free: 0, size: 1000 });
   memory.room(100);
-  expect(said).toEqual([expect.stringMatching(/^the views fill 95 %/), 'the views fill less memory again']);
+  expect(messages).toEqual([expect.stringMatching(/^the views fill 95 %/), 'the views fill less memory again']);
 });

@@ -7,8 +7,8 @@ import { MetadataLeader, type MetadataLeaderOptions } from '../metadata-leader.j
 
 const ROOM = { free: 900 * 1024 ** 3, size: 1000 * 1024 ** 3 };
 
-/** A beat of a node that has nothing, unless `more` says so. */
-export const beatOf = (node: number, more: Partial<Beat> = {}): Beat => ({
+/** A beat of a node that has nothing, unless `overrides` says so. */
+export const beatOf = (node: number, overrides: Partial<Beat> = {}): Beat => ({
   node: node === 0 ? NO_NODE : asNodeId(node),
   directory: `directory-${node}`,
   addresses: { log: `host-${node}:7410` },
@@ -22,7 +22,7 @@ export const beatOf = (node: number, more: Partial<Beat> = {}): Beat => ({
   program: THIS_PROGRAM,
   wrongClock: null,
   metadataOffset: NO_OFFSET,
-  ...more,
+  ...overrides,
 });
 
 const fail = (error: Error): void => {
@@ -65,10 +65,10 @@ export class MetadataNode {
 
 /** Lets the cluster's time pass until the promise settles. */
 export const passing = async <T>({ time }: ReplicaCluster, answer: Promise<T>): Promise<T> => {
-  let isThere = false;
-  const settled = (): void => void (isThere = true);
+  let isSettled = false;
+  const settled = (): void => void (isSettled = true);
   answer.then(settled, settled);
-  while (!isThere) {
+  while (!isSettled) {
     time.pass(10);
     await new Promise((resolve) => setImmediate(resolve));
   }
