@@ -28,7 +28,7 @@ const repository = join(homedir(), '.m2/repository/org/apache/kafka/kafka-client
 const [newest] = existsSync(repository) ? readdirSync(repository).sort().reverse() : [];
 const jar = newest && join(repository, newest, `kafka-clients-${newest}.jar`);
 
-const isIn = (version: number, range: string): boolean => {
+const isInRange = (version: number, range: string): boolean => {
   if (range === 'none') return false;
   const [first, last = range.endsWith('+') ? Infinity : first] = range.replace('+', '').split('-').map(Number);
   return version >= first && version <= last;
@@ -46,7 +46,10 @@ class SchemaWriter {
 
   write(fields: readonly SchemaField[]): void {
     for (const field of fields)
-      if (isIn(this.version, field.versions) && !(field.taggedVersions && isIn(this.version, field.taggedVersions)))
+      if (
+        isInRange(this.version, field.versions) &&
+        !(field.taggedVersions && isInRange(this.version, field.taggedVersions))
+      )
         this.value(field.type, field);
     this.to.noTaggedFields();
   }
@@ -78,7 +81,7 @@ const apis = Object.entries(messages).filter(
 describe.each(apis)('%s', (name, api) => {
   const kinds = ['request', 'response'] as const;
 
-  (jar ? test : test.skip)('has the fields of Kafka’s own description, in each version', () => {
+  (jar ? test : test.skip)('matches the fields of Kafka’s own schema in each version', () => {
     const kafkaName = name[0].toUpperCase() + name.slice(1);
     for (const kind of kinds) {
       const file = `common/message/${kafkaName}${kind === 'request' ? 'Request' : 'Response'}.json`;
@@ -86,26 +89,26 @@ describe.each(apis)('%s', (name, api) => {
       const schema = JSON.parse(text.replace(/^\s*\/\/.*$/gm, '')) as Schema;
       expect(schema.apiKey).toBe(api.key);
       for (let [version] = api.versions; version <= api.versions[1]; version++) {
-        if (!isIn(version, schema.validVersions)) continue;
-        const flexible = isIn(version, schema.flexibleVersions);
+        if (!isInRange(version, schema.validVersions)) continue;
+        const flexible = isInRange(version, schema.flexibleVersions);
         expect([version, version >= api.flexibleFrom]).toEqual([version, flexible]);
-        const theirs = new KafkaWriter(flexible);
-        new SchemaWriter(schema, version, theirs).write(schema.fields);
-        const from = new KafkaReader(theirs.finish(), flexible);
+        const reference = new KafkaWriter(flexible);
+        new SchemaWriter(schema, version, reference).write(schema.fields);
+        const from = new KafkaReader(reference.finish(), flexible);
         const value: unknown = api[kind].read(from, version);
         expect([kind, version, from.remaining]).toEqual([kind, version, 0]);
-        const ours = new KafkaWriter(flexible);
-        api[kind].write(ours, value, version);
-        expect([kind, version, ours.finish().toString('hex')]).toEqual([
+        const actual = new KafkaWriter(flexible);
+        api[kind].write(actual, value, version);
+        expect([kind, version, actual.finish().toString('hex')]).toEqual([
           kind,
           version,
-          theirs.finish().toString('hex'),
+          reference.finish().toString('hex'),
         ]);
       }
     }
   });
 
-  test('reads whatever bytes come, or refuses them with a reason', () => {
+  test('decodes arbitrary bytes or rejects them as bad-request', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), (bytes, pick) => {
         const [first, last] = api.versions;

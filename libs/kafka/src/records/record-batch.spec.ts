@@ -23,12 +23,12 @@ const records = fc
     return given.map(({ gap, ...record }) => ({ ...record, offset: (offset += gap + 1) }));
   });
 
-test('the checksum is that of RFC 3720', () => {
+test('the checksum is the CRC-32C of RFC 3720', () => {
   expect(crc32c(Buffer.from('123456789'))).toBe(0xe3069283);
   expect(crc32c(Buffer.alloc(32))).toBe(0x8a9136aa);
 });
 
-test('batches are read as they were written, and what follows the last whole one is left out', async () => {
+test('batches round-trip, and a trailing partial batch is ignored', async () => {
   await fc.assert(
     fc.asyncProperty(records, records, fc.nat(), async (first, second, cut) => {
       const [one, two] = [first, second].map((given) => writeBatch({ records: given, producerId: 7, baseSequence: 3 }));
@@ -66,12 +66,12 @@ const withPayload = (codec: (typeof CODECS)[number], payload: Buffer, count: num
 describe.each(CODECS)('%s', (codec) => {
   const packed = Buffer.from(PACKED[codec], 'base64');
 
-  test('unpacks what its reference implementation packed', async () => {
-    // The text is no records: the error shows how many bytes there were.
+  test('decompresses the output of its reference implementation', async () => {
+    // The text holds no records, so the decompressed size is checked in the error message.
     await expect(recordsOf(withPayload(codec, packed, 1_000_000))).rejects.toThrow('1000000 records in 2112 bytes');
   });
 
-  test('refuses what is cut or changed, or reads it as something else, and ends', async () => {
+  test('decodes truncated or corrupted input or rejects it with a known error, without hanging', async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(packed.length - 1), fc.nat(255), fc.boolean(), async (at, byte, cut) => {
         const broken = cut ? packed.subarray(0, at) : Buffer.from(packed);
@@ -84,12 +84,12 @@ describe.each(CODECS)('%s', (codec) => {
   });
 });
 
-test('a small batch that unpacks to more than 16 MiB is refused', async () => {
+test('a small batch that decompresses to more than 16 MiB is refused', async () => {
   const bomb = gzipSync(Buffer.alloc(17 * 1024 * 1024));
   await expect(recordsOf(withPayload('gzip', bomb, 1))).rejects.toMatchObject({ code: 'record-too-large' });
 });
 
-test('whatever a batch holds after a right checksum, it is read or refused', async () => {
+test('an arbitrary payload behind a valid checksum is decoded or rejected as bad-request', async () => {
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 300 }), fc.nat(50), async (payload, count) => {
       await recordsOf(withPayload('none', Buffer.from(payload), count)).catch((error: unknown) => {
