@@ -21,7 +21,7 @@ const write = (name: string, text: string): string => {
 const accessOf = (...lines: readonly string[]) =>
   new ClientProperties(write('client.properties', lines.join('\n'))).access([]);
 
-test('the file of a Java client says where the brokers are and who logs in', () => {
+test('a Java client properties file yields the brokers and the SASL login', () => {
   const access = accessOf(
     '# a comment',
     'bootstrap.servers = one.example:9092, two.example:9093',
@@ -42,7 +42,7 @@ test('the file of a Java client says where the brokers are and who logs in', () 
   });
 });
 
-test('certificates are read where they are PEM, and else the error says how to make it so', () => {
+test('a PEM truststore is read, and for other formats the error says how to convert them', () => {
   const pem = '-----BEGIN CERTIFICATE-----\n…\n-----END CERTIFICATE-----\n';
   const lines = (file: string) => ['bootstrap.servers=a:1', 'security.protocol=SSL', `ssl.truststore.location=${file}`];
   expect(accessOf(...lines(write('ca.pem', pem))).tls).toMatchObject({ ca: expect.stringContaining('BEGIN') });
@@ -55,11 +55,11 @@ test.each([
   [['bootstrap.servers=a:1', 'security.protocol=TLS'], /security\.protocol .* is TLS/],
   [['bootstrap.servers=a:1', 'security.protocol=SASL_SSL'], /sasl\.mechanism .* is GSSAPI; known are PLAIN/],
   [['bootstrap.servers=a:1', 'security.protocol=SASL_SSL', 'sasl.mechanism=PLAIN'], /has no username/],
-])('what cannot be used is refused by its name: %j', (lines, message) => {
+])('an invalid property is refused by name: %j', (lines, message) => {
   expect(() => accessOf(...lines)).toThrow(message);
 });
 
-test('a broker is asked over TLS, and not at all when another authority has signed its certificate', async () => {
+test('the log connects over TLS, and refuses a certificate signed by an untrusted authority', async () => {
   const file = (name: string): string => resolve('test/support/certificates', name);
   const broker = await ScriptedBroker.start({
     cert: readFileSync(file('first.pem')),
@@ -79,13 +79,13 @@ test('a broker is asked over TLS, and not at all when another authority has sign
     });
   };
   const log = open('authority.pem');
-  const stranger = open('second-authority.pem');
+  const untrusting = open('second-authority.pem');
   try {
     expect(await log.topic('orders')).toMatchObject({ partitions: 2 });
-    await expect(stranger.topic('orders')).rejects.toMatchObject({ code: 'not-ready' });
-    expect(stranger.problems).toHaveLength(1);
+    await expect(untrusting.topic('orders')).rejects.toMatchObject({ code: 'not-ready' });
+    expect(untrusting.problems).toHaveLength(1);
   } finally {
-    await Promise.all([log.close(), stranger.close()]);
+    await Promise.all([log.close(), untrusting.close()]);
     await broker.close();
   }
 });

@@ -49,7 +49,7 @@ test('records of aborted transactions are dropped, those of the same producer be
   ]);
   const { values, last, nextOffset } = await take(log, [{ producerId: 7, firstOffset: 2 }]);
   expect(values).toEqual(['committed', 'plain', 'of another', 'committed again']);
-  // A view gets to the end, though no record is there.
+  // A view reaches the end of the log, although the last offsets hold only markers.
   expect([last, nextOffset]).toEqual([9, 10]);
 });
 
@@ -59,9 +59,9 @@ test('a batch that is damaged is an error and not a gap', async () => {
   await expect(take(log, [])).rejects.toMatchObject({ code: 'bad-request' });
 });
 
-test('every record keeps its key, value, headers and time, whatever it lacks', async () => {
+test('every record keeps its key, value, headers and timestamp, also when some are absent', async () => {
   const bytes = fc.uint8Array({ maxLength: 1_500 }).map((value) => Buffer.from(value));
-  const given = fc.record({
+  const arbitraryRecord = fc.record({
     gap: fc.nat(2),
     timestamp: fc.integer({ min: -1, max: 1_000 }),
     key: fc.option(bytes),
@@ -69,7 +69,7 @@ test('every record keeps its key, value, headers and time, whatever it lacks', a
     headers: fc.array(fc.record({ name: fc.string({ minLength: 1, maxLength: 5 }), value: bytes }), { maxLength: 2 }),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(given, { minLength: 1, maxLength: 20 }), async (list) => {
+    fc.asyncProperty(fc.array(arbitraryRecord, { minLength: 1, maxLength: 20 }), async (list) => {
       let next = 0;
       const records = list.map(({ gap, ...record }) => ({ ...record, offset: (next += gap + 1) }));
       const committed = new CommittedRecords(systemClock, new Documents(null), { partition: 0, partitions: 1 });

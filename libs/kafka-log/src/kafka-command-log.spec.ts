@@ -9,14 +9,14 @@ import { KafkaCommandLog } from './kafka-command-log.js';
 import { ScriptedBroker } from './testing/index.js';
 
 let broker: ScriptedBroker;
-const closing: (() => Promise<void>)[] = [];
+const cleanups: (() => Promise<void>)[] = [];
 
 beforeEach(async () => {
   broker = await ScriptedBroker.start();
-  closing.push(() => broker.close());
+  cleanups.push(() => broker.close());
 });
 afterEach(async () => {
-  for (const close of closing.splice(0).toReversed()) await close();
+  for (const close of cleanups.splice(0).toReversed()) await close();
 });
 
 const open = (topics: string, clock: Clock = systemClock): KafkaCommandLog => {
@@ -28,7 +28,7 @@ const open = (topics: string, clock: Clock = systemClock): KafkaCommandLog => {
     clock,
     scheduler: systemScheduler,
   });
-  closing.push(() => log.close());
+  cleanups.push(() => log.close());
   return log;
 };
 
@@ -72,12 +72,12 @@ test('offsets begin at 1, and gaps that compaction left stay gaps', async () => 
   expect(await log.barrier({ topic: 'orders', partition: 0 })).toMatchObject({ offset: 10 });
 });
 
-test('a tail goes on by itself after all connections were lost', async () => {
+test('a tail resumes after all connections were lost', async () => {
   const [partition] = broker.create('orders', 1);
   partition.append(record('a'));
   const log = open('orders');
   const values: string[] = [];
-  const heard = new Promise<void>((resolve) => {
+  const received = new Promise<void>((resolve) => {
     const subscription = log.tail({ topic: 'orders', partition: 0 }, asOffset(1)).subscribe((chunk) => {
       values.push(...valuesOf(chunk.batches));
       chunk.release();
@@ -90,11 +90,11 @@ test('a tail goes on by itself after all connections were lost', async () => {
       }
     });
   });
-  await heard;
+  await received;
   expect(values).toEqual(['a', 'b']);
 });
 
-test('a leader is asked by ListOffsets once in its term, and by Fetch alone from then on', async () => {
+test('a barrier uses ListOffsets once per leader epoch, and only Fetch afterwards', async () => {
   const [partition] = broker.create('orders', 1);
   const log = open('orders');
   const barrier = async (value: string): Promise<{ offset: number; isListed: boolean }> => {
@@ -110,7 +110,7 @@ test('a leader is asked by ListOffsets once in its term, and by Fetch alone from
   expect(await barrier('d')).toEqual({ offset: 4, isListed: false });
 });
 
-test('a topic that was deleted and made again is another one, whose end is not that of the first', async () => {
+test('a recreated topic has a new id and its own end offset', async () => {
   const [before] = broker.create('orders', 1);
   before.append(record('old'));
   const log = open('orders');
@@ -122,7 +122,7 @@ test('a topic that was deleted and made again is another one, whose end is not t
   expect(await log.barrier({ topic: 'orders', id: next.id, partition: 0 })).toMatchObject({ offset: 0 });
 });
 
-test('an offset before the beginning of the log is refused with where that is', async () => {
+test('an offset before the log start is refused with the log start offset', async () => {
   const [partition] = broker.create('orders', 1);
   partition.append(record('a'), record('b'));
   partition.logStart = 1;
@@ -133,7 +133,7 @@ test('an offset before the beginning of the log is refused with where that is', 
   await expect(fetching).rejects.toMatchObject(outOfRange);
 });
 
-test('the right to read is named where it is missing, until it is there', async () => {
+test('a missing READ permission is reported as a problem until it is granted', async () => {
   const [partition] = broker.create('orders', 1);
   partition.append(record('a'));
   partition.isReadable = false;
@@ -146,7 +146,7 @@ test('the right to read is named where it is missing, until it is there', async 
   expect(log.problems).toEqual([]);
 });
 
-test('what retention and compaction mean for a view is asked from the brokers', async () => {
+test('the TTL and snapshot age limit of a view derive from the topic configuration', async () => {
   const compacted = { 'cleanup.policy': 'compact', 'retention.ms': '1000', 'delete.retention.ms': '7000' };
   broker.create('state', 1, compacted);
   broker.create('events', 1, { 'cleanup.policy': 'delete', 'retention.ms': '1000' });
@@ -155,7 +155,7 @@ test('what retention and compaction mean for a view is asked from the brokers', 
   expect(await log.topic('events')).toMatchObject({ view: { defaultTtlMs: 1000 }, shared: { snapshotAgeMsMax: null } });
 });
 
-test('a compacted topic that was not heard of for too long is read anew, since deletions may be gone', async () => {
+test('a tail of a compacted topic fails after a pause beyond delete.retention.ms', async () => {
   const [partition] = broker.create('orders', 1, { 'cleanup.policy': 'compact', 'delete.retention.ms': '60000' });
   partition.append(record('a'));
   let lateMs = 0;
@@ -173,7 +173,7 @@ test('a compacted topic that was not heard of for too long is read anew, since d
   await expect(ended).rejects.toMatchObject({ code: 'offset-out-of-range' });
 });
 
-test('a partition with large batches does not keep the others waiting', async () => {
+test('a partition with large batches does not starve the other partitions', async () => {
   const partitions = broker.create('orders', 2);
   const value = Buffer.alloc(1_100_000);
   for (const partition of partitions) for (let n = 0; n < 3; n++) partition.append({ value });

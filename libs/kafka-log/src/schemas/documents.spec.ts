@@ -49,7 +49,7 @@ beforeAll(async () => {
 });
 afterAll(() => new Promise((resolve) => registry.close(resolve)));
 
-const ofSchema = (id: number, ...payload: readonly Uint8Array[]): Buffer =>
+const withSchemaId = (id: number, ...payload: readonly Uint8Array[]): Buffer =>
   Buffer.concat([Buffer.from([0, 0, 0, 0, id]), ...payload]);
 const read = async (key: Buffer | string, value: Buffer | string | null) => {
   const record = {
@@ -67,35 +67,38 @@ const read = async (key: Buffer | string, value: Buffer | string | null) => {
 test('Avro becomes JSON, with numbers beyond 2^53 and bytes as text, and a key of one field is that field', async () => {
   const bytes = avro.Type.forSchema(ROW).toBuffer({ id: 7, name: 'Ada', raw: Buffer.from('x') });
   const key = avro.Type.forSchema(KEY).toBuffer({ id: 42 });
-  expect(await read(ofSchema(2, key), ofSchema(1, bytes))).toEqual(['42', '{"id":7,"name":"Ada","raw":"eA=="}']);
+  expect(await read(withSchemaId(2, key), withSchemaId(1, bytes))).toEqual([
+    '42',
+    '{"id":7,"name":"Ada","raw":"eA=="}',
+  ]);
   // The largest long, as Avro writes it.
   const largest = Buffer.from('feffffffffffffffff01', 'hex');
-  expect(await read(ofSchema(2, largest), null)).toEqual(['9223372036854775807', null]);
+  expect(await read(withSchemaId(2, largest), null)).toEqual(['9223372036854775807', null]);
 });
 
-test('Protobuf becomes JSON, of the message that the record names', async () => {
+test('Protobuf becomes JSON, using the message type that the record names', async () => {
   const item = protobuf.parse(PROTO).root.lookupType('shop.Item');
   const payload = item.encode(item.create({ name: 'cup', count: 3 })).finish();
-  expect(await read('k', ofSchema(3, Buffer.from([2, 2]), payload))).toEqual(['k', '{"name":"cup","count":"3"}']);
+  expect(await read('k', withSchemaId(3, Buffer.from([2, 2]), payload))).toEqual(['k', '{"name":"cup","count":"3"}']);
 });
 
-test('schemas may refer to others of the registry, and to those that come with Protobuf', async () => {
+test('schemas may refer to other schemas of the registry, and to Protobuf well-known types', async () => {
   const root = new protobuf.Root();
   root.addJSON(protobuf.common.get('google/protobuf/timestamp.proto')!.nested!);
   for (const text of [PROTO, ORDER]) protobuf.parse(text, root);
   const order = root.lookupType('shop.Order');
   const payload = order.encode(order.fromObject({ item: { name: 'cup' }, time: { seconds: 5 } })).finish();
   const text = '{"item":{"name":"cup"},"time":{"seconds":"5"}}';
-  expect(await read('k', ofSchema(5, Buffer.from([0]), payload))).toEqual(['k', text]);
+  expect(await read('k', withSchemaId(5, Buffer.from([0]), payload))).toEqual(['k', text]);
   const row = avro.Type.forSchema(ROW).toBuffer({ id: 7, name: 'Ada', raw: Buffer.from('x') });
-  expect(await read('k', ofSchema(6, row))).toEqual(['k', '{"row":{"id":7,"name":"Ada","raw":"eA=="}}']);
+  expect(await read('k', withSchemaId(6, row))).toEqual(['k', '{"row":{"id":7,"name":"Ada","raw":"eA=="}}']);
 });
 
-test('JSON of a schema loses its head', async () => {
-  expect(await read('k', ofSchema(4, Buffer.from('{"a":1}')))).toEqual(['k', '{"a":1}']);
+test('JSON with a schema id loses its five-byte header', async () => {
+  expect(await read('k', withSchemaId(4, Buffer.from('{"a":1}')))).toEqual(['k', '{"a":1}']);
 });
 
-test('a change of Debezium is the row after it, or a deletion', async () => {
+test('a Debezium change event becomes the new row, or a tombstone', async () => {
   const change = (op: string, after: unknown) => JSON.stringify({ before: null, after, source: {}, op, ts_ms: 1 });
   const key = '{"schema":{},"payload":{"id":5}}';
   expect(await read(key, change('u', { id: 5 }))).toEqual(['5', '{"id":5}']);
@@ -104,7 +107,7 @@ test('a change of Debezium is the row after it, or a deletion', async () => {
   expect(await read(key, null)).toEqual(['5', null]);
 });
 
-test('all else stays as it came', async () => {
-  for (const value of ['{"before":1}', '{"schema":', 'text', ofSchema(9, Buffer.from('?')), ofSchema(1)])
+test('other keys and values are left unchanged', async () => {
+  for (const value of ['{"before":1}', '{"schema":', 'text', withSchemaId(9, Buffer.from('?')), withSchemaId(1)])
     expect(await read('{"id":1}', value)).toEqual(['{"id":1}', String(value)]);
 });

@@ -39,7 +39,7 @@ export class ScriptedPartition {
 
   /** Appends records as one batch; each has an offset of its own, from `end` on unless it says otherwise. */
   append(...records: readonly Partial<KafkaRecord>[]): void {
-    const whole = records.map((record, i) => ({
+    const complete = records.map((record, i) => ({
       offset: this.end + i,
       timestamp: 1_000,
       key: null,
@@ -47,7 +47,7 @@ export class ScriptedPartition {
       headers: [],
       ...record,
     }));
-    this.addBatch(writeBatch({ records: whole }), whole[0].offset, whole.at(-1)!.offset);
+    this.addBatch(writeBatch({ records: complete }), complete[0].offset, complete.at(-1)!.offset);
   }
 
   addBatch(bytes: Buffer, first: number, last: number): void {
@@ -246,18 +246,18 @@ export class ScriptedBroker {
               return { ...base, errorCode: KafkaError.offsetOutOfRange };
             const wanted = found.batches.filter(({ last }) => last >= fetchOffset);
             let bytes = 0;
-            const given = wanted.filter((batch, i) => {
+            const returned = wanted.filter((batch, i) => {
               bytes += batch.bytes.length;
               return bytes <= partitionMaxBytes || (i === 0 && isFirst);
             });
-            isFirst &&= given.length === 0;
+            isFirst &&= returned.length === 0;
             return {
               ...base,
               errorCode: KafkaError.none,
               lastStableOffset: found.end,
               logStartOffset: found.logStart,
               abortedTransactions: found.abortedTransactions,
-              records: Buffer.concat(given.map((batch) => batch.bytes)),
+              records: Buffer.concat(returned.map((batch) => batch.bytes)),
             };
           }),
         };
