@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { asNodeId } from '#kernel';
 import { RaftCluster } from './testing/index.js';
 
-const quiet = (): RaftCluster => {
+const idleCluster = (): RaftCluster => {
   const cluster = new RaftCluster({ core: { announcesOnRequest: true } });
   cluster.elect(1);
   cluster.settle();
@@ -12,15 +12,15 @@ const quiet = (): RaftCluster => {
   return cluster;
 };
 
-describe('a leader that announces commits on order', () => {
-  test('has told everybody of the noop of its term', () => {
-    const cluster = quiet();
+describe('a leader that announces commits on request', () => {
+  test('has announced the commit of its noop to every follower', () => {
+    const cluster = idleCluster();
     expect(cluster.node(1).core.unannounced).toBe(false);
     expect([1, 2, 3].map((id) => cluster.node(id).core.commit)).toEqual([1, 1, 1]);
   });
 
-  test('commits, and keeps it to itself until it is told to say so', () => {
-    const cluster = quiet();
+  test('does not send a new commit offset until announce-commit', () => {
+    const cluster = idleCluster();
     cluster.node(1).propose('x');
     cluster.settle();
     expect([1, 2, 3].map((id) => cluster.node(id).core.commit)).toEqual([2, 1, 1]);
@@ -31,8 +31,8 @@ describe('a leader that announces commits on order', () => {
     expect(cluster.node(1).core.unannounced).toBe(false);
   });
 
-  test('says it with the next entries', () => {
-    const cluster = quiet();
+  test('sends the commit offset with the next entries', () => {
+    const cluster = idleCluster();
     cluster.node(1).propose('x');
     cluster.settle();
     cluster.node(1).propose('y');
@@ -40,8 +40,8 @@ describe('a leader that announces commits on order', () => {
     expect([1, 2, 3].map((id) => cluster.node(id).core.commit)).toEqual([3, 2, 2]);
   });
 
-  test('says it with a heartbeat', () => {
-    const cluster = quiet();
+  test('sends the commit offset with a heartbeat', () => {
+    const cluster = idleCluster();
     cluster.node(1).propose('x');
     cluster.settle();
     cluster.node(1).step({ type: 'tick' });
@@ -49,8 +49,8 @@ describe('a leader that announces commits on order', () => {
     expect([1, 2, 3].map((id) => cluster.node(id).core.commit)).toEqual([2, 2, 2]);
   });
 
-  test('ignores the order when there is nothing to say, and on a follower', () => {
-    const cluster = quiet();
+  test('ignores announce-commit when there is nothing to announce, as a follower does', () => {
+    const cluster = idleCluster();
     for (const id of [1, 2]) {
       cluster.node(id).step({ type: 'announce-commit' });
       expect(cluster.mail).toEqual([]);
@@ -59,7 +59,7 @@ describe('a leader that announces commits on order', () => {
   });
 
   test('does not hold back the commit of a membership change', () => {
-    const cluster = quiet();
+    const cluster = idleCluster();
     cluster.node(1).change({ voters: [1, 2].map(asNodeId), learners: [asNodeId(3)] });
     cluster.settle();
     const { lastOffset } = cluster.node(1).core;

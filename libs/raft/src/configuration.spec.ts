@@ -11,29 +11,29 @@ import {
 import type { Configuration } from './types.js';
 
 const ids = (...numbers: number[]): Configuration['voters'] => numbers.map(asNodeId);
-const of = (voters: number[], outgoing: number[] = [], learners: number[] = []): Configuration => ({
+const configurationOf = (voters: number[], outgoing: number[] = [], learners: number[] = []): Configuration => ({
   voters: ids(...voters),
   outgoing: ids(...outgoing),
   learners: ids(...learners),
 });
 
 describe('encoding', () => {
-  test('a configuration comes back as it was', () => {
+  test('a configuration round-trips', () => {
     const list = fc.uniqueArray(fc.integer({ min: 1, max: 0x7fff_ffff }), { maxLength: 20 });
     fc.assert(
       fc.property(list, list, list, (voters, outgoing, learners) => {
-        const configuration = of(voters, outgoing, learners);
+        const configuration = configurationOf(voters, outgoing, learners);
         expect(decodeConfiguration(encodeConfiguration(configuration))).toEqual(configuration);
       }),
     );
   });
 
-  test('the bytes of version 1 stay what they are', () => {
-    const bytes = encodeConfiguration(of([1, 2, 300], [1], [4]));
+  test('the bytes of version 1 are stable', () => {
+    const bytes = encodeConfiguration(configurationOf([1, 2, 300], [1], [4]));
     expect([...bytes]).toEqual([1, 3, 1, 2, 0xac, 0x02, 1, 1, 1, 4]);
   });
 
-  test('any other bytes are a clear error, and none allocates what a length only claims', () => {
+  test('invalid bytes are rejected with a clear error, also an oversized member count', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
@@ -49,36 +49,40 @@ describe('encoding', () => {
   });
 });
 
-describe('targets', () => {
-  test('somebody votes and nobody is named twice', () => {
-    expect(isValidTarget(of([1, 2], [], [3]))).toBe(true);
-    expect(isValidTarget(of([]))).toBe(false);
-    expect(isValidTarget(of([1, 1]))).toBe(false);
-    expect(isValidTarget(of([1], [], [1]))).toBe(false);
-    expect(isValidTarget(of([0]))).toBe(false);
-    expect(isValidTarget(of([1.5]))).toBe(false);
+describe('target configurations', () => {
+  test('need at least one voter, and valid ids without duplicates', () => {
+    expect(isValidTarget(configurationOf([1, 2], [], [3]))).toBe(true);
+    expect(isValidTarget(configurationOf([]))).toBe(false);
+    expect(isValidTarget(configurationOf([1, 1]))).toBe(false);
+    expect(isValidTarget(configurationOf([1], [], [1]))).toBe(false);
+    expect(isValidTarget(configurationOf([0]))).toBe(false);
+    expect(isValidTarget(configurationOf([1.5]))).toBe(false);
   });
 
-  test('a change of learners alone needs no joint configuration', () => {
-    expect(firstStepOfChange(of([1, 2], [], [3]), of([2, 1], [], [4]))).toEqual(of([2, 1], [], [4]));
-    expect(firstStepOfChange(of([1, 2]), of([1, 3], [], [2]))).toEqual(of([1, 3], [1, 2], [2]));
+  test('need no joint configuration if only learners change', () => {
+    expect(firstStepOfChange(configurationOf([1, 2], [], [3]), configurationOf([2, 1], [], [4]))).toEqual(
+      configurationOf([2, 1], [], [4]),
+    );
+    expect(firstStepOfChange(configurationOf([1, 2]), configurationOf([1, 3], [], [2]))).toEqual(
+      configurationOf([1, 3], [1, 2], [2]),
+    );
   });
 });
 
-test('a truncation brings the configuration before it back, and a commit makes that impossible', () => {
+test('truncation restores the previous configuration, unless the current one is committed', () => {
   const history = new ConfigurationHistory({
-    current: { configuration: of([1]), offset: asOffset(3) },
+    current: { configuration: configurationOf([1]), offset: asOffset(3) },
     previous: undefined,
     commit: asOffset(3),
   });
-  history.append(of([1, 2], [1]), asOffset(7));
+  history.append(configurationOf([1, 2], [1]), asOffset(7));
   history.truncateAfter(asOffset(7));
-  expect(history.current).toEqual(of([1, 2], [1]));
+  expect(history.current).toEqual(configurationOf([1, 2], [1]));
   history.truncateAfter(asOffset(6));
-  expect(history.current).toEqual(of([1]));
-  history.append(of([2], [1]), asOffset(8));
+  expect(history.current).toEqual(configurationOf([1]));
+  history.append(configurationOf([2], [1]), asOffset(8));
   expect(history.mayCampaign(asNodeId(1))).toBe(true);
-  history.append(of([2]), asOffset(9));
+  history.append(configurationOf([2]), asOffset(9));
   history.commitTo(asOffset(9));
   expect(history.mayCampaign(asNodeId(1))).toBe(false);
   expect(() => history.truncateAfter(asOffset(8))).toThrow(/one before it/);

@@ -22,7 +22,7 @@ describe('PreVote (section 9.6)', () => {
     expect(cluster.node(3).core.leader).toBe(1);
   });
 
-  test('"… the candidate\'s log is sufficiently up-to-date": it is not asked for a term otherwise', () => {
+  test('"… the candidate\'s log is sufficiently up-to-date": otherwise its term stays', () => {
     const cluster = new RaftCluster();
     cluster.give(1, { terms: [1, 1] });
     cluster.give(2, { terms: [1, 1] });
@@ -40,7 +40,7 @@ describe('PreVote (section 9.6)', () => {
     expect([cluster.leaders, cluster.node(1).core.term]).toEqual([[1], 1]);
   });
 
-  test('a pre-vote changes neither term nor vote of who grants it, and may be granted to several', () => {
+  test('granting a pre-vote changes neither term nor vote, and several may be granted', () => {
     const cluster = new RaftCluster({ isChecked: false });
     const node = cluster.node(2);
     receive(node, voteRequest(1, 2, 1, { preVote: true }));
@@ -52,7 +52,7 @@ describe('PreVote (section 9.6)', () => {
     expect([node.core.term, node.core.status().vote, node.pending.length]).toEqual([0, 0, 0]);
   });
 
-  test('a pre-candidate that votes for another waits for that one', () => {
+  test('a pre-candidate that votes for another node becomes a follower', () => {
     const cluster = new RaftCluster({ isChecked: false });
     const node = cluster.node(2);
     node.step({ type: 'campaign' });
@@ -61,7 +61,7 @@ describe('PreVote (section 9.6)', () => {
     expect([node.core.role, node.core.status().vote]).toEqual(['follower', 1]);
   });
 
-  test('a pre-candidate that is behind in terms learns of it from the refusal', () => {
+  test('a pre-candidate with a stale term learns the current term from the rejection', () => {
     const cluster = new RaftCluster();
     cluster.give(2, { terms: [], term: 7 });
     cluster.give(3, { terms: [], term: 7 });
@@ -98,7 +98,7 @@ describe('stickiness and CheckQuorum (sections 4.2.3 and 6.2)', () => {
     expect([leader.core.role, leader.core.leader, leader.core.term]).toEqual(['follower', 0, 1]);
   });
 
-  test('it stays as long as it hears from a majority', () => {
+  test('a leader stays leader as long as it hears from a majority', () => {
     const cluster = new RaftCluster({ voters: [1, 2, 3, 4, 5] });
     cluster.elect(1);
     cluster.isolate(4, 5);
@@ -106,7 +106,7 @@ describe('stickiness and CheckQuorum (sections 4.2.3 and 6.2)', () => {
     expect(cluster.leaders).toEqual([1]);
   });
 
-  test('a node stuck in a later term than everybody frees itself by its answer to the leader', () => {
+  test('a node with a higher term than the leader rejoins through its response to the leader', () => {
     const cluster = new RaftCluster();
     cluster.elect(1);
     cluster.give(3, { terms: [], term: 5 });
@@ -116,7 +116,7 @@ describe('stickiness and CheckQuorum (sections 4.2.3 and 6.2)', () => {
     expect(cluster.node(3).core.commit).toBe(cluster.node(1).core.commit);
   });
 
-  test('a follower that loses the connection to its leader campaigns within a few ticks, and a mistake does no harm', () => {
+  test('a follower that loses its leader connection campaigns early, without deposing a live leader', () => {
     const cluster = new RaftCluster();
     cluster.elect(1);
     cluster.node(2).step({ type: 'peer-lost', peer: asNodeId(3) });
@@ -129,7 +129,7 @@ describe('stickiness and CheckQuorum (sections 4.2.3 and 6.2)', () => {
     expect([cluster.leaders, cluster.node(1).core.term]).toEqual([[1], 1]);
   });
 
-  test('when all lose the leader, one of them follows it within a few ticks', () => {
+  test('when all followers lose the leader connection, one is elected within a few ticks', () => {
     const cluster = new RaftCluster();
     cluster.elect(1).crash();
     for (const id of [2, 3]) cluster.node(id).step({ type: 'peer-lost', peer: asNodeId(1) });
@@ -153,7 +153,7 @@ describe('leadership transfer (section 3.10)', () => {
     expect(leader.core.leader).toBe(2);
   });
 
-  test('TimeoutNow goes out at once when the target has everything, and its vote requests are not held up by loyalty', () => {
+  test('TimeoutNow is sent at once to an up-to-date target, whose vote requests bypass stickiness', () => {
     const cluster = new RaftCluster();
     const leader = cluster.elect(1);
     leader.step({ type: 'transfer-leadership', to: asNodeId(3) });
@@ -198,7 +198,7 @@ describe('leadership transfer (section 3.10)', () => {
     expect(leader.core.status().configuration).toEqual({ voters: ids(1, 2, 4), outgoing: [], learners: [] });
   });
 
-  test('a learner, a stranger and the leader itself are no targets; naming the leader takes a transfer back', () => {
+  test('a learner or non-member is no valid target, and naming the leader itself cancels a transfer', () => {
     const cluster = new RaftCluster({ learners: [4] });
     const leader = cluster.elect(1);
     for (const to of [4, 9, 1]) {
@@ -256,7 +256,7 @@ describe('ReadIndex (section 6.4)', () => {
     expect(readsOf(cluster, 1)).toEqual([{ id: 1, offset: 1 }]);
   });
 
-  test('all reads of a turn share one round', () => {
+  test('all reads of a turn share one heartbeat round', () => {
     const cluster = new RaftCluster();
     const leader = cluster.elect(1);
     leader.beginTurn();
@@ -267,7 +267,7 @@ describe('ReadIndex (section 6.4)', () => {
     expect(readsOf(cluster, 1).map(({ id }) => id)).toEqual(Array.from({ length: 100 }, (_, i) => i + 1));
   });
 
-  test('rounds under way are limited; later reads wait and share the next', () => {
+  test('rounds in flight are limited; later reads wait and share the next round', () => {
     const cluster = new RaftCluster();
     const leader = cluster.elect(1);
     for (let id = 1; id <= READ_ROUNDS_MAX + 50; id++) leader.read(id);
@@ -277,7 +277,7 @@ describe('ReadIndex (section 6.4)', () => {
     expect(readsOf(cluster, 1).length).toBe(READ_ROUNDS_MAX + 50);
   });
 
-  test('reads without a round are limited; beyond it the answer is to ask again', () => {
+  test('reads that wait for a round are limited, and further reads are refused', () => {
     const cluster = new RaftCluster();
     cluster.isLost = isType('append-request');
     const leader = cluster.elect(1);
@@ -286,7 +286,7 @@ describe('ReadIndex (section 6.4)', () => {
     expect(readsOf(cluster, 1)).toEqual([{ id: READS_WAITING_MAX + 1, offset: null }]);
   });
 
-  test('a leader that was replaced without knowing it confirms no read, and says so when it steps down', () => {
+  test('a deposed leader confirms no read, and fails its pending reads when it steps down', () => {
     const cluster = new RaftCluster();
     const old = cluster.elect(1);
     cluster.isolate(1);
@@ -335,7 +335,7 @@ describe('limits', () => {
     expect(leader.propose('a')[0].ok).toBe(true);
   });
 
-  test('a leader whose own disk hangs is overloaded too, although others commit', () => {
+  test('a leader whose own disk hangs is overloaded, although its followers commit', () => {
     const cluster = new RaftCluster({ core: { uncommittedBytesMax: 100 } });
     const leader = cluster.elect(1);
     leader.core.propose(1, new Uint8Array(90));
@@ -373,7 +373,7 @@ describe('limits', () => {
     expect(sizes).toEqual([10, 10, 5]);
   });
 
-  test('a term is 32 bits: messages beyond are dropped', () => {
+  test('a message whose term exceeds 32 bits is dropped', () => {
     const cluster = new RaftCluster({ isChecked: false });
     receive(cluster.node(1), voteRequest(2, 1, 2 ** 32));
     expect(cluster.node(1).core.term).toBe(0);
@@ -410,7 +410,7 @@ describe('commit offsets', () => {
     expect(cluster.node(3).core.commit).toBe(2);
   });
 
-  test('with more to send the commit offset goes along', () => {
+  test('the commit offset is sent along with new entries', () => {
     const cluster = new RaftCluster();
     const leader = cluster.elect(1);
     leader.propose('a');
@@ -441,7 +441,7 @@ describe('commit offsets', () => {
     expect(cluster.node(3).core.commit).toBe(2);
   });
 
-  test('what is acknowledged and then cut in the same turn is not acknowledged', () => {
+  test('entries that are appended and truncated in the same turn are not acknowledged', () => {
     const cluster = new RaftCluster({ isChecked: false });
     const node = cluster.node(2);
     const append = (from: number, term: number, count: number): Message => ({

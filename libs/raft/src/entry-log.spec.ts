@@ -22,22 +22,22 @@ const entry = (first: number, last: number, term: number, size = 10): Entry => (
   bytes: new Uint8Array(size),
 });
 
-const filled = (): EntryLog => {
+const filledLog = (): EntryLog => {
   const log = new EntryLog(EMPTY);
   for (const e of [entry(1, 1, 1), entry(2, 4, 1), entry(5, 5, 3), entry(6, 9, 3), entry(10, 10, 6)]) log.append(e);
   return log;
 };
 
 describe('terms', () => {
-  test('an offset has the term of the entry around it', () => {
-    const log = filled();
+  test('an offset has the term of the entry that contains it', () => {
+    const log = filledLog();
     expect([0, 1, 4, 5, 9, 10].map((offset) => log.termAt(asOffset(offset)))).toEqual([0, 1, 1, 3, 3, 6]);
     expect(log.termStartOf(asOffset(8))).toBe(5);
     expect(() => log.termAt(asOffset(11))).toThrow();
   });
 
-  test('the last offset with a term at most so high is found', () => {
-    const log = filled();
+  test('lastWithTermAtMost finds the last offset whose term does not exceed the given one', () => {
+    const log = filledLog();
     const find = (term: number, upTo: number): number => log.lastWithTermAtMost(asTerm(term), asOffset(upTo));
     expect(find(3, 10)).toBe(9);
     expect(find(2, 10)).toBe(4);
@@ -61,8 +61,8 @@ describe('terms', () => {
   });
 });
 
-describe('trimming and cutting', () => {
-  test('whatever is done, the terms are those of a plain list', () => {
+describe('trimming and truncation', () => {
+  test('the terms match an array model after any appends, truncations and trims', () => {
     const action = fc.oneof(
       fc.record({ append: fc.integer({ min: 1, max: 3 }), rise: fc.boolean() }),
       fc.record({ cut: fc.nat(30) }),
@@ -111,14 +111,14 @@ describe('trimming and cutting', () => {
     );
   });
 
-  test('a cut within an entry is a defect', () => {
-    expect(() => filled().truncateAfter(asOffset(3))).toThrow(/between entries/);
+  test('truncating inside an entry throws', () => {
+    expect(() => filledLog().truncateAfter(asOffset(3))).toThrow(/between entries/);
   });
 });
 
 describe('memory', () => {
   test('a slice holds whole entries, as many as the bytes allow and at least one', () => {
-    const log = filled();
+    const log = filledLog();
     const ends = (from: number, bytes: number): number[] =>
       log.slice(asOffset(from), bytes).map((slice) => slice.lastOffset);
     expect(ends(3, 25)).toEqual([4, 5]);
@@ -128,8 +128,8 @@ describe('memory', () => {
     expect(log.slice(asOffset(1), 1000)).toBe(log.slice(asOffset(1), 500));
   });
 
-  test('settled entries are let go of beyond the limit, oldest first, others never', () => {
-    const log = filled();
+  test('settled entries beyond the cache limit are dropped oldest first, unsettled ones never', () => {
+    const log = filledLog();
     log.dropCached(asOffset(9), 2.5 * (10 + ENTRY_OVERHEAD_BYTES));
     expect(log.cachedFrom).toBe(5);
     expect(log.unsettledBytes).toBe(10);
@@ -139,7 +139,7 @@ describe('memory', () => {
     expect(log.termAt(asOffset(2))).toBe(1);
   });
 
-  test('places of entries let go are taken back', () => {
+  test('the cache stays bounded and readable while entries are appended and dropped', () => {
     const log = new EntryLog(EMPTY);
     for (let i = 1; i <= 20_000; i++) {
       log.append(entry(i, i, 1));
@@ -150,7 +150,7 @@ describe('memory', () => {
   });
 });
 
-test('small entries count with the memory that each takes besides its bytes', () => {
+test('the cache limit counts the overhead of each entry besides its bytes', () => {
   const log = new EntryLog(EMPTY);
   for (let offset = 1; offset <= 10_000; offset++) log.append(entry(offset, offset, 1, 1));
   log.dropCached(asOffset(10_000), 1024 * 1024);

@@ -47,7 +47,7 @@ describe('membership (chapter 4)', () => {
     expect([leader.core.lastOffset, cluster.node(4).core.commit]).toEqual([2, 2]);
   });
 
-  test('one change at a time', () => {
+  test('a second change is refused while one is pending', () => {
     const cluster = new RaftCluster({ others: [4] });
     const leader = cluster.elect(1);
     cluster.isolate(1);
@@ -55,7 +55,7 @@ describe('membership (chapter 4)', () => {
     expect(leader.change({ voters: ids(1, 2), learners: [] })).toMatchObject({ ok: false, reason: 'pending' });
   });
 
-  test('"… the leader must have committed an entry from its current term" before the first', () => {
+  test('"… the leader must have committed an entry from its current term" before a change', () => {
     const cluster = new RaftCluster();
     cluster.isLost = isType('append-request');
     const leader = cluster.elect(1);
@@ -65,7 +65,7 @@ describe('membership (chapter 4)', () => {
     });
   });
 
-  test('what makes no sense is invalid, what is so already is done, and a follower refers to the leader', () => {
+  test('an invalid target is refused, an unchanged one succeeds at once, and a follower names the leader', () => {
     const cluster = new RaftCluster();
     const leader = cluster.elect(1);
     expect(leader.change({ voters: [], learners: [] })).toMatchObject({ reason: 'invalid' });
@@ -78,7 +78,7 @@ describe('membership (chapter 4)', () => {
     });
   });
 
-  test('learners get the log and do not count', () => {
+  test('learners receive the log, but neither count towards a commit nor campaign', () => {
     const cluster = new RaftCluster({ voters: [1, 2, 3], learners: [4, 5] });
     const leader = cluster.elect(1);
     cluster.isolate(2, 3);
@@ -90,14 +90,14 @@ describe('membership (chapter 4)', () => {
     expect(cluster.node(4).core.role).toBe('follower');
   });
 
-  test('a learner votes when it is asked: who asks may know of a promotion that it does not', () => {
+  test('a learner grants votes, since the candidate may know of its promotion', () => {
     const cluster = new RaftCluster({ voters: [1, 2, 3], learners: [4], isChecked: false });
     receive(cluster.node(4), voteRequest(1, 4, 3));
     cluster.node(4).persistAll();
     expect(cluster.mail).toMatchObject([{ type: 'vote-response', granted: true }]);
   });
 
-  test('a learner that was never heard from is not promoted, however short the log is; nor is one that is silent, or a stranger', () => {
+  test('a learner that never answered or has gone silent is not promoted, nor is a non-member', () => {
     const cluster = new RaftCluster({ voters: [1], learners: [2], others: [3] });
     const leader = cluster.elect(1);
     const target = { voters: ids(1, 2), learners: [] };
@@ -118,7 +118,7 @@ describe('membership (chapter 4)', () => {
     expect(leader.change(target).ok).toBe(true);
   });
 
-  test('a learner may vote when it has what the leader had an election timeout ago, however much that is', () => {
+  test('a learner is promoted only if it lags by less than an election timeout, whatever the offsets', () => {
     const cluster = new RaftCluster({ voters: [1], learners: [2] });
     const leader = cluster.elect(1);
     const target = { voters: ids(1, 2), learners: [] };
@@ -181,7 +181,7 @@ describe('membership (chapter 4)', () => {
     expect(membersOf(cluster.node(3))).toEqual([[3], [], [1, 2]]);
   });
 
-  test('a new leader that finds a joint configuration in its log leaves it', () => {
+  test('a new leader completes a joint configuration that it finds in its log', () => {
     const cluster = new RaftCluster({ learners: [4] });
     const leader = cluster.elect(1);
     cluster.isLost = (message) => message.type === 'append-response';
@@ -194,7 +194,7 @@ describe('membership (chapter 4)', () => {
     expect(membersOf(next)).toEqual([[1, 2, 4], [], []]);
   });
 
-  test('a configuration that is cut from the log gives way to the one before it, also after a restart', () => {
+  test('truncating a configuration entry restores the previous one, also after a restart', () => {
     const cluster = new RaftCluster({ learners: [4] });
     const old = cluster.elect(1);
     cluster.isolate(1);

@@ -3,7 +3,7 @@ import { asNodeId, type NodeId } from '#kernel';
 import fc from 'fast-check';
 import { majorityValue, tally } from './quorum.js';
 
-test('a majority of the values reaches the majority value, and none above it', () => {
+test('majorityValue is the highest value that a majority has reached', () => {
   fc.assert(
     fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (values) => {
       const value = majorityValue([...values]);
@@ -14,7 +14,7 @@ test('a majority of the values reaches the majority value, and none above it', (
   );
 });
 
-test('a joint election is won in both sets and lost in either', () => {
+test('a joint election is won with both majorities, and lost if either rejects', () => {
   const configuration = { voters: [1, 2, 3].map(asNodeId), outgoing: [3, 4, 5].map(asNodeId), learners: [] };
   const votes = (granted: number[], refused: number[] = []): Map<NodeId, boolean> =>
     new Map([

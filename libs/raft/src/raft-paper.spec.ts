@@ -36,9 +36,9 @@ const appendTo2 = (
 });
 
 /** Node 2 alone: the test supplies its incoming messages and inspects its outgoing ones. */
-const follower = (terms: number[], more: { term?: number; commit?: number } = {}) => {
+const follower = (terms: number[], overrides: { term?: number; commit?: number } = {}) => {
   const cluster = new RaftCluster({ isChecked: false });
-  cluster.give(2, { terms, ...more });
+  cluster.give(2, { terms, ...overrides });
   const node = cluster.node(2);
   const receive = (message: Message): void => node.step({ type: 'message', message });
   /** Messages that the node sends at once, and those that wait for its disk. */
@@ -51,7 +51,7 @@ const follower = (terms: number[], more: { term?: number; commit?: number } = {}
   return { cluster, node, receive, answer };
 };
 
-const ask = (from: number, to: number, term: number, last: [offset: number, term: number]): Message => ({
+const voteRequestOf = (from: number, to: number, term: number, last: [offset: number, term: number]): Message => ({
   type: 'vote-request',
   from: asNodeId(from),
   to: asNodeId(to),
@@ -71,7 +71,7 @@ const elected = (cluster: RaftCluster, id = 1): ClusterNode => cluster.elect(id)
 describe('figure 2, state', () => {
   test('"currentTerm, votedFor, log[] … updated on stable storage before responding to RPCs"', () => {
     const { cluster, node, receive } = follower([1]);
-    receive(ask(1, 2, 5, [1, 1]));
+    receive(voteRequestOf(1, 2, 5, [1, 1]));
     expect(cluster.mail).toEqual([]);
     node.persistNext();
     expect(node.disk.hardState).toEqual({ term: 5, vote: 1 });
@@ -113,7 +113,7 @@ describe('figure 2, AppendEntries RPC', () => {
     expect(node.terms).toEqual([1, 1]);
   });
 
-  test('"2. Reply false …": another term there', () => {
+  test('"2. Reply false …": the entry at prevLogIndex has another term', () => {
     const { answer, node } = follower([1, 2, 2]);
     const [response] = answer(appendTo2(3, [3, 1], [entry(4, 3)]), 'append-response');
     expect(response).toMatchObject({ success: false, offset: 3, hintTerm: 2, hintOffset: 2 });
@@ -153,7 +153,7 @@ describe('figure 2, AppendEntries RPC', () => {
     expect(node.core.commit).toBe(3);
   });
 
-  test('an acknowledgement leaves only when what it covers is durable', () => {
+  test('an acknowledgement is sent only when its entries are durable', () => {
     const cluster = new RaftCluster();
     elected(cluster).propose('a');
     cluster.deliverWhere((message) => message.to === 2);
@@ -164,7 +164,7 @@ describe('figure 2, AppendEntries RPC', () => {
     ]);
   });
 
-  test('appends received in one turn are answered once, with the last', () => {
+  test('appends received in one turn get one response, for the last of them', () => {
     const { node, cluster } = follower([]);
     node.beginTurn();
     node.step({ type: 'message', message: appendTo2(1, [0, 0], [entry(1, 1)]) });
@@ -188,24 +188,24 @@ describe('figure 2, AppendEntries RPC', () => {
 describe('figure 2, RequestVote RPC', () => {
   test('"1. Reply false if term < currentTerm"', () => {
     const { answer } = follower([1], { term: 4 });
-    expect(answer(ask(1, 2, 3, [9, 3]), 'vote-response')).toMatchObject([{ granted: false, term: 4 }]);
+    expect(answer(voteRequestOf(1, 2, 3, [9, 3]), 'vote-response')).toMatchObject([{ granted: false, term: 4 }]);
   });
 
   test('"2. If votedFor is null or candidateId …, grant vote": one vote a term, the same again if asked again', () => {
     const { answer } = follower([1]);
-    expect(granted(answer(ask(1, 2, 2, [1, 1]), 'vote-response'))).toEqual([true]);
-    expect(granted(answer(ask(3, 2, 2, [1, 1]), 'vote-response')).at(-1)).toBe(false);
-    expect(granted(answer(ask(1, 2, 2, [1, 1]), 'vote-response')).at(-1)).toBe(true);
+    expect(granted(answer(voteRequestOf(1, 2, 2, [1, 1]), 'vote-response'))).toEqual([true]);
+    expect(granted(answer(voteRequestOf(3, 2, 2, [1, 1]), 'vote-response')).at(-1)).toBe(false);
+    expect(granted(answer(voteRequestOf(1, 2, 2, [1, 1]), 'vote-response')).at(-1)).toBe(true);
   });
 
   test('the vote is remembered over a restart', () => {
     const { cluster, node, receive } = follower([1]);
-    receive(ask(1, 2, 2, [1, 1]));
+    receive(voteRequestOf(1, 2, 2, [1, 1]));
     node.persistAll();
     node.crash();
     node.restart();
     cluster.mail.length = 0;
-    receive(ask(3, 2, 2, [1, 1]));
+    receive(voteRequestOf(3, 2, 2, [1, 1]));
     node.persistAll();
     expect(granted(cluster.mail.filter(ofType('vote-response')))).toEqual([false]);
   });
@@ -218,7 +218,7 @@ describe('figure 2, RequestVote RPC', () => {
     ['a later last term and a shorter log', [1, 3], true],
   ])('"… and candidate\'s log is at least as up-to-date as receiver\'s log": %s', (_, last, expected) => {
     const { answer } = follower([1, 2, 2]);
-    expect(granted(answer(ask(1, 2, 7, last), 'vote-response'))).toEqual([expected]);
+    expect(granted(answer(voteRequestOf(1, 2, 7, last), 'vote-response'))).toEqual([expected]);
   });
 });
 
@@ -251,7 +251,7 @@ describe('figure 2, rules for servers', () => {
     expect(node.core.role).toBe('pre-candidate');
   });
 
-  test('followers: a heartbeat starts the timeout anew', () => {
+  test('followers: a heartbeat resets the election timeout', () => {
     const cluster = new RaftCluster();
     elected(cluster);
     cluster.tickAll(100);
@@ -322,8 +322,8 @@ describe('figure 2, rules for servers', () => {
     node.tick(20);
     cluster.readies.length = 0;
     node.tick(20);
-    const asked = cluster.readies.flatMap(({ ready }) => ready.messages).filter(ofType('vote-request'));
-    expect(asked.length).toBeGreaterThanOrEqual(2);
+    const requests = cluster.readies.flatMap(({ ready }) => ready.messages).filter(ofType('vote-request'));
+    expect(requests.length).toBeGreaterThanOrEqual(2);
   });
 
   test('leaders: "Upon election: send initial empty AppendEntries RPCs": they carry the noop of the term', () => {
@@ -360,7 +360,7 @@ describe('figure 2, rules for servers', () => {
     expect([leader.core.commit, leader.core.status().durableOffset]).toEqual([2, 1]);
   });
 
-  test('leaders: the own log counts only once it is durable', () => {
+  test('leaders: their own log counts towards a commit only once it is durable', () => {
     const cluster = new RaftCluster();
     const leader = elected(cluster);
     cluster.isLost = (message) => message.to === 3;
@@ -383,7 +383,7 @@ describe('figure 2, rules for servers', () => {
       [2, 1, [2, 4, 5]],
       [3, 1, [2, 4, 5]],
     ]);
-    // Optimistic: the next ones follow without waiting for the answer.
+    // Later appends are pipelined: they do not wait for the response.
     leader.propose('d');
     expect(
       cluster.mail
@@ -412,12 +412,12 @@ describe('figure 2, rules for servers', () => {
     elected(cluster);
     const probes = cluster.readies.flatMap(({ id, ready }) => (id === 1 ? ready.messages : []));
     const to2 = probes.filter(ofType('append-request')).filter((message) => message.to === 2);
-    // 9 (term 6) meets 3 since 7; all of this log above 3 is of later terms than 3, and 4 … 9 cannot be there.
+    // The probe at 9 finds term 3 on the follower. The leader's offsets 4 to 9 have later terms, so it skips to 3.
     expect(to2.map(({ prevOffset }) => prevOffset).slice(0, 2)).toEqual([9, 3]);
     expect(cluster.node(2).terms).toEqual(cluster.node(1).terms);
   });
 
-  test('leaders: "If AppendEntries fails …": a log that is merely short is met at its end, and what is committed is never doubted', () => {
+  test('leaders: "If AppendEntries fails …": a short log is probed at its end, and hints never go below the commit offset', () => {
     const cluster = new RaftCluster();
     for (const id of [1, 2]) cluster.give(id, { terms: [1, 1, 2, 2, 2, 2, 3] });
     cluster.give(3, { terms: [1, 1, 2, 2], term: 3 });
@@ -439,7 +439,7 @@ describe('figure 2, rules for servers', () => {
       message.type === 'append-request' && message.entries.some((e) => e.term === 3 && e.kind === 'noop');
     const leader = elected(cluster);
     cluster.tickAll(3);
-    // Everything of terms 1 and 2 is everywhere, and yet not known to be committed.
+    // Every node has all entries of terms 1 and 2, yet they are not known to be committed.
     expect(leader.core.commit).toBe(0);
     cluster.heal();
     cluster.tickAll(2);
@@ -467,7 +467,7 @@ describe('section 5.4', () => {
     cluster.tickAll(3);
     expect(cluster.node(3).terms).toEqual([1, 2]);
     // S2 has had it all along; now S1 knows.
-    s1.step({ type: 'message', message: has(2, 4, 2) });
+    s1.step({ type: 'message', message: ackFrom(2, 4, 2) });
     expect(s1.core.commit).toBeLessThan(2);
     // (d): S1 fails, S5 is elected by S3 and S4 and overwrites the entry with its own.
     s1.crash();
@@ -518,7 +518,7 @@ describe('section 5.4', () => {
 });
 
 /** Node `from` acknowledges to node 1. */
-const has = (from: number, term: number, offset: number): AppendResponse => ({
+const ackFrom = (from: number, term: number, offset: number): AppendResponse => ({
   type: 'append-response',
   from: asNodeId(from),
   to: asNodeId(1),

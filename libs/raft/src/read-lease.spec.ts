@@ -33,7 +33,7 @@ const answersOf = (cluster: RaftCluster, id: number): ReadResult[] =>
 
 /** Whether a read asked now is answered without a message. */
 let lastRead = 0;
-const readsAtOnce = (cluster: RaftCluster, leader: ClusterNode): boolean => {
+const readsFromLease = (cluster: RaftCluster, leader: ClusterNode): boolean => {
   const id = ++lastRead;
   leader.read(id);
   const answered = answersOf(cluster, leader.id).some((read) => read.id === id && read.offset !== null);
@@ -44,37 +44,37 @@ const readsAtOnce = (cluster: RaftCluster, leader: ClusterNode): boolean => {
 describe('a lease (section 6.4.1)', () => {
   test('"Once the leader\'s heartbeats were acknowledged by a majority …, it would extend its lease to start + election timeout / clock drift bound"', () => {
     const { cluster, leader } = leased();
-    expect(readsAtOnce(cluster, leader)).toBe(false);
+    expect(readsFromLease(cluster, leader)).toBe(false);
     renew(cluster, leader);
-    expect(readsAtOnce(cluster, leader)).toBe(true);
+    expect(readsFromLease(cluster, leader)).toBe(true);
     cluster.nowMs += LEASE_MS - 1;
-    expect(readsAtOnce(cluster, leader)).toBe(true);
+    expect(readsFromLease(cluster, leader)).toBe(true);
     cluster.nowMs += 1;
-    expect(readsAtOnce(cluster, leader)).toBe(false);
+    expect(readsFromLease(cluster, leader)).toBe(false);
   });
 
-  test('starts at the sending of the round that was answered, not at its answer', () => {
+  test('starts when the heartbeat round is sent, not when it is answered', () => {
     const { cluster, leader } = leased();
     leader.tick();
     cluster.nowMs += 600;
     cluster.settle();
     cluster.nowMs += LEASE_MS - 601;
-    expect(readsAtOnce(cluster, leader)).toBe(true);
+    expect(readsFromLease(cluster, leader)).toBe(true);
     cluster.nowMs += 1;
-    expect(readsAtOnce(cluster, leader)).toBe(false);
+    expect(readsFromLease(cluster, leader)).toBe(false);
   });
 
   test('needs the promises of a majority', () => {
     const { cluster, leader } = leased({ voters: [1, 2, 3, 4, 5] });
     cluster.isolate(3, 4, 5);
     renew(cluster, leader);
-    expect(readsAtOnce(cluster, leader)).toBe(false);
+    expect(readsFromLease(cluster, leader)).toBe(false);
     cluster.isolate(4, 5);
     renew(cluster, leader);
-    expect(readsAtOnce(cluster, leader)).toBe(true);
+    expect(readsFromLease(cluster, leader)).toBe(true);
   });
 
-  test('answers with what is committed at the time of the read', () => {
+  test('answers a read with the current commit offset', () => {
     const { cluster, leader } = leased();
     renew(cluster, leader);
     leader.propose('a');
@@ -83,7 +83,7 @@ describe('a lease (section 6.4.1)', () => {
     expect(answersOf(cluster, 1)).toEqual([{ id: lastRead, offset: leader.core.commit }]);
   });
 
-  test('is none before an entry of the term is committed', () => {
+  test('is not valid before an entry of the term is committed', () => {
     const cluster = new RaftCluster({ core: { leaseMs: PROMISE_MS } });
     cluster.nowMs = PROMISE_MS;
     cluster.isLost = isType('append-request');
@@ -93,7 +93,7 @@ describe('a lease (section 6.4.1)', () => {
     expect(answersOf(cluster, 1)).toEqual([]);
   });
 
-  test('is lent by nobody who does not know of promises', () => {
+  test('is not granted by heartbeat responses without a promise', () => {
     const { cluster, leader } = leased();
     leader.tick();
     cluster.deliverWhere(isType('heartbeat'));
@@ -101,7 +101,7 @@ describe('a lease (section 6.4.1)', () => {
       expect(message).toMatchObject({ promiseMs: PROMISE_MS });
       cluster.deliver({ ...message, promiseMs: undefined } as Message);
     }
-    expect(readsAtOnce(cluster, leader)).toBe(false);
+    expect(readsFromLease(cluster, leader)).toBe(false);
   });
 
   test('needs both majorities while the configuration is joint', () => {
@@ -109,30 +109,30 @@ describe('a lease (section 6.4.1)', () => {
     leader.change({ voters: [1, 2, 3].map(asNodeId), learners: [4, 5].map(asNodeId) });
     cluster.settle();
     renew(cluster, leader);
-    expect(readsAtOnce(cluster, leader)).toBe(true);
+    expect(readsFromLease(cluster, leader)).toBe(true);
     cluster.nowMs += PROMISE_MS;
     cluster.isolate(4, 5);
     leader.change({ voters: [1, 4, 5].map(asNodeId), learners: [] });
     renew(cluster, leader);
-    expect(readsAtOnce(cluster, leader)).toBe(false);
+    expect(readsFromLease(cluster, leader)).toBe(false);
     cluster.heal();
     renew(cluster, leader);
-    expect(readsAtOnce(cluster, leader)).toBe(true);
+    expect(readsFromLease(cluster, leader)).toBe(true);
   });
 
-  test('is expired by a transfer of leadership: there is none any more once another was told to take over', () => {
+  test('ends with a leadership transfer, and is not renewed after TimeoutNow was sent', () => {
     const { cluster, leader } = leased();
     renew(cluster, leader);
     cluster.isLost = isType('timeout-now');
     leader.step({ type: 'transfer-leadership', to: asNodeId(2) });
-    expect(readsAtOnce(cluster, leader)).toBe(false);
+    expect(readsFromLease(cluster, leader)).toBe(false);
     // This holds even if the transfer fails, since the TimeoutNow may still be in flight.
     for (let i = 0; i < 15; i++) renew(cluster, leader);
     expect(leader.core.status().transferTo).toBe(0);
-    expect(readsAtOnce(cluster, leader)).toBe(false);
+    expect(readsFromLease(cluster, leader)).toBe(false);
   });
 
-  test('ends with the office, and a later one begins without', () => {
+  test('ends with the leadership, and is not carried into a later term', () => {
     const { cluster, leader } = leased();
     renew(cluster, leader);
     leader.step({ type: 'transfer-leadership', to: asNodeId(2) });
@@ -140,20 +140,20 @@ describe('a lease (section 6.4.1)', () => {
     cluster.node(2).step({ type: 'transfer-leadership', to: asNodeId(1) });
     cluster.settle();
     expect(leader.core.role).toBe('leader');
-    expect(readsAtOnce(cluster, leader)).toBe(false);
+    expect(readsFromLease(cluster, leader)).toBe(false);
     renew(cluster, leader);
-    expect(readsAtOnce(cluster, leader)).toBe(true);
+    expect(readsFromLease(cluster, leader)).toBe(true);
   });
 
-  test('is no concern of those who did not ask for it', () => {
+  test('is not used unless it is configured', () => {
     const cluster = new RaftCluster();
     const leader = cluster.elect(1);
     renew(cluster, leader);
-    expect(readsAtOnce(cluster, leader)).toBe(false);
+    expect(readsFromLease(cluster, leader)).toBe(false);
   });
 });
 
-describe('a promise', () => {
+describe('the lease promise of a follower', () => {
   /** Node 2 has promised to node 1, which is then cut off; node 3 knows of nothing. */
   const cutOff = (): { cluster: RaftCluster; second: ClusterNode; third: ClusterNode } => {
     const { cluster, leader } = leased();
@@ -168,7 +168,7 @@ describe('a promise', () => {
     return node.core.role === 'leader';
   };
 
-  test('keeps a follower from campaigning for as long, whatever it is told', () => {
+  test('keeps it from campaigning until the promise expires, even on request', () => {
     const { cluster, second, third } = cutOff();
     for (const node of [second, third]) node.step({ type: 'peer-lost', peer: asNodeId(1) });
     cluster.nowMs += PROMISE_MS - 1;
@@ -179,7 +179,7 @@ describe('a promise', () => {
     expect(wins(cluster, second)).toBe(true);
   });
 
-  test('keeps a follower that lost the connection to its leader from voting for another', () => {
+  test('keeps it from voting for another node after it lost the connection to its leader', () => {
     const { cluster, second, third } = cutOff();
     // The third node was started anew some time ago and has promised nothing since.
     cluster.nowMs += PROMISE_MS - 1;
@@ -204,7 +204,7 @@ describe('a promise', () => {
     expect(cluster.leaders).toContain(3);
   });
 
-  test('holds in a later term that the follower has heard of otherwise', () => {
+  test('holds in a later term, except for a leadership transfer', () => {
     const { cluster, second } = cutOff();
     const { term, lastOffset } = second.core;
     const later = { from: asNodeId(3), to: asNodeId(2), term: (term + 1) as typeof term };
@@ -227,7 +227,7 @@ describe('a promise', () => {
     expect(cluster.mail).toMatchObject([{ type: 'vote-response', granted: true }]);
   });
 
-  test('is given to everybody by a node that starts, since it does not know what it had promised', () => {
+  test('is assumed after a restart, since the node does not know what it had promised', () => {
     const { cluster, second, third } = cutOff();
     cluster.nowMs += PROMISE_MS - 1;
     second.crash();
@@ -240,7 +240,7 @@ describe('a promise', () => {
     expect(cluster.leaders).toContain(3);
   });
 
-  test('is not needed of a node that has always been alone', () => {
+  test('does not delay the election of a single voter', () => {
     const cluster = new RaftCluster({ voters: [1], core: { leaseMs: PROMISE_MS } });
     expect(cluster.elect(1).core.role).toBe('leader');
   });

@@ -31,7 +31,7 @@ describe('a copy that returns to its node', () => {
   test.each([
     { name: 2, leaders: [1, 3] },
     { name: 2 + SECOND_COPY, leaders: [3] },
-  ])('as $name: votes for a leader that was cut off, or does not', ({ name, leaders }) => {
+  ])('as $name: votes for a removed candidate only under its old name', ({ name, leaders }) => {
     const cluster = new RaftCluster({ learners: [4], others: [2 + SECOND_COPY], isChecked: false });
     cluster.isolate(1);
     const leader = cluster.elect(3);
@@ -47,7 +47,7 @@ describe('a copy that returns to its node', () => {
   test.each([
     { name: 1, leaders: [1, 2] },
     { name: 1 + SECOND_COPY, leaders: [2] },
-  ])('as $name: takes itself for the only voter, as when the partition began, or does not', ({ name, leaders }) => {
+  ])('as $name: acts as the original single voter only under its old name', ({ name, leaders }) => {
     const cluster = new RaftCluster({ voters: [1], learners: [2], others: [1 + SECOND_COPY], isChecked: false });
     expect(cluster.elect(1).change(voters(2)).ok).toBe(true);
     cluster.settle();
@@ -62,7 +62,7 @@ describe('a copy that returns to its node', () => {
   test.each([
     { name: 3, match: 2 },
     { name: 3 + SECOND_COPY, match: 0 },
-  ])('as $name: is taken for one that has the log, by a late answer, or is not', ({ name, match }) => {
+  ])('as $name: is credited with a late append response only under its old name', ({ name, match }) => {
     const cluster = new RaftCluster({ others: [3 + SECOND_COPY], isChecked: false });
     const leader = cluster.elect(1);
     leader.propose('a');

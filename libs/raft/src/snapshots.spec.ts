@@ -37,7 +37,7 @@ describe('snapshots (chapter 5)', () => {
     expect(leader.core.status().peers.find((peer) => peer.id === 3)).toMatchObject({ state: 'replicate', match: 4 });
   });
 
-  test('one snapshot is asked for, however long it takes', () => {
+  test('only one snapshot is requested, however long it takes', () => {
     const { cluster, leader } = withTrimmedLog();
     cluster.heal();
     leader.step({ type: 'peer-lost', peer: asNodeId(3) });
@@ -65,7 +65,7 @@ describe('snapshots (chapter 5)', () => {
     expect(cluster.node(3).core.commit).toBe(4);
   });
 
-  test('a snapshot that is trimmed over while it is made is made again', () => {
+  test('a snapshot is requested again if the log was trimmed past it meanwhile', () => {
     const { cluster, leader } = withTrimmedLog();
     cluster.heal();
     leader.step({ type: 'peer-lost', peer: asNodeId(3) });
@@ -101,7 +101,7 @@ describe('snapshots (chapter 5)', () => {
     expect([node.core.commit, node.core.lastOffset]).toEqual([3, 5]);
   });
 
-  test('with a cut under way the own prefix serves, and nothing is replaced', () => {
+  test('a snapshot that matches the log is not installed while a truncation is pending', () => {
     const cluster = new RaftCluster({ isChecked: false });
     cluster.give(3, { terms: [1, 1, 2, 2, 2], commit: 1 });
     const node = cluster.node(3);
@@ -127,7 +127,7 @@ describe('snapshots (chapter 5)', () => {
     expect(cluster.mail.filter(isType('snapshot-response'))).toMatchObject([{ offset: 4 }]);
   });
 
-  test('a stale snapshot is refused with what is there already', () => {
+  test('a stale snapshot is ignored and answered with the commit offset', () => {
     const cluster = new RaftCluster({ isChecked: false });
     cluster.give(3, { terms: [1, 1, 2], commit: 3 });
     const node = cluster.node(3);
@@ -178,7 +178,7 @@ describe('snapshots (chapter 5)', () => {
     expect(node.core.status().configuration).toEqual(later);
   });
 
-  test('two snapshots in a row', () => {
+  test('a follower that falls behind again installs a second snapshot', () => {
     const { cluster, leader } = withTrimmedLog();
     cluster.heal();
     cluster.tickAll(2);
@@ -209,7 +209,7 @@ describe('entries no longer in memory', () => {
     expect(cluster.node(3).core.commit).toBe(leader.core.lastOffset);
   });
 
-  test('an answer that came too late for the log is not sent', () => {
+  test('are read again instead of sent if the result no longer matches the log', () => {
     const cluster = new RaftCluster({ core: { cacheBytesMax: 0 } });
     const leader = cluster.elect(1);
     cluster.isolate(3);
@@ -227,7 +227,7 @@ describe('entries no longer in memory', () => {
     expect(cluster.logReads.length).toBe(1);
   });
 
-  test('an empty answer is not asked for again at once', () => {
+  test('are not read again at once after an empty result', () => {
     const cluster = new RaftCluster({ core: { cacheBytesMax: 0 } });
     const leader = cluster.elect(1);
     cluster.isolate(3);

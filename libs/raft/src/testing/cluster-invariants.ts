@@ -72,19 +72,19 @@ export class ClusterInvariants {
       assert(this.leaderOf.get(message.term) === message.to, 'entries are acknowledged to the leader of the term');
       const leader = this.nodes.get(message.to);
       if (leader?.isUp === true && leader.core.role === 'leader' && leader.core.term === message.term) {
-        const [ours, theirs] = [disk, leader.volatile].map((image) => image.termAt(message.offset));
-        const known = ours !== undefined && theirs !== undefined;
-        assert(!known || ours === theirs, "9: what is acknowledged is the leader's log");
+        const [followerTerm, leaderTerm] = [disk, leader.volatile].map((image) => image.termAt(message.offset));
+        const known = followerTerm !== undefined && leaderTerm !== undefined;
+        assert(!known || followerTerm === leaderTerm, "9: what is acknowledged is the leader's log");
       }
     }
   }
 
   private countVote(term: Term, voter: NodeId, candidate: NodeId): void {
-    let ofTerm = this.votes.get(term);
-    if (ofTerm === undefined) this.votes.set(term, (ofTerm = new Map()));
-    const before = ofTerm.get(voter);
+    let votesInTerm = this.votes.get(term);
+    if (votesInTerm === undefined) this.votes.set(term, (votesInTerm = new Map()));
+    const before = votesInTerm.get(voter);
     assert(before === undefined || before === candidate, '8: one vote in a term');
-    ofTerm.set(voter, candidate);
+    votesInTerm.set(voter, candidate);
   }
 
   /** Called before the ready is carried out. */

@@ -13,14 +13,14 @@ export const voteRequest = (
   from: number,
   to: number,
   term: number,
-  more: { preVote?: boolean; transfer?: boolean } = {},
+  options: { preVote?: boolean; transfer?: boolean } = {},
 ): Message => ({
   type: 'vote-request',
   from: asNodeId(from),
   to: asNodeId(to),
   term: asTerm(term),
-  preVote: more.preVote ?? false,
-  transfer: more.transfer ?? false,
+  preVote: options.preVote ?? false,
+  transfer: options.transfer ?? false,
   lastOffset: asOffset(1000),
   lastTerm: asTerm(term - 1),
 });
