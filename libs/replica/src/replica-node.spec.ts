@@ -46,7 +46,7 @@ describe('a node with many groups', () => {
   });
 });
 
-test('every node says at once that a group has another leader', () => {
+test('every node reports a change of leader promptly', () => {
   const cluster = new ReplicaCluster();
   const leader = cluster.elect();
   cluster.time.runUntil(() => cluster.machines.every(({ leaderChanges }) => leaderChanges === 1), 100);
@@ -56,7 +56,7 @@ test('every node says at once that a group has another leader', () => {
   cluster.time.runUntil(() => cluster.machines.every(({ leaderChanges }) => leaderChanges === 2), 100);
 });
 
-test('a node that is to stop hands over what it leads, and what nobody else can lead it keeps', () => {
+test('a stopping node hands over its leaderships, except where it is the only voter', () => {
   const cluster = new ReplicaCluster({ groups: [1, 2, 3] });
   const [machine, ...others] = cluster.machines;
   for (const group of [1, 2, 3]) {
@@ -77,7 +77,7 @@ test('a node that is to stop hands over what it leads, and what nobody else can 
 });
 
 describe('a turn', () => {
-  test('sends its entries before they are written here: followers have the longer way', () => {
+  test('sends its entries to the followers before it writes them locally', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     cluster.write('before');
@@ -118,7 +118,7 @@ describe('a node', () => {
     cluster.write('still there');
   });
 
-  test('drops a message whose batch was damaged on the way, and gets it again', () => {
+  test('drops a message whose batch was damaged in transit, and receives it again', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     let damaged = 0;
@@ -148,7 +148,7 @@ describe('a node', () => {
     }
   });
 
-  test('of one is leader without waiting for an election timeout', () => {
+  test('that is the only voter leads without waiting for an election timeout', () => {
     const cluster = new ReplicaCluster({ nodes: 1 });
     cluster.elect();
     expect(cluster.time.monotonicMs()).toBeLessThan(10);
@@ -159,7 +159,7 @@ describe('a node', () => {
     expect(valuesAt(cluster, cluster.machines[0])).toEqual(['alone', 'again']);
   });
 
-  test('closes a group and opens it again with what it had', () => {
+  test('keeps the log of a group that is closed and reopened', () => {
     const cluster = new ReplicaCluster({ nodes: 1 });
     cluster.write('kept');
     const [machine] = cluster.machines;

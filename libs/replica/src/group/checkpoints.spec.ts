@@ -51,75 +51,75 @@ const start = (lastOffset: number, limits: Partial<ReplicaLimits> = {}) => {
       while (segmentEnds.length > 0 && segmentEnds[0] < offset) segmentEnds.shift();
     },
   } as Partial<PartitionLog> as PartitionLog;
-  const nothing = (): void => undefined;
+  const noop = (): void => undefined;
   const group = {
     log,
     host: { limits: { ...REPLICA_LIMITS, ...limits } },
-    core: { step: nothing },
+    core: { step: noop },
     counters: new GroupCounters(),
     state: stateAt(lastOffset),
     readableOffset: asOffset(lastOffset),
     failure: null,
-    wake: nothing,
+    wake: noop,
   } as unknown as Group;
   const checkpoints = new Checkpoints(group, baseOf(LogState.initial([asNodeId(1)])));
-  const ends: unknown[] = [];
-  const trim = (offset: number): void => checkpoints.trimBefore(asOffset(offset), (error) => ends.push(error));
-  return { checkpoints, saves, trims, ends, trim, disk };
+  const trimResults: unknown[] = [];
+  const trim = (offset: number): void => checkpoints.trimBefore(asOffset(offset), (error) => trimResults.push(error));
+  return { checkpoints, saves, trims, trimResults, trim, disk };
 };
 
-test('the log lets go when the checkpoint that has its base is on disk', () => {
-  const { checkpoints, saves, trims, ends, trim } = start(20);
+test('the log is trimmed only once the checkpoint of its new base is on disk', () => {
+  const { checkpoints, saves, trims, trimResults, trim } = start(20);
   trim(11);
   checkpoints.saveWhenDue();
-  expect([trims, ends, checkpoints.base.offset]).toEqual([[], [], 0]);
+  expect([trims, trimResults, checkpoints.base.offset]).toEqual([[], [], 0]);
   saves[0]();
-  expect([trims, ends, checkpoints.base.offset]).toEqual([[11], [null], 10]);
+  expect([trims, trimResults, checkpoints.base.offset]).toEqual([[11], [null], 10]);
 });
 
-test('the log lets go segment by segment, and of no segment that is needed in part', () => {
-  const { checkpoints, saves, trims, ends, trim } = start(40);
+test('the log is trimmed segment by segment, and a partly needed segment is kept', () => {
+  const { checkpoints, saves, trims, trimResults, trim } = start(40);
   trim(25);
   for (const [save, trimmed] of [[11], [11, 21]].entries()) {
-    expect(ends).toEqual([]);
+    expect(trimResults).toEqual([]);
     checkpoints.saveWhenDue();
     saves[save]();
     expect(trims).toEqual(trimmed);
   }
-  expect(ends).toEqual([null]);
+  expect(trimResults).toEqual([null]);
   checkpoints.saveWhenDue();
   expect(saves.length).toBe(2);
 });
 
-test('a log whose disk has just failed lets nothing go, and is not asked again', () => {
-  const { checkpoints, saves, trims, ends, trim, disk } = start(20);
+test('a trim that has no effect after a disk failure is not retried', () => {
+  const { checkpoints, saves, trims, trimResults, trim, disk } = start(20);
   trim(11);
   checkpoints.saveWhenDue();
   disk.hasFailed = true;
   saves[0]();
-  expect([trims, ends]).toEqual([[11], [null]]);
+  expect([trims, trimResults]).toEqual([[11], [null]]);
 });
 
-test('a snapshot that takes the place of the log while that checkpoint is saved stays its base', () => {
-  const { checkpoints, saves, trims, ends, trim } = start(20);
+test('a snapshot that is installed while a checkpoint is being saved stays the base of the log', () => {
+  const { checkpoints, saves, trims, trimResults, trim } = start(20);
   trim(11);
   checkpoints.saveWhenDue();
   checkpoints.replaced(stateAt(25));
   saves[0]();
-  expect([trims, ends, checkpoints.base.offset]).toEqual([[], [null], 25]);
+  expect([trims, trimResults, checkpoints.base.offset]).toEqual([[], [null], 25]);
   expect(checkpoints.snapshot().offset).toBe(25);
-  // Nor does it hold up what comes.
+  // Later trims are not blocked.
   trim(12);
-  expect(ends).toEqual([null, null]);
+  expect(trimResults).toEqual([null, null]);
 });
 
-test('a checkpoint that could not be saved is said to be missing, and is taken again after a while', () => {
-  const { checkpoints, saves, trims, ends, trim } = start(20);
+test('a failed checkpoint is reported in saveError and retried after a delay', () => {
+  const { checkpoints, saves, trims, trimResults, trim } = start(20);
   const error = new Error('EIO: the disk does not write');
   trim(11);
   checkpoints.saveWhenDue();
   saves[0](error);
-  expect([trims, ends, checkpoints.saveError]).toEqual([[], [null], error]);
+  expect([trims, trimResults, checkpoints.saveError]).toEqual([[], [null], error]);
   for (let tick = 1; tick < RETRY_TICKS; tick++) checkpoints.tick();
   checkpoints.saveWhenDue();
   expect(saves.length).toBe(1);
@@ -133,7 +133,7 @@ test('a checkpoint that could not be saved is said to be missing, and is taken a
   expect(trims).toEqual([11]);
 });
 
-test('no more of the log is let go than a snapshot can hold the idempotency keys of', () => {
+test('trimming stops where a snapshot would exceed its limit of idempotency keys', () => {
   const { checkpoints, saves, trims, trim } = start(40, { snapshotKeysMax: 8 });
   trim(31);
   checkpoints.saveWhenDue();

@@ -8,8 +8,8 @@ const idleCluster = (): { cluster: ReplicaCluster; leader: ClusterMachine; follo
   const leader = cluster.elect();
   cluster.write('before');
   cluster.converge();
-  const round = leader.group().status().peers.length;
-  expect(round).toBe(2);
+  const peerCount = leader.group().status().peers.length;
+  expect(peerCount).toBe(2);
   // Just after a heartbeat, the next one disturbs nothing for a while.
   const { framesPosted } = cluster.network;
   cluster.time.runUntil(() => cluster.network.framesPosted > framesPosted);
@@ -17,18 +17,18 @@ const idleCluster = (): { cluster: ReplicaCluster; leader: ClusterMachine; follo
   return { cluster, leader, followers: cluster.others(leader) };
 };
 
-const behind = (followers: readonly ClusterMachine[], leader: ClusterMachine): number =>
+const countBehind = (followers: readonly ClusterMachine[], leader: ClusterMachine): number =>
   followers.filter((follower) => follower.group().readableOffset < leader.group().readableOffset).length;
 
-describe('followers hear of a commit', () => {
-  test('with the next entries, without a message of its own', () => {
+describe('followers learn of a commit', () => {
+  test('with the next entries, without an extra message', () => {
     const { cluster, leader, followers } = idleCluster();
     cluster.finish(cluster.append(leader, textBatch('one')));
-    expect(behind(followers, leader)).toBe(2);
+    expect(countBehind(followers, leader)).toBe(2);
     const posted = cluster.network.framesPosted;
     const second = cluster.append(leader, textBatch('two'));
-    cluster.time.runUntil(() => behind(followers, leader) === 0);
-    // One frame to each with the entries, and no more than their answers besides.
+    cluster.time.runUntil(() => countBehind(followers, leader) === 0);
+    // The frames are one append to each follower and at most their two responses.
     expect(cluster.network.framesPosted - posted).toBeLessThanOrEqual(4);
     cluster.finish(second);
   });
@@ -36,21 +36,21 @@ describe('followers hear of a commit', () => {
   test('soon, when no entries follow', () => {
     const { cluster, leader, followers } = idleCluster();
     cluster.finish(cluster.append(leader, textBatch('one')));
-    expect(behind(followers, leader)).toBe(2);
+    expect(countBehind(followers, leader)).toBe(2);
     cluster.time.pass(ANNOUNCE_AFTER_MS + 2);
-    expect(behind(followers, leader)).toBe(0);
+    expect(countBehind(followers, leader)).toBe(0);
   });
 
-  test('at once, when somebody on another node waits for the record', () => {
+  test('at once, when the append asks for notifyFollowers', () => {
     const { cluster, leader, followers } = idleCluster();
     const posted = cluster.network.framesPosted;
     cluster.finish(cluster.append(leader, textBatch('one'), { notifyFollowers: true }));
     // The frames: entries to both followers, one or two responses, and the announcement to both, sent in the turn of the commit.
     expect(cluster.network.framesPosted - posted).toBeGreaterThanOrEqual(5);
-    cluster.time.runUntil(() => behind(followers, leader) === 0);
+    cluster.time.runUntil(() => countBehind(followers, leader) === 0);
   });
 
-  test('with the question of a barrier, for what they have', () => {
+  test('with the heartbeat round of a barrier', () => {
     const { cluster, leader, followers } = idleCluster();
     cluster.finish(cluster.append(leader, textBatch('one')));
     // Both followers are known to have it when their answers have come.
@@ -62,10 +62,10 @@ describe('followers hear of a commit', () => {
         .peers.every((peer) => peer.match >= last),
     );
     cluster.finish(cluster.barrier(leader));
-    expect(behind(followers, leader)).toBeLessThan(2);
+    expect(countBehind(followers, leader)).toBeLessThan(2);
   });
 
-  test('in all groups of a node, whatever their number, with one timer', () => {
+  test('within the announcement delay in each of many groups', () => {
     const groups = Array.from({ length: 20 }, (_, i) => i + 1);
     const cluster = new ReplicaCluster({ groups });
     for (const group of groups) cluster.write(`in ${group}`, { group });

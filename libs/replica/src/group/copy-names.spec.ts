@@ -21,7 +21,7 @@ describe('a node that gets a copy of a partition again', () => {
   const voters = [1, 2, 3].map(asNodeId);
   const second = copyName(asNodeId(3), 1);
 
-  test('has it under a new name, and votes, leads and is asked to lead as before', () => {
+  test('has it under a new name, and can vote and take over leadership', () => {
     const cluster = new ReplicaCluster();
     const machine = cluster.machine(asNodeId(3));
     cluster.write('before');
@@ -53,7 +53,7 @@ describe('a node that gets a copy of a partition again', () => {
     cluster.write('without it');
   });
 
-  test('leaves messages to its former copy alone', () => {
+  test('ignores messages addressed to its former copy', () => {
     const cluster = new ReplicaCluster();
     const machine = cluster.machine(asNodeId(3));
     cluster.write('before');

@@ -16,7 +16,7 @@ import { Pending, ReplicaCluster, recordsBatch, textBatch, type ClusterMachine }
 import { batchesOf, codeOf, valuesAt } from '../testing/log-contents.js';
 
 describe('a group of three', () => {
-  test('commits what the leader takes, and every node reads the same bytes back', () => {
+  test('commits appends, and every node reads back the same bytes', () => {
     const cluster = new ReplicaCluster();
     const first = cluster.write('one');
     const second = cluster.write('two');
@@ -39,7 +39,7 @@ describe('a group of three', () => {
     expect(valuesAt(cluster, leader)).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  test('takes the batches of a transaction together, once, and none of them where one is missing', () => {
+  test('commits the batches of a transaction together and only once, and refuses an incomplete one', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     const records = ['a', 'b', 'c'].map((value) => ({ value: Buffer.from(value) }));
@@ -53,7 +53,7 @@ describe('a group of three', () => {
     expect(valuesAt(cluster, leader)).toEqual(['a', 'b', 'c']);
   });
 
-  test('begins a term with a noop that carries the offset and group it was stamped with', () => {
+  test('begins a term with a noop batch that takes one offset', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     const [noop] = batchesOf(cluster.readAll(leader));
@@ -63,7 +63,7 @@ describe('a group of three', () => {
     expect(batchRecordCount(noop)).toBe(1);
   });
 
-  test('refuses at a follower and names the leader', () => {
+  test('refuses an append at a follower and names the leader', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     const [follower] = cluster.others(leader);
@@ -74,7 +74,7 @@ describe('a group of three', () => {
     expect(error?.details).toEqual({ leader: leader.id });
   });
 
-  test('refuses what is not a good batch, what is too large, and control batches of others', () => {
+  test('refuses malformed batches, oversized batches and control batches from clients', () => {
     const cluster = new ReplicaCluster({ limits: { batchBytesMax: 1000 } });
     const leader = cluster.elect();
     const broken = textBatch('broken');
@@ -86,7 +86,7 @@ describe('a group of three', () => {
     expect(cluster.append(leader, control).error?.code).toBe('bad-request');
   });
 
-  test('refuses more than it may hold uncommitted, and takes more once that is committed', () => {
+  test('refuses appends beyond uncommittedBytesMax until earlier ones are committed', () => {
     const cluster = new ReplicaCluster({ limits: { uncommittedBytesMax: 4096 } });
     const leader = cluster.elect();
     const pending = Array.from({ length: 4 }, () => cluster.append(leader, textBatch('x'.repeat(1500))));
@@ -96,14 +96,14 @@ describe('a group of three', () => {
     cluster.finish(cluster.append(leader, textBatch('later')));
   });
 
-  test('refuses more callers than it may keep waiting', () => {
+  test('refuses appends beyond pendingAppendsMax', () => {
     const cluster = new ReplicaCluster({ limits: { pendingAppendsMax: 2 } });
     const leader = cluster.elect();
     const pending = ['a', 'b', 'c'].map((value) => cluster.append(leader, textBatch(value)));
     expect(pending[2].error?.code).toBe('overloaded');
   });
 
-  test('appends a batch again that was stamped before without touching the first', () => {
+  test('appends the same buffer twice without altering the first entry', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     const batch = textBatch('twice');
@@ -131,7 +131,7 @@ describe('an append', () => {
 });
 
 describe('group commit', () => {
-  test('writes what gathers while a write is in flight as one', () => {
+  test('merges the appends that arrive during a disk write into one write', () => {
     const cluster = new ReplicaCluster({ nodes: 1, disk: { latencyMsMin: 5, latencyMsMax: 5 } });
     const leader = cluster.elect();
     const group = leader.group();
@@ -162,8 +162,8 @@ describe('group commit', () => {
   });
 });
 
-describe('when the leader goes', () => {
-  test('what was acknowledged is there after its power failure and its return', () => {
+describe('when the leader fails', () => {
+  test('acknowledged appends survive its power failure and restart', () => {
     const cluster = new ReplicaCluster();
     const written: string[] = [];
     for (let round = 0; round < 6; round++) {
@@ -181,7 +181,7 @@ describe('when the leader goes', () => {
     for (const machine of cluster.machines) expect(valuesAt(cluster, machine)).toEqual(written);
   });
 
-  test('all of it is there after a power failure of all', () => {
+  test('acknowledged appends survive a power failure of all nodes', () => {
     const cluster = new ReplicaCluster();
     const written = Array.from({ length: 10 }, (_, i) => `${i}`);
     for (const value of written) cluster.write(value);
@@ -208,7 +208,7 @@ describe('when the leader goes', () => {
     expect(valuesAt(cluster, old)).toEqual(['survives']);
   });
 
-  test('an append that was replaced is answered as rejected, its place is cut, and it never shows', () => {
+  test('an append that the next leader overwrites is rejected, truncated and never readable', () => {
     const cluster = new ReplicaCluster();
     const old = cluster.elect();
     cluster.cutOff(old);
@@ -225,7 +225,7 @@ describe('when the leader goes', () => {
     for (const machine of cluster.machines) expect(valuesAt(cluster, machine)).toEqual(['kept']);
   });
 
-  test('an append whose fate the old leader does not learn in time is unknown', () => {
+  test('an append has the outcome unknown if the old leader does not learn its result in time', () => {
     const cluster = new ReplicaCluster();
     const old = cluster.elect();
     cluster.cutOff(old);
@@ -235,7 +235,7 @@ describe('when the leader goes', () => {
     expect(pending.error?.outcome).toBe('unknown');
   });
 
-  test('appends under way end as unknown when the node is closed', () => {
+  test('pending appends have the outcome unknown when the node is closed', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     const pending = cluster.append(leader, textBatch('?'));
@@ -248,7 +248,7 @@ describe('when the leader goes', () => {
     cluster.time.runUntil(() => closed.isDone);
   });
 
-  test('its followers do not wait for the timeout when they hear that the connection ended', () => {
+  test('its followers elect a new leader before the election timeout if the connection ends', () => {
     const cluster = new ReplicaCluster({ electionTimeoutMs: 1000 });
     const leader = cluster.elect();
     cluster.time.pass(1000);
@@ -262,17 +262,17 @@ describe('when the leader goes', () => {
   });
 });
 
-describe('the disk', () => {
+describe('a disk', () => {
   const MIB = 1024 * 1024;
-  const roomOf = (machine: ClusterMachine, bytes: number): void => {
+  const setFreeBytes = (machine: ClusterMachine, bytes: number): void => {
     machine.disk.faults.capacityBytes = machine.disk.usedBytes + bytes;
   };
 
-  test('of a majority full: appends are refused within a second; reads, barriers and votes go on', () => {
+  test('that is full on a majority stops appends within a second, but not reads, barriers or elections', () => {
     const cluster = new ReplicaCluster({ reserveBytes: MIB });
     cluster.write('before');
     const [first, second] = cluster.machines;
-    for (const machine of [first, second]) roomOf(machine, 0.9 * MIB);
+    for (const machine of [first, second]) setFreeBytes(machine, 0.9 * MIB);
     cluster.time.pass(1000);
     const leader = cluster.elect();
     const refused = cluster.append(leader, textBatch('no'));
@@ -284,43 +284,43 @@ describe('the disk', () => {
     expect(cluster.append(next, textBatch('no')).error?.code).toBe('storage-full');
     cluster.finish(cluster.barrier(next));
     expect(valuesAt(cluster, next)).toEqual(['before']);
-    roomOf(first, 3 * MIB);
+    setFreeBytes(first, 3 * MIB);
     leader.start();
     cluster.time.pass(1000);
     cluster.write('after');
   });
 
-  test('that is full after a start lets nobody read at an earlier time than before', () => {
+  test('that is full after a restart does not move the time of barriers back', () => {
     const cluster = new ReplicaCluster({ nodes: 1, reserveBytes: MIB });
     cluster.write('before');
     const [machine] = cluster.machines;
     const before = cluster.finish(cluster.barrier(machine)).time;
-    roomOf(machine, 0.9 * MIB);
+    setFreeBytes(machine, 0.9 * MIB);
     machine.crash();
     machine.start();
-    // Before it has committed anything.
+    // The barrier is requested before the new leader has committed anything.
     cluster.time.runUntil(() => machine.group().isLeader);
     expect(cluster.finish(cluster.barrier(machine)).time).toBeGreaterThanOrEqual(before);
   });
 
-  test('of one node full: it leads no more, and takes further entries when it has room again', () => {
+  test('that is full on the leader makes it step down, and it catches up once there is space', () => {
     const cluster = new ReplicaCluster({ reserveBytes: MIB, limits: { fullDiskBytesMax: 5000 } });
     cluster.write('before');
     const full = cluster.elect();
-    roomOf(full, 0.9 * MIB);
+    setFreeBytes(full, 0.9 * MIB);
     const next = cluster.elect(1, full);
     for (let i = 0; i < 50; i++) cluster.write(`${i}`.padEnd(1000, '.'));
     cluster.time.pass(1000);
     const { lastOffset } = full.group();
     expect(next.group().readableOffset - lastOffset).toBeGreaterThan(40);
     expect(full.group().leader).toBe(next.id);
-    roomOf(full, 3 * MIB);
+    setFreeBytes(full, 3 * MIB);
     cluster.converge();
     expect(full.group().lastOffset).toBeGreaterThan(lastOffset + 40);
     expect(full.fatal).toEqual([]);
   });
 
-  test('failing: the node says so once and answers nobody with success', () => {
+  test('that fails is reported once as fatal, and the pending append has the outcome unknown', () => {
     const cluster = new ReplicaCluster();
     cluster.write('before');
     const leader = cluster.elect();
@@ -340,7 +340,7 @@ describe('the disk', () => {
 });
 
 describe('reading', () => {
-  test('begins with the batch that contains the offset and keeps to the limit, but gives at least one batch', () => {
+  test('begins with the batch that contains the offset, and returns one batch even beyond maxBytes', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     const records = ['a', 'b', 'c'].map((value) => ({ value: Buffer.from(value) }));
@@ -354,7 +354,7 @@ describe('reading', () => {
     expect(nextOffset).toBe(request.from + 3);
   });
 
-  test('is served from memory at the end of the log and from disk before it, with the same bytes', () => {
+  test('returns the same records from disk as from memory', () => {
     const cluster = new ReplicaCluster({ limits: { recentBytesMax: 1000 } });
     for (let i = 0; i < 50; i++) cluster.write(`${i}`);
     const roomy = new ReplicaCluster({});
@@ -362,21 +362,21 @@ describe('reading', () => {
     expect(valuesAt(cluster, cluster.elect())).toEqual(valuesAt(roomy, roomy.elect()));
   });
 
-  test('listeners hear of the readable offset, not more than once a turn, until they stop listening', () => {
+  test('notifies commit listeners at most once per turn, until they unsubscribe', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
-    const heard: number[] = [];
-    const stop = leader.group().onCommit((offset) => heard.push(offset));
+    const offsets: number[] = [];
+    const stop = leader.group().onCommit((offset) => offsets.push(offset));
     const pending = Array.from({ length: 10 }, (_, i) => cluster.append(leader, textBatch(`${i}`)));
     for (const each of pending) cluster.finish(each);
     cluster.time.pass(100);
-    expect(heard).toEqual([11]);
+    expect(offsets).toEqual([11]);
     stop();
     cluster.write('unheard');
-    expect(heard).toEqual([11]);
+    expect(offsets).toEqual([11]);
   });
 
-  test('finds the offset of a time', () => {
+  test('finds the first offset at or after a time', () => {
     const cluster = new ReplicaCluster();
     const first = cluster.write('first');
     cluster.time.pass(5000);
@@ -402,7 +402,7 @@ describe('log time', () => {
     expect(second.logTime).toBeGreaterThanOrEqual(first.logTime);
   });
 
-  test('of a new leader begins a second after the last in its log or later, whatever its clock says', () => {
+  test('of a new leader begins at least a second after its last batch, whatever its clock says', () => {
     const cluster = new ReplicaCluster();
     const old = cluster.elect();
     for (const machine of cluster.machines) machine.wallOffsetMs = 3_600_000;
@@ -420,7 +420,7 @@ describe('log time', () => {
     expect(cluster.write('after').logTime).toBeGreaterThanOrEqual(last.logTime + 1000);
   });
 
-  test('keeps rising over restarts of everybody', () => {
+  test('keeps rising across restarts of all nodes', () => {
     const cluster = new ReplicaCluster();
     const times: number[] = [];
     for (let i = 0; i < 3; i++) {
@@ -440,12 +440,12 @@ describe('leadership and members', () => {
   test('leadership is handed over on request', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
-    const [heir] = cluster.others(leader);
+    const [target] = cluster.others(leader);
     const pending = new Pending<null>();
-    leader.group().transferLeadership(heir.id, (error) => pending.settle(error));
+    leader.group().transferLeadership(target.id, (error) => pending.settle(error));
     cluster.time.runUntil(() => pending.isDone);
     expect(pending.error).toBeNull();
-    expect(cluster.elect()).toBe(heir);
+    expect(cluster.elect()).toBe(target);
     expect(
       codeOf(() =>
         leader.group().transferLeadership(leader.id, (error) => {
@@ -458,10 +458,10 @@ describe('leadership and members', () => {
   test('a transfer to a node that is down fails in time and the leader goes on', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
-    const [heir] = cluster.others(leader);
-    heir.crash();
+    const [target] = cluster.others(leader);
+    target.crash();
     const pending = new Pending<null>();
-    leader.group().transferLeadership(heir.id, (error) => pending.settle(error));
+    leader.group().transferLeadership(target.id, (error) => pending.settle(error));
     cluster.time.runUntil(() => pending.isDone);
     expect(pending.error?.code).toBe('timeout');
     cluster.time.pass(2000);
@@ -489,43 +489,46 @@ describe('leadership and members', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     cluster.time.pass(500);
-    const ask = (machine: typeof leader, voters: number[]): Pending<null> => {
+    const requestChange = (machine: typeof leader, voters: number[]): Pending<null> => {
       const pending = new Pending<null>();
       const target = { voters: voters.map(asNodeId), learners: [] };
       machine.group().proposeConfiguration(target, (error) => pending.settle(error));
       return pending;
     };
-    expect(ask(cluster.others(leader)[0], [1, 2]).error?.code).toBe('not-leader');
-    expect(ask(leader, []).error?.code).toBe('bad-request');
-    ask(
+    expect(requestChange(cluster.others(leader)[0], [1, 2]).error?.code).toBe('not-leader');
+    expect(requestChange(leader, []).error?.code).toBe('bad-request');
+    requestChange(
       leader,
       cluster.ids.filter((id) => id !== cluster.others(leader)[0].id),
     );
-    expect(ask(leader, [1, 2, 3]).error?.code).toBe('membership-change-pending');
+    expect(requestChange(leader, [1, 2, 3]).error?.code).toBe('membership-change-pending');
   });
 
-  test('a change of members is refused when they are others than it assumes, and succeeds when it is so already', () => {
+  test('a change of members is refused if `from` is stale, and succeeds if it is already in effect', () => {
     const cluster = new ReplicaCluster({ nodes: 4 });
     const leader = cluster.elect();
     cluster.time.pass(500);
     const members = (...voters: number[]) => ({ voters: voters.map(asNodeId), learners: [] });
-    const ask = (from: number[], to: number[]): Pending<true> => {
+    const requestChange = (from: number[], to: number[]): Pending<true> => {
       const pending = new Pending<true>();
       const change = { from: members(...from), to: members(...to) };
       leader.group().changeMembers(change, (error) => pending.settle(error, error === null ? true : null));
       return pending;
     };
     const kept = cluster.ids.filter((id) => id === leader.id || id !== cluster.others(leader)[0].id);
-    expect(ask([1, 2], kept).error).toMatchObject({ code: 'condition-failed', details: { voters: [1, 2, 3, 4] } });
-    // Two controllers ask for the same, one after the other; then it is so.
-    const both = [ask([1, 2, 3, 4], kept), ask([1, 2, 3, 4], kept)];
+    expect(requestChange([1, 2], kept).error).toMatchObject({
+      code: 'condition-failed',
+      details: { voters: [1, 2, 3, 4] },
+    });
+    // Two concurrent requests for the same change succeed, and so does a later one.
+    const both = [requestChange([1, 2, 3, 4], kept), requestChange([1, 2, 3, 4], kept)];
     for (const each of both) cluster.finish(each);
-    cluster.finish(ask([1, 2, 3, 4], kept));
-    expect(ask([1, 2, 3, 4], [leader.id]).error?.code).toBe('condition-failed');
+    cluster.finish(requestChange([1, 2, 3, 4], kept));
+    expect(requestChange([1, 2, 3, 4], [leader.id]).error?.code).toBe('condition-failed');
     expect(leader.group().configuration).toMatchObject({ voters: kept, outgoing: [] });
   });
 
-  test('the voters a group began with are part of its data, whatever the option says later', () => {
+  test('a reopened group keeps its first voters, whatever bootstrapVoters says', () => {
     const cluster = new ReplicaCluster();
     cluster.write('one');
     const machine = cluster.machines[0];

@@ -23,7 +23,7 @@ const open = (): ReplicaCluster => {
   return new ReplicaCluster({ log });
 };
 
-/** `trimmed`: the beginning of the peers' logs, with what is damaged in this one. */
+/** Damages a follower's log. With `trimmed`, its peers have trimmed the damaged range. */
 const scene = (trimmed: boolean): Scene => {
   const cluster = open();
   fill(cluster, 60);
@@ -41,16 +41,16 @@ const scene = (trimmed: boolean): Scene => {
 };
 
 describe.each([
-  ['writes a segment anew', false],
-  ['installs a state', true],
+  ['rewrites a segment', false],
+  ['installs a snapshot', true],
 ])('a repair that %s', (_what, trimmed) => {
-  test('leaves a damaged log or a whole one, whenever the power fails', () => {
-    const calm = scene(trimmed);
-    calm.victim.start();
-    expect(calm.victim.has()).toBe(false);
-    const first = calm.victim.disk.operations;
-    calm.cluster.time.runUntil(() => calm.victim.has());
-    const count = calm.victim.disk.operations - first;
+  test('leaves the log either marked as damaged or complete, whenever the power fails', () => {
+    const uninterrupted = scene(trimmed);
+    uninterrupted.victim.start();
+    expect(uninterrupted.victim.has()).toBe(false);
+    const first = uninterrupted.victim.disk.operations;
+    uninterrupted.cluster.time.runUntil(() => uninterrupted.victim.has());
+    const count = uninterrupted.victim.disk.operations - first;
     expect(count).toBeGreaterThan(5);
 
     let unfinished = 0;

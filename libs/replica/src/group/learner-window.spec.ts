@@ -82,7 +82,7 @@ test('learners on one node share a window while they catch up from disk', () => 
   expect(far.mostInflightBytes).toBeLessThanOrEqual(INFLIGHT_BYTES_MAX);
 });
 
-test('they share it for new entries too, when these are written faster than they arrive', () => {
+test('learners share the window for new entries too, when writes outpace the network', () => {
   const far = caughtUp();
   far.fill();
   far.untilLearned();

@@ -35,7 +35,7 @@ const open = (log: object = {}, limits: object = {}): ReplicaCluster => {
 };
 
 describe('a damaged log', () => {
-  test('is repaired from the peers when the damage is in the middle, and is then as theirs is', () => {
+  test('is repaired from the peers if the damage is in the middle, and then equals their logs', () => {
     const cluster = open();
     const [victim] = cluster.others(cluster.elect());
     victim.kill();
@@ -52,7 +52,7 @@ describe('a damaged log', () => {
     expect(cluster.readAll(victim).equals(cluster.readAll(cluster.elect()))).toBe(true);
   });
 
-  test('does not vote: with one other node up there is no leader until it is repaired', () => {
+  test('stays closed while no peer is up, and is repaired from one peer before an election', () => {
     const cluster = open();
     const leader = cluster.elect();
     const [victim, third] = cluster.others(leader);
@@ -70,7 +70,7 @@ describe('a damaged log', () => {
     expect(numbersAt(cluster, victim)).toEqual(sequence(115));
   });
 
-  test('at its end is lost: nobody knows any more what this node has acknowledged there', () => {
+  test('is lost if its end is damaged, since what it acknowledged there is unknown', () => {
     const cluster = open();
     const [victim] = cluster.others(cluster.elect());
     victim.kill();
@@ -84,7 +84,7 @@ describe('a damaged log', () => {
     }
   });
 
-  test('in several places is repaired in all of them', () => {
+  test('is repaired in each of several places', () => {
     const cluster = open();
     const [victim] = cluster.others(cluster.elect());
     victim.kill();
@@ -95,7 +95,7 @@ describe('a damaged log', () => {
     expect(numbersAt(cluster, victim)).toEqual(sequence(115));
   });
 
-  test('before what was never committed is damaged at the end of all that counts, and lost', () => {
+  test('is lost if only uncommitted batches follow the damage', () => {
     const cluster = open();
     const victim = cluster.elect();
     cluster.cutOff(victim);
@@ -111,7 +111,7 @@ describe('a damaged log', () => {
     expect(victim.fatal).toMatchObject([{ code: 'storage-damaged' }]);
   });
 
-  test('in what the peers have trimmed gives way to the state they keep in its place', () => {
+  test('installs a snapshot if the peers have trimmed the damaged range', () => {
     const cluster = open();
     const [victim] = cluster.others(cluster.elect());
     victim.kill();
@@ -142,7 +142,7 @@ describe('a damaged log', () => {
     expect(victim.fatal).toMatchObject([{ code: 'storage-damaged' }]);
   });
 
-  test('of a node alone stops the opening with a message that says what to do', () => {
+  test('of a single node fails to open with storage-damaged', () => {
     const cluster = new ReplicaCluster({ nodes: 1, log: { ...SMALL, validate: 'all' } });
     fill(cluster, 1, 100);
     cluster.time.pass(3000);
@@ -152,7 +152,7 @@ describe('a damaged log', () => {
     expect(codeOf(() => machine.start())).toBe('storage-damaged');
   });
 
-  test('met by a reader is said to be damaged, and is repaired while the group goes on', () => {
+  test('is reported when a read hits the damage, and repaired while the group keeps running', () => {
     const cluster = open({ validate: 'tail' }, { recentBytesMax: 1000 });
     const [victim] = cluster.others(cluster.elect());
     damage(victim, 1);
@@ -165,7 +165,7 @@ describe('a damaged log', () => {
     expect(numbersAt(cluster, victim)).toEqual(sequence(125));
   });
 
-  test('in a part that is only read by its headers when it is opened is found then, and repaired', () => {
+  test('is repaired after a restart that validates only the tail', () => {
     const cluster = open({ validate: 'tail' });
     const [victim] = cluster.others(cluster.elect());
     victim.kill();

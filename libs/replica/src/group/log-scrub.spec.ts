@@ -21,8 +21,8 @@ const damageOldest = (machine: ClusterMachine): void => {
   machine.disk.flipBit(path, 3000, 3);
 };
 
-describe('logs that are looked through', () => {
-  test('are repaired where they are damaged, also where nobody reads', () => {
+describe('scrubbed logs', () => {
+  test('are repaired even where no client reads', () => {
     const cluster = new ReplicaCluster({ log: SMALL, limits: { recentBytesMax: 1000 }, scrub: PACE });
     fill(cluster, 150);
     const [victim] = cluster.others(cluster.elect());
@@ -32,7 +32,7 @@ describe('logs that are looked through', () => {
     expect(cluster.readAll(victim).equals(cluster.readAll(cluster.elect()))).toBe(true);
   });
 
-  test('are read from beginning to end, round after round, a little at a time', () => {
+  test('are read in full in every round', () => {
     const cluster = new ReplicaCluster({ nodes: 1, log: SMALL, limits: { recentBytesMax: 1000 }, scrub: PACE });
     fill(cluster, 150);
     const { scrub } = cluster.machines[0].replica!;
@@ -74,9 +74,9 @@ describe('the scrub', () => {
     return { time, scrub };
   };
 
-  test('goes on behind what is repaired, and leaves a place that stays unreadable to the next round', () => {
+  test('continues after a repaired range, and leaves an unreadable one to the next round', () => {
     let failures = 3;
-    const mended = logOf((from) =>
+    const repaired = logOf((from) =>
       from === 41 && failures-- > 0 ? new TidelineError('storage-damaged', 'bad') : null,
     );
     const lost = logOf((from) => (from === 41 ? new TidelineError('storage-damaged', 'bad') : null));
@@ -84,19 +84,19 @@ describe('the scrub', () => {
     const { time, scrub } = scrubOf(
       new Map([
         [7, lost],
-        [2, mended],
+        [2, repaired],
         [9, good],
       ]),
     );
     time.runUntil(() => scrub.rounds === 1, 200_000);
-    expect(mended.reads.at(-1)).toBe(91);
-    expect(mended.reads.filter((from) => from === 41)).toHaveLength(4);
+    expect(repaired.reads.at(-1)).toBe(91);
+    expect(repaired.reads.filter((from) => from === 41)).toHaveLength(4);
     expect(Math.max(...lost.reads)).toBe(41);
     expect(good.reads.at(-1)).toBe(91);
     scrub.stop();
   });
 
-  test('follows a log start that moves, and a group that is closed is left', () => {
+  test('skips ahead when the log is trimmed, and drops a closed group', () => {
     let start = 1;
     const trimmed = logOf(
       (from) => {
@@ -115,7 +115,7 @@ describe('the scrub', () => {
     scrub.stop();
   });
 
-  test('stopped reads no more', () => {
+  test('reads nothing after it is stopped', () => {
     const log = logOf(() => null);
     const { time, scrub } = scrubOf(new Map([[1, log]]));
     time.runUntil(() => log.reads.length === 3, 10_000);

@@ -5,7 +5,7 @@ import { Pending, ReplicaCluster, textBatch } from '../testing/index.js';
 const RECORD_BYTES = 1000;
 const RECORDS = 60;
 
-test('a log is read for a copy that learns as fast as it may be, and the others do not wait', () => {
+test('a learner catches up at the configured move rate, without slowing down writes', () => {
   const limits = { recentBytesMax: 1, messageBytesMax: RECORD_BYTES };
   const cluster = new ReplicaCluster({ nodes: 4, groups: [], limits });
   const voters = [1, 2, 3].map(asNodeId);

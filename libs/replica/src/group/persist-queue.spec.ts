@@ -35,17 +35,17 @@ const setUp = () => {
   return { log, queue, persisted, failed };
 };
 
-const unit = (number: number, more: Partial<PersistUnit> = {}): PersistUnit => ({
+const unit = (number: number, overrides: Partial<PersistUnit> = {}): PersistUnit => ({
   number,
   install: undefined,
   hardState: null,
   truncateAfter: null,
   batches: [Buffer.from([number])],
-  ...more,
+  ...overrides,
 });
 
 describe('group commit', () => {
-  test('has one write in flight and sends what gathers as one', () => {
+  test('keeps one write in flight and merges the units that queue up meanwhile', () => {
     const { log, queue, persisted } = setUp();
     for (const number of [1, 2, 3, 4]) {
       queue.add(unit(number));
@@ -60,7 +60,7 @@ describe('group commit', () => {
     expect(queue.durable).toBe(4);
   });
 
-  test('writes nothing before it is told to begin', () => {
+  test('writes nothing before begin is called', () => {
     const { log, queue } = setUp();
     queue.add(unit(1));
     queue.add(unit(2));
@@ -69,7 +69,7 @@ describe('group commit', () => {
     expect(log.requests.map(({ batches }) => batches.length)).toEqual([2]);
   });
 
-  test('saves the newest hard state with what it gathers', () => {
+  test('saves only the newest hard state of merged units', () => {
     const { log, queue } = setUp();
     queue.add(unit(1));
     queue.begin();
@@ -79,7 +79,7 @@ describe('group commit', () => {
     expect(log.requests[1].state).toEqual({ term: 3, vote: 2, commit: 0 });
   });
 
-  test('begins a write of its own for a cut or an installation, in order', () => {
+  test('starts a separate write for a truncation, in order', () => {
     const { log, queue } = setUp();
     queue.add(unit(1));
     queue.begin();

@@ -13,7 +13,7 @@ describe('a barrier', () => {
     expect(point.node).toBe(cluster.elect().id);
   });
 
-  test('asked of a follower is refused with the leader named', () => {
+  test('is refused at a follower, which names the leader', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     cluster.time.pass(500);
@@ -22,7 +22,7 @@ describe('a barrier', () => {
     expect(error?.details).toEqual({ leader: leader.id });
   });
 
-  test('is never answered by an old leader that is cut off, even after the others have gone on', () => {
+  test('is never answered by an isolated old leader, even after a new leader has committed', () => {
     const cluster = new ReplicaCluster();
     const old = cluster.elect();
     cluster.write('before');
@@ -51,7 +51,7 @@ describe('a barrier', () => {
     cluster.finish(second);
   });
 
-  test('shares its read request with all others of its turn', () => {
+  test('shares one read round with all other barriers of its turn', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     cluster.write('value');
@@ -62,7 +62,7 @@ describe('a barrier', () => {
     expect(new Set(all.map((each) => each.value!.time)).size).toBe(1);
   });
 
-  test('of a log that has been idle commits a time record first, and one does for a second', () => {
+  test('on an idle log commits a time record first, at most once a second', () => {
     const cluster = new ReplicaCluster();
     const leader = cluster.elect();
     cluster.write('value');
@@ -83,12 +83,12 @@ describe('a barrier', () => {
     expect(leader.group().counters.timeRecords).toBe(2);
   });
 
-  test('has a time that no batch beyond its offset is stamped below', () => {
+  test('has a time that no later batch is stamped below', () => {
     const cluster = new ReplicaCluster();
     const points: { offset: number; time: number }[] = [];
     for (let round = 0; round < 30; round++) {
       const leader = cluster.elect();
-      // A clock that jumps about, forwards and back.
+      // The clock jumps forwards and back.
       leader.wallOffsetMs += ((round * 7919) % 4001) - 2000;
       const pending = [
         cluster.barrier(leader),
@@ -145,7 +145,7 @@ describe('a barrier by lease', () => {
   const leased = (): ReplicaCluster => new ReplicaCluster({ readLease: true });
 
   /** A leader that has had its rounds of heartbeats answered. */
-  const settled = (cluster: ReplicaCluster) => {
+  const leaderWithLease = (cluster: ReplicaCluster) => {
     const leader = cluster.elect();
     cluster.write('value');
     cluster.time.pass(500);
@@ -154,39 +154,39 @@ describe('a barrier by lease', () => {
     return leader;
   };
 
-  test('is answered in the turn it is asked in, with what is committed', () => {
+  test('is answered without a round trip, with the commit offset', () => {
     const cluster = leased();
-    const leader = settled(cluster);
+    const leader = leaderWithLease(cluster);
     const barrier = cluster.barrier(leader);
     cluster.time.pass(1);
     expect(barrier.value?.offset).toBe(leader.group().commitOffset);
   });
 
-  test('is not answered by a leader that is cut off once its time is over, and by none before another leads', () => {
+  test('is answered by an isolated leader for a while, but not once another node leads', () => {
     const cluster = leased();
-    const old = settled(cluster);
+    const old = leaderWithLease(cluster);
     cluster.cutOff(old);
-    const ask = () => {
+    const isBarrierAnswered = () => {
       const barrier = cluster.barrier(old);
       cluster.time.pass(1);
       return barrier.isDone && barrier.error === null;
     };
-    expect(ask()).toBe(true);
+    expect(isBarrierAnswered()).toBe(true);
     let answered = 0;
     while (cluster.others(old).every((machine) => !machine.group().isLeader)) {
-      if (ask()) answered++;
+      if (isBarrierAnswered()) answered++;
       cluster.time.pass(10);
     }
     expect(answered).toBeGreaterThan(10);
-    expect(ask()).toBe(false);
+    expect(isBarrierAnswered()).toBe(false);
   });
 
-  test('asks a quorum as ever after leadership was to be handed over', () => {
+  test('falls back to a heartbeat round after a leadership transfer has begun', () => {
     const cluster = leased();
-    const leader = settled(cluster);
-    const [heir] = cluster.others(leader);
-    cluster.cutOff(heir);
-    leader.group().transferLeadership(heir.id, () => undefined);
+    const leader = leaderWithLease(cluster);
+    const [target] = cluster.others(leader);
+    cluster.cutOff(target);
+    leader.group().transferLeadership(target.id, () => undefined);
     // The TimeoutNow is lost.
     const barrier = cluster.barrier(leader);
     cluster.time.pass(1);

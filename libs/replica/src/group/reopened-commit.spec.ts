@@ -5,7 +5,7 @@ import { DiskDown } from '../../../storage/src/testing/index.js';
 import { ReplicaCluster, textBatch } from '../testing/replica-cluster.js';
 
 describe('a group that is opened again', () => {
-  test('knows what a checkpoint holds to be committed, whenever the power failed while the log was trimmed', () => {
+  test('has a commit offset at or above its checkpoint, whenever the power failed during a trim', () => {
     let trims = 0;
     for (let operation = 1; operation <= 16; operation++) {
       const cluster = new ReplicaCluster({

@@ -40,8 +40,8 @@ const revived = (options: Omit<ReplicaClusterOptions, 'nodes'> = {}) => {
   return { cluster, machine, lastOffset, term };
 };
 
-describe('a copy that is left alone for good', () => {
-  test.each([{}, { readLease: true }])('takes writes again, with later terms and other offsets %p', (options) => {
+describe('a revived copy whose voters are lost', () => {
+  test.each([{}, { readLease: true }])('accepts writes again, after a jump in term and offsets %p', (options) => {
     const { cluster, machine, lastOffset, term } = revived(options);
     const after = cluster.write('after');
     expect(machine.group().term).toBe(term);
@@ -54,7 +54,7 @@ describe('a copy that is left alone for good', () => {
     expect(recordsOn(cluster, machine, lastOffset + 12_345)).toEqual([[after.firstOffset, 'after']]);
   });
 
-  test('is so after a power failure, whenever it comes', () => {
+  test('stays revived after a power failure at any step', () => {
     for (let steps = 0; steps < 6; steps++) {
       const { cluster, machine, term } = revived();
       cluster.time.pass(steps * 0.1);
@@ -70,7 +70,7 @@ describe('a copy that is left alone for good', () => {
     }
   });
 
-  test('is revived again and again, and trimmed', () => {
+  test('can be revived repeatedly, and then trimmed', () => {
     const { cluster, machine } = revived();
     for (let i = 0; i < 6; i++) {
       cluster.write(`life ${i}`);
@@ -102,7 +102,7 @@ describe('a copy that is left alone for good', () => {
   });
 });
 
-test('another copy that has learned from the lost voters goes on from the revived one', () => {
+test('another learner of the lost voters replicates from the revived copy', () => {
   const cluster = new ReplicaCluster({ nodes: 5 });
   const other = asNodeId(5);
   cluster.write('first');

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { META_GROUP } from '#kernel';
 import { ReplicaCluster } from '../testing/replica-cluster.js';
 
-test('what a node has read of the metadata is committed by its own disk, whenever the power fails', () => {
+test('metadata that a node could read is still readable after a power failure, without its peers', () => {
   for (let seed = 1; seed <= 10; seed++) {
     const cluster = new ReplicaCluster({ seed, groups: [META_GROUP], log: { watermarkDelayMs: 60_000 } });
     cluster.write('first', { group: META_GROUP });

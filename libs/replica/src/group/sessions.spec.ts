@@ -23,7 +23,7 @@ describe('a session', () => {
     expect(write(cluster, first, 1).duplicate).toBe(false);
   });
 
-  test('gets the first offsets again for a batch that is retried', () => {
+  test('gets the original offsets for a retried batch', () => {
     const cluster = new ReplicaCluster();
     const id = open(cluster);
     const first = write(cluster, id, 1);
@@ -32,7 +32,7 @@ describe('a session', () => {
     expect(valuesAt(cluster, cluster.elect())).toEqual(['1']);
   });
 
-  test('gets one effect and one answer for a batch that comes twice while the first is in flight', () => {
+  test('appends a batch once if it is retried while the first attempt is in flight', () => {
     const cluster = new ReplicaCluster();
     const id = open(cluster);
     const leader = cluster.elect();
@@ -53,7 +53,7 @@ describe('a session', () => {
     expect(valuesAt(cluster, leader)).toEqual(['1', '2', '3', '4']);
   });
 
-  test('is told of a gap, and goes on once it is filled', () => {
+  test('gets sequence-gap for a skipped sequence, and continues once the gap is filled', () => {
     const cluster = new ReplicaCluster();
     const id = open(cluster);
     const leader = cluster.elect();
@@ -66,7 +66,7 @@ describe('a session', () => {
     expect(valuesAt(cluster, leader)).toEqual(['1', '2']);
   });
 
-  test('is told when a sequence is too old to be answered', () => {
+  test('gets sequence-reused for a sequence that is too old to be deduplicated', () => {
     const cluster = new ReplicaCluster();
     const id = open(cluster);
     for (let sequence = 1; sequence <= 9; sequence++) write(cluster, id, sequence);
@@ -76,14 +76,14 @@ describe('a session', () => {
     expect(attempt(cluster, leader, id, 0).error?.code).toBe('bad-request');
   });
 
-  test('that nobody opened is refused', () => {
+  test('that was never opened is refused', () => {
     const cluster = new ReplicaCluster();
     const { error } = attempt(cluster, cluster.elect(), 12345, 1);
     expect(error?.code).toBe('session-expired');
     expect(error?.outcome).toBe('rejected');
   });
 
-  test('gets its answer from the next leader, also for what the old one never answered', () => {
+  test('is deduplicated by the next leader, even for a batch that the old one never answered', () => {
     const cluster = new ReplicaCluster();
     const id = open(cluster);
     const first = write(cluster, id, 1);
@@ -107,7 +107,7 @@ describe('a session', () => {
     for (const machine of cluster.machines) expect(valuesAt(cluster, machine)).toEqual(['1', '2']);
   });
 
-  test('may append again what was cut off with a leader that lost its office', () => {
+  test('may resend a batch that was truncated from the log of a deposed leader', () => {
     const cluster = new ReplicaCluster();
     const id = open(cluster);
     const old = cluster.elect();
@@ -129,7 +129,7 @@ describe('a session', () => {
     expect(valuesAt(cluster, old)).toEqual(['1', '2']);
   });
 
-  test('is known after a power failure of all, from the log and from checkpoints', () => {
+  test('survives a power failure of all nodes, restored from the log or from checkpoints', () => {
     for (const checkpointBytes of [1, 1000, 1_000_000]) {
       const cluster = new ReplicaCluster({ limits: { checkpointBytes } });
       const id = open(cluster);
@@ -169,7 +169,7 @@ describe('a session', () => {
     }
   });
 
-  test('is dropped when there are too many, the one unused the longest first, and never executes again', () => {
+  test('is evicted beyond the limit, least recently used first, and stays expired after a restart', () => {
     const cluster = new ReplicaCluster({ limits: { sessions: limits({ sessionsMax: 2 }) } });
     const [first, second] = [open(cluster), open(cluster)];
     write(cluster, first, 1);
@@ -197,7 +197,7 @@ describe('an idempotency key', () => {
     expect(valuesAt(cluster, cluster.elect())).toEqual(['order']);
   });
 
-  test('that was used for something else is a conflict', () => {
+  test('that is reused for another batch is a conflict', () => {
     const cluster = new ReplicaCluster();
     const key = idempotencySession('order-17');
     cluster.write('order', { session: key });
@@ -214,7 +214,7 @@ describe('an idempotency key', () => {
     expect(cluster.write('order', { session: key }).duplicate).toBe(false);
   });
 
-  test('is never forgotten for newer ones: those are rejected when there are too many', () => {
+  test('is never evicted for newer keys, which are rejected beyond the limit', () => {
     const cluster = new ReplicaCluster({
       limits: { sessions: limits({ idempotencyKeysMax: 2, idempotencyKeyMsMax: 10_000 }) },
     });
@@ -231,10 +231,10 @@ describe('an idempotency key', () => {
   });
 });
 
-const limits = (some: object) => ({
+const limits = (overrides: object) => ({
   sessionsMax: 100,
   idempotencyKeysMax: 100,
   sessionIdleMsMax: 3_600_000,
   idempotencyKeyMsMax: 3_600_000,
-  ...some,
+  ...overrides,
 });

@@ -25,7 +25,7 @@ const numbersAt = (cluster: ReplicaCluster, machine: ClusterMachine): number[] =
 const sequence = (from: number, to: number): number[] => Array.from({ length: to - from + 1 }, (_, i) => from + i);
 
 describe('trimming', () => {
-  test('lets go of whole segments below the offset and keeps everything from it on', () => {
+  test('deletes whole segments below the offset and keeps everything from it on', () => {
     const cluster = new ReplicaCluster({ log: SMALL });
     fill(cluster, 1, 100);
     cluster.converge();
@@ -44,7 +44,7 @@ describe('trimming', () => {
     expect(below.error?.details).toEqual({ logStartOffset: leader.group().logStartOffset });
   });
 
-  test('takes the last record, too, when its segment was ended for its age, and the log goes on', () => {
+  test('deletes the last record too if its segment was closed by age, and appends continue', () => {
     const cluster = new ReplicaCluster({ log: SMALL });
     cluster.write('her address');
     cluster.converge();
@@ -75,7 +75,7 @@ describe('trimming', () => {
     expect(numbersAt(cluster, leader).slice(-10)).toEqual(sequence(51, 60));
   });
 
-  test('and opening again keeps sessions, configuration and log time', () => {
+  test('keeps sessions, configuration and log time across a restart', () => {
     const cluster = new ReplicaCluster({ log: SMALL });
     const id = cluster.finish(cluster.openSession(cluster.elect())).firstOffset;
     const answer = cluster.write('in session', { session: { low: id, high: 0, sequence: 1 } });
@@ -96,7 +96,7 @@ describe('trimming', () => {
     expect(cluster.elect().group().configuration.voters).toEqual([1, 2, 3]);
   });
 
-  test('a follower that missed what was trimmed gets the state in its place, then all that is kept', () => {
+  test('sends a snapshot, then the retained log, to a follower that missed trimmed entries', () => {
     const cluster = new ReplicaCluster({ log: SMALL });
     const id = cluster.finish(cluster.openSession(cluster.elect())).firstOffset;
     const answer = cluster.write('in session', { session: { low: id, high: 0, sequence: 1 } });
@@ -109,7 +109,7 @@ describe('trimming', () => {
     lagging.start();
     cluster.converge();
     expect(lagging.group().counters.snapshotsInstalled).toBe(1);
-    // What was to be kept is there on both, to the batch.
+    // The follower has every batch from the trim offset on.
     expect(numbersAt(cluster, lagging).slice(-50)).toEqual(sequence(151, 200));
     expect(lagging.group().logStartOffset).toBeLessThanOrEqual(150);
     // It knows the sessions, also after a restart, and leads with them.
@@ -122,7 +122,7 @@ describe('trimming', () => {
     expect(again).toMatchObject({ firstOffset: answer.firstOffset, duplicate: true, node: lagging.id });
   });
 
-  test('two snapshots in a row bring a follower up to date each time', () => {
+  test('brings a follower up to date by snapshot twice in a row', () => {
     const cluster = new ReplicaCluster({ log: SMALL });
     fill(cluster, 1, 10);
     const leader = cluster.elect();
@@ -138,7 +138,7 @@ describe('trimming', () => {
     expect(lagging.group().status().damaged).toBe(false);
   });
 
-  test('a snapshot whose state does not parse is not installed', () => {
+  test('does not install a snapshot whose state does not parse', () => {
     const cluster = new ReplicaCluster({ log: SMALL });
     fill(cluster, 1, 50);
     cluster.converge();

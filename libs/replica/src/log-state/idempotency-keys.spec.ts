@@ -18,7 +18,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('copy' as const), n: fc.constant(0) }) },
 );
 
-test('idempotency keys are found until they expire, also when one is used again, and after they were written and read', () => {
+test('idempotency keys are found until they expire, also after reuse and after an encode and decode', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 100, maxLength: 400 }), (steps) => {
       let keys = new IdempotencyKeys();

@@ -84,7 +84,7 @@ describe('log time', () => {
     }
   });
 
-  test.each([HOUR_MS, -HOUR_MS])('goes on between two clocks of which one jumps by %d ms', (off) => {
+  test.each([HOUR_MS, -HOUR_MS])('is unaffected when one of two clocks jumps by %d ms', (off) => {
     for (const wrong of [0, 1]) {
       const leader = new Leader(0, 0);
       leader.voters[wrong].offMs = off;
@@ -111,7 +111,7 @@ describe('log time', () => {
     expect(leader.error).toBe(0);
   });
 
-  test('counts the time for which the machine was suspended at once', () => {
+  test('jumps ahead at once by the time for which the machine was suspended', () => {
     const leader = new Leader(0);
     const [machine] = leader.voters;
     machine.offMs = machine.suspendedMs = 8 * HOUR_MS;
@@ -119,7 +119,7 @@ describe('log time', () => {
     expect(leader.error).toBe(8 * HOUR_MS);
   });
 
-  test('goes on from a log that is ahead of the clocks with the time that passes', () => {
+  test('advances at nine tenths of real time while the log is ahead of the clocks', () => {
     const leader = new Leader(0, 0, 0);
     leader.logClock.begin(asLogTime(START_MS + DAY_MS));
     expect(leader.error).toBe(DAY_MS + LOG_TIME_LEAD_MS);
@@ -127,7 +127,7 @@ describe('log time', () => {
     expect(leader.error).toBe(DAY_MS + LOG_TIME_LEAD_MS - 10_000);
   });
 
-  test('counts what has passed since the last batch when a follower takes over', () => {
+  test('includes the time since the last batch when a follower takes over', () => {
     const follower = new Leader(0, 0, 0);
     follower.logClock.appended();
     follower.pass(HOUR_MS);
@@ -135,7 +135,7 @@ describe('log time', () => {
     expect(follower.error).toBe(DAY_MS - HOUR_MS / 10);
   });
 
-  test('goes on where the others are when a node starts again in the middle of a jump', () => {
+  test('follows the other voters when a node restarts with a clock that has jumped', () => {
     const others = [100, 100];
     expect(new Leader(HOUR_MS, ...others).error).toBe(100);
   });
@@ -148,7 +148,7 @@ describe('log time', () => {
     expect(leader.now()).toBeGreaterThanOrEqual(before);
   });
 
-  test('begins a term ahead of the log that is there', () => {
+  test('begins a term ahead of the last time in the log', () => {
     const leader = new Leader(0, 0, 0);
     leader.logClock.begin(asLogTime(START_MS + 5000));
     expect(leader.now()).toBe(START_MS + 5000 + LOG_TIME_LEAD_MS);

@@ -82,7 +82,7 @@ const foldOf = (log: readonly Buffer[], table = new SessionTable(LIMITS)): Sessi
 };
 
 describe('the session table', () => {
-  test('is the same for everybody who has the same log', () => {
+  test('is the same on every node that has the same log', () => {
     fc.assert(
       fc.property(steps, (all) => {
         const leader = new Leader(new SessionTable(LIMITS));
@@ -92,7 +92,7 @@ describe('the session table', () => {
     );
   });
 
-  test('goes on from a serialised state as it would have without', () => {
+  test('reaches the same state when it is restored from its encoding midway', () => {
     fc.assert(
       fc.property(steps, fc.nat(60), (all, at) => {
         const leader = new Leader(new SessionTable(LIMITS));
@@ -118,7 +118,7 @@ describe('the session table', () => {
     );
   });
 
-  test('takes the batches of a producer once, in the order of their numbers', () => {
+  test('accepts each batch of a Kafka producer once, in sequence order', () => {
     const table = new SessionTable({ ...LIMITS, sessionIdleMsMax: 1000 });
     let offset = 1;
     /** Returns what a leader does with the batch: appends it, knows its offsets, or refuses it. */
@@ -156,7 +156,7 @@ describe('the session table', () => {
     expect(Buffer.concat(new SessionTable().encode())[0]).toBe(1);
   });
 
-  test('does not read what is not a table', () => {
+  test('rejects bytes that are not a valid table', () => {
     expect(() => SessionTable.decode(new ByteReader(Buffer.from([7])))).toThrow('version 7');
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {

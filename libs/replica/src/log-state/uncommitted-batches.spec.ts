@@ -51,7 +51,7 @@ const split = (log: readonly Buffer[], at: number): { state: LogState; uncommitt
 
 const writers = fc.array(fc.nat(SESSIONS + 2), { maxLength: 20 });
 
-test('a batch is judged alike whether what it repeats or follows is committed or not, and as if what was cut off had never been', () => {
+test('a batch gets the same verdict whether earlier batches are committed or not, and truncated ones do not count', () => {
   fc.assert(
     fc.property(writers, fc.nat(23), fc.nat(23), fc.nat(23), (all, a, b, c) => {
       const log = logOf(all);
@@ -60,15 +60,15 @@ test('a batch is judged alike whether what it repeats or follows is committed or
       uncommitted.cutAfter(asOffset(end));
       for (const header of uncommitted.takeUpTo(asOffset(later))) state.apply(header);
       expect([state.lastOffset, uncommitted.lastOffset]).toEqual([later, end]);
-      const whole = split(log.slice(0, end), end).state.sessions;
+      const allCommitted = split(log.slice(0, end), end).state.sessions;
       for (let who = 0; who <= SESSIONS + 2; who++) {
         for (let sequence = 0; sequence <= 8; sequence++) {
           for (const batch of [batchOf(who, sequence), batchOf(who, sequence, 'another')]) {
             const verdict = uncommitted.check(batch, state.sessions) ?? state.sessions.check(batch, TIME);
-            const wanted = whole.check(batch, TIME);
-            // More is remembered of what is not committed.
-            if (wanted.kind === 'refused' && wanted.error.message.includes('too far behind')) continue;
-            expect(verdict).toEqual(wanted);
+            const expected = allCommitted.check(batch, TIME);
+            // Uncommitted batches are remembered beyond the deduplication window of the table.
+            if (expected.kind === 'refused' && expected.error.message.includes('too far behind')) continue;
+            expect(verdict).toEqual(expected);
           }
         }
       }

@@ -97,10 +97,10 @@ const decoded = (frame: Buffer) => {
 };
 
 describe('a frame of messages', () => {
-  test('brings back every kind of message, in order', () => {
+  test('round-trips every kind of message, in order', () => {
     const all = messages.map((message) => [group, message] as const);
-    const [frame, ...more] = framesOf(all);
-    expect(more).toEqual([]);
+    const [frame, ...otherFrames] = framesOf(all);
+    expect(otherFrames).toEqual([]);
     const { found, faults, wallMs, disk } = decoded(frame);
     expect(faults).toEqual({ corrupt: 0, malformed: 0 });
     expect([wallMs, disk]).toEqual([5, 'full']);
@@ -108,7 +108,7 @@ describe('a frame of messages', () => {
     expect(found.map(([, message]) => message)).toEqual(messages);
   });
 
-  test('names the copies between which a message goes; first copies are named like their nodes', () => {
+  test('carries the copy names of sender and receiver', () => {
     const later = { from: copyName(from, 3), to: copyName(to, 32_767) };
     const all = messages.flatMap((message) => [{ ...message, ...later }, message, { ...message, to: later.to }]);
     const { found, faults } = decoded(framesOf(all.map((message) => [group, message]))[0]);
@@ -133,7 +133,7 @@ describe('a frame of messages', () => {
     expect(decoded(Buffer.concat(pieces)).found[0][1]).toEqual(append);
   });
 
-  test('is closed when it has grown enough, and the next message begins another', () => {
+  test('is closed at its size limit, and the next message begins a new frame', () => {
     const append = (offset: number): Message => ({
       ...base,
       type: 'append-request',
@@ -153,13 +153,13 @@ describe('a frame of messages', () => {
   });
 
   test('takes few bytes for a heartbeat', () => {
-    const beats = Array.from({ length: 1000 }, (_, i) => [asGroupId(i), messages[8]] as const);
-    const [frame] = framesOf(beats);
+    const heartbeats = Array.from({ length: 1000 }, (_, i) => [asGroupId(i), messages[8]] as const);
+    const [frame] = framesOf(heartbeats);
     expect(frame.length).toBeLessThan(1000 * 7);
     expect(decoded(frame).found).toHaveLength(1000);
   });
 
-  test('has these bytes', () => {
+  test('has a stable encoding', () => {
     const [frame] = framesOf([
       [group, messages[0]],
       [asGroupId(300), messages[8]],
@@ -188,7 +188,7 @@ describe('a frame of messages', () => {
     }
   });
 
-  test('does not take batches of another group, or with a gap', () => {
+  test('rejects batches of another group, or with an offset gap', () => {
     const append = (entries: readonly Entry[]): Message => ({
       ...base,
       type: 'append-request',
@@ -203,7 +203,7 @@ describe('a frame of messages', () => {
     }
   });
 
-  test('of any bytes is never more than a counted fault', () => {
+  test('of arbitrary bytes is decoded without throwing', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         const frame = Buffer.from(bytes);
@@ -215,7 +215,7 @@ describe('a frame of messages', () => {
     );
   });
 
-  test('with any byte changed never brings a batch that was not sent', () => {
+  test('with any byte changed never yields a batch that was not sent', () => {
     const [frame] = framesOf(messages.map((message) => [group, message]));
     const sent = new Set(
       messages.flatMap((message) =>
@@ -236,7 +236,7 @@ describe('a frame of messages', () => {
   });
 });
 
-test('a small batch does not keep the memory of a frame that it came in beside large ones', () => {
+test('a small batch does not retain the buffer of the large frame that it arrived in', () => {
   const other = asGroupId(4);
   const value = 'y'.repeat(256 * 1024);
   const memory = new Set<ArrayBufferLike>();
@@ -247,8 +247,8 @@ test('a small batch does not keep the memory of a frame that it came in beside l
     writer.add(other, { ...request, prevOffset, entries: [entry(offset, value, other)] });
     writer.add(group, { ...request, prevOffset, entries: [entry(offset)] });
     for (const frame of writer.take()) {
-      decodePeerFrame(Buffer.concat(frame), { from, to }, (ofGroup, message) => {
-        if (ofGroup !== group || message.type !== 'append-request') return;
+      decodePeerFrame(Buffer.concat(frame), { from, to }, (messageGroup, message) => {
+        if (messageGroup !== group || message.type !== 'append-request') return;
         expect(message.entries).toEqual([entry(offset)]);
         for (const { bytes } of message.entries) memory.add(bytes.buffer);
       });

@@ -13,7 +13,7 @@ const until = async (condition: () => boolean): Promise<void> => {
 };
 
 const time = { scheduler: systemScheduler, rng: new SeededRng(7) };
-const heard: string[] = [];
+const received: string[] = [];
 const rejections: string[] = [];
 const lost: NodeId[] = [];
 
@@ -30,7 +30,7 @@ const listen = async (
     ...options,
   });
   const receiver = {
-    receive: (_from: NodeId, payload: Buffer) => heard.push(payload.toString()),
+    receive: (_from: NodeId, payload: Buffer) => received.push(payload.toString()),
     peerLost: (peer: NodeId) => lost.push(peer),
   };
   const { address } = await network.start({ host: '127.0.0.1', port: 0 }, receiver);
@@ -38,19 +38,19 @@ const listen = async (
 };
 
 beforeEach(() => {
-  heard.length = 0;
+  received.length = 0;
   rejections.length = 0;
   lost.length = 0;
 });
 
 describe('peers over TCP', () => {
-  test('get what is posted, in order, and hear when one of them goes', async () => {
+  test('receive posted frames in order, and notice a lost peer', async () => {
     const [a, b] = await Promise.all([listen(1, {}), listen(2, {})]);
     a.network.setPeers([b.address]);
     await until(() => a.network.post(asNodeId(2), Buffer.from('one')));
     a.network.post(asNodeId(2), [Buffer.from('t'), Buffer.from('wo')]);
-    await until(() => heard.length === 2);
-    expect(heard).toEqual(['one', 'two']);
+    await until(() => received.length === 2);
+    expect(received).toEqual(['one', 'two']);
     await b.network.close();
     await until(() => lost.length > 0);
     expect(lost).toEqual([2]);
@@ -58,39 +58,39 @@ describe('peers over TCP', () => {
     await a.network.close();
   });
 
-  test('send nothing to a node that answers under another name', async () => {
+  test('send nothing to a node that answers with another node id', async () => {
     const hellos: number[] = [];
     const [a, b] = await Promise.all([listen(1, {}), listen(2, { onHello: ({ nodeId }) => hellos.push(nodeId) })]);
     a.network.setPeers([{ id: asNodeId(3), address: b.address.address }]);
     await until(() => hellos.includes(1));
     await turn();
     expect(a.network.post(asNodeId(3), Buffer.from([1]))).toBe(false);
-    expect(heard).toEqual([]);
+    expect(received).toEqual([]);
     for (const { network } of [a, b]) await network.close();
   });
 });
 
-describe('a node that is not who it says it is', () => {
-  test('of an earlier run, whose hello comes late, does not hide where the node is now', async () => {
-    const places: string[] = [];
-    const known = await listen(1, { onHello: ({ addresses }) => places.push(addresses['peer']) });
+describe('a peer with a stale or wrong identity', () => {
+  test('from an earlier run, whose hello comes late, does not hide the current address', async () => {
+    const peerAddresses: string[] = [];
+    const known = await listen(1, { onHello: ({ addresses }) => peerAddresses.push(addresses['peer']) });
     const run = (peer: string): Promise<{ readonly network: TcpPeerNetwork }> =>
       listen(2, { hello: { nodeId: 2, clusterId: 'spec', software: 'spec', addresses: { peer } } });
     const [now, before] = await Promise.all([run('now'), run('before')]);
     try {
       now.network.setPeers([known.address]);
-      await until(() => places.length === 1);
+      await until(() => peerAddresses.length === 1);
       before.network.setPeers([known.address]);
-      await until(() => places.length === 2);
+      await until(() => peerAddresses.length === 2);
       await before.network.close();
       await until(() => lost.length > 0);
-      expect(places).toEqual(['now', 'before', 'now']);
+      expect(peerAddresses).toEqual(['now', 'before', 'now']);
     } finally {
       for (const { network } of [before, now, known]) await network.close();
     }
   });
 
-  test('is told so, and neither heard nor spoken to', async () => {
+  test('is rejected with a reason, and no frames pass in either direction', async () => {
     const known = await listen(1, {
       rejection: ({ directory }) =>
         directory === 'disk of 2' ? new TidelineError('directory-foreign', 'not the disk of before') : null,
@@ -104,12 +104,12 @@ describe('a node that is not who it says it is', () => {
       return rejections.length > 0;
     });
     expect(rejections[0]).toBe('1: not the disk of before');
-    expect(heard).toEqual([]);
+    expect(received).toEqual([]);
     await known.network.close();
     await stranger.network.close();
   });
 
-  test('is told so when its disk is an older copy, and nothing is taken from it', async () => {
+  test('is rejected if its data directory is an older copy, and its frames are dropped', async () => {
     const fs = new MemoryFileSystem();
     const runsOf = (directory: string): DirectoryRuns => {
       fs.mkdirSync(directory);
@@ -125,7 +125,7 @@ describe('a node that is not who it says it is', () => {
       return rejections.length > 0;
     });
     expect(rejections[0]).toMatch(/^1: the data directory of node 2 is an older copy of itself/);
-    expect(heard).toEqual([]);
+    expect(received).toEqual([]);
     expect([...runs.refused]).toEqual([2]);
     await known.network.close();
     await older.network.close();
