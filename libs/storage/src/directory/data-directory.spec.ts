@@ -25,7 +25,7 @@ describe('a data directory', () => {
     fs = new MemoryFileSystem();
   });
 
-  test('is created with all its parents and remembers whose it is', () => {
+  test('is created with its parent folders and remembers its membership', () => {
     const first = open({ firstVoters: [1, 2] });
     const { membership, directoryId } = first;
     expect(membership).toMatchObject({ nodeId: 1, clusterId: 'test', firstVoters: [1, 2] });
@@ -36,7 +36,7 @@ describe('a data directory', () => {
     again.close();
   });
 
-  test('may appear while it is being created', () => {
+  test('tolerates EEXIST while it is being created', () => {
     const directories = fs;
     fs = new Proxy(directories, {
       get(target, name) {
@@ -62,7 +62,7 @@ describe('a data directory', () => {
     expect(() => open()).toThrow(/read-only file system/);
   });
 
-  test('of a node that has no cluster yet says so, and has an id that no other has', () => {
+  test('has no membership until its node enters a cluster, and a unique id', () => {
     const [one, other] = ['var/one', 'var/other'].map((directory) => openDataDirectory({ fs, directory }));
     expect([one.membership, other.membership]).toEqual([null, null]);
     expect(one.directoryId).not.toBe(other.directoryId);
@@ -78,7 +78,7 @@ describe('a data directory', () => {
     last.close();
   });
 
-  test('knows after a start, too, from which nodes it takes nothing', () => {
+  test('remembers across restarts which nodes it is isolated from', () => {
     const first = open();
     first.noteLevel(2);
     first.isolateFrom([2, 3].map(asNodeId));
@@ -121,7 +121,7 @@ describe('a data directory', () => {
     directory.close();
   });
 
-  test('of another version or with a damaged or missing meta file is left alone', () => {
+  test('with a damaged or missing meta file is refused', () => {
     open().close();
     const file = fs.openSync('var/data/node.meta', {});
     const bytes = file.readSync(file.sizeSync(), 0);
@@ -138,7 +138,7 @@ describe('a data directory', () => {
     expect(() => open()).toThrow(expect.objectContaining({ code: 'storage-damaged' }));
   });
 
-  test.each([4, DIRECTORY_VERSION + 1])('of version %i is left as it is', (version) => {
+  test.each([4, DIRECTORY_VERSION + 1])('of version %i is refused and left unchanged', (version) => {
     open().close();
     const file = fs.openSync('var/data/node.meta', {});
     const bytes = file.readSync(file.sizeSync(), 0);
@@ -148,11 +148,11 @@ describe('a data directory', () => {
     expect(() => open()).toThrow(expect.objectContaining({ code: 'unsupported-version' }));
     expect(file.readSync(file.sizeSync(), 0).equals(bytes)).toBe(true);
     file.closeSync();
-    // And it is not kept locked.
+    // The failed open has released the lock.
     expect(verifyDataDirectory(fs, 'var/data')).toMatchObject({ inUse: false, ok: false });
   });
 
-  test('is closed to programs that do not know the level of its cluster, and open to 0.1.0 before it has one', () => {
+  test('is refused by programs below its feature level, and stays readable by 0.1.0 at level 1', () => {
     const directory = open();
     const { directoryId } = directory;
     directory.noteLevel(1);
@@ -171,7 +171,7 @@ describe('a data directory', () => {
     );
   });
 
-  test('is there or not there after a power failure while it is created', () => {
+  test('can be opened after a power failure at any step of its creation', () => {
     for (let operation = 1; operation < 20; operation++) {
       const scheduler = new VirtualTime();
       const disk = new SimulatedDisk(scheduler, new SeededRng(operation));
@@ -204,7 +204,7 @@ describe('the lock of a folder on the real disk', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('keeps a second holder out, also within one process, and says who holds it', () => {
+  test('refuses a second holder, even in the same process, and names the first', () => {
     const lock = nodeFileSystem.lockSync(directory);
     expect(() => nodeFileSystem.lockSync(`${directory}/../${directory.split('/').at(-1)}`)).toThrow(
       expect.objectContaining({ code: 'directory-locked', message: expect.stringContaining(`process ${process.pid}`) }),
@@ -213,7 +213,7 @@ describe('the lock of a folder on the real disk', () => {
     nodeFileSystem.lockSync(directory).release();
   });
 
-  test('does not mind what an earlier holder left behind', () => {
+  test('ignores a stale lock file', () => {
     writeFileSync(`${directory}/lock`, `${process.pid}\nsome-other-start\nhere\n`);
     const lock = nodeFileSystem.lockSync(directory);
     expect(readFileSync(`${directory}/lock`, 'utf8')).toContain(String(process.pid));
@@ -234,7 +234,7 @@ describe('the lock of a folder on the real disk', () => {
     return child;
   };
 
-  test('ends with the process that holds it, however that ends', async () => {
+  test('is released when its process is killed', async () => {
     const child = await holder();
     expect(() => nodeFileSystem.lockSync(directory)).toThrow(`process ${child.pid}`);
     child.kill('SIGKILL');
@@ -244,7 +244,7 @@ describe('the lock of a folder on the real disk', () => {
 
   const isolated = ['unshare', '--net'];
   const canIsolate = spawnSync(isolated[0], [...isolated.slice(1), 'true']).status === 0;
-  (canIsolate ? test : test.skip)('reaches a process with a network of its own, as another container has', async () => {
+  (canIsolate ? test : test.skip)('holds across network namespaces, as between two containers', async () => {
     // unshare becomes the program that it starts.
     const child = await holder(isolated);
     expect(() => nodeFileSystem.lockSync(directory)).toThrow(

@@ -35,7 +35,7 @@ beforeEach(() => {
   fs = new MemoryFileSystem();
 });
 
-test('a directory that goes on from where it was is taken, however often and late its node starts', () => {
+test('a directory with a continuous history is accepted, however often its node restarts', () => {
   const a = start('a');
   for (let i = 0; i < 100; i++) {
     const b = start('b');
@@ -49,7 +49,7 @@ test('a directory that goes on from where it was is taken, however often and lat
   expect([...a.refused]).toEqual([]);
 });
 
-test('an older copy is refused for good, whether it was taken while its node ran or not, and the newest is taken again', () => {
+test('an older copy stays refused however long it runs, and the newest copy is accepted again', () => {
   const a = start('a');
   let b = start('b');
   expect(a.checkHistory(B, b.news.own)).toBe(true);
@@ -69,13 +69,13 @@ test('an older copy is refused for good, whether it was taken while its node ran
   expect([...a.refused]).toEqual([]);
 });
 
-test('a directory that was copied before it counted is an older copy, too', () => {
+test('a copy from before runs were counted is refused as an older copy', () => {
   const a = start('a');
   expect(a.checkHistory(B, start('b').news.own)).toBe(true);
   expect(a.checkHistory(B, start('copy-of-0.1.0').news.own)).toBe(false);
 });
 
-test('who was away learns it from who was there, and both know it after a restart', () => {
+test('a refusal spreads to a node that missed it, and both nodes remember it after a restart', () => {
   let [a, c] = [start('a'), start('c')];
   a.checkHistory(B, start('b').news.own);
   const copy = bytesOf('b');
@@ -93,7 +93,7 @@ test('who was away learns it from who was there, and both know it after a restar
   expect(c.checkHistory(B, b.news.own)).toBe(false);
 });
 
-test('a write that a crash cut short takes nothing back', () => {
+test('a torn write of the runs file does not make the directory an older copy', () => {
   const a = start('a');
   const b = start('b');
   b.advance();
@@ -108,7 +108,7 @@ test('a write that a crash cut short takes nothing back', () => {
   expect(a.checkHistory(B, start('b').news.own)).toBe(true);
 });
 
-test('a full disk stops no node, and it is known again when there is room', () => {
+test('a node starts on a full disk, and its directory is still accepted once there is space', () => {
   const disk = new SimulatedDisk(new VirtualTime(), rng);
   fs = disk;
   const a = start('a');

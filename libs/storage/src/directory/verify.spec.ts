@@ -58,7 +58,7 @@ describe('verify', () => {
     directory.close();
   });
 
-  test('finds nothing wrong where nothing is', () => {
+  test('finds no problems in an intact directory', () => {
     expect(verifyDataDirectory(disk, 'data')).toMatchObject({ ok: true, problems: [] });
     expect(paths('.log').length).toBeGreaterThan(2);
     expect(paths('.checkpoint')).toHaveLength(2);
@@ -78,11 +78,11 @@ describe('verify', () => {
   };
 
   type Strike = (path: string) => { readonly from: number; readonly to: number } | null;
-  /** Where a damaged place is reported at: the frame that contains it begins at most a batch before. */
+  /** Damage is reported at the start of its frame, which is at most this many bytes earlier. */
   const FRAME_BYTES = 600;
   const around = (position: number): { from: number; to: number } => ({ from: position - FRAME_BYTES, to: position });
 
-  const onSegments: [string, Strike][] = [
+  const segmentDamage: [string, Strike][] = [
     ['a flipped bit', (path) => (disk.flipBit(path, 3000, 5), around(3000))],
     ['zeros', (path) => (disk.zero(path, 2000, 1000), around(2000))],
     ['a stale page', (path) => (expect(disk.restoreStalePage(path, 0)).toBe(true), around(4096))],
@@ -93,11 +93,11 @@ describe('verify', () => {
     ['truncation', (path) => (disk.cutShort(path, 2500), around(2500))],
   ];
 
-  test.each(onSegments)('finds %s in any segment, and names file and place', (_name, strike) => {
+  test.each(segmentDamage)('finds %s in any segment, and names file and position', (_name, damage) => {
     for (const path of paths('.log')) {
       if (lengthOf(path) < 8000) continue;
       const before = disk.contents(path);
-      const place = strike(path);
+      const place = damage(path);
       // A file that lost its end is also reported at the file that comes after it.
       expectFound(path, place);
       expect(verifyDataDirectory(disk, 'data').ok).toBe(false);
@@ -106,7 +106,7 @@ describe('verify', () => {
     }
   });
 
-  test('finds a lost segment, at the one that comes after it, and the offsets that are gone', () => {
+  test('reports a lost segment at the next one, with the missing offsets', () => {
     const [first, second, third] = paths('.log');
     disk.lose(second);
     const base = (path: string): number => Number(/(\d{20})\.log$/.exec(path)![1]);
@@ -123,14 +123,14 @@ describe('verify', () => {
     expect(problems().filter(({ severity }) => severity === 'damage')).not.toEqual([]);
   });
 
-  test('finds that the last segment is gone by the watermark', () => {
+  test('detects a lost last segment from the durable watermark', () => {
     disk.lose(paths('.log').at(-1)!);
     expect(problems()).toContainEqual(
       expect.objectContaining({ severity: 'damage', what: expect.stringContaining(`durable up to ${BATCHES}`) }),
     );
   });
 
-  const onOthers: [string, (path: string) => void][] = [
+  const otherFileDamage: [string, (path: string) => void][] = [
     ['a flipped bit', (path) => disk.flipBit(path, 20, 1)],
     ['zeros', (path) => disk.zero(path, 0, Math.min(4096, lengthOf(path)))],
     ['truncation', (path) => disk.cutShort(path, Math.floor(lengthOf(path) / 2))],
@@ -143,15 +143,15 @@ describe('verify', () => {
     ],
   ];
 
-  test.each(onOthers)('finds %s in hard state, checkpoints, indexes and the meta file', (_name, strike) => {
+  test.each(otherFileDamage)('finds %s in hard state, checkpoints, indexes and the meta file', (_name, damage) => {
     for (const path of [STATE, ...paths('.checkpoint'), ...paths('.index'), META]) {
       if (lengthOf(path) === 0) continue;
-      strike(path);
+      damage(path);
       expectFound(path);
     }
   });
 
-  test('finds lost files, and a rename that was lost', () => {
+  test('finds a lost index, hard state and meta file', () => {
     const [index] = paths('.index');
     disk.lose(index);
     expectFound(index);
@@ -167,7 +167,7 @@ describe('verify', () => {
     expectFound(META);
   });
 
-  test('tells a leftover of an unfinished step from damage', () => {
+  test('reports a leftover temporary file as a warning, not as damage', () => {
     disk.openSync(`${GROUP_DIRECTORY}/00000000000000000050.checkpoint.tmp`, { create: true }).closeSync();
     expect(problems()).toMatchObject([{ severity: 'warning', advice: expect.stringContaining('next start') }]);
     expect(verifyDataDirectory(disk, 'data').ok).toBe(true);

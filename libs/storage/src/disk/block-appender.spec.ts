@@ -20,7 +20,7 @@ const randomBytes = (rng: Rng, length: number): Buffer => {
 const LENGTHS = [1, 44, 500, 4052, 4096, 4097, 8192, 20_000];
 
 /** Writes pieces of any length, through cuts and new handles, and expects to read them back with zeros behind them. */
-const comparesWithModel = async (
+const expectMatchesModel = async (
   fs: FileSystem,
   path: string,
   rng: Rng,
@@ -70,23 +70,23 @@ describe('a file that is appended to in whole blocks', () => {
   };
 
   test.each(['done', 'refused-at-open', 'refused-at-write'] as const)(
-    'has what was appended, direct writes %s',
+    'reads back what was appended, with direct writes %s',
     async (directWrites) => {
       for (let seed = 0; seed < 20; seed++) {
         const { disk, until } = simulated({ directWrites });
-        await comparesWithModel(disk, 'a', new SeededRng(seed), until);
+        await expectMatchesModel(disk, 'a', new SeededRng(seed), until);
       }
     },
   );
 
-  test('has what was appended on a file system that knows no direct writes', async () => {
+  test('reads back what was appended on a file system without direct writes', async () => {
     const scheduler = new VirtualTime();
-    await comparesWithModel(new MemoryFileSystem(scheduler), 'a', new SeededRng(1), async (condition) =>
+    await expectMatchesModel(new MemoryFileSystem(scheduler), 'a', new SeededRng(1), async (condition) =>
       scheduler.runUntil(condition),
     );
   });
 
-  test('what was durable survives any crash in the middle of the next write', () => {
+  test('keeps its durable bytes through a crash at any point of the next write', () => {
     for (let seed = 0; seed < 200; seed++) {
       const scheduler = new VirtualTime();
       const rng = new SeededRng(seed);
@@ -114,7 +114,7 @@ describe('a file that is appended to in whole blocks', () => {
     }
   });
 
-  test('fails when the file ends before the place to write at', () => {
+  test('fails when the write position is beyond the end of the file', () => {
     const { disk } = simulated();
     const plain = disk.openSync('a', { create: true, synced: true });
     plain.writeSync(Buffer.alloc(10, 1), 0);
@@ -125,7 +125,7 @@ describe('a file that is appended to in whole blocks', () => {
     expect(outcome).toMatchObject({ code: 'EIO' });
   });
 
-  test('tells of a full disk and of an error', async () => {
+  test('reports ENOSPC and EIO, and can write again afterwards', async () => {
     const { disk, until } = simulated({ capacityBytes: 8192 });
     const plain = disk.openSync('a', { create: true, synced: true });
     const outcomeOf = async (bytes: number, position: number): Promise<Error | null> => {
@@ -146,7 +146,7 @@ describe('a file that is appended to in whole blocks', () => {
     expect(await outcomeOf(1000, 8000)).toBeNull();
   });
 
-  test('several files share little memory: one waits for the other, and nothing is mixed up', async () => {
+  test('shares scarce staging memory with other files without mixing up their data', async () => {
     const { disk, until } = simulated();
     let left = 0;
     const files: DiskFile[] = [];
@@ -180,13 +180,13 @@ describe('a file that is appended to in whole blocks', () => {
     test.each([
       ['synced', nodeFileSystem],
       ['unsynced', unsyncedFileSystem(nodeFileSystem)],
-    ] as const)('has what was appended, %s', async (_, fs) => {
-      await comparesWithModel(fs, `${directory}/a`, new SeededRng(1), async (condition) => {
+    ] as const)('reads back what was appended, %s', async (_, fs) => {
+      await expectMatchesModel(fs, `${directory}/a`, new SeededRng(1), async (condition) => {
         while (!condition()) await new Promise((resolve) => setImmediate(resolve));
       });
     });
 
-    test('what is longer than the memory for it goes in pieces', async () => {
+    test('writes data larger than the staging memory in pieces', async () => {
       const plain = nodeFileSystem.openSync(`${directory}/a`, { create: true, synced: true });
       const appender = BlockAppender.openSync(nodeFileSystem, plain);
       const bytes = Buffer.alloc(5 * 1024 * 1024 + 77);

@@ -10,10 +10,10 @@ const start = (roomBytes: number) => {
   const scheduler = new VirtualTime();
   const disk = new SimulatedDisk(scheduler, new SeededRng(1));
   disk.mkdirSync('data');
-  const roomOf = (bytes: number): void => {
+  const setFreeBytes = (bytes: number): void => {
     disk.faults.capacityBytes = disk.usedBytes + bytes;
   };
-  roomOf(roomBytes);
+  setFreeBytes(roomBytes);
   const changes: boolean[] = [];
   const reserve: DiskReserve = new DiskReserve({
     fs: disk,
@@ -24,40 +24,47 @@ const start = (roomBytes: number) => {
   });
   reserve.start();
   scheduler.pass(1000);
-  return { scheduler, disk, reserve, roomOf, changes, isKept: () => disk.existsSync(`data/${RESERVE_FILE}`) };
+  return {
+    scheduler,
+    disk,
+    reserve,
+    setFreeBytes,
+    changes,
+    isKept: () => disk.existsSync(`data/${RESERVE_FILE}`),
+  };
 };
 
-test('the reserve is a file while the disk may fill, and is given up when it has', () => {
-  const { scheduler, reserve, roomOf, changes, isKept } = start(1_000_000);
+test('the reserve file is deleted when the disk is full, and recreated when there is space', () => {
+  const { scheduler, reserve, setFreeBytes, changes, isKept } = start(1_000_000);
   expect([reserve.isFull, isKept()]).toEqual([false, true]);
-  roomOf(RESERVE_BYTES / 4);
+  setFreeBytes(RESERVE_BYTES / 4);
   scheduler.pass(1000);
   expect([reserve.isFull, isKept()]).toEqual([false, true]);
-  roomOf(RESERVE_BYTES / 4 - 1);
+  setFreeBytes(RESERVE_BYTES / 4 - 1);
   scheduler.pass(1000);
   expect([reserve.isFull, isKept()]).toEqual([true, false]);
   // Space that the reserve gave up is not room for entries.
   scheduler.pass(1000);
   expect(reserve.isFull).toBe(true);
-  roomOf(1.5 * RESERVE_BYTES);
+  setFreeBytes(1.5 * RESERVE_BYTES);
   scheduler.pass(1000);
   expect([reserve.isFull, isKept()]).toEqual([false, true]);
   expect(changes.filter((isFull, i) => isFull !== changes[i - 1])).toEqual([false, true, false]);
 });
 
-test('an operator who removes the file of the reserve stops nothing', () => {
-  const { scheduler, disk, reserve, roomOf } = start(1_000_000);
+test('the reserve keeps working after an operator deletes its file', () => {
+  const { scheduler, disk, reserve, setFreeBytes } = start(1_000_000);
   disk.unlinkSync(`data/${RESERVE_FILE}`);
-  roomOf(10);
+  setFreeBytes(10);
   scheduler.pass(1000);
   expect(reserve.isFull).toBe(true);
-  roomOf(1_000_000);
+  setFreeBytes(1_000_000);
   scheduler.pass(1000);
   expect([reserve.isFull, disk.existsSync(`data/${RESERVE_FILE}`)]).toEqual([false, true]);
 });
 
-test('a write that finds no room gets that of the reserve, unless it only lays out room', () => {
-  const { scheduler, disk, reserve, roomOf, isKept } = start(1_000_000);
+test('a write that hits ENOSPC gets the space of the reserve, unless it only preallocates', () => {
+  const { scheduler, disk, reserve, setFreeBytes, isKept } = start(1_000_000);
   const bytes = Buffer.alloc(20_000, 1);
   const write = (options: { preallocates?: boolean }): Error | null => {
     let result: Error | null | undefined;
@@ -69,13 +76,13 @@ test('a write that finds no room gets that of the reserve, unless it only lays o
     file.closeSync();
     return result;
   };
-  roomOf(10_000);
+  setFreeBytes(10_000);
   expect(write({ preallocates: true })).toMatchObject({ code: 'ENOSPC' });
   expect(isKept()).toBe(true);
   expect(write({})).toBeNull();
   expect([reserve.isFull, isKept()]).toEqual([true, false]);
   expect(disk.openSync('data/log', {}).readSync(20_000, 0).equals(bytes)).toBe(true);
-  roomOf(10);
+  setFreeBytes(10);
   reserve.fileSystem.openSync('data/other', { create: true }).closeSync();
   expect(() => reserve.fileSystem.openSync('data/other', {}).writeSync(bytes, 0)).toThrow('ENOSPC');
 });

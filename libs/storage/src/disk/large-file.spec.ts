@@ -20,7 +20,7 @@ const patterned = (length: number, seed: number): Buffer => {
   return bytes;
 };
 
-const ends = async (start: (done: DiskCallback) => void, until: Until): Promise<Error | null> => {
+const resultOf = async (start: (done: DiskCallback) => void, until: Until): Promise<Error | null> => {
   let outcome: Error | null | undefined;
   start((error) => {
     outcome = error;
@@ -30,18 +30,18 @@ const ends = async (start: (done: DiskCallback) => void, until: Until): Promise<
 };
 
 /** Appends to a file, expects to read back the same bytes, and removes it. */
-const holdsWhatIsAppended = async (fs: FileSystem, path: string, until: Until): Promise<void> => {
+const expectRoundTrip = async (fs: FileSystem, path: string, until: Until): Promise<void> => {
   const writer = LargeFileWriter.createSync(fs, path);
   const blocks = BLOCKS.map(patterned);
   for (const block of blocks) {
-    // It may change as soon as it is written.
+    // The caller may reuse the buffer as soon as the append is done.
     const given = Buffer.from(block);
-    expect(await ends((done) => writer.append(given, done), until)).toBeNull();
+    expect(await resultOf((done) => writer.append(given, done), until)).toBeNull();
     given.fill(0);
   }
   const whole = Buffer.concat(blocks);
   expect(writer.bytes).toBe(whole.length);
-  expect(await ends((done) => writer.sync(done), until)).toBeNull();
+  expect(await resultOf((done) => writer.sync(done), until)).toBeNull();
   writer.closeSync();
   const reader = LargeFileReader.openSync(fs, path);
   expect(reader.bytes).toBe(whole.length);
@@ -58,7 +58,7 @@ const holdsWhatIsAppended = async (fs: FileSystem, path: string, until: Until): 
     const use = (bytes: Buffer): void => {
       read = Buffer.from(bytes);
     };
-    expect(await ends((done) => reader.read(position, length, use, done), until)).toBeNull();
+    expect(await resultOf((done) => reader.read(position, length, use, done), until)).toBeNull();
     expect(read.equals(whole.subarray(position, position + length))).toBe(true);
   }
   reader.closeSync();
@@ -67,16 +67,16 @@ const holdsWhatIsAppended = async (fs: FileSystem, path: string, until: Until): 
   expect(plain.readSync(whole.length, 0).equals(whole)).toBe(true);
   plain.closeSync();
   expect(() => LargeFileWriter.createSync(fs, path)).toThrow('EEXIST');
-  expect(await ends((done) => fs.unlink(path, done), until)).toBeNull();
+  expect(await resultOf((done) => fs.unlink(path, done), until)).toBeNull();
   expect(fs.existsSync(path)).toBe(false);
-  expect((await ends((done) => fs.unlink(path, done), until))?.message).toContain('ENOENT');
+  expect((await resultOf((done) => fs.unlink(path, done), until))?.message).toContain('ENOENT');
 };
 
 /** Reads that wait for each other's memory all get what they asked for. */
-const readsAtOnce = async (fs: FileSystem, path: string, until: Until): Promise<void> => {
+const expectConcurrentReads = async (fs: FileSystem, path: string, until: Until): Promise<void> => {
   const bytes = patterned(40_000, 9);
   const writer = LargeFileWriter.createSync(fs, path);
-  expect(await ends((done) => writer.append(bytes, done), until)).toBeNull();
+  expect(await resultOf((done) => writer.append(bytes, done), until)).toBeNull();
   writer.closeSync();
   const reader = LargeFileReader.openSync(fs, path);
   const found: boolean[] = [];
@@ -100,52 +100,52 @@ describe('a large file', () => {
     async (directWrites) => {
       const { scheduler, until } = stepwise();
       const disk = new SimulatedDisk(scheduler, new SeededRng(1), { directWrites });
-      await holdsWhatIsAppended(disk, 'a', until);
-      await readsAtOnce(disk, 'c', until);
+      await expectRoundTrip(disk, 'a', until);
+      await expectConcurrentReads(disk, 'c', until);
       const file = LargeFileWriter.createSync(disk, 'b');
       const bytes = patterned(10_000, 3);
-      expect(await ends((done) => file.append(bytes, done), until)).toBeNull();
+      expect(await resultOf((done) => file.append(bytes, done), until)).toBeNull();
       disk.syncDirectorySync('');
       expect(disk.durableBytes('b')).toHaveLength(0);
-      expect(await ends((done) => file.sync(done), until)).toBeNull();
+      expect(await resultOf((done) => file.sync(done), until)).toBeNull();
       expect(disk.durableBytes('b')).toEqual(bytes);
       file.closeSync();
       expect(disk.openFiles).toBe(0);
     },
   );
 
-  test('says what goes wrong', async () => {
+  test('reports write, sync, read and open errors, and leaks no handles', async () => {
     const { scheduler, until } = stepwise();
     const disk = new SimulatedDisk(scheduler, new SeededRng(1));
     const file = LargeFileWriter.createSync(disk, 'a');
     const bytes = patterned(5000, 1);
     disk.failNextWrite('EIO');
-    expect((await ends((done) => file.append(bytes, done), until))?.message).toContain('EIO');
+    expect((await resultOf((done) => file.append(bytes, done), until))?.message).toContain('EIO');
     expect(file.bytes).toBe(0);
-    expect(await ends((done) => file.append(bytes, done), until)).toBeNull();
+    expect(await resultOf((done) => file.append(bytes, done), until)).toBeNull();
     disk.failNextSync('EIO');
-    expect((await ends((done) => file.sync(done), until))?.message).toContain('EIO');
+    expect((await resultOf((done) => file.sync(done), until))?.message).toContain('EIO');
     file.closeSync();
     const reader = LargeFileReader.openSync(disk, 'a');
     disk.failNextRead('EIO');
     let given = 0;
     const use = (): unknown => given++;
-    expect((await ends((done) => reader.read(0, 100, use, done), until))?.message).toContain('EIO');
+    expect((await resultOf((done) => reader.read(0, 100, use, done), until))?.message).toContain('EIO');
     expect(given).toBe(0);
     // The buffers that were lent for it have come back.
-    expect(await ends((done) => reader.read(0, 100, use, done), until)).toBeNull();
+    expect(await resultOf((done) => reader.read(0, 100, use, done), until)).toBeNull();
     expect(given).toBe(1);
     reader.closeSync();
     expect(() => LargeFileReader.openSync(disk, 'b')).toThrow('ENOENT');
     expect(disk.openFiles).toBe(0);
   });
 
-  test('holds what was appended on a file system that knows no direct writes', async () => {
+  test('holds what was appended on a file system without direct writes', async () => {
     const { scheduler, until } = stepwise();
-    await holdsWhatIsAppended(new MemoryFileSystem(scheduler), 'a', until);
+    await expectRoundTrip(new MemoryFileSystem(scheduler), 'a', until);
   });
 
-  describe('on this machine', () => {
+  describe('on the real disk', () => {
     let directory = '';
     beforeEach(() => {
       directory = mkdtempSync(`${tmpdir()}/tideline-large-file-`);
@@ -156,7 +156,7 @@ describe('a large file', () => {
       ['synced', nodeFileSystem],
       ['unsynced', unsyncedFileSystem(nodeFileSystem)],
     ] as const)('holds what was appended, %s', async (_, fs) => {
-      await holdsWhatIsAppended(fs, `${directory}/a`, async (condition) => {
+      await expectRoundTrip(fs, `${directory}/a`, async (condition) => {
         while (!condition()) await new Promise((resolve) => setImmediate(resolve));
       });
     });

@@ -91,7 +91,7 @@ describe('the simulated disk', () => {
     expect(disk.durableBytes('a')).toBe(null);
   });
 
-  test('fails when it is told to, stalls, and runs full in the middle of a write', () => {
+  test('injects errors and stalls, and runs out of space in the middle of a write', () => {
     const { disk, scheduler } = create(1, { capacityBytes: 1000, stallRate: 1, stallMs: 500 });
     const file = disk.openSync('a', { create: true });
     const results: (string | null)[] = [];
@@ -108,7 +108,7 @@ describe('the simulated disk', () => {
     expect(() => file.syncSync()).toThrow('EIO');
   });
 
-  test('gives back stale pages, misplaced bytes, zeros and short files', () => {
+  test('simulates stale pages, misdirected writes, zeros, flipped bits, and short or lost files', () => {
     const { disk } = create(1);
     const file = disk.openSync('a', { create: true });
     for (const fill of [1, 2]) {
@@ -127,7 +127,7 @@ describe('the simulated disk', () => {
     expect(disk.existsSync('a')).toBe(false);
   });
 
-  test('is the same disk for the same seed', () => {
+  test('is deterministic for a given seed', () => {
     const run = (): string => {
       const { disk, scheduler } = create(42, { latencyMsMin: 1, latencyMsMax: 9, writeErrorRate: 0.3 });
       const file = disk.openSync('a', { create: true });

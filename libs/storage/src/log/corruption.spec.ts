@@ -145,7 +145,7 @@ describe('damage at rest', () => {
     const position = frameOf(1, 20);
     kill();
     damage(position, batches[19].length + 44);
-    // At every attempt, and whatever the ones before have done.
+    // Every attempt to open fails in the same way.
     for (let attempt = 0; attempt < 3; attempt++) expectLostFrom(20);
     expect(verifyDataDirectory(disk, 'data').problems).toContainEqual(
       expect.objectContaining({ severity: 'damage', advice: expect.stringContaining('other nodes replace') }),
@@ -181,7 +181,7 @@ describe('damage at rest', () => {
     ['right before it', 7],
     ['right behind it', 9],
     ['far behind it', 14],
-  ])('a segment damaged once more, %s, while it waits for its repair is not taken for whole', (_name, second) => {
+  ])('a segment that is damaged again, %s, before its repair is still reported as damaged', (_name, second) => {
     scheduler.pass(10);
     kill();
     disk.flipBit(segment(1), frameOf(1, 8) + 150, 3);
@@ -217,7 +217,7 @@ describe('damage at rest', () => {
     expectLostFrom(20);
   });
 
-  test('a last batch that misses a sector is a torn write above the watermark: saved aside and cut', () => {
+  test('a last batch with a missing sector above the watermark is a torn write, saved aside and truncated', () => {
     const large = sampleBatch({ group: GROUP, firstOffset: 21, valueBytes: 5000 });
     persist({ batches: [large] });
     kill();
@@ -254,7 +254,7 @@ describe('damage at rest', () => {
     expect(log.lastOffset).toBe(22);
   });
 
-  test('a stale page, as it was before a cut, is told from what replaced it', () => {
+  test('a stale page from before a truncation is detected as damage', () => {
     persist({ truncateAfter: asOffset(10) });
     const replaced = sampleBatches(20, { group: GROUP, firstOffset: 11, valueBytes: VALUE_BYTES, term: 1, salt: 1 });
     const old = disk.durableBytes(segment(1))!.length;
@@ -262,7 +262,7 @@ describe('damage at rest', () => {
     scheduler.pass(10);
     kill();
     expect(old).toBeGreaterThan(4096);
-    // Offsets, terms, lengths and places of the old frames fit; only the chain tells.
+    // Offsets, terms, lengths and places of the old frames fit; only the chain reveals that they are stale.
     let stale = 0;
     for (let page = 1; page < 2; page++) if (disk.restoreStalePage(segment(1), page)) stale++;
     expect(stale).toBe(1);
@@ -270,7 +270,7 @@ describe('damage at rest', () => {
     expect(log.damaged.length).toBeGreaterThan(0);
   });
 
-  test('a good frame of the time before a cut does not pass for its successor', () => {
+  test('a valid frame from before a truncation is detected as stale', () => {
     const page = disk.durableBytes(segment(1))!;
     const start = frameOf(1, 15);
     const end = frameOf(1, 16);
@@ -289,14 +289,14 @@ describe('damage at rest', () => {
     expect(log.damaged.length).toBe(1);
   });
 
-  test('a log that is shorter than it was durable is damaged', () => {
+  test('a log that ends before its durable watermark is lost', () => {
     scheduler.pass(10);
     kill();
     disk.cutShort(segment(1), frameOf(1, 12));
     expectLostFrom(12);
   });
 
-  test('a repair waits for the persist in flight, and a persist for the repair', () => {
+  test('a repair and concurrent persists all succeed and leave the log intact', () => {
     scheduler.pass(10);
     kill();
     disk.flipBit(segment(1), frameOf(1, 8) + 100, 2);
@@ -332,7 +332,7 @@ describe('damage at rest', () => {
       expect(bases.length).toBeGreaterThan(4);
     });
 
-    test('damage in a sealed segment is met by the first read, reported and repaired', () => {
+    test('damage in a sealed segment is found by the first read, reported and repaired', () => {
       close();
       const position = disk.durableBytes(segment(bases[1]))!.indexOf(many[bases[1] - 21 + 3]) + 200;
       disk.flipBit(segment(bases[1]), position, 6);
@@ -350,7 +350,7 @@ describe('damage at rest', () => {
       expect(log.lastOffset).toBe(320);
     });
 
-    test('a read stops before damage it has not been asked for', () => {
+    test('a read that begins before the damage returns the batches up to it', () => {
       close();
       const offset = bases[2] + 5;
       disk.flipBit(segment(bases[2]), disk.durableBytes(segment(bases[2]))!.indexOf(many[offset - 21]) + 90, 6);
@@ -374,7 +374,7 @@ describe('damage at rest', () => {
       expect(log.damaged).toEqual([{ fromOffset: offset, toOffset: offset + 1 }]);
     });
 
-    test('damage in a sealed segment above the watermark is noted by whoever comes across it', () => {
+    test('damage in a sealed segment above the watermark is found by a header scan', () => {
       const offset = bases[1] + 3;
       const position = disk.durableBytes(segment(bases[1]))!.indexOf(many[offset - 21]);
       // Killed before the watermark, which is saved late, has caught up.
@@ -385,7 +385,7 @@ describe('damage at rest', () => {
       expect(log.damaged).toEqual([{ fromOffset: offset, toOffset: offset + 1 }]);
     });
 
-    test('a read of a batch whose header claims offsets beyond the end is answered', () => {
+    test('a read of a batch whose header claims offsets beyond the end reports damage', () => {
       const offset = bases[1] + 3;
       const position = disk.durableBytes(segment(bases[1]))!.indexOf(many[offset - 21]);
       // Bit 40 of the first offset.
@@ -394,7 +394,7 @@ describe('damage at rest', () => {
       expect(log.damaged).toEqual([{ fromOffset: offset, toOffset: offset + 1 }]);
     });
 
-    test('a lost file is a gap, filled by a segment of its own, in steps if need be', () => {
+    test('a lost segment file is a gap that can be repaired in several steps', () => {
       close();
       disk.lose(segment(bases[2]));
       open();
@@ -443,7 +443,7 @@ describe('damage at rest', () => {
       ).toEqual([]);
     });
 
-    test('headers and footers of segments are made again from what surrounds them', () => {
+    test('damaged segment headers and footers are rebuilt', () => {
       close();
       disk.flipBit(segment(bases[1]), 20, 1);
       disk.flipBit(segment(bases[2]), disk.durableBytes(segment(bases[2]))!.length - 20, 1);
@@ -475,7 +475,7 @@ describe('damage at rest', () => {
   });
 
   describe('in the hard state', () => {
-    test('one bad copy is harmless and made good', () => {
+    test('one damaged copy is harmless and is repaired at the next open', () => {
       close();
       for (const position of [0, 4096, 8192, 12288]) {
         disk.flipBit(STATE, position + 21, 0);
@@ -489,27 +489,24 @@ describe('damage at rest', () => {
       }
     });
 
-    test.each([0, 8192])(
-      'a lost half (at %d) may have held the newest vote: the node stops and says what to do',
-      (position) => {
-        close();
-        disk.zero(STATE, position, 8192);
-        expect(open).toThrow('takes no part in it');
-        expect(verifyDataDirectory(disk, 'data').problems).toContainEqual(
-          expect.objectContaining({ severity: 'damage', file: STATE }),
-        );
-        expect(verifyDataDirectory(disk, 'data').ok).toBe(false);
-      },
-    );
+    test.each([0, 8192])('a lost half (at %d) prevents opening, since it may have held the newest vote', (position) => {
+      close();
+      disk.zero(STATE, position, 8192);
+      expect(open).toThrow('takes no part in it');
+      expect(verifyDataDirectory(disk, 'data').problems).toContainEqual(
+        expect.objectContaining({ severity: 'damage', file: STATE }),
+      );
+      expect(verifyDataDirectory(disk, 'data').ok).toBe(false);
+    });
 
-    test('a lost file is not taken for a new node', () => {
+    test('a lost file prevents opening instead of starting as a new node', () => {
       close();
       disk.lose(STATE);
       expect(open).toThrow('is missing, but there is a log');
     });
   });
 
-  test('a bad checkpoint is passed over', () => {
+  test('a damaged checkpoint is skipped', () => {
     for (const offset of [5, 10]) {
       const checkpoint = { offset: asOffset(offset), term: asTerm(1), bytes: Buffer.from(`state ${offset}`) };
       wait((done) => log.saveCheckpoint(checkpoint, done));
@@ -531,7 +528,7 @@ describe('damage at rest', () => {
   });
 
   describe('when the disk fails', () => {
-    test.each(['EIO', 'ENOSPC'])('a failed write (%s) ends the log for good', (code) => {
+    test.each(['EIO', 'ENOSPC'])('a failed write (%s) makes all later writes fail', (code) => {
       // The failure must not hit the preallocation in flight.
       scheduler.pass(10);
       disk.failNextWrite(code);
@@ -555,8 +552,8 @@ describe('damage at rest', () => {
       expect(log.checkpoints).toEqual([checkpoint]);
     });
 
-    test('a full disk ends the log, and nothing that was durable is lost', () => {
-      // Zeros ahead stop where the room ends; votes and what fits are written.
+    test('a full disk fails the write, and nothing that was durable is lost', () => {
+      // Preallocation stops when the space runs out; votes and batches that fit are still written.
       disk.faults.capacityBytes = disk.usedBytes + 3000;
       persist({ batches: sampleBatches(5, { group: GROUP, firstOffset: 21, valueBytes: 300 }) });
       persist({ state: { term: asTerm(2), vote: asNodeId(1), commit: asOffset(0) } });

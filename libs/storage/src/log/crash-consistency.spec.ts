@@ -27,7 +27,7 @@ const lastOf = (model: Model): number =>
 const outcomes = (model: Model, request: PersistRequest): Model[] => {
   const states: Model[] = [model];
   let now = model;
-  const goOn = (change: Partial<Model>): void => {
+  const addState = (change: Partial<Model>): void => {
     now = { ...now, ...change };
     states.push(now);
   };
@@ -36,14 +36,14 @@ const outcomes = (model: Model, request: PersistRequest): Model[] => {
     const { offset, keepSuffix } = request.install;
     const batches =
       keepSuffix && offset <= lastOf(now) ? now.batches.filter((batch) => batchLastOffset(batch) > offset) : [];
-    goOn({ base: offset, batches, ...votes });
+    addState({ base: offset, batches, ...votes });
   }
-  if (request.state) goOn(votes);
+  if (request.state) addState(votes);
   if (request.truncateAfter !== undefined) {
     const { truncateAfter } = request;
-    goOn({ batches: now.batches.filter((batch) => batchLastOffset(batch) <= truncateAfter), ...votes });
+    addState({ batches: now.batches.filter((batch) => batchLastOffset(batch) <= truncateAfter), ...votes });
   }
-  for (const batch of request.batches) goOn({ batches: [...now.batches, batch] });
+  for (const batch of request.batches) addState({ batches: [...now.batches, batch] });
   return states;
 };
 
@@ -181,7 +181,7 @@ const runLives = (seed: number, lives: number): number => {
           answered = error === null;
         });
         scheduler.runUntil(() => answered || disk.isDown);
-        // The watermark and the zeros ahead have a chance to be written, too.
+        // This gives the watermark and the preallocation a chance to be written too.
         if (answered && !disk.isDown && randomChance(rng, 0.3)) scheduler.pass(randomBelow(rng, 12));
       } catch (error) {
         if (!(error instanceof DiskDown)) throw error;
@@ -217,14 +217,14 @@ const runLives = (seed: number, lives: number): number => {
 };
 
 describe('after a power failure at any step', () => {
-  test('everything acknowledged is there and nothing that was not asked for', () => {
+  test('the log has every acknowledged write and nothing that was not requested', () => {
     let cutShort = 0;
     for (let seed = 1; seed <= 150; seed++) cutShort += runLives(seed, 8);
     // The test would say nothing if the crashes missed the writes.
     expect(cutShort).toBeGreaterThan(500);
   });
 
-  test('whatever the seed', () => {
+  test('the log matches the model for random seeds too', () => {
     fc.assert(
       fc.property(fc.integer(), (seed) => {
         runLives(seed, 3);
@@ -233,10 +233,10 @@ describe('after a power failure at any step', () => {
     );
   });
 
-  test('a disk that says "durable" too early is found out', () => {
+  test('the check detects a disk that acknowledges writes before they are durable', () => {
     expect(() => {
       for (let seed = 1; seed < 60; seed++) {
-        losesNothing(seed, (disk) => {
+        expectNothingLost(seed, (disk) => {
           const open = disk.openSync.bind(disk);
           disk.openSync = (path, options) => open(path, { ...options, synced: false });
         });
@@ -244,10 +244,10 @@ describe('after a power failure at any step', () => {
     }).toThrow();
   });
 
-  test('folders that are not synced are found out', () => {
+  test('the check detects folders that are not synced', () => {
     expect(() => {
       for (let seed = 1; seed < 60; seed++) {
-        losesNothing(seed, (disk) => {
+        expectNothingLost(seed, (disk) => {
           disk.syncDirectorySync = () => undefined;
         });
       }
@@ -255,11 +255,11 @@ describe('after a power failure at any step', () => {
   });
 });
 
-const losesNothing = (seed: number, spoil: (disk: SimulatedDisk) => void): void => {
+const expectNothingLost = (seed: number, breakDisk: (disk: SimulatedDisk) => void): void => {
   const rng = new SeededRng(seed);
   const scheduler = new VirtualTime();
   const disk = createDisk(scheduler, rng.fork());
-  spoil(disk);
+  breakDisk(disk);
   const log = open(disk, scheduler);
   const batches = sampleBatches(20, { group: GROUP, firstOffset: 1, valueBytes: 3000 });
   let done = false;

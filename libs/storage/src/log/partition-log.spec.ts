@@ -43,7 +43,7 @@ for (const directWrites of ['done', 'refused-at-open', 'refused-at-write'] as co
   });
 }
 
-test('a log that cannot be created on a full disk leaves no file open: it is tried again and again', () => {
+test('repeated attempts to create a log on a full disk leave no file open', () => {
   const scheduler = new VirtualTime();
   const fs = new SimulatedDisk(scheduler, new SeededRng(1));
   fs.mkdirSync('data');

@@ -133,7 +133,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expect(log.checkpoints).toEqual([]);
     });
 
-    test('gives back the batches it was given, bit for bit, also after it was opened again', async () => {
+    test('returns its batches byte for byte, also after reopening', async () => {
       const batches = sampleBatches(20, { group: GROUP, firstOffset: 1, records: 3, valueBytes: 100 });
       for (const batch of batches) await append(batch);
       expect(log).toMatchObject({ lastOffset: 60, lastTerm: 1 });
@@ -167,7 +167,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expectSame(await read(2, 2, 1), large);
     });
 
-    test('reads from the batch that holds the offset, up to the bounds asked', async () => {
+    test('reads from the batch that holds the offset, within the requested bounds', async () => {
       await append(...sampleBatches(10, { group: GROUP, firstOffset: 1, records: 5 }));
       const one = (await read(23, 23)).length;
       expect(offsetsOf(await read(23, 23))).toEqual([21]);
@@ -208,7 +208,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expect(log.lastTerm).toBe(5);
     });
 
-    test('cuts its end and goes on from there, and what was cut never comes back', async () => {
+    test('truncates its end and appends from there, and truncated batches never come back', async () => {
       const kept = sampleBatches(5, { group: GROUP, firstOffset: 1, term: 1 });
       await append(...kept, ...sampleBatches(200, { group: GROUP, firstOffset: 6, term: 2, valueBytes: 300 }));
       const fresh = sampleBatches(3, { group: GROUP, firstOffset: 6, term: 3, salt: 1 });
@@ -231,7 +231,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expect(log.lastOffset).toBe(58);
     });
 
-    test('cuts everything', async () => {
+    test('can be truncated to empty', async () => {
       await append(...sampleBatches(60, { group: GROUP, firstOffset: 1, valueBytes: 600 }));
       await persist({ truncateAfter: asOffset(0) });
       expect(log).toMatchObject({ lastOffset: 0, lastTerm: 0, termStarts: [] });
@@ -243,7 +243,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expectSame(await readAll(), Buffer.concat(fresh));
     });
 
-    test('cuts back into a sealed segment and at the border of one', async () => {
+    test('truncates into a sealed segment and at a segment boundary', async () => {
       const batches = sampleBatches(60, { group: GROUP, firstOffset: 1, valueBytes: 1000 });
       await append(...batches);
       const border = 15;
@@ -256,7 +256,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       }
     });
 
-    test('lets go of whole segments from the start', async () => {
+    test('trims whole segments from the start', async () => {
       const batches = sampleBatches(60, { group: GROUP, firstOffset: 1, valueBytes: 1000 });
       await append(...batches);
       const { segmentCount, byteLength } = log;
@@ -279,7 +279,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expect(log.lastOffset).toBe(60);
     });
 
-    test('ends its newest segment when it is asked to, and can be trimmed to nothing then', async () => {
+    test('closes its newest segment on request, and can then be trimmed to empty', async () => {
       expect(log.lastSegmentSince).toBeNull();
       const batches = sampleBatches(6, { group: GROUP, firstOffset: 1, valueBytes: 10 });
       await append(...batches.slice(0, 5));
@@ -296,7 +296,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expectSame(await readAll(), Buffer.from(batches[5]));
     });
 
-    test('finds batches behind entries that take a billion offsets each', async () => {
+    test('finds batches after entries that span a billion offsets each', async () => {
       const batches: Buffer[] = [];
       for (let firstOffset = 1; batches.length < 12;) {
         const wide = encodeControlBatch(ControlKind.Noop, Buffer.alloc(0), 1, 1_000_000_000);
@@ -321,7 +321,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       }
     });
 
-    test('says what a retention by time or by size keeps, in whole segments', async () => {
+    test('computes what a retention by time or size keeps, in whole segments', async () => {
       const batches = sampleBatches(60, { group: GROUP, firstOffset: 1, valueBytes: 1000 });
       expect(log.retainedFrom({ since: null, bytes: 1 })).toBe(1);
       await append(...batches);
@@ -371,7 +371,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       await check();
     });
 
-    test('after an install without entries it ends where the snapshot does', async () => {
+    test('ends at the snapshot offset after an install without entries', async () => {
       await append(...sampleBatches(3, { group: GROUP, firstOffset: 1 }));
       await persist({
         install: {
@@ -393,7 +393,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       });
     });
 
-    test('an install that is a prefix of the log keeps what follows', async () => {
+    test('keeps the suffix when an installed snapshot is a prefix of the log', async () => {
       const batches = sampleBatches(60, { group: GROUP, firstOffset: 1, valueBytes: 1000 });
       await append(...batches);
       await persist({
@@ -475,12 +475,12 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expect(log.checkpoints).toEqual([two[1]]);
     });
 
-    test('reads while it writes, and what is being written when that is done', async () => {
+    test('serves reads during a write, and the new batches once the write is done', async () => {
       await append(...sampleBatches(10, { group: GROUP, firstOffset: 1 }));
-      const more = sampleBatches(10, { group: GROUP, firstOffset: 11 });
+      const nextBatches = sampleBatches(10, { group: GROUP, firstOffset: 11 });
       let isWritten = false;
       const early = await call<Buffer>((done) => {
-        log.persist({ batches: more }, () => {
+        log.persist({ batches: nextBatches }, () => {
           isWritten = true;
         });
         expect(log.lastOffset).toBe(20);
@@ -488,10 +488,10 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       });
       expect(offsetsOf(early)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
       await disk.until(() => isWritten);
-      expect(await read(11)).toEqual(Buffer.concat(more));
+      expect(await read(11)).toEqual(Buffer.concat(nextBatches));
     });
 
-    test('a read that is under way while the log is cut gives what was there or what is there now', async () => {
+    test('answers a read that races with a truncation with the old batches or none', async () => {
       await append(...sampleBatches(30, { group: GROUP, firstOffset: 1, valueBytes: 300 }));
       const reading = read(20);
       const cutting = persist({ truncateAfter: asOffset(10) });
@@ -501,7 +501,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expect(log.damaged).toEqual([]);
     });
 
-    test('makes missing and bad indexes again', async () => {
+    test('rebuilds missing and damaged indexes', async () => {
       const batches = sampleBatches(60, { group: GROUP, firstOffset: 1, valueBytes: 1000 });
       await append(...batches);
       await close();
@@ -521,7 +521,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expect(log.findings).toEqual([]);
     });
 
-    test('refuses what breaks the contract and goes on', async () => {
+    test('refuses a batch with an offset gap or of another group, and stays usable', async () => {
       await append(sampleBatch({ group: GROUP, firstOffset: 1, records: 4 }));
       const ahead = sampleBatch({ group: GROUP, firstOffset: 6 });
       expect(() => log.persist({ batches: [ahead] }, () => undefined)).toThrow('continue the log');
@@ -531,7 +531,7 @@ export const partitionLogConformance = (name: string, createDisk: () => Conforma
       expect(log.lastOffset).toBe(5);
     });
 
-    test('an error carries the code that callers match', async () => {
+    test('fails a read below its start with a TidelineError of code offset-out-of-range', async () => {
       const error = await read(0).catch((failure: unknown) => failure);
       expect(isTidelineError(error, 'offset-out-of-range')).toBe(true);
     });
