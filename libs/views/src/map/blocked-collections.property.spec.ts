@@ -149,11 +149,11 @@ describe('a collection in blocks', () => {
   );
   const options = fc.constantFrom<MapViewOptions>({}, { maxBytes: 1200 }, { archive: true }, { maxIdleMs: 30 });
 
-  test('is for users, limits, digests and snapshots what it is in one piece', () => {
+  test('gives the same results, changes, digests and snapshots as one stored in a single block', () => {
     fc.assert(
-      fc.property(options, fc.array(step, { minLength: 1, maxLength: 60 }), (given, steps) => {
+      fc.property(options, fc.array(step, { minLength: 1, maxLength: 60 }), (viewOptions, steps) => {
         const source = new BatchSource();
-        const all = { ...given, dataTypes: BUILT_IN_TYPES };
+        const all = { ...viewOptions, dataTypes: BUILT_IN_TYPES };
         const whole = new Host(ONE_BLOCK, all);
         const blocked = new Host(TINY_BLOCKS, all);
         const hosts = [whole, blocked];
@@ -170,19 +170,19 @@ describe('a collection in blocks', () => {
             const [name, key, ...args] = each.command;
             const time = asLogTime(source.logTime);
             if (isReadCommand(name)) {
-              const asked = [{ key: Buffer.from(key), name, args: args.map((arg) => Buffer.from(arg)) }];
-              const [expected, answered] = hosts.map((host) => host.use((view) => view.readCommands(asked, time)));
-              deepStrictEqual(answered, expected, name);
+              const reads = [{ key: Buffer.from(key), name, args: args.map((arg) => Buffer.from(arg)) }];
+              const [expected, actual] = hosts.map((host) => host.use((view) => view.readCommands(reads, time)));
+              deepStrictEqual(actual, expected, name);
               continue;
             }
             const batch = source.records(recordsOf(each.command));
-            const [expected, answered] = hosts.map((host) =>
+            const [expected, actual] = hosts.map((host) =>
               host.use((view) => {
                 view.applyBatches(batch);
                 return view.results({ firstOffset: view.offset, lastOffset: view.offset });
               }),
             );
-            deepStrictEqual(answered, expected, name);
+            deepStrictEqual(actual, expected, name);
           }
         }
         strictEqual(blocked.view.digest, whole.view.digest);
@@ -202,7 +202,7 @@ describe('a collection in blocks', () => {
     );
   });
 
-  test('takes as much memory as it has elements, and gives it back', () => {
+  test('takes memory in proportion to its elements, and frees it when deleted', () => {
     const source = new BatchSource();
     const view = new MapView({ dataTypes: BUILT_IN_TYPES });
     const members = Array.from({ length: 20_000 }, (_, n) => Buffer.from(`member ${n}`));
@@ -215,10 +215,10 @@ describe('a collection in blocks', () => {
     expect(view.offset).toBe(asOffset(2));
   });
 
-  test('that was restored out of order is worked on in one piece, by every host alike', () => {
+  test('that was restored with unsorted elements gives the same digest on every host', () => {
     const source = new BatchSource();
     const view = new MapView({ dataTypes: BUILT_IN_TYPES });
-    // Two elements in the wrong order, which `sadd` would not have put so.
+    // The two elements are in an order that `sadd` never produces.
     const value = Buffer.concat([
       Buffer.from([1, 2, 20]),
       Buffer.alloc(20, 'b'),

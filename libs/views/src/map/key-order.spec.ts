@@ -13,28 +13,28 @@ const keysFrom = (order: OrderedKeys, from: Buffer, exclusive = false): string[]
   return keys;
 };
 
-test('keys that come and go, by one and by thousands, are walked in order from anywhere', () => {
+test('keys are walked in order from any start, after bulk additions and removals', () => {
   const rng = new SeededRng(7);
   const order = new OrderedKeys();
-  const there = new Set<string>();
-  const exists = (key: Buffer): boolean => there.has(key.toString());
+  const liveKeys = new Set<string>();
+  const exists = (key: Buffer): boolean => liveKeys.has(key.toString());
   for (let round = 0; round < 60; round++) {
     // Rounds that remove more keys than they add leave blocks empty, including the first and the last.
-    const brings = round % 3 === 2 ? 200 : 2000;
-    for (let i = 0; i < brings; i++) {
+    const addCount = round % 3 === 2 ? 200 : 2000;
+    for (let i = 0; i < addCount; i++) {
       const key = keyOf(randomBelow(rng, 20_000));
-      if (there.has(key.toString())) continue;
-      there.add(key.toString());
+      if (liveKeys.has(key.toString())) continue;
+      liveKeys.add(key.toString());
       order.add(key, 0, key.length);
     }
     while (order.pendingKeys > 0) order.merge(1 + randomBelow(rng, 700), exists);
     const start = randomBelow(rng, 20_000);
-    const taken = round % 3 === 2 ? 12_000 : 300;
-    for (let n = start; n < start + taken; n++) {
+    const removeCount = round % 3 === 2 ? 12_000 : 300;
+    for (let n = start; n < start + removeCount; n++) {
       const key = keyOf(n % 20_000);
-      if (there.delete(key.toString())) order.remove(key, 0, key.length);
+      if (liveKeys.delete(key.toString())) order.remove(key, 0, key.length);
     }
-    const sorted = [...there].sort();
+    const sorted = [...liveKeys].sort();
     expect(keysFrom(order, Buffer.alloc(0))).toEqual(sorted);
     const from = sorted[randomBelow(rng, sorted.length)];
     expect(keysFrom(order, Buffer.from(from))).toEqual(sorted.slice(sorted.indexOf(from)));
@@ -42,7 +42,7 @@ test('keys that come and go, by one and by thousands, are walked in order from a
   }
 });
 
-test('nothing is left of keys that all went, and others may come', () => {
+test('the order is empty after all keys are removed, and accepts new keys', () => {
   const order = new OrderedKeys();
   const add = (n: number): void => {
     const key = keyOf(n);

@@ -12,13 +12,13 @@ const viewOf = (records: readonly RecordInput[], options: MapViewOptions = {}): 
   return view;
 };
 
-const found = (view: MapView, keys: readonly Buffer[], time: LogTime = view.logTime, bytesMax = 1e9) => {
+const getMany = (view: MapView, keys: readonly Buffer[], time: LogTime = view.logTime, bytesMax = 1e9) => {
   const writer = new ByteWriter(1);
   view.writeFound(keys, time, bytesMax, writer);
   return readAllFound(writer.finish(), keys.length);
 };
 
-const alone = (view: MapView, keys: readonly Buffer[], time: LogTime = view.logTime) =>
+const getEach = (view: MapView, keys: readonly Buffer[], time: LogTime = view.logTime) =>
   keys.map((key) => {
     const entry = view.get(key, time);
     if (entry === null) return null;
@@ -28,8 +28,8 @@ const alone = (view: MapView, keys: readonly Buffer[], time: LogTime = view.logT
 
 const contentType = (name: string) => [{ name: 'content-type', value: Buffer.from(name) }];
 
-describe('keys that are asked for together', () => {
-  test('have what each has by itself, in their order: there or not, twice, more than are looked at together', () => {
+describe('reading several keys at once', () => {
+  test('returns the same entries as single reads, in order, also for absent and repeated keys', () => {
     const key = fc.integer({ min: 0, max: 400 }).map((n) => Buffer.from(`key-${n}`));
     const record: fc.Arbitrary<RecordInput> = fc.record(
       {
@@ -52,33 +52,33 @@ describe('keys that are asked for together', () => {
         (records, keys, maxIdleMs, later) => {
           const view = viewOf(records, { maxIdleMs });
           const time = asLogTime(view.logTime + later);
-          expect(found(view, keys, time)).toEqual(alone(view, keys, time));
+          expect(getMany(view, keys, time)).toEqual(getEach(view, keys, time));
         },
       ),
       { numRuns: 60 },
     );
   });
 
-  test('may be of any size, alone in their chunk too', () => {
+  test('returns values of any size, including those that have their own chunk', () => {
     const sizes = [0, 1, 100, 511, 512, 513, 30_000, 33_000, 300_000];
     const view = viewOf(sizes.map((size) => ({ key: Buffer.from(`${size}`), value: Buffer.alloc(size, size) })));
     const keys = sizes.map((size) => Buffer.from(`${size}`));
-    expect(found(view, keys).map((entry) => entry?.value.length)).toEqual(sizes);
-    expect(found(view, keys)).toEqual(alone(view, keys));
+    expect(getMany(view, keys).map((entry) => entry?.value.length)).toEqual(sizes);
+    expect(getMany(view, keys)).toEqual(getEach(view, keys));
   });
 
-  test('of the same hash have entries of their own', () => {
+  test('distinguishes keys with the same hash', () => {
     const [first, second] = ['k8312', 'k201076'].map((key) => Buffer.from(key));
     expect(hashKey(first)).toBe(hashKey(second));
-    const ask = (...stored: Buffer[]) =>
-      found(viewOf(stored.map((key) => ({ key, value: key }))), [first, second]).map((entry) => entry?.value);
-    expect(ask(first, second)).toEqual([first, second]);
-    expect(ask(second, first)).toEqual([first, second]);
-    expect(ask(first)).toEqual([first, undefined]);
-    expect(ask(second)).toEqual([undefined, second]);
+    const valuesWhenStored = (...stored: Buffer[]) =>
+      getMany(viewOf(stored.map((key) => ({ key, value: key }))), [first, second]).map((entry) => entry?.value);
+    expect(valuesWhenStored(first, second)).toEqual([first, second]);
+    expect(valuesWhenStored(second, first)).toEqual([first, second]);
+    expect(valuesWhenStored(first)).toEqual([first, undefined]);
+    expect(valuesWhenStored(second)).toEqual([undefined, second]);
   });
 
-  test('have content types by number and, when there are too many for that, in place', () => {
+  test('returns content types, also beyond the number that can be interned', () => {
     const records = Array.from({ length: 1100 }, (_, n) => ({
       key: Buffer.from(`k${n}`),
       value: Buffer.from('v'),
@@ -88,7 +88,7 @@ describe('keys that are asked for together', () => {
     const view = new MapView();
     view.applyBatches(source.records(records));
     const keys = [0, 1, 1000, 1099].map((n) => Buffer.from(`k${n}`));
-    expect(found(view, keys).map((entry) => entry?.contentType)).toEqual([
+    expect(getMany(view, keys).map((entry) => entry?.contentType)).toEqual([
       'type/0',
       'type/1',
       'type/1000',
@@ -96,18 +96,18 @@ describe('keys that are asked for together', () => {
     ]);
   });
 
-  test('are not answered beyond the bytes an answer may have, but for the first', () => {
+  test('stops at the byte limit, but always returns the first entry', () => {
     const keys = Array.from({ length: 50 }, (_, n) => Buffer.from(`key-${n}`));
     const view = viewOf(keys.map((key) => ({ key, value: Buffer.alloc(1000) })));
     const answered = (bytesMax: number) =>
-      found(view, keys, view.logTime, bytesMax).map((entry) => entry !== undefined);
+      getMany(view, keys, view.logTime, bytesMax).map((entry) => entry !== undefined);
     expect(answered(1)).toEqual(keys.map((_, i) => i < 1));
     expect(answered(10_000)).toEqual(keys.map((_, i) => i < 10));
   });
 
-  test('in a view that has nothing are nothing', () => {
+  test('returns null for every key of an empty view', () => {
     const keys = Array.from({ length: SLOTS }, (_, n) => Buffer.from(`key-${n}`));
-    expect(found(new MapView(), keys, asLogTime(0))).toEqual(keys.map(() => null));
-    expect(found(new MapView(), [], asLogTime(0))).toEqual([]);
+    expect(getMany(new MapView(), keys, asLogTime(0))).toEqual(keys.map(() => null));
+    expect(getMany(new MapView(), [], asLogTime(0))).toEqual([]);
   });
 });

@@ -37,7 +37,7 @@ class Collection {
 const numbered = (count: number, from = 0): string[] => Array.from({ length: count }, (_, n) => `member ${from + n}`);
 
 describe('a collection', () => {
-  test('has more than 1 MiB where the record of the command allows it, and only there', () => {
+  test('may exceed 1 MiB only if the record of the command allows it', () => {
     const set = new Collection();
     expect(set.run(false, 'sadd', ...numbered(70_000))).toBe('');
     expect(set.run(false, 'sadd', ...numbered(20_000, 70_000))).toBe('record-too-large');
@@ -47,7 +47,7 @@ describe('a collection', () => {
     expect(set.run(true, 'srem', 'member 1')).toBe('');
   });
 
-  test('ends at 16 MiB, and is reported before', () => {
+  test('is limited to 16 MiB, and is reported as nearly full before that', () => {
     const list = new Collection();
     const element = Buffer.alloc(1_000_000);
     for (let n = 0; n < 16; n++) expect(list.run(true, 'rpush', element)).toBe('');
@@ -56,7 +56,7 @@ describe('a collection', () => {
     expect(list.run(true, 'lpop')).toBe('');
   });
 
-  test('of any length is written into a snapshot in pieces, also when nobody has changed it since the start', () => {
+  test('of any size is written to a snapshot in bounded blocks, also right after a restore', () => {
     const sorted = new Collection();
     for (let from = 0; from < 60_000; from += 20_000) {
       const pairs = numbered(20_000, from).flatMap((member, n) => [String(n % 1000), member]);
@@ -77,7 +77,7 @@ describe('a collection', () => {
     ['hash', 'hset', 2],
     ['set', 'sadd', 1],
     ['sorted-set', 'zadd', 2],
-  ])('of several megabytes is scanned in parts: a %s gives what is there all the time once', (type, name, step) => {
+  ])('of several megabytes is scanned in pages: a %s returns each original item once', (type, name, step) => {
     const collection = new Collection();
     const item = (n: number): Buffer[] => {
       const element = Buffer.alloc(20_000, `${n} `);
@@ -87,19 +87,19 @@ describe('a collection', () => {
     const found: number[] = [];
     let cursor = 0;
     do {
-      const asked = { key: KEY, name: 'scan-items', args: [Buffer.from(type), Buffer.from(String(cursor))] };
-      const [{ value }] = collection.view.readCommands([asked], collection.view.logTime);
+      const scanCommand = { key: KEY, name: 'scan-items', args: [Buffer.from(type), Buffer.from(String(cursor))] };
+      const [{ value }] = collection.view.readCommands([scanCommand], collection.view.logTime);
       const [next, items] = JSON.parse(resultToJson(value!)) as [number, [string][]];
       found.push(...items.map(([element]) => parseInt(element, 10)));
       cursor = next;
       // Other items are added during the scan.
       expect(collection.run(true, name, ...item(1000 + cursor))).toBe('');
     } while (cursor !== 0);
-    const there = found.filter((n) => n < 300).toSorted((a, b) => a - b);
-    expect(there).toEqual(Array.from({ length: 300 }, (_, n) => n));
+    const originalItems = found.filter((n) => n < 300).toSorted((a, b) => a - b);
+    expect(originalItems).toEqual(Array.from({ length: 300 }, (_, n) => n));
   });
 
-  test('is the only thing that may be so long: a text ends at 1 MiB', () => {
+  test('is the only value that may be that large: a string is limited to 1 MiB', () => {
     const text = new Collection();
     expect(text.run(true, 'append', Buffer.alloc(1_000_000))).toBe('');
     expect(text.run(true, 'append', Buffer.alloc(1_000_000))).toBe('record-too-large');

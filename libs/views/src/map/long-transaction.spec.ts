@@ -6,7 +6,7 @@ import { MapView } from './map-view.js';
 test.each([
   ['holds', 'absent', ['a', 'b']],
   ['does not hold', 'present', []],
-] as const)('a condition that %s does so for all batches of its transaction, and for no other', (_name, kind, keys) => {
+] as const)('a condition that %s decides all batches of its transaction, and no others', (_name, kind, keys) => {
   const view = new MapView();
   const [a, b, c] = ['a', 'b', 'c'].map((text) => Buffer.from(text));
   const puts = [a, b].map((key) => ({ key, value: key }));

@@ -228,7 +228,7 @@ const inOrder = (changes: readonly ViewChange[]): ViewChange[] => {
 };
 
 describe('a map view', () => {
-  test('does what the model does, whatever is removed, reclaimed or restored in between', () => {
+  test('matches the model, whatever is expired, reclaimed or restored in between', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), settings, (steps, options) => {
         const source = new BatchSource();
@@ -268,24 +268,25 @@ describe('a map view', () => {
         for (const view of [eager, lazy, restarted]) expectSame(view, model);
         expect([eager.evictedCount, lazy.evictedCount]).toEqual([model.evictedCount, model.evictedCount]);
         if (frozen) {
-          const thawed = restoreMapView(frozen.writer, options);
-          expect(thawed.digest).toBe(frozen.digest);
-          expect(thawed.entries).toBe(frozen.entries);
+          const restored = restoreMapView(frozen.writer, options);
+          expect(restored.digest).toBe(frozen.digest);
+          expect(restored.entries).toBe(frozen.entries);
         }
 
         expect(text(inOrder(changes.filter((change) => change.type !== 'expire')))).toBe(text(inOrder(model.changes)));
         eager.expire({ until: source.logTime as LogTime, max: Infinity });
-        const told = new Map<string, ViewChange & { type: 'put' }>();
+        const notifiedPuts = new Map<string, ViewChange & { type: 'put' }>();
         for (const change of changes) {
-          if (change.type === 'put') told.set(change.entry.key.toString('latin1'), change);
+          if (change.type === 'put') notifiedPuts.set(change.entry.key.toString('latin1'), change);
           else {
             if (change.type === 'expire')
-              strictEqual(told.get(change.key.toString('latin1'))?.entry.offset, change.offset);
-            told.delete(change.key.toString('latin1'));
+              strictEqual(notifiedPuts.get(change.key.toString('latin1'))?.entry.offset, change.offset);
+            notifiedPuts.delete(change.key.toString('latin1'));
           }
         }
-        expect(eager.entries).toBe(told.size);
-        for (const { entry } of told.values()) strictEqual(text(model.get(entry.key, model.logTime)), text(entry));
+        expect(eager.entries).toBe(notifiedPuts.size);
+        for (const { entry } of notifiedPuts.values())
+          strictEqual(text(model.get(entry.key, model.logTime)), text(entry));
         const fromStart = { prefix: Buffer.alloc(0), after: null, limit: 1000, bytesMax: Infinity, values: true };
         expect(text(eager.scan({ ...fromStart, time: model.logTime }))).toBe(
           text(model.scan({ ...fromStart, time: model.logTime })),

@@ -51,8 +51,8 @@ const count = (key: string, by: number): RecordInput => ({
   op: encodeOp('count-by', [new ByteWriter(8).u64(by).finish()]),
 });
 
-describe('applying', () => {
-  test('a run may hold many batches, control batches among them, and may be given twice', () => {
+describe('applying batches', () => {
+  test('a run may hold several batches, including control batches, and applying it twice changes nothing', () => {
     const source = new BatchSource();
     const view = new MapView();
     const first = source.records([put('a', '1')]);
@@ -73,15 +73,15 @@ describe('applying', () => {
     });
   });
 
-  test('keys and values are told apart whatever lies between them', () => {
+  test('key and value are read correctly around an event type or a padded length', () => {
     const source = new BatchSource();
     const view = new MapView();
     const [typed, other] = keysOfSlot(slotOf(hashKey(bytes('k'))), 2);
     view.applyBatches(source.records([{ key: typed, type: '', value: Buffer.alloc(200, 1) }]));
-    // Attributes key and value; the length of the value takes two bytes where one would do.
-    const odd = source.records([put('k', 'wxyz')]);
+    // The record has a key and a value. The length of the value takes two bytes where one would do.
+    const template = source.records([put('k', 'wxyz')]);
     const record = Buffer.from([9, 3, 1, 0x6b, 0x84, 0x00, 0x77, 0x78, 0x79, 0x7a]);
-    const batch = Buffer.concat([odd.subarray(0, BATCH_HEADER_BYTES), record]);
+    const batch = Buffer.concat([template.subarray(0, BATCH_HEADER_BYTES), record]);
     batch.writeUInt32LE(batch.length, 0);
     view.applyBatches(batch);
     view.applyBatches(source.records([{ key: other, value: bytes('next') }]));
@@ -107,7 +107,7 @@ describe('applying', () => {
     ]);
   });
 
-  test('a data type keeps its state in the entry, is told apart from others, and what it throws is a result', () => {
+  test('a data type keeps its state in the entry, rejects other types, and its exceptions become results', () => {
     const source = new BatchSource();
     const view = new MapView({ dataTypes: [counter] });
     view.applyBatches(
@@ -142,13 +142,13 @@ describe('applying', () => {
     ]);
   });
 
-  test('a computed value is part of the digest, so replicas that compute differently are told apart', () => {
-    const off: DataType = {
+  test('a computed value is part of the digest, so replicas that compute differently have different digests', () => {
+    const faultyCounter: DataType = {
       name: 'counter',
       commands: { 'count-by': { ...countBy, apply: () => ({ effect: 'put', value: Buffer.alloc(8, 1) }) } },
     };
     const batch = new BatchSource().records([count('n', 5)]);
-    const [one, other] = [counter, off].map((type) => {
+    const [one, other] = [counter, faultyCounter].map((type) => {
       const view = new MapView({ dataTypes: [type] });
       view.applyBatches(batch);
       return view.digest;
@@ -156,7 +156,7 @@ describe('applying', () => {
     expect(one).not.toBe(other);
   });
 
-  test('a view that is only overwritten keeps its garbage in bounds without being told to', () => {
+  test('garbage from overwrites stays bounded without calls to reclaim', () => {
     const source = new BatchSource();
     const view = new MapView();
     const keys = keysOfSlot(3, 50).concat(keysOfSlot(4, 50));
@@ -169,7 +169,7 @@ describe('applying', () => {
     expect(view.entries).toBe(100);
   });
 
-  test('what is overwritten by the same size again and again takes no more memory', () => {
+  test('overwriting with values of the same size takes no more memory', () => {
     const source = new BatchSource();
     const view = new MapView();
     const fill = (byte: number): void =>
@@ -184,7 +184,7 @@ describe('applying', () => {
     expect(restoreMapView(view.freeze()).digest).toBe(view.digest);
   });
 
-  test('a value cut out of the one before by a command is whole, though the new entry would fit the place of the old', () => {
+  test('a value that a command slices from the old one is intact, even if it would fit in place', () => {
     const cut: Write = {
       usage: 'key',
       apply: (state) => ({ effect: 'put', value: state!.value.subarray(0, state!.value.length - 2) }),
@@ -238,7 +238,7 @@ describe('applying', () => {
 });
 
 describe('results', () => {
-  test('the oldest are evicted, also across a snapshot, and a range that reaches below them is refused', () => {
+  test('the oldest are evicted, also across a snapshot, and a range that includes them is refused', () => {
     const source = new BatchSource();
     const view = new MapView({ resultsMax: 3 });
     const op = encodeOp('nothing', []);
@@ -265,7 +265,7 @@ describe('results', () => {
 });
 
 describe('expiry', () => {
-  test("what is due goes earliest first, in slices, and never ahead of the view's own log time", () => {
+  test("removes due entries earliest first, in slices, and never ahead of the view's log time", () => {
     const source = new BatchSource(1000);
     const view = new MapView();
     view.applyBatches(source.records([put('c', '', 30), put('a', '', 10), put('b', '', 20), put('d', '')]));
@@ -282,7 +282,7 @@ describe('expiry', () => {
     expect(view.entries).toBe(2);
   });
 
-  test('what expired before it was overwritten is looked for a slice at a time', () => {
+  test('skips the stale deadlines of overwritten entries a slice at a time', () => {
     const source = new BatchSource(1000);
     const view = new MapView();
     const keys = Array.from({ length: 500 }, (_, n) => `k${n}`);
@@ -299,7 +299,7 @@ describe('expiry', () => {
     expect([removed, view.entries]).toEqual([1, 500]);
   });
 
-  test('an expiry that is renewed again and again does not make the view grow', () => {
+  test('that is renewed repeatedly does not make the view grow', () => {
     const source = new BatchSource();
     const view = new MapView();
     for (let round = 0; round < 5000; round++) {
@@ -311,7 +311,7 @@ describe('expiry', () => {
     expect(view.entries).toBe(1);
   });
 
-  test('of entries that were deleted takes up no memory, whatever is written next', () => {
+  test('of deleted entries is dropped from memory by the next write', () => {
     const source = new BatchSource();
     const view = new MapView();
     const [kept, later, ...keys] = keysOfSlot(5, 2000);
@@ -328,27 +328,27 @@ describe('expiry', () => {
 const filledWith = (buffer: Buffer): string =>
   buffer.equals(Buffer.alloc(buffer.length, buffer[0])) ? `${buffer.length} × ${buffer[0]}` : 'different bytes';
 
-describe('what was given away', () => {
-  test.each([3, 600, 40_000])('of entries of %s bytes stays as it was when they are overwritten', (length) => {
+describe('data that was handed out', () => {
+  test.each([3, 600, 40_000])('from entries of %s bytes is unchanged when they are overwritten', (length) => {
     const source = new BatchSource();
     const view = new MapView();
     const all = ['a', 'b', 'c'];
     const fill = (byte: number): void =>
       view.applyBatches(source.records(all.map((key) => ({ key: bytes(key), value: Buffer.alloc(length, byte) }))));
-    const told: Buffer[] = [];
-    view.onChange((change) => told.push(change.type === 'put' ? change.entry.value : change.key));
+    const notified: Buffer[] = [];
+    view.onChange((change) => notified.push(change.type === 'put' ? change.entry.value : change.key));
     fill(1);
-    const asked = Buffer.from('b');
-    const got = view.get(asked, view.logTime)!;
-    const unbuffered = view.get(new Uint8Array(asked), view.logTime)!;
+    const lookupKey = Buffer.from('b');
+    const got = view.get(lookupKey, view.logTime)!;
+    const unbuffered = view.get(new Uint8Array(lookupKey), view.logTime)!;
     const { entries } = view.scan({ ...everything, time: view.logTime });
     for (let byte = 2; byte < 5; byte++) fill(byte);
     expect([got, unbuffered, ...entries].map(({ value }) => filledWith(value))).toEqual(Array(5).fill(`${length} × 1`));
     expect([got.key, unbuffered.key, ...entries.map(({ key }) => key)]).toEqual(['b', 'b', 'a', 'b', 'c'].map(bytes));
-    expect(told.map(filledWith)).toEqual([1, 2, 3, 4].flatMap((byte) => Array(3).fill(`${length} × ${byte}`)));
+    expect(notified.map(filledWith)).toEqual([1, 2, 3, 4].flatMap((byte) => Array(3).fill(`${length} × ${byte}`)));
   });
 
-  test('to a snapshot stays as it was when entries are overwritten by others of their size', () => {
+  test('to a snapshot is unchanged when entries are overwritten with values of the same size', () => {
     const source = new BatchSource();
     const view = new MapView();
     const fill = (byte: number): void =>
@@ -381,11 +381,11 @@ describe('what was given away', () => {
 });
 
 describe('changes', () => {
-  test('a listener hears of keys with its prefix until it stops', () => {
+  test('a listener is notified of keys with its prefix until it unsubscribes', () => {
     const source = new BatchSource();
     const view = new MapView();
-    const heard: string[] = [];
-    const stop = view.onChange((change) => heard.push(change.type), bytes('a'));
+    const notified: string[] = [];
+    const stop = view.onChange((change) => notified.push(change.type), bytes('a'));
     view.applyBatches(
       source.records([
         put('ab', '1'),
@@ -396,10 +396,10 @@ describe('changes', () => {
     );
     stop();
     view.applyBatches(source.records([put('ab', '1')]));
-    expect(heard).toEqual(['put', 'delete']);
+    expect(notified).toEqual(['put', 'delete']);
   });
 
-  test('a listener that throws is dropped, and its error comes out when all is applied', () => {
+  test('a listener that throws is dropped, and its error is rethrown after the batch is applied', () => {
     const source = new BatchSource();
     const view = new MapView();
     let calls = 0;
@@ -412,19 +412,19 @@ describe('changes', () => {
     expect([calls, view.entries, view.offset]).toEqual([1, 3, 3]);
   });
 
-  test('a listener may read the view while it is told', () => {
+  test('a listener may read the view during a notification', () => {
     const source = new BatchSource(1000);
     const view = new MapView();
     view.applyBatches(source.records([put('a', '1'), put('z', 'other'), put('t', '1', 5)]));
-    const heard: unknown[] = [];
+    const notified: unknown[] = [];
     view.scan({ ...everything, time: view.logTime });
     view.onChange((change) => {
       view.get(bytes('z'), view.logTime);
-      heard.push(change.type === 'put' ? change.entry.key.toString() : `${change.type} ${change.key.toString()}`);
+      notified.push(change.type === 'put' ? change.entry.key.toString() : `${change.type} ${change.key.toString()}`);
     });
     source.logTime = 1010;
     view.applyBatches(source.records([put('a', '2'), { key: bytes('a'), value: null }, put('t', '2')]));
-    expect(heard).toEqual(['a', 'delete a', 'expire t', 't']);
+    expect(notified).toEqual(['a', 'delete a', 'expire t', 't']);
     expect(view.scan({ ...everything, time: view.logTime }).entries.map((entry) => entry.key.toString())).toEqual([
       't',
       'z',
@@ -433,7 +433,7 @@ describe('changes', () => {
 });
 
 describe('scans', () => {
-  test('keys that come and go after a scan do not pile up in the order', () => {
+  test('keys that are added and deleted after a scan do not pile up in the key order', () => {
     const source = new BatchSource();
     const view = new MapView();
     view.applyBatches(source.records([put('kept', '1')]));
@@ -465,13 +465,13 @@ describe('scans', () => {
     expect(keys).toEqual([...keys].sort());
   });
 
-  test('a first scan that is prepared a few keys of a slot at a time has all of them, whatever changes meanwhile', () => {
+  test('a first scan that is prepared in small steps returns all keys despite concurrent changes', () => {
     const rng = new SeededRng(3);
     const source = new BatchSource();
     const view = new MapView();
     const names = [3, 4, 255].flatMap((slot) => keysOfSlot(slot, 150));
-    const change = (key: Buffer, isThere: boolean): void => {
-      view.applyBatches(source.records([{ key, value: isThere ? bytes('v'.repeat(randomBelow(rng, 30))) : null }]));
+    const change = (key: Buffer, exists: boolean): void => {
+      view.applyBatches(source.records([{ key, value: exists ? bytes('v'.repeat(randomBelow(rng, 30))) : null }]));
     };
     for (const key of names) if (randomBelow(rng, 3) > 0) change(key, true);
     for (let steps = 1; !view.prepareScan(7); steps++) {
@@ -488,7 +488,7 @@ describe('scans', () => {
 });
 
 describe('snapshots', () => {
-  const filled = (): MapView => {
+  const filledView = (): MapView => {
     const source = new BatchSource();
     const view = new MapView();
     const records = Array.from({ length: 12 }, (_, i) => put(`key-${i}`, `value ${i}`, i % 3 === 0 ? 1000 : undefined));
@@ -498,7 +498,7 @@ describe('snapshots', () => {
   };
 
   test('one flipped bit anywhere is noticed', () => {
-    const snapshot = snapshotOf(filled());
+    const snapshot = snapshotOf(filledView());
     const codes = Array.from(snapshot, (byte, at) => {
       const bad = Buffer.from(snapshot);
       bad[at] = byte ^ (1 << (at % 8));
@@ -507,8 +507,8 @@ describe('snapshots', () => {
     expect(new Set(codes)).toEqual(new Set(['storage-damaged']));
   });
 
-  test('a snapshot that is cut off, goes on or lacks a part is refused', () => {
-    const snapshot = snapshotOf(filled());
+  test('a snapshot that is truncated or has trailing bytes is refused', () => {
+    const snapshot = snapshotOf(filledView());
     for (let length = 0; length < snapshot.length; length += 3) {
       expect(codeOf(() => restoreMapView([snapshot.subarray(0, length)]))).toBe('storage-damaged');
     }
@@ -517,8 +517,8 @@ describe('snapshots', () => {
     expect(codeOf(() => restoreMapView([snapshot]))).toBe('none');
   });
 
-  test('a state that does not add up to its digest is refused though its checksums are right', () => {
-    const view = filled();
+  test('a state that does not match its digest is refused, although its checksums are valid', () => {
+    const view = filledView();
     const [slot] = (view as unknown as { state: { slots: ({ digestA: number } | null)[] } }).state.slots.filter(
       Boolean,
     );
@@ -526,7 +526,7 @@ describe('snapshots', () => {
     expect(codeOf(() => restoreMapView(view.freeze()))).toBe('storage-damaged');
   });
 
-  test('two snapshots may be written at once while the view goes on', () => {
+  test('two snapshots may be written at once while the view keeps changing', () => {
     const source = new BatchSource();
     const view = new MapView();
     const fill = (from: number) =>

@@ -51,14 +51,16 @@ const restOf = (blocks: Iterator<Buffer>): Buffer => {
 };
 
 /** Feeds the same batches to all these views. */
-const feeding = (...views: MapView[]): { fill(of: readonly Buffer[], valueBytes: number): void; lapse(): void } => {
+const feederOf = (
+  ...views: MapView[]
+): { fill(keysToFill: readonly Buffer[], valueBytes: number): void; lapse(): void } => {
   const source = new BatchSource();
   const apply = (batch: Buffer): void => views.forEach((view) => view.applyBatches(batch));
   return {
     /** Entries that are not to stay get a time to live. */
-    fill(of, valueBytes) {
-      for (let first = 0; first < of.length; first += 100) {
-        const part = of.slice(first, first + 100);
+    fill(keysToFill, valueBytes) {
+      for (let first = 0; first < keysToFill.length; first += 100) {
+        const part = keysToFill.slice(first, first + 100);
         const value = Buffer.alloc(valueBytes, first / 100);
         apply(source.records(part.map((key) => ({ key, value, ttlMs: stays(key) ? undefined : TTL_MS }))));
       }
@@ -70,11 +72,11 @@ const feeding = (...views: MapView[]): { fill(of: readonly Buffer[], valueBytes:
   };
 };
 
-describe('memory of entries that are gone', () => {
-  test('is given back, though what stays lies all over it, and that can be written to as before', () => {
+describe('the memory of removed entries', () => {
+  test('is released even if live entries are scattered over it, and these stay writable', () => {
     const view = new MapView();
     const untouched = new MapView();
-    const feed = feeding(view, untouched);
+    const feed = feederOf(view, untouched);
     feed.fill(keys, 7000);
     expect(regionBytes(view)).toBeGreaterThan(40 * MIB);
     feed.lapse();
@@ -88,7 +90,7 @@ describe('memory of entries that are gone', () => {
     for (const slot of [0, 16, 17]) expect(view.matchesDigest(slot)).toBe(true);
   });
 
-  test('is given back a little at a time, whatever comes between', () => {
+  test('is reclaimed in bounded steps, between writes and snapshots', () => {
     const STEP_BYTES = 5000;
     const ENTRY_BYTES_MAX = 700;
     for (const seed of [1, 2, 3]) {
@@ -96,23 +98,23 @@ describe('memory of entries that are gone', () => {
       const source = new BatchSource();
       const view = new MapView();
       const untouched = new MapView();
-      const ofOneSlot = keysOfSlot(7, 1500);
+      const slotKeys = keysOfSlot(7, 1500);
       const write = (key: Buffer): void => {
         const bytes = randomBelow(rng, ENTRY_BYTES_MAX - 100);
         const value = randomChance(rng, 0.3) ? null : Buffer.alloc(bytes, bytes);
         const batch = source.records([{ key, value }]);
         for (const each of [view, untouched]) each.applyBatches(batch);
       };
-      for (const key of ofOneSlot) write(key);
+      for (const key of slotKeys) write(key);
       const slot = view['state'].slots[7]!;
       let frozen: Iterator<Buffer> | null = null;
       let steps = 0;
       for (let round = 0; round < 400; round++) {
         // Many keys are written at once, so that whole chunks die while their live entries are being moved.
-        const first = randomBelow(rng, ofOneSlot.length);
-        for (const key of ofOneSlot.slice(first, first + randomBelow(rng, 60))) write(key);
-        const looked = view.reclaim(STEP_BYTES);
-        expect(looked).toBeLessThan(STEP_BYTES + ENTRY_BYTES_MAX);
+        const first = randomBelow(rng, slotKeys.length);
+        for (const key of slotKeys.slice(first, first + randomBelow(rng, 60))) write(key);
+        const examinedBytes = view.reclaim(STEP_BYTES);
+        expect(examinedBytes).toBeLessThan(STEP_BYTES + ENTRY_BYTES_MAX);
         if (slot['reclaimingChunk'] > 0) steps++;
         if (frozen === null && randomChance(rng, 0.05)) frozen = view.freeze()[Symbol.iterator]();
         else if (frozen !== null && randomChance(rng, 0.1)) {
@@ -131,7 +133,7 @@ describe('memory of entries that are gone', () => {
     }
   });
 
-  test('is given back where all of the chunk that is being filled is dead', () => {
+  test('is released when the chunk that is being filled holds only dead entries', () => {
     const source = new BatchSource();
     const view = new MapView();
     const [first, second] = keysOfSlot(3, 2);
@@ -144,9 +146,9 @@ describe('memory of entries that are gone', () => {
     expect(view.reclaim(1000)).toBe(0);
   });
 
-  test('is used again: a view that is filled again takes no more than it took', () => {
+  test('is reused, so a refilled view takes no more than before', () => {
     const view = new MapView();
-    const feed = feeding(view);
+    const feed = feederOf(view);
     feed.fill(keys, 7000);
     const full = regionBytes(view);
     for (let round = 0; round < 3; round++) {
@@ -159,9 +161,9 @@ describe('memory of entries that are gone', () => {
     }
   });
 
-  test('is not touched while a snapshot is written, which is what it was to be, and is given back then', () => {
+  test('is kept while a snapshot is written, which stays intact, and is released afterwards', () => {
     const view = new MapView();
-    const feed = feeding(view);
+    const feed = feederOf(view);
     feed.fill(keys, 7000);
     feed.lapse();
     // The memory is idle, and not freed yet.
@@ -186,24 +188,24 @@ describe('memory of entries that are gone', () => {
     expect(regionBytes(view)).toBeLessThan(KEPT_BYTES);
   });
 
-  test('of a large entry that was given away is not used again, before a snapshot or after', () => {
+  test('is not reused if a reader holds a large value, also in a restored view', () => {
     const source = new BatchSource();
     const first = new MapView();
-    const ofOneSlot = keysOfSlot(5, 60);
-    // Large and small in turn, so that a section of the snapshot has both.
+    const slotKeys = keysOfSlot(5, 60);
+    // Large and small values alternate, so that a section of the snapshot has both.
     const sizes = [40_000, 10, 300, 90_000, 33_000, 2000];
     first.applyBatches(
-      source.records(ofOneSlot.map((key, n) => ({ key, value: Buffer.alloc(sizes[n % sizes.length], n) }))),
+      source.records(slotKeys.map((key, n) => ({ key, value: Buffer.alloc(sizes[n % sizes.length], n) }))),
     );
     const restored = restoreMapView([snapshotOf(first)]);
     expect(contents(restored)).toEqual(contents(first));
-    const next = source.records(ofOneSlot.map((key) => ({ key, value: null })));
+    const next = source.records(slotKeys.map((key) => ({ key, value: null })));
     for (const view of [first, restored]) {
       const [slot] = view['state'].slots.filter((one) => one !== null);
       // The slot's chunks hold only its live entries.
       expect(slot.deadBytes).toBe(0);
       expect(slot['chunks'].reduce((sum, { used }) => sum + used, 0)).toBe(slot.liveBytes);
-      const given = ofOneSlot.map((key) => view.get(key, view.logTime)!.value);
+      const given = slotKeys.map((key) => view.get(key, view.logTime)!.value);
       view.applyBatches(next);
       reclaimAll(view);
       scribble(view['state'].arena, 8 * MIB);
@@ -213,10 +215,10 @@ describe('memory of entries that are gone', () => {
     }
   });
 
-  test('an index moves to another region too', () => {
+  test('can be released by moving the indexes of slots to another region', () => {
     const view = new MapView();
     const untouched = new MapView();
-    const feed = feeding(view, untouched);
+    const feed = feederOf(view, untouched);
     feed.fill(keys, 10);
     const { slots, indexes } = view['state'];
     const { region } = slots[5]!['indexChunk'];

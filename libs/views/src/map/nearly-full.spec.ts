@@ -4,7 +4,7 @@ import { BatchSource } from '../testing/batch-source.js';
 import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 import { MapView } from './map-view.js';
 
-test('an entry that grows is reported once when it has four fifths of its size, and a large one that is stored is not', () => {
+test('an entry that commands grow past 80 percent of its limit is reported once, and a large put is not', () => {
   const reported: [string, number][] = [];
   const onNearlyFull = (key: Buffer, bytes: number): void => void reported.push([key.toString(), bytes]);
   const view = new MapView({ dataTypes: BUILT_IN_TYPES, onNearlyFull });

@@ -8,31 +8,35 @@ const put = (view: MapView, source: BatchSource, key: Buffer, value: Buffer, ttl
   view.applyBatches(source.records([{ key, value, ttlMs }]));
 
 describe('an entry read in place', () => {
-  test('is what get makes an object of, for keys and values of any length and bytes', () => {
-    const some = (maxLength: number) => fc.uint8Array({ maxLength }).map((array) => Buffer.from(array));
+  test('equals the result of get, for keys and values of any length and bytes', () => {
+    const bytesUpTo = (maxLength: number) => fc.uint8Array({ maxLength }).map((array) => Buffer.from(array));
     fc.assert(
-      fc.property(fc.array(fc.tuple(some(300), some(1200)), { maxLength: 40 }), some(20), (pairs, stranger) => {
-        const view = new MapView();
-        const source = new BatchSource();
-        for (const [key, value] of pairs) put(view, source, key, value);
-        for (const key of [...pairs.map(([of]) => of), stranger]) {
-          const entry = view.get(key, view.logTime);
-          const stored = view.read(key, view.logTime);
-          expect(stored === null).toBe(entry === null);
-          if (stored === null || entry === null) continue;
-          expect({ key: stored.key, value: stored.value, offset: stored.offset }).toEqual({
-            key,
-            value: entry.value,
-            offset: entry.offset,
-          });
-          expect(stored.valueText).toBe(entry.value.toString());
-        }
-      }),
+      fc.property(
+        fc.array(fc.tuple(bytesUpTo(300), bytesUpTo(1200)), { maxLength: 40 }),
+        bytesUpTo(20),
+        (pairs, otherKey) => {
+          const view = new MapView();
+          const source = new BatchSource();
+          for (const [key, value] of pairs) put(view, source, key, value);
+          for (const key of [...pairs.map(([storedKey]) => storedKey), otherKey]) {
+            const entry = view.get(key, view.logTime);
+            const stored = view.read(key, view.logTime);
+            expect(stored === null).toBe(entry === null);
+            if (stored === null || entry === null) continue;
+            expect({ key: stored.key, value: stored.value, offset: stored.offset }).toEqual({
+              key,
+              value: entry.value,
+              offset: entry.offset,
+            });
+            expect(stored.valueText).toBe(entry.value.toString());
+          }
+        },
+      ),
       { numRuns: 60 },
     );
   });
 
-  test('differs in any one byte from the key asked for: it is not found', () => {
+  test('does not match a key that differs in one byte or in length', () => {
     const view = new MapView();
     const source = new BatchSource();
     // Entries under the same hash are told apart by their keys alone, so look at the comparison itself.
@@ -57,7 +61,7 @@ describe('an entry read in place', () => {
     expect(view.read(Buffer.from('a'), asLogTime(1050))).toBeNull();
   });
 
-  test('may be too large for a chunk of many, between others that are not', () => {
+  test('is correct when large entries with their own chunk alternate with small ones', () => {
     const view = new MapView();
     const source = new BatchSource();
     const keys = keysOfSlot(slotOf(hashKey(Buffer.from('k'))), 6);

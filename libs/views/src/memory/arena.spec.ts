@@ -20,34 +20,34 @@ describe('an arena', () => {
     { weight: 4, arbitrary: fc.record({ does: fc.constant('free' as const), length: fc.nat(1000) }) },
   );
 
-  test('cuts chunks that do not share a byte, however they come and go', () => {
+  test('allocates chunks that never overlap, in any order of allocating and freeing', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const arena = new Arena();
         const held: { chunk: ArenaChunk; length: number; mark: number }[] = [];
-        for (const [n, { does, length: asked }] of steps.entries()) {
+        for (const [n, { does, length: requested }] of steps.entries()) {
           if (does === 'free') {
-            const [gone] = held.splice(asked % (held.length || 1), 1);
+            const [gone] = held.splice(requested % (held.length || 1), 1);
             if (gone) arena.free(gone.chunk);
           } else {
             const chunk =
               does === 'allocate'
-                ? arena.allocate(asked)
+                ? arena.allocate(requested)
                 : does === 'own'
-                  ? arena.allocateOwn(asked)
-                  : arena.allocateElsewhere(asked, held[0]?.chunk.region ?? 0);
+                  ? arena.allocateOwn(requested)
+                  : arena.allocateElsewhere(requested, held[0]?.chunk.region ?? 0);
             if (chunk === null) continue;
-            expect(chunk.length).toBeGreaterThanOrEqual(asked);
+            expect(chunk.length).toBeGreaterThanOrEqual(requested);
             expect(arena.bytes[chunk.region]).toBe(chunk.bytes);
-            fill(chunk, asked, n % 251);
-            held.push({ chunk, length: asked, mark: n % 251 });
+            fill(chunk, requested, n % 251);
+            held.push({ chunk, length: requested, mark: n % 251 });
           }
           // Idle bytes never exceed the bytes that were once in use.
           expect(arena.idleBytes).toBeGreaterThanOrEqual(0);
         }
-        for (const { chunk, length: asked, mark } of held) expect(isFilledWith(chunk, asked, mark)).toBe(true);
+        for (const { chunk, length: requested, mark } of held) expect(isFilledWith(chunk, requested, mark)).toBe(true);
         for (const { chunk } of held) arena.free(chunk);
-        // One region stays, and of that only what was written to counts.
+        // At most one region stays, and only its used bytes count as idle.
         expect(arena.bytes.filter(({ length: kept }) => kept > 0).length).toBeLessThanOrEqual(1);
         expect(arena.idleBytes).toBeLessThanOrEqual(4 * MIB);
       }),
@@ -55,7 +55,7 @@ describe('an arena', () => {
     );
   });
 
-  test('takes little for little, and has few regions for much', () => {
+  test('starts with a small region, and needs few regions for a lot of data', () => {
     const arena = new Arena();
     arena.allocate(500);
     expect(arena.bytes.map(({ length: bytes }) => bytes)).toEqual([4096]);
@@ -64,7 +64,7 @@ describe('an arena', () => {
     expect(Math.max(...arena.bytes.map(({ length: bytes }) => bytes))).toBe(4 * MIB);
   });
 
-  test('gives what was freed to the next, neighbours as one', () => {
+  test('reuses freed chunks, and merges adjacent ones', () => {
     const arena = new Arena();
     const chunks = Array.from({ length: 64 }, () => arena.allocate(64));
     const regions = arena.bytes.length;
@@ -74,7 +74,7 @@ describe('an arena', () => {
     expect(arena.bytes).toHaveLength(regions);
   });
 
-  test('never writes to the bytes of a region of its own again, whoever has freed it', () => {
+  test('never reuses the bytes of a dedicated region after it is freed', () => {
     const arena = new Arena();
     const own = arena.allocateOwn(40_000);
     fill(own, 40_000, 7);
@@ -83,7 +83,7 @@ describe('an arena', () => {
     expect(isFilledWith(own, 40_000, 7)).toBe(true);
   });
 
-  test('says where the chunks of slots are', () => {
+  test('records the region and start of the chunks of a slot', () => {
     const arena = new Arena();
     const chunk = arena.allocate(1000);
     for (const number of [1, 700]) arena.place(255, number, chunk);
@@ -98,7 +98,7 @@ describe('an arena', () => {
     expect(() => arena.free(chunk)).toThrow();
   });
 
-  test('has regions emptied where much is idle, part by part, and does not try again at once when that failed', () => {
+  test('compacts sparse regions step by step, and does not retry a failed compaction at once', () => {
     const arena = new Arena();
     const chunks = new Set(Array.from({ length: 64 }, () => arena.allocate(MIB / 2)));
     const regions = (): number => arena.bytes.filter(({ length: bytes }) => bytes > 0).length;
@@ -109,17 +109,17 @@ describe('an arena', () => {
         chunks.delete(chunk);
       }
     };
-    let asked = 0;
+    let calls = 0;
     const refuses = (): number => {
-      asked++;
+      calls++;
       return -1;
     };
     expect(arena.compact(refuses)).toBe(0);
-    expect(asked).toBe(0);
+    expect(calls).toBe(0);
     freeEvery(2);
     expect(arena.compact(refuses)).toBe(0);
     expect(arena.compact(refuses)).toBe(0);
-    expect(asked).toBe(1);
+    expect(calls).toBe(1);
     freeEvery(2);
     const before = regions();
     const emptied = new Set<number>();

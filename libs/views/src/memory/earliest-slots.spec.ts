@@ -7,7 +7,7 @@ test('nothing expires at first', () => {
   expect(slots.earliest).toBe(Infinity);
 });
 
-test.each([1, 2, 3])('the first slot is that with the earliest time, the lowest of several (seed %i)', (seed) => {
+test.each([1, 2, 3])('the first slot has the earliest time, and ties go to the lowest slot (seed %i)', (seed) => {
   const rng = new SeededRng(seed);
   const slots = new EarliestSlots();
   const times = Array.from({ length: SLOTS }, () => Infinity);

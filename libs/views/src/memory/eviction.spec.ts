@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { SeededRng, randomBelow } from '#kernel';
 import { UseOrder } from './eviction.js';
 
-test('gives the one not used for longest, whatever was taken out, and forgets what is gone', () => {
+test('the use order yields the least recently used key after any removals, in bounded memory', () => {
   for (const [seed, keys, rounds] of [
     [1, 3, 5000],
     [2, 200, 20_000],
@@ -37,7 +37,7 @@ test('gives the one not used for longest, whatever was taken out, and forgets wh
   }
 });
 
-test('refuses an offset that is not the last, and one that is not there', () => {
+test('the use order refuses to add an offset out of order, or to remove an unknown one', () => {
   const order = new UseOrder();
   order.add(5, 1);
   expect(() => order.add(5, 2)).toThrow('after all others');

@@ -88,7 +88,7 @@ const add = (key: string, price: unknown, tag?: string): FoldedEvent => ({
 });
 
 describe('a projection', () => {
-  test('makes states of events, and entries of states', () => {
+  test('folds events into states, and stores the states as entries', () => {
     const source = new BatchSource();
     const projection = start(OrderTotals);
     projection.applyBatches(
@@ -107,7 +107,7 @@ describe('a projection', () => {
     expect(keysBy(projection, 'status', 'open')).toEqual(['a', 'b']);
   });
 
-  test('forgets a state when its time is over, in its indexes too', () => {
+  test('drops an expired state, also from its indexes', () => {
     const source = new BatchSource();
     const projection = start(OrderTotals);
     projection.applyBatches(source.records([add('a', 5), { type: 'paid', key: 'a' }, add('b', 1)].map(recordOf)));
@@ -121,7 +121,7 @@ describe('a projection', () => {
     expect(statesOf(projection).get('a')).toEqual({ status: 'open', total: 2, tags: [] });
   });
 
-  test('stops when its time is up and goes on in the middle of a batch', () => {
+  test('pauses at its deadline and resumes in the middle of a batch', () => {
     const batch = new BatchSource().records(Array.from({ length: 50 }, (_, n) => recordOf(add(`k${n % 7}`, n))));
     const whole = start(OrderTotals);
     whole.applyBatches(batch);
@@ -135,7 +135,7 @@ describe('a projection', () => {
     expect(statesOf(sliced)).toEqual(statesOf(whole));
   });
 
-  test('finds by index in pages of a stable order while states come and go', () => {
+  test('pages through an index in a stable order while states are added and deleted', () => {
     const source = new BatchSource();
     const projection = start(OrderTotals);
     const keys = Array.from({ length: 700 }, (_, n) => `k${String(n).padStart(4, '0')}`);
@@ -165,7 +165,7 @@ describe('a projection', () => {
     expect(() => keysBy(projection, 'colour', 'red')).toThrow('no index "colour"; there are status, tag');
   });
 
-  test('values that are prefixes of each other, or hold NUL, are different values', () => {
+  test('distinguishes index values that are prefixes of each other or contain NUL', () => {
     const source = new BatchSource();
     const projection = start(OrderTotals);
     const tags = ['a', 'a\0', 'a\0\0', 'a\0\u0001', 'ab', ''];
@@ -175,7 +175,7 @@ describe('a projection', () => {
 });
 
 describe('an event that cannot be applied', () => {
-  test('is set aside with its error, and the view goes on', () => {
+  test('is parked with its error, and the view continues', () => {
     const source = new BatchSource();
     const projection = start(OrderTotals);
     projection.applyBatches(
@@ -194,7 +194,7 @@ describe('an event that cannot be applied', () => {
     expect(projection.get(Buffer.from('\0tideline/parked'), projection.logTime)).toBeNull();
   });
 
-  test('is applied by a logged replay once the code is mended, the same on every host', () => {
+  test('is applied by a logged replay once the code is fixed, identically on every host', () => {
     @View<Order>({ topic: 'orders', name: 'order-totals', version: 1 })
     class Mended extends OrderTotals {
       @Apply('item-added')
@@ -224,7 +224,7 @@ describe('an event that cannot be applied', () => {
     expect(hosts[0].parkedEvents({ after: asOffset(0), limit: 9 }).events).toMatchObject([{ offset: 4, attempts: 2 }]);
   });
 
-  test('does not make hosts differ whose engines word the error differently', () => {
+  test('gives the same digest on hosts whose error messages differ', () => {
     let words = 'of this engine';
     @View({ topic: 't', name: 'v', version: 1 })
     class Failing {
@@ -245,7 +245,7 @@ describe('an event that cannot be applied', () => {
     expect(Buffer.byteLength(event.error)).toBeLessThanOrEqual(512);
   });
 
-  test('stops a view that is to halt, before it, until other code takes over', () => {
+  test('halts a view with onError halt before that event, until fixed code takes over', () => {
     @View({ topic: 't', name: 'v', version: 1, onError: 'halt' })
     class Halting {
       @Apply('bad')
@@ -281,7 +281,7 @@ describe('an event that cannot be applied', () => {
     expect([...statesOf(mended).keys()]).toEqual(['a', 'b', 'c']);
   });
 
-  test('halts the view when too many wait already', () => {
+  test('halts the view when too many events are parked', () => {
     const source = new BatchSource();
     const projection = start(OrderTotals);
     projection.applyBatches(
@@ -293,7 +293,7 @@ describe('an event that cannot be applied', () => {
   });
 });
 
-test('what is no state is an error and no state', () => {
+test('an invalid return value of an @Apply method is an error and stores no state', () => {
   const returned: unknown[] = [() => 1, Promise.resolve(1), 'x'.repeat(2 ** 20), expiring(1, 0), expiring(null, 5)];
   let deep: unknown = 1;
   for (let n = 0; n < 65; n++) deep = [deep];
@@ -320,7 +320,7 @@ test('what is no state is an error and no state', () => {
   ]);
 });
 
-describe('a class that is no sound projection is refused', () => {
+describe('an invalid projection class', () => {
   const rejection = (type: new () => object): string => {
     try {
       definitionOf(type);
@@ -330,7 +330,7 @@ describe('a class that is no sound projection is refused', () => {
     }
   };
 
-  test('with what is wrong with it', () => {
+  test('is refused with the reason', () => {
     class Plain {}
     @View({ topic: 't', name: 'v', version: 0 })
     class NoVersion {
@@ -370,7 +370,7 @@ describe('a class that is no sound projection is refused', () => {
     }).toThrow('two methods apply "x"');
   });
 
-  test('and one that keeps something to itself fails where it does', () => {
+  test('fails at the event that writes to an instance field', () => {
     @View({ topic: 't', name: 'v', version: 1 })
     class Counting {
       count = 0;
@@ -385,8 +385,8 @@ describe('a class that is no sound projection is refused', () => {
   });
 });
 
-describe('a fold', () => {
-  test('gives the states of a unit test', () => {
+describe('foldView', () => {
+  test('returns states, index lookups and dead letters for a unit test', () => {
     const { states, lookup, deadLetters } = foldView<Order>(OrderTotals, [
       add('a', 2, 'x'),
       add('b', 3, 'x'),
@@ -402,7 +402,7 @@ describe('a fold', () => {
     expect(later.states.size).toBe(0);
   });
 
-  test('equals what a host makes of the same events, sliced and restarted as it may be', () => {
+  test('equals the result of a host, however that is sliced and restarted', () => {
     const key = fc.constantFrom('a', 'b', 'c');
     const event: fc.Arbitrary<FoldedEvent> = fc.oneof(
       fc.record({
@@ -446,7 +446,7 @@ describe('a fold', () => {
   });
 });
 
-test('a projection may key its states otherwise, and pass events over', () => {
+test('a projection may choose its own keys, and skips events whose key is null', () => {
   @View<{ count: number }>({
     topic: 't',
     name: 'by-customer',

@@ -47,7 +47,7 @@ const keysOfOneHash = (): readonly [string, string] => {
 };
 
 describe('a view with an archive', () => {
-  test('lists what is due, earliest first, and keeps it unseen until it is archived', () => {
+  test('lists due entries earliest first, and keeps them hidden in memory until they are archived', () => {
     const { view, apply } = start();
     const gone: string[] = [];
     view.onChange((change) => change.type !== 'put' && gone.push(`${change.type} ${String(change.key)}`));
@@ -66,7 +66,7 @@ describe('a view with an archive', () => {
     expect(() => view.expire({ until: view.logTime, max: 1 })).toThrow(/archive/);
   });
 
-  test('lists an entry that was overwritten or deleted after it had expired, before what is due of the same key', () => {
+  test('lists an entry that was overwritten or deleted after expiry before later ones of its key', () => {
     const { view, apply } = start();
     apply(1000, put('a', '1', 10), put('b', '1', 10), put('alive', '1', 500));
     apply(1010, put('a', '2', 10), remove('b'), put('alive', '2'));
@@ -78,7 +78,7 @@ describe('a view with an archive', () => {
     expect(String(view.get(Buffer.from('alive'), view.logTime)?.value)).toBe('2');
   });
 
-  test('does not let go of what was written while the archive was being written', () => {
+  test('keeps entries that were rewritten while the archive was being written', () => {
     const { view, apply } = start();
     apply(1000, put('a', '1', 10), put('b', '1', 10));
     apply(1010);
@@ -108,16 +108,16 @@ describe('a view with an archive', () => {
     expect([view.archived(due(view)), view.entries]).toEqual([2, 0]);
   });
 
-  test('takes what there is time for', () => {
+  test('stops collecting entries at its deadline', () => {
     const { view, apply } = start();
     apply(1000, ...Array.from({ length: 500 }, (_, n) => put(`k${n}`, '1', 10)));
     apply(1010);
-    let asked = 0;
-    expect(view.toArchive({ max: 1000, bytesMax: 1e9, isOverdue: () => ++asked === 300 })).toHaveLength(300);
+    let checks = 0;
+    expect(view.toArchive({ max: 1000, bytesMax: 1e9, isOverdue: () => ++checks === 300 })).toHaveLength(300);
     expect(due(view)).toHaveLength(500);
   });
 
-  test('archives every entry that expired, once at least and in order per key, however slow and faulty the archive is', () => {
+  test('archives every expired entry at least once and in order per key, despite a slow, faulty archive', () => {
     const names = [...keysOfOneHash(), ...Array.from({ length: 10 }, (_, n) => `k${n}`)];
     for (let seed = 1; seed <= 20; seed++) {
       const rng = new SeededRng(seed);
@@ -142,7 +142,7 @@ describe('a view with an archive', () => {
         view.archived(batch);
       };
       /** Checks that the key's newest expired entry is found in memory or in the archive, and that memory returns no other. */
-      const findsNewest = (key: string): void => {
+      const expectNewestFound = (key: string): void => {
         const own = alive.get(key);
         const offsets = expired
           .filter((name) => name.startsWith(`${key} `))
@@ -150,7 +150,7 @@ describe('a view with an archive', () => {
         const last = Math.max(0, ...offsets, own && own.expiresAt <= view.logTime ? own.offset : 0);
         strictEqual(view.awaitingArchive(Buffer.from(key), view.logTime)?.offset ?? newest.get(key) ?? 0, last);
       };
-      let underWay: readonly EntryToArchive[] = [];
+      let inFlight: readonly EntryToArchive[] = [];
       for (let step = 0; step < 400; step++) {
         const at = source.logTime + randomBelow(rng, 5);
         const key = randomOf(rng, names);
@@ -162,13 +162,13 @@ describe('a view with an archive', () => {
           apply(at, put(key, 'v', ttl));
           alive.set(key, { offset, expiresAt: ttl === undefined ? Infinity : at + ttl });
         }
-        if (underWay.length === 0) underWay = view.toArchive({ max: 1 + randomBelow(rng, 6), bytesMax: 1e9 });
+        if (inFlight.length === 0) inFlight = view.toArchive({ max: 1 + randomBelow(rng, 6), bytesMax: 1e9 });
         else if (randomChance(rng, 0.3)) {
-          if (randomChance(rng, 0.5)) write(underWay);
-          underWay = [];
+          if (randomChance(rng, 0.5)) write(inFlight);
+          inFlight = [];
         }
         if (randomChance(rng, 0.05)) view.reclaim(1e6);
-        findsNewest(randomOf(rng, names));
+        expectNewestFound(randomOf(rng, names));
       }
       apply(source.logTime + 1000);
       for (const key of alive.keys()) overtake(key, source.logTime);
@@ -178,14 +178,14 @@ describe('a view with an archive', () => {
   });
 });
 
-describe('a view with an archive that may hold only so much', () => {
-  const CAN_HOLD = 5;
+describe('a view with an archive and a size limit', () => {
+  const MAX_ENTRIES = 5;
   const names = [...keysOfOneHash(), 'a', 'b', 'c', 'd', 'e', 'f'];
-  const kept = (view: MapView): string => names.filter((name) => view.get(Buffer.from(name), view.logTime)).join();
-  const named = ({ key, offset, expiresAt, evicted }: EntryToArchive): string =>
+  const liveKeys = (view: MapView): string => names.filter((name) => view.get(Buffer.from(name), view.logTime)).join();
+  const describeEntry = ({ key, offset, expiresAt, evicted }: EntryToArchive): string =>
     `${String(key)} ${offset} ${expiresAt} ${evicted}`;
 
-  test('lets go of what has expired before anything that is alive', () => {
+  test('removes expired entries before it evicts live ones', () => {
     const source = new BatchSource(1000);
     const view = new MapView({ archive: true, maxEntries: 3 });
     const apply = (at: number, ...records: RecordInput[]): void => {
@@ -197,88 +197,88 @@ describe('a view with an archive that may hold only so much', () => {
     apply(1011, put('c', '1'), put('d', '1'));
     expect([view.entries, view.evictedCount]).toEqual([3, 0]);
     expect(String(view.get(Buffer.from('alive'), view.logTime)?.value)).toBe('2');
-    expect(due(view).map(named).toSorted()).toEqual(['a 2 1010 false', 'b 3 1010 false']);
+    expect(due(view).map(describeEntry).toSorted()).toEqual(['a 2 1010 false', 'b 3 1010 false']);
   });
 
-  test('holds the same whatever has left for the archive or is there', () => {
+  test('holds the same live entries however far archiving has progressed', () => {
     for (let seed = 1; seed <= 30; seed++) {
       const rng = new SeededRng(seed);
       const source = new BatchSource(1000);
-      const busy = new MapView({ archive: true, maxEntries: CAN_HOLD });
-      const idle = new MapView({ archive: true, maxEntries: CAN_HOLD });
+      const busy = new MapView({ archive: true, maxEntries: MAX_ENTRIES });
+      const idle = new MapView({ archive: true, maxEntries: MAX_ENTRIES });
       const archived = new Set<string>();
       const write = (batch: readonly EntryToArchive[]): void => {
-        for (const entry of batch) archived.add(named(entry));
+        for (const entry of batch) archived.add(describeEntry(entry));
         busy.archived(batch);
       };
-      let underWay: readonly EntryToArchive[] = [];
+      let inFlight: readonly EntryToArchive[] = [];
       for (let step = 0; step < 300; step++) {
         source.logTime += randomBelow(rng, 6);
         const name = randomOf(rng, names);
         const ttl = randomChance(rng, 0.7) ? 1 + randomBelow(rng, 20) : undefined;
         const batch = source.records([randomChance(rng, 0.1) ? remove(name) : put(name, 'v', ttl)]);
         for (const view of [busy, idle]) view.applyBatches(batch);
-        if (underWay.length === 0) underWay = due(busy, 1 + randomBelow(rng, 4));
+        if (inFlight.length === 0) inFlight = due(busy, 1 + randomBelow(rng, 4));
         else if (randomChance(rng, 0.4)) {
-          if (randomChance(rng, 0.5)) write(underWay);
-          underWay = [];
+          if (randomChance(rng, 0.5)) write(inFlight);
+          inFlight = [];
         }
-        const [ofBusy, ofIdle] = [busy, idle].map((view) => [kept(view), view.digest, view.evictedCount]);
-        deepStrictEqual(ofBusy, ofIdle);
+        const [busyState, idleState] = [busy, idle].map((view) => [liveKeys(view), view.digest, view.evictedCount]);
+        deepStrictEqual(busyState, idleState);
       }
       write(due(busy));
-      expect([...archived].toSorted()).toEqual(due(idle).map(named).toSorted());
+      expect([...archived].toSorted()).toEqual(due(idle).map(describeEntry).toSorted());
     }
   });
 });
 
-describe('what is on its way to the archive, by key', () => {
-  const leaving = (view: MapView, key: string, time = view.logTime): string | null => {
+describe('the entry of a key that awaits archiving', () => {
+  const awaiting = (view: MapView, key: string, time = view.logTime): string | null => {
     const entry = view.awaitingArchive(Buffer.from(key), time);
     return entry === null ? null : `${shown([entry]).join()} ${entry.expiresAt}${entry.evicted ? ' evicted' : ''}`;
   };
 
-  test('is found from the moment it has expired until it is archived, whether a batch has it or not', () => {
+  test('is found from its expiry until it is archived, even before a batch advances log time', () => {
     const { view, apply } = start();
     apply(1000, put('a', '1', 10), put('b', '2'));
-    expect([leaving(view, 'a'), leaving(view, 'a', asLogTime(1009))]).toEqual([null, null]);
+    expect([awaiting(view, 'a'), awaiting(view, 'a', asLogTime(1009))]).toEqual([null, null]);
     // A read may have a later time than the view's log time.
-    expect(leaving(view, 'a', asLogTime(1010))).toBe('a=1 1010');
+    expect(awaiting(view, 'a', asLogTime(1010))).toBe('a=1 1010');
     apply(1010);
-    expect(leaving(view, 'a')).toBe('a=1 1010');
+    expect(awaiting(view, 'a')).toBe('a=1 1010');
     expect(view.archived(due(view))).toBe(1);
-    expect([leaving(view, 'a'), leaving(view, 'b'), leaving(view, 'never')]).toEqual([null, null, null]);
+    expect([awaiting(view, 'a'), awaiting(view, 'b'), awaiting(view, 'never')]).toEqual([null, null, null]);
   });
 
   test('is the newest, also when that was overwritten or deleted after it had expired', () => {
     const { view, apply } = start();
     apply(1000, put('a', '1', 10), put('b', '1', 10));
     apply(1010, put('a', '2', 10), remove('b'));
-    expect([leaving(view, 'a'), leaving(view, 'b')]).toEqual(['a=1 1010', 'b=1 1010']);
+    expect([awaiting(view, 'a'), awaiting(view, 'b')]).toEqual(['a=1 1010', 'b=1 1010']);
     apply(1020);
-    expect(leaving(view, 'a')).toBe('a=2 1020');
+    expect(awaiting(view, 'a')).toBe('a=2 1020');
     apply(1021, put('a', '3', 100));
-    expect(leaving(view, 'a')).toBe('a=2 1020');
+    expect(awaiting(view, 'a')).toBe('a=2 1020');
     view.archived(due(view, 1));
-    expect([leaving(view, 'a'), leaving(view, 'b')]).toEqual(['a=2 1020', 'b=1 1010']);
+    expect([awaiting(view, 'a'), awaiting(view, 'b')]).toEqual(['a=2 1020', 'b=1 1010']);
     view.archived(due(view));
-    expect([leaving(view, 'a'), leaving(view, 'b')]).toEqual([null, null]);
+    expect([awaiting(view, 'a'), awaiting(view, 'b')]).toEqual([null, null]);
   });
 
-  test('is nothing that was deleted or overwritten alive', () => {
+  test('is null if the entry was deleted or overwritten before it expired', () => {
     const { view, apply } = start();
     apply(1000, put('a', '1', 10), put('b', '1', 10));
     apply(1005, remove('a'), put('b', '2'));
     apply(1010, put('a', '2', 100));
     apply(1020, remove('a'));
-    expect([leaving(view, 'a'), leaving(view, 'b')]).toEqual([null, null]);
+    expect([awaiting(view, 'a'), awaiting(view, 'b')]).toEqual([null, null]);
   });
 
-  test('is an entry that had to make room, with when that was', () => {
+  test('can be an evicted entry, with the time of its eviction', () => {
     const source = new BatchSource(1000);
     const view = new MapView({ archive: true, maxEntries: 2 });
     view.applyBatches(source.records(['a', 'b', 'c'].map((key) => put(key, '1', 500))));
-    expect([leaving(view, 'a'), leaving(view, 'b')]).toEqual(['a=1 1000 evicted', null]);
+    expect([awaiting(view, 'a'), awaiting(view, 'b')]).toEqual(['a=1 1000 evicted', null]);
   });
 
   test('is told apart from another key of the same hash', () => {
@@ -286,20 +286,20 @@ describe('what is on its way to the archive, by key', () => {
     const { view, apply } = start();
     apply(1000, put(one, '1', 10), put(other, '2', 10));
     apply(1010, remove(one), remove(other));
-    expect([leaving(view, one), leaving(view, other)]).toEqual([`${one}=1 1010`, `${other}=2 1010`]);
+    expect([awaiting(view, one), awaiting(view, other)]).toEqual([`${one}=1 1010`, `${other}=2 1010`]);
     view.archived(due(view, 1));
-    expect([leaving(view, one), leaving(view, other)]).toEqual([null, `${other}=2 1010`]);
+    expect([awaiting(view, one), awaiting(view, other)]).toEqual([null, `${other}=2 1010`]);
     apply(1020, put(one, '3', 1));
     apply(1030, remove(one));
-    expect([leaving(view, one), leaving(view, other)]).toEqual([`${one}=3 1021`, `${other}=2 1010`]);
+    expect([awaiting(view, one), awaiting(view, other)]).toEqual([`${one}=3 1021`, `${other}=2 1010`]);
   });
 
-  test('is nothing in a view without an archive', () => {
+  test('is null in a view without an archive', () => {
     const source = new BatchSource(1000);
     const view = new MapView();
     view.applyBatches(source.records([put('a', '1', 10)]));
     source.logTime = 1010;
     view.applyBatches(source.timeRecord());
-    expect([view.get(Buffer.from('a'), view.logTime), leaving(view, 'a')]).toEqual([null, null]);
+    expect([view.get(Buffer.from('a'), view.logTime), awaiting(view, 'a')]).toEqual([null, null]);
   });
 });

@@ -13,10 +13,10 @@ import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 const TYPES: MapViewOptions = { dataTypes: BUILT_IN_TYPES };
 const bytes = (text: string): Buffer => Buffer.from(text);
 const slotOfKey = (key: Buffer): number => slotOf(hashKey(key));
-const put = (key: string, value: string, more: Partial<RecordInput> = {}): RecordInput => ({
+const put = (key: string, value: string, overrides: Partial<RecordInput> = {}): RecordInput => ({
   key: bytes(key),
   value: bytes(value),
-  ...more,
+  ...overrides,
 });
 
 /** Puts, overwrites, deletes, TTLs, content types and commands over some 300 keys. */
@@ -53,7 +53,7 @@ const sectionsOf = (file: Buffer): Buffer[] => {
   return sections;
 };
 
-test('the table of a snapshot says how many slots and entries it has, and one that lacks some is damaged', () => {
+test('the table of a snapshot counts slots and entries, and a snapshot that lacks a slot is damaged', () => {
   const view = applied(history(new BatchSource(), 50));
   const writer = view.freeze();
   const file = Buffer.concat(blocksOf(writer));
@@ -70,7 +70,7 @@ test('the table of a snapshot says how many slots and entries it has, and one th
 });
 
 describe('digests', () => {
-  test('are kept at offsets that are the same however a view was fed, restored and relieved of what expired', () => {
+  test('are marked at the same offsets, regardless of restores and removal of expired entries', () => {
     const source = new BatchSource();
     const batches = history(source, 3000);
     const one = applied(batches);
@@ -86,7 +86,7 @@ describe('digests', () => {
     expect(other.marks.list()).toEqual(marks);
   });
 
-  test('the older the marks the further apart, so that few of them reach far back', () => {
+  test('are marked more sparsely the older they are, so that few marks reach far back', () => {
     const source = new BatchSource();
     const view = new MapView();
     const keyless = Array.from({ length: DIGEST_MARK_RECORDS }, () => ({ value: bytes('e') }));
@@ -97,7 +97,7 @@ describe('digests', () => {
     expect(offsets.length).toBeLessThanOrEqual(20);
   });
 
-  test('memory that was changed behind the back of a slot does not match its digest', () => {
+  test('detect a flipped bit in the memory of a slot', () => {
     const view = applied(history(new BatchSource(), 100));
     const key = bytes('k7');
     const slot = slotOfKey(key);
@@ -110,7 +110,7 @@ describe('digests', () => {
   });
 });
 
-test('the live entries of a snapshot are given, a slot at a time, however it is cut', () => {
+test('SnapshotEntries yields the live entries of a snapshot that arrives in pieces', () => {
   const source = new BatchSource();
   const view = applied(history(source, 200));
   source.logTime += 300;

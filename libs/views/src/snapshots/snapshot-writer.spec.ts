@@ -19,7 +19,7 @@ const contents = (view: MapView): unknown => [
     ),
 ];
 /** A view with many entries in few slots, so that these have several chunks. */
-const filled = (source: BatchSource, keys: readonly Buffer[], valueBytes: number): MapView => {
+const filledView = (source: BatchSource, keys: readonly Buffer[], valueBytes: number): MapView => {
   const view = new MapView();
   for (let at = 0; at < keys.length; at += 500) {
     const part = keys.slice(at, at + 500);
@@ -33,8 +33,8 @@ const manyKeys = [...keysOfSlot(3, 1500), ...keysOfSlot(4, 700)];
 describe('the blocks of a snapshot', () => {
   const keys = manyKeys;
 
-  test('are no larger than they should be, and are made in the same memory', () => {
-    const view = filled(new BatchSource(), keys, 1000);
+  test('stay within the block size and share one buffer', () => {
+    const view = filledView(new BatchSource(), keys, 1000);
     const memory = new Set<ArrayBufferLike>();
     let blocks = 0;
     for (const block of view.freeze()) {
@@ -46,18 +46,18 @@ describe('the blocks of a snapshot', () => {
     expect(memory.size).toBe(1);
   });
 
-  test('are no larger where an entry does not fit in one of them', () => {
+  test('stay within the block size even if an entry is larger than a block', () => {
     const source = new BatchSource();
-    const view = filled(source, keys, 1000);
+    const view = filledView(source, keys, 1000);
     view.applyBatches(source.records([{ key: keys[0], value: Buffer.alloc(3 * SNAPSHOT_BLOCK_BYTES, 7) }]));
     const blocks = blocksOf(view.freeze());
     expect(Math.max(...blocks.map(({ length }) => length))).toBeLessThanOrEqual(SNAPSHOT_BLOCK_BYTES);
     expect(contents(restoreMapView(blocks))).toEqual(contents(view));
   });
 
-  test('have sections that a chunk has room for, though the chunks they come from are small and many', () => {
+  test('restore into few chunks of bounded size, even if written from many small chunks', () => {
     const source = new BatchSource();
-    const view = filled(source, keys, 60);
+    const view = filledView(source, keys, 60);
     const restored = restoreMapView([snapshotOf(view)]);
     expect(contents(restored)).toEqual(contents(view));
     const chunks = (restored as unknown as { state: { slots: ({ chunks: Buffer[] } | null)[] } }).state.slots[3]!
@@ -79,7 +79,7 @@ describe('a slot that is frozen', () => {
   );
   type Change = typeof change extends fc.Arbitrary<infer T> ? T : never;
 
-  test('is written as it was, whatever was dead in it, dies, is overwritten or is moved meanwhile', () => {
+  test('is written as it was at the freeze, despite later overwrites, deletes and reclaims', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), fc.array(change, { maxLength: 80 }), (before, after) => {
         const source = new BatchSource();
@@ -91,7 +91,7 @@ describe('a slot that is frozen', () => {
           if (next.done !== true) blocks.push(Buffer.from(next.value));
           return next.done !== true;
         };
-        const does = (what: Change, n: number): void => {
+        const perform = (what: Change, n: number): void => {
           if (what === 'reclaim' || what === 'reclaim a little') view.reclaim(what === 'reclaim' ? 1e9 : 200);
           else if (what === 'block') {
             if (iterator !== null) advance();
@@ -101,21 +101,21 @@ describe('a slot that is frozen', () => {
             view.applyBatches(source.records([record]));
           }
         };
-        for (const [n, what] of before.entries()) does(what, n);
-        const then = contents(restoreMapView([snapshotOf(view)]));
-        expect(then).toEqual(contents(view));
+        for (const [n, what] of before.entries()) perform(what, n);
+        const atFreeze = contents(restoreMapView([snapshotOf(view)]));
+        expect(atFreeze).toEqual(contents(view));
         iterator = view.freeze()[Symbol.iterator]();
-        for (const [n, what] of after.entries()) does(what, 100 + n);
+        for (const [n, what] of after.entries()) perform(what, 100 + n);
         while (advance());
-        expect(contents(restoreMapView(blocks))).toEqual(then);
+        expect(contents(restoreMapView(blocks))).toEqual(atFreeze);
       }),
       { numRuns: 150 },
     );
   });
 
-  test('lets its snapshot go when that is given up in the middle', () => {
+  test('is overwritten in place again once an abandoned snapshot is released', () => {
     const source = new BatchSource();
-    const view = filled(source, manyKeys, 1000);
+    const view = filledView(source, manyKeys, 1000);
     const writer = view.freeze();
     for (const block of writer) {
       expect(block.length).toBeGreaterThan(0);
@@ -129,8 +129,8 @@ describe('a slot that is frozen', () => {
     expect(view.bytes).toBe(before);
   });
 
-  test('that does not hold what it says is not written', () => {
-    const view = filled(new BatchSource(), keys, 100);
+  test('fails the snapshot if its entries do not match its byte count', () => {
+    const view = filledView(new BatchSource(), keys, 100);
     const { slots } = (view as unknown as { state: { slots: ({ liveBytes: number } | null)[] } }).state;
     slots[9]!.liveBytes += 4;
     expect(() => blocksOf(view.freeze())).toThrow('other entries than its slot');

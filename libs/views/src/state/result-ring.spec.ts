@@ -15,7 +15,7 @@ const addTo = (ring: ResultRing, offset: number, length: number): void =>
     entryOffset: asOffset(0),
   });
 
-test('results that somebody may still ask for stay, however long they are together, and are not in a snapshot', () => {
+test('recent results are kept beyond the usual byte limit, but not in a snapshot', () => {
   const ring = new ResultRing(1000);
   const length = RESULTS_BYTES_MAX / 2;
   for (let offset = 1; offset <= 8; offset++) addTo(ring, offset, length);
@@ -28,7 +28,7 @@ test('results that somebody may still ask for stay, however long they are togeth
   expect(ring.evictedThrough).toBe(30 - AWAITED_BYTES_MAX / length);
 });
 
-test('long results push out older ones after some time, and the last one stays whatever its length', () => {
+test('large results evict older ones after a while, and the last result stays whatever its size', () => {
   const ring = new ResultRing(1000);
   const add = (offset: number, length: number): void => {
     ring.time = asLogTime(offset * 2 * RESULT_AWAITED_MS);

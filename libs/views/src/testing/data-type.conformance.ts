@@ -72,12 +72,12 @@ export const dataTypeConformance = (type: DataType, words: readonly string[] = [
             logTime: asLogTime(1000),
             expiresAt: null,
           };
-          const given: unknown = structuredClone({ state, args });
+          const inputsBefore: unknown = structuredClone({ state, args });
           if (command.validate !== undefined && command.validate(args, record) !== null) continue;
           const run = (): CommandEffect => effectOf(command, state, args, record);
           const effect = run();
           deepStrictEqual(run(), effect);
-          deepStrictEqual(structuredClone({ state, args }), given);
+          deepStrictEqual(structuredClone({ state, args }), inputsBefore);
           if (effect.effect === 'reject') continue;
           if (effect.result !== undefined) {
             deepStrictEqual(decodeResult(encodeResult(effect.result)), effect.result);

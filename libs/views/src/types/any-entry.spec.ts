@@ -10,7 +10,7 @@ import { BUILT_IN_TYPES } from './built-in-types.js';
 const DAY_MS = 86_400_000;
 
 describe('touch, expire and persist', () => {
-  test('answer 1 when there was something to do and 0 when not, as in Redis', () => {
+  test('return 1 if they had an effect and 0 otherwise, as in Redis', () => {
     const e = new TypedEntry(BUILT_IN_TYPES);
     expect([e.run('touch'), e.run('expire', 1000), e.run('persist')]).toEqual([0, 0, 0]);
     e.put('v');
@@ -60,7 +60,7 @@ describe('touch, expire and persist', () => {
     expect([e.run('expire', 0), e.entry, e.run('touch')]).toEqual([1, null, 0]);
   });
 
-  test('are refused before they are appended when their arguments make no sense', () => {
+  test('are refused before the append if their arguments are invalid', () => {
     const e = new TypedEntry(BUILT_IN_TYPES);
     for (const [code, ...args] of [
       ['bad-request'],
@@ -88,21 +88,21 @@ describe('touch, expire and persist', () => {
   });
 });
 
-const world = (options: MapViewOptions) => {
+const setUp = (options: MapViewOptions) => {
   const source = new BatchSource(1000);
   const view = new MapView({ dataTypes: BUILT_IN_TYPES, ...options });
   const changes: ViewChange[] = [];
   view.onChange((change) => changes.push(change));
-  const at = (logTime: number, ...records: RecordInput[]): void => {
+  const applyAt = (logTime: number, ...records: RecordInput[]): void => {
     source.logTime = logTime;
     view.applyBatches(records.length === 0 ? source.timeRecord() : source.records(records));
   };
-  const shown = (): string =>
+  const liveKeys = (): string =>
     view
       .scan({ prefix: Buffer.alloc(0), after: null, limit: 99, bytesMax: 1e9, values: false, time: view.logTime })
       .entries.map(({ key }) => String(key))
       .join('');
-  return { source, view, changes, at, shown };
+  return { source, view, changes, applyAt, liveKeys };
 };
 const put = (key: string, value = 'v', ttlMs?: number): RecordInput => ({
   key: Buffer.from(key),
@@ -117,37 +117,37 @@ const command = (key: string, name: string, ...args: string[]): RecordInput => (
   ),
 });
 
-describe('a view whose entries go when they are not used', () => {
-  test('keeps those that are written or touched, by the log and by nothing else', () => {
-    const { view, at, shown } = world({ maxIdleMs: 100 });
-    at(1000, put('a'), put('b'), put('c'), put('d', 'v', 30));
-    at(1080, command('a', 'touch'), put('b', 'new'), command('d', 'touch'));
+describe('a view with an idle timeout', () => {
+  test('keeps entries that are written or touched, but not those that are only read', () => {
+    const { view, applyAt, liveKeys } = setUp({ maxIdleMs: 100 });
+    applyAt(1000, put('a'), put('b'), put('c'), put('d', 'v', 30));
+    applyAt(1080, command('a', 'touch'), put('b', 'new'), command('d', 'touch'));
     expect(view.get(Buffer.from('c'), view.logTime)?.expiresAt).toBe(1100);
     expect(view.get(Buffer.from('a'), view.logTime)?.expiresAt).toBe(1180);
-    at(1100);
-    expect(shown()).toBe('ab');
-    at(1180);
-    expect(shown()).toBe('');
+    applyAt(1100);
+    expect(liveKeys()).toBe('ab');
+    applyAt(1180);
+    expect(liveKeys()).toBe('');
     expect(view.expire({ until: view.logTime, max: 10 })).toBe(4);
   });
 
-  test('lets an entry go at the end of its own TTL, however often it is touched, and idle ones without TTL too', () => {
-    const { view, at, shown } = world({ maxIdleMs: 100 });
-    at(1000, put('a', 'v', 150), put('b'));
-    at(1090, command('a', 'touch'), command('b', 'expire', '1000'));
+  test('expires an entry at its TTL despite touches, and an idle entry without a TTL too', () => {
+    const { view, applyAt, liveKeys } = setUp({ maxIdleMs: 100 });
+    applyAt(1000, put('a', 'v', 150), put('b'));
+    applyAt(1090, command('a', 'touch'), command('b', 'expire', '1000'));
     expect(view.get(Buffer.from('a'), view.logTime)?.expiresAt).toBe(1150);
     expect(view.get(Buffer.from('b'), view.logTime)?.expiresAt).toBe(1190);
-    at(1149, command('a', 'touch'), command('b', 'persist'));
-    at(1150);
-    expect(shown()).toBe('b');
-    at(1249);
-    expect(shown()).toBe('');
+    applyAt(1149, command('a', 'touch'), command('b', 'persist'));
+    applyAt(1150);
+    expect(liveKeys()).toBe('b');
+    applyAt(1249);
+    expect(liveKeys()).toBe('');
   });
 
-  test('comes back from a snapshot as it was', () => {
-    const { view, at, source } = world({ maxIdleMs: 100 });
-    at(1000, put('a'), put('b', 'v', 500));
-    at(1050, command('a', 'touch'));
+  test('keeps its idle deadlines across a snapshot', () => {
+    const { view, applyAt, source } = setUp({ maxIdleMs: 100 });
+    applyAt(1000, put('a'), put('b', 'v', 500));
+    applyAt(1050, command('a', 'touch'));
     const other = restoreMapView(view.freeze(), { maxIdleMs: 100, dataTypes: BUILT_IN_TYPES });
     expect([other.digest, other.nextExpiry()]).toEqual([view.digest, view.nextExpiry()]);
     source.logTime = 1100;
@@ -160,59 +160,59 @@ describe('a view whose entries go when they are not used', () => {
 });
 
 describe('a view with a default TTL', () => {
-  test('gives it to what is written without one, and to what a command makes, but takes nothing from what was persisted', () => {
-    const { view, at } = world({ defaultTtlMs: 100 });
+  test('applies it to writes without a TTL and entries that commands create, but not to persisted ones', () => {
+    const { view, applyAt } = setUp({ defaultTtlMs: 100 });
     const ttl = (key: string): number | null | undefined => view.get(Buffer.from(key), view.logTime)?.expiresAt;
-    at(1000, put('a'), put('b', 'v', 30), command('n', 'incr'), command('s', 'set', 'v'), put('p'));
+    applyAt(1000, put('a'), put('b', 'v', 30), command('n', 'incr'), command('s', 'set', 'v'), put('p'));
     expect(['a', 'b', 'n', 's'].map(ttl)).toEqual([1100, 1030, 1100, 1100]);
-    at(1010, command('n', 'incr'), command('s', 'set', 'w'), command('p', 'persist'), command('p', 'append', '!'));
+    applyAt(1010, command('n', 'incr'), command('s', 'set', 'w'), command('p', 'persist'), command('p', 'append', '!'));
     expect(['n', 's', 'p'].map(ttl)).toEqual([1100, 1110, null]);
-    at(1020, put('p'));
+    applyAt(1020, put('p'));
     expect(ttl('p')).toBe(1120);
   });
 });
 
-describe('a view that may hold only so much', () => {
-  test('lets go of the least recently written or touched, and tells who listens', () => {
-    const { view, at, shown, changes } = world({ maxEntries: 3 });
-    at(1000, put('a'), put('b'), put('c'));
-    at(1001, command('a', 'touch'));
-    at(1002, put('d'));
-    expect(shown()).toBe('acd');
+describe('a view with a size limit', () => {
+  test('evicts the least recently written or touched entry, and notifies listeners', () => {
+    const { view, applyAt, liveKeys, changes } = setUp({ maxEntries: 3 });
+    applyAt(1000, put('a'), put('b'), put('c'));
+    applyAt(1001, command('a', 'touch'));
+    applyAt(1002, put('d'));
+    expect(liveKeys()).toBe('acd');
     expect(changes.at(-1)).toEqual({ type: 'expire', key: Buffer.from('b'), offset: 2, evicted: true });
-    at(1003, command('c', 'append', '!'), put('e'));
-    expect(shown()).toBe('cde');
+    applyAt(1003, command('c', 'append', '!'), put('e'));
+    expect(liveKeys()).toBe('cde');
     expect(view.evictedCount).toBe(2);
   });
 
-  test('counts keys, values and a fixed part of live entries, and keeps the last entry whatever its size', () => {
-    const { at, shown } = world({ maxBytes: 3 * (48 + 2) });
-    at(1000, put('a'), put('b'), put('c'));
-    expect(shown()).toBe('abc');
-    at(1001, put('b', 'vv'));
-    expect(shown()).toBe('bc');
-    at(1002, put('c', ''), put('d', 'x'.repeat(1000)));
-    expect(shown()).toBe('d');
+  test('counts key, value and a fixed overhead per entry, and keeps the last entry whatever its size', () => {
+    const { applyAt, liveKeys } = setUp({ maxBytes: 3 * (48 + 2) });
+    applyAt(1000, put('a'), put('b'), put('c'));
+    expect(liveKeys()).toBe('abc');
+    applyAt(1001, put('b', 'vv'));
+    expect(liveKeys()).toBe('bc');
+    applyAt(1002, put('c', ''), put('d', 'x'.repeat(1000)));
+    expect(liveKeys()).toBe('d');
   });
 
-  test('evicts nothing on account of entries that have expired, removed or not', () => {
+  test('does not count expired entries towards the limit, whether they are removed or not', () => {
     for (const removed of [true, false]) {
-      const { view, at, shown } = world({ maxEntries: 3 });
-      at(1000, put('a'), put('b', 'v', 10), put('c', 'v', 10));
-      at(1020);
+      const { view, applyAt, liveKeys } = setUp({ maxEntries: 3 });
+      applyAt(1000, put('a'), put('b', 'v', 10), put('c', 'v', 10));
+      applyAt(1020);
       if (removed) view.expire({ until: view.logTime, max: 10 });
-      at(1021, put('d'), put('e'));
-      expect([shown(), view.evictedCount, view.entries]).toEqual(['ade', 0, 3]);
-      at(1022, put('f'));
-      expect([shown(), view.evictedCount]).toEqual(['def', 1]);
+      applyAt(1021, put('d'), put('e'));
+      expect([liveKeys(), view.evictedCount, view.entries]).toEqual(['ade', 0, 3]);
+      applyAt(1022, put('f'));
+      expect([liveKeys(), view.evictedCount]).toEqual(['def', 1]);
     }
   });
 
-  test('hands what it evicts to its archive, and what had expired before it', () => {
-    const { view, at, shown } = world({ maxEntries: 2, archive: true });
-    at(1000, put('a'), put('b', 'v', 10));
-    at(1020, put('c'), put('d'));
-    expect(shown()).toBe('cd');
+  test('archives evicted entries, after those that expired earlier', () => {
+    const { view, applyAt, liveKeys } = setUp({ maxEntries: 2, archive: true });
+    applyAt(1000, put('a'), put('b', 'v', 10));
+    applyAt(1020, put('c'), put('d'));
+    expect(liveKeys()).toBe('cd');
     const due = view.toArchive({ max: 10, bytesMax: 1e9 });
     expect(due.map(({ key, evicted, expiresAt, offset }) => [String(key), evicted, expiresAt, offset])).toEqual([
       ['b', false, 1010, 2],

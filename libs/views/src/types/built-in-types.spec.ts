@@ -9,11 +9,11 @@ describe.each([...BUILT_IN_TYPES])('the type $name', (type) => {
   dataTypeConformance(type);
 });
 
-test('an entry of one type is rejected by the commands of the others, and by all types when it is plain bytes of another kind', () => {
+test('commands reject an entry of another type, and plain bytes that they cannot parse', () => {
   const e = new TypedEntry(BUILT_IN_TYPES);
   e.run('sadd', 'a');
   const { offset } = e.entry!;
-  const strangers: readonly (readonly [string, ...string[]])[] = [
+  const otherTypeCommands: readonly (readonly [string, ...string[]])[] = [
     ['hset', 'f', 'v'],
     ['lpush', 'a'],
     ['zadd', '1', 'a'],
@@ -22,7 +22,7 @@ test('an entry of one type is rejected by the commands of the others, and by all
     ['getbit', '1'],
     ['json.get'],
   ];
-  for (const [name, ...args] of strangers)
+  for (const [name, ...args] of otherTypeCommands)
     expect(e.apply(name, args)).toMatchObject({ code: 'wrong-type', entryOffset: offset });
   e.put('plain');
   for (const name of ['scard', 'hlen', 'llen', 'zcard', 'json.get']) expect(e.run(name)).toBe('wrong-type');
@@ -39,22 +39,24 @@ const COMMANDS_OF_010 = `
   json.numincrby json.arrappend json.arrinsert json.arrpop json.arrlen json.objkeys rename renamenx copy msetnx lmove rpoplpush smove sintercard sunion sinter
   sdiff sunionstore sinterstore sdiffstore zunion zinter zdiff zintercard zunionstore zinterstore zdiffstore zrangestore lmpop zmpop bitop lcs`;
 
-test('each command that 0.1.0 does not have says `since` which level of the cluster it is there, or nodes of 0.1.0 would answer otherwise', () => {
+test('every command added after 0.1.0 declares its feature level in `since`', () => {
   const first = new Set(COMMANDS_OF_010.trim().split(/\s+/));
   const table = new CommandTable(BUILT_IN_TYPES);
-  const silent = table.names.filter((name) => !first.has(name) && table.find(name)!.command.since === undefined);
-  expect(silent).toEqual([]);
+  const withoutSince = table.names.filter((name) => !first.has(name) && table.find(name)!.command.since === undefined);
+  expect(withoutSince).toEqual([]);
   expect([...first].filter((name) => table.find(name) === undefined)).toEqual([]);
 });
 
 test('the documentation names every command', () => {
   const text = readFileSync('docs/data-types.md', 'utf8');
-  const inner = new Set(['put-if', 'del-if', 'restore-entry', 'steps', 'copy-entry', 'scan-items']);
-  const named = (name: string): boolean => new RegExp(`\`${name.replace('.', '[.]')}[\` ]`).test(text);
-  expect(new CommandTable(BUILT_IN_TYPES).names.filter((name) => !inner.has(name) && !named(name))).toEqual([]);
+  const internal = new Set(['put-if', 'del-if', 'restore-entry', 'steps', 'copy-entry', 'scan-items']);
+  const isDocumented = (name: string): boolean => new RegExp(`\`${name.replace('.', '[.]')}[\` ]`).test(text);
+  expect(new CommandTable(BUILT_IN_TYPES).names.filter((name) => !internal.has(name) && !isDocumented(name))).toEqual(
+    [],
+  );
 });
 
-test('what no type knows, or takes so many arguments of, is rejected before the append with what is allowed', () => {
+test('an unknown command or a wrong argument count is rejected before the append, naming the arity', () => {
   expect(validateCommand('fly', [])).toMatchObject({ code: 'unknown-command', outcome: 'rejected' });
   expect(validateCommand('hget', [])?.message).toBe('hget takes 1 argument, not 0');
   expect(validateCommand('sadd', [])?.message).toBe('sadd takes at least 1 argument, not 0');

@@ -11,21 +11,21 @@ test.each([
   ['list', 'rpush', numbers.map((n) => `${text}${n % 7}`)],
   ['set', 'sadd', numbers.map((n) => `${text}${n}`)],
   ['sorted-set', 'zadd', ['inf', 'a', '-inf', 'b', '1e-7', 'c', ...numbers.flatMap((n) => [n / 3, `${text}${n}`])]],
-])('a %s is filled anew by commands that are small enough for a record each', (type, name, args) => {
-  const given = new TypedEntry(BUILT_IN_TYPES);
-  given.run(name, ...args);
-  const { value } = given.entry!;
+])('a %s is rebuilt by commands that each fit in a record', (type, name, args) => {
+  const original = new TypedEntry(BUILT_IN_TYPES);
+  original.run(name, ...args);
+  const { value } = original.entry!;
   const commands = commandsOfCollection(type, value)!;
   expect(commands.length).toBeGreaterThan(1);
-  const filled = new TypedEntry(BUILT_IN_TYPES);
+  const rebuilt = new TypedEntry(BUILT_IN_TYPES);
   for (const command of commands) {
     expect(command.args.reduce((sum, { length }) => sum + length, 0)).toBeLessThan(300_000);
-    filled.run(command.name, ...command.args);
+    rebuilt.run(command.name, ...command.args);
   }
-  expect(filled.entry!.value.equals(value)).toBe(true);
+  expect(rebuilt.entry!.value.equals(value)).toBe(true);
 });
 
-test('other entries are put as a whole', () => {
+test('types that are not collections have no rebuild commands', () => {
   expect(commandsOfCollection('json', Buffer.from('{}'))).toBeNull();
   expect(commandsOfCollection('toString', Buffer.from('{}'))).toBeNull();
 });

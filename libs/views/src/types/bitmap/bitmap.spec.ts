@@ -5,7 +5,7 @@ import { BUILT_IN_TYPES } from '../built-in-types.js';
 
 const entry = (): TypedEntry => new TypedEntry(BUILT_IN_TYPES);
 
-test('it is a row of bits that grows, the first being the highest of the first byte', () => {
+test('a bitmap matches a growing array of bits, most significant bit first', () => {
   const step = fc.tuple(fc.nat(60), fc.constantFrom(0, 1));
   fc.assert(
     fc.property(
@@ -46,7 +46,7 @@ test('a string is a bitmap', () => {
   expect(e.run('get')).toBe('goobar');
 });
 
-test('bits beyond the largest entry and other values than 0 and 1 are rejected', () => {
+test('offsets beyond the size limit and values other than 0 and 1 are rejected', () => {
   const e = entry();
   expect([
     e.problem('setbit', 2 ** 23, 1),

@@ -15,7 +15,7 @@ test('a counter begins at 0 and is text that GET reads and PUT writes', () => {
   expect(e.run('incr')).toBe(42);
 });
 
-test('beyond 2^53 − 1 it is rejected and stays as it was', () => {
+test('an increment beyond 2^53 − 1 is rejected and leaves the counter unchanged', () => {
   const e = entry();
   e.put(String(Number.MAX_SAFE_INTEGER));
   expect([e.run('incr'), e.run('incrby', Number.MAX_SAFE_INTEGER), e.run('get')]).toEqual([
@@ -26,7 +26,7 @@ test('beyond 2^53 − 1 it is rejected and stays as it was', () => {
   expect(e.run('decr')).toBe(9007199254740990);
 });
 
-test.each(['x', '', '1.5', ' 1', '0x10', '9007199254740993', '-0', '01', '1e3'])('%j is no whole number', (text) => {
+test.each(['x', '', '1.5', ' 1', '0x10', '9007199254740993', '-0', '01', '1e3'])('%j is not an integer', (text) => {
   const e = entry();
   expect(e.problem('incrby', text)).toBe('not-an-integer');
   expect(e.run('incrby', text)).toBe('not-an-integer');
@@ -34,7 +34,7 @@ test.each(['x', '', '1.5', ' 1', '0x10', '9007199254740993', '-0', '01', '1e3'])
   expect(e.run('incr')).toBe('not-an-integer');
 });
 
-test('doubles are added as this runtime adds and writes them, and never become infinite', () => {
+test('incrbyfloat adds and formats doubles as JavaScript does, and rejects infinite results', () => {
   const e = entry();
   expect([e.run('incrbyfloat', '0.1'), e.run('incrbyfloat', '0.2'), e.run('incrbyfloat', '5.0e3')]).toEqual([
     0.1, 0.30000000000000004, 5000.3,
@@ -47,7 +47,7 @@ test('doubles are added as this runtime adds and writes them, and never become i
   ]);
 });
 
-test('it is the sum of what was added', () => {
+test('a counter is the sum of its increments', () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: -(2 ** 40), max: 2 ** 40 }), { maxLength: 30 }), (steps) => {
       const e = entry();

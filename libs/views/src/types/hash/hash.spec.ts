@@ -15,7 +15,7 @@ const step = fc.oneof(
   }),
 );
 
-test('it is a map of fields, ascending by bytes', () => {
+test('a hash matches a Map whose fields are sorted by bytes', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const e = new TypedEntry([hashType]);
@@ -44,7 +44,7 @@ test('it is a map of fields, ascending by bytes', () => {
   );
 });
 
-test('numbers in fields are added to', () => {
+test('hincrby and hincrbyfloat add to numeric fields, and reject other values and overflow', () => {
   const e = new TypedEntry([hashType]);
   expect([e.run('hincrby', 'n', 5), e.run('hincrby', 'n', -7), e.run('hincrbyfloat', 'n', '0.5')]).toEqual([
     5, -2, -1.5,
@@ -58,7 +58,7 @@ test('numbers in fields are added to', () => {
   ]).toEqual(['not-an-integer', 'not-an-integer', 'overflow', 'not-an-integer']);
 });
 
-test('hset wants pairs', () => {
+test('hset requires field-value pairs', () => {
   const e = new TypedEntry([hashType]);
   expect([e.problem('hset', 'a'), e.problem('hset', 'a', 'b', 'c'), e.problem('hset', 'a', 'b')]).toEqual([
     'bad-request',

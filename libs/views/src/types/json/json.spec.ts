@@ -10,7 +10,7 @@ const document = (value?: unknown): TypedEntry => {
   return e;
 };
 
-describe('merge', () => {
+describe('json.merge', () => {
   /** Appendix A of RFC 7386. */
   test.each([
     [{ a: 'b' }, { a: 'c' }, { a: 'c' }],
@@ -39,14 +39,14 @@ describe('merge', () => {
     expect(e.run('json.get')).toEqual(result);
   });
 
-  test('at a path', () => {
+  test('applies a patch at a path', () => {
     const e = document({ a: [{ b: 1 }] });
     e.run('json.merge', '/a/0', '{"b":null,"c":2}');
     expect(e.run('json.get')).toEqual({ a: [{ c: 2 }] });
   });
 });
 
-test('what was set is what is got, and what GET gives is its JSON text', () => {
+test('json.get returns what json.set stored, and the value of the entry is its JSON text', () => {
   fc.assert(
     fc.property(fc.jsonValue({ maxDepth: 4 }), fc.string(), (value, name) => {
       fc.pre(!/^(__proto__|constructor|prototype)$/.test(name) && !/__proto__|constructor|prototype/.test(json(value)));
@@ -94,7 +94,7 @@ test('paths lead into objects and arrays', () => {
   expect([e.run('json.del'), e.entry]).toEqual([1, null]);
 });
 
-test('arrays are appended to, inserted into and taken from', () => {
+test('arrays support append, insert, pop and length', () => {
   const e = document({ a: [1] });
   expect([
     e.run('json.arrappend', '/a', '2', '"3"'),
@@ -110,7 +110,7 @@ test('arrays are appended to, inserted into and taken from', () => {
   expect([e.run('json.arrappend', '/b', '1'), e.run('json.arrpop', '/a/1')]).toEqual(['bad-request', 'wrong-type']);
 });
 
-test('only safe, finite JSON of a bounded depth is taken, as an argument and as a document', () => {
+test('only safe, finite JSON of bounded depth is accepted, as an argument and as a document', () => {
   const deep = '['.repeat(65) + ']'.repeat(65);
   for (const text of [
     'x',

@@ -56,7 +56,7 @@ const model = (list: readonly string[], name: string, args: readonly (string | n
   return [[...list.slice(0, place), texts[2], ...list.slice(place)], list.length + 1];
 };
 
-test('it is a list with two ends', () => {
+test('list commands match an array model', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), position, position, (steps, start, stop) => {
       const e = new TypedEntry([listType]);
@@ -76,7 +76,7 @@ test('it is a list with two ends', () => {
   );
 });
 
-test('what is no position is rejected before it is appended', () => {
+test('invalid indexes and arguments are rejected before the append', () => {
   const e = new TypedEntry([listType]);
   expect([
     e.problem('lrange', 'a', 1),

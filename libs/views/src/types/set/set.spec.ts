@@ -9,7 +9,7 @@ const step = fc.oneof(
   fc.tuple(fc.constant('srem' as const), fc.array(member, { minLength: 1, maxLength: 4 })),
 );
 
-test('it holds what was added and not removed, each once, ascending by bytes', () => {
+test('a set matches a Set whose members are sorted by bytes', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const e = new TypedEntry([setType]);
@@ -32,7 +32,7 @@ test('it holds what was added and not removed, each once, ascending by bytes', (
   );
 });
 
-test('adding what is there leaves the entry as it is', () => {
+test('adding an existing member or removing an absent one does not rewrite the entry', () => {
   const e = new TypedEntry([setType]);
   e.run('sadd', 'a', 'b');
   const { offset } = e.entry!;
@@ -40,7 +40,7 @@ test('adding what is there leaves the entry as it is', () => {
   expect(e.entry?.contentType).toBe('application/vnd.tideline.set');
 });
 
-test('members are taken by the random number that comes with the command, the same on every replica', () => {
+test('random members are chosen by the seed in the command, identically on every replica', () => {
   const [one, other] = [new TypedEntry([setType]), new TypedEntry([setType])];
   for (const e of [one, other]) e.run('sadd', 'a', 'b', 'c', 'd', 'e', 'f');
   expect(one.run('srandmember', 7, 3)).toEqual(other.run('srandmember', 7, 3));

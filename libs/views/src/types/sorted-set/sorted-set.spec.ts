@@ -23,22 +23,26 @@ test('members are ordered by score, then by bytes', () => {
       const model = new Map<string, number>();
       for (const each of steps) {
         if (each.name === 'zadd') {
-          const asked = new Set(each.flags.map((flag) => flag.toLowerCase()));
+          const activeFlags = new Set(each.flags.map((flag) => flag.toLowerCase()));
           let added = 0;
           let changed = 0;
           for (const [value, name] of each.pairs) {
             const old = model.get(name);
             if (
               old === undefined
-                ? asked.has('xx')
-                : asked.has('nx') || (asked.has('gt') && value <= old) || (asked.has('lt') && value >= old)
+                ? activeFlags.has('xx')
+                : activeFlags.has('nx') ||
+                  (activeFlags.has('gt') && value <= old) ||
+                  (activeFlags.has('lt') && value >= old)
             )
               continue;
             if (old === undefined) added++;
             else if (old !== value) changed++;
             model.set(name, value);
           }
-          expect(e.run('zadd', ...each.flags, ...each.pairs.flat())).toBe(asked.has('ch') ? added + changed : added);
+          expect(e.run('zadd', ...each.flags, ...each.pairs.flat())).toBe(
+            activeFlags.has('ch') ? added + changed : added,
+          );
         } else if (each.name === 'zincrby') {
           const sum = (model.get(each.member) ?? 0) + each.by;
           model.set(each.member, sum);
@@ -68,7 +72,7 @@ test('members are ordered by score, then by bytes', () => {
   );
 });
 
-test('members are taken from either end and removed by score and position', () => {
+test('members are popped from either end, and removed by score and by rank', () => {
   const e = new TypedEntry([sortedSetType]);
   e.run('zadd', 1, 'a', 2, 'b', 3, 'c', 4, 'd', 5, 'e', 6, 'f');
   expect([e.run('zpopmin'), e.run('zpopmax', 2), e.run('zrevrank', 'b')]).toEqual([
@@ -102,7 +106,7 @@ test('scores may be infinite, never NaN, and zero has no sign', () => {
   expect(e.run('zrangebyscore', '-inf', '(inf')).toEqual(['low', 'zero']);
 });
 
-test('what zadd cannot mean is rejected before it is appended', () => {
+test('invalid zadd arguments are rejected before the append', () => {
   const e = new TypedEntry([sortedSetType]);
   const rejected = [
     ['bad-request', 'nx', 'gt', 1, 'a'],

@@ -63,8 +63,8 @@ class Entries {
   }
 }
 
-describe('commands on copies', () => {
-  test('answer as a view does, and their steps leave the same entries', () => {
+describe('commands on entry copies', () => {
+  test('return the same results as a view, and their steps leave the same entries', () => {
     fc.assert(
       fc.property(fc.array(command, { maxLength: 12 }), fc.array(command, { maxLength: 12 }), (before, drawn) => {
         const [one, other] = [new Entries(), new Entries()];
@@ -102,7 +102,7 @@ describe('commands on copies', () => {
     expect(entries.view.get(KEYS[1], entries.view.logTime)).toBeNull();
   });
 
-  test('are taken back to the last mark', () => {
+  test('are reverted to the last mark', () => {
     const copies = new Entries().copies();
     copies.apply({ key: KEYS[0], value: Buffer.from('kept') });
     copies.mark();
@@ -113,7 +113,7 @@ describe('commands on copies', () => {
     expect(copies.read({ key: KEYS[0], name: 'get', args: [] }).value).toMatchObject({ value: Buffer.from('kept') });
   });
 
-  test('are refused where an entry would be too large, as a view refuses them, and the others have their effect', () => {
+  test('are refused if an entry would be too large, while the other commands take effect', () => {
     const entries = new Entries();
     const copies = entries.copies();
     const append = { key: KEYS[0], op: encodeOp('append', [Buffer.alloc(700_000)]) };
@@ -124,12 +124,12 @@ describe('commands on copies', () => {
     expect(found).toEqual([700_000, 4]);
   });
 
-  test('say which entries they need', () => {
+  test('throw MissingCopy for an entry that was not copied', () => {
     const copies = new EntryCopies(BUILT_IN_COMMANDS, asLogTime(1));
     expect(() => copies.read({ key: KEYS[0], name: 'sunion', args: [KEYS[1]] })).toThrow(MissingCopy);
   });
 
-  test('are refused as a record where a step has steps, or is none', () => {
+  test('are refused as a record if a step is malformed', () => {
     const entries = new Entries();
     for (const step of [Buffer.from([9]), Buffer.alloc(0)]) {
       expect(entries.append([{ key: KEYS[0], op: encodeOp('steps', [step]) }])[0].code).toBe('bad-request');

@@ -32,7 +32,7 @@ test('a bound without a sequence number means the first id at the start and the 
   expect(ids('xrevrange', '(5', '-')).toEqual(['5-1', '5-0', '4-1']);
 });
 
-test('a stream keeps so many of its newest entries, or about 64 kB of them', () => {
+test('maxlen and minid trim the oldest entries, and an approximate maxlen keeps about 64 kB', () => {
   const e = new TypedEntry([streamType]);
   for (let i = 1; i <= 10; i++) e.run('xadd', 'maxlen', 4, `${i}-0`, 'f', i);
   expect([e.run('xlen'), e.run('xtrim', 'minid', 9)]).toEqual([4, 2]);
@@ -41,7 +41,7 @@ test('a stream keeps so many of its newest entries, or about 64 kB of them', () 
   expect(e.run('xrevrange', '+', '-', 'count', 1)).toEqual([['200-0', ['f', 'x'.repeat(1000)]]]);
 });
 
-test('a stream from which all was deleted goes on with its ids', () => {
+test('an emptied stream still rejects ids that were used before', () => {
   const e = new TypedEntry([streamType]);
   e.run('xadd', '7-0', 'f', 'v');
   expect([e.run('xdel', '7-0', '8-0'), e.run('xlen')]).toEqual([1, 0]);

@@ -26,13 +26,13 @@ test('set, setnx, getset and getdel answer as in Redis', () => {
   expect([e.run('set', 'd'), e.run('getdel'), e.run('getdel'), e.entry]).toEqual([true, 'd', null, null]);
 });
 
-test('bytes that are no text come as Base64', () => {
+test('bytes that are not valid text are returned as Base64', () => {
   const e = entry();
   e.run('set', Buffer.from([0xff, 0]));
   expect(e.run('get')).toEqual({ base64: '/wA=' });
 });
 
-test('append keeps the time to live, set does not, and a TTL of the record goes before both', () => {
+test('append keeps the TTL, set clears it, and a TTL on the record overrides it', () => {
   const e = entry();
   e.apply('set', ['a'], 1000);
   const { expiresAt } = e.entry!;
