@@ -48,7 +48,7 @@ const cut = (bytes: Buffer, sizes: readonly number[]): Buffer[] => {
 };
 
 describe('frame decoder', () => {
-  test('gives the frames that were written, however the bytes are cut', () => {
+  test('yields the frames that were written, however the bytes are split into chunks', () => {
     fc.assert(
       fc.property(frames, fc.array(fc.integer({ min: 1, max: 60 }), { maxLength: 5 }), (written, sizes) => {
         const bytes = Buffer.concat(written.map(({ payload, ...header }) => encodeFrame(header as never, payload)));
@@ -72,14 +72,14 @@ describe('frame decoder', () => {
     expect(sink.frames[0].payload.equals(payload)).toBe(true);
   });
 
-  test('hands out views of what came whole', () => {
+  test('does not copy a payload that arrived in one chunk', () => {
     const sink = new Recorder();
     const bytes = encodeFrame({ type: FrameType.Post, method: 1, id: 0, argument: 0 }, Buffer.from('abc'));
     new FrameDecoder(sink, LIMIT).push(bytes);
     expect(sink.frames[0].payload.buffer).toBe(bytes.buffer);
   });
 
-  test('answers noise with an error or with frames, never by throwing, and stops at the first error', () => {
+  test('never throws on random bytes, and stops at the first error', () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ minLength: 1, maxLength: 50 }), { maxLength: 10 }), (chunks) => {
         const sink = new Recorder();
@@ -122,13 +122,13 @@ describe('frame decoder', () => {
     expect(sink.error?.code).toBe('malformed-frame');
   });
 
-  test('finds out a stranger by the first five bytes', () => {
+  test('detects another protocol from the first five bytes', () => {
     const sink = new Recorder();
     new FrameDecoder(sink, LIMIT).push(Buffer.from('GET /'));
     expect(sink.error).not.toBeNull();
   });
 
-  test('does not allocate what a length declares before the bytes come', () => {
+  test('does not allocate the declared length before the bytes arrive', () => {
     const before = process.memoryUsage().arrayBuffers;
     const decoders = Array.from({ length: 64 }, () => new FrameDecoder(new Recorder(), 64 << 20));
     const header = encodeFrame({ type: FrameType.Post, method: 0, id: 0, argument: 0 });
@@ -138,7 +138,7 @@ describe('frame decoder', () => {
     expect(decoders.every((decoder) => decoder.heldBytes === FRAME_HEADER_BYTES)).toBe(true);
   });
 
-  test('puts a frame longer than its first buffer together', () => {
+  test('reassembles a large frame from 64 KiB chunks', () => {
     const payload = Buffer.alloc(1_000_003, 5);
     payload[1_000_002] = 9;
     const bytes = encodeFrame({ type: FrameType.StreamItem, method: 0, id: 4, argument: 0 }, payload);
@@ -177,7 +177,7 @@ describe('error payload', () => {
     });
   });
 
-  test('leaves out details that are no JSON or too many, never the code', () => {
+  test('omits details that are not JSON or are too large, and keeps the code', () => {
     const loop: Record<string, unknown> = {};
     loop['self'] = loop;
     for (const details of [loop, { big: 'x'.repeat(100_000) }, { n: 1n }]) {

@@ -137,7 +137,7 @@ const found = (() => {
   return writer.finish();
 })();
 
-test('what is found under keys is read back, each by itself, and nothing besides', () => {
+test('the entries of a multi-key read round-trip, and a wrong count or invalid flags are rejected', () => {
   const { key: _key, ...rest } = entry;
   const { key: _plain, ...plain } = plainEntry;
   expect(readAllFound(found, keys.length)).toEqual([rest, plain, undefined, null]);
@@ -157,13 +157,13 @@ const request = <Request, Response, Input>(
   call: RequestCall<Request, Response, Input>,
   sample: Sample<Request, Response & Input>,
 ): void => {
-  const question = joined(call.encodeRequest(sample.request));
+  const requestBytes = joined(call.encodeRequest(sample.request));
   const answer = joined(call.encodeResponse(sample.answer));
   samples.push({
     name,
-    encoded: { [`${name}.request`]: question, [`${name}.response`]: answer },
+    encoded: { [`${name}.request`]: requestBytes, [`${name}.response`]: answer },
     check: () => {
-      expect(call.decodeRequest(question)).toEqual(sample.request);
+      expect(call.decodeRequest(requestBytes)).toEqual(sample.request);
       expect(call.decodeResponse(answer)).toEqual(sample.answer);
     },
   });
@@ -174,13 +174,13 @@ const stream = <Request, Item, Input>(
   call: StreamCall<Request, Item, Input>,
   sample: Sample<Request, Item & Input>,
 ): void => {
-  const question = joined(call.encodeRequest(sample.request));
+  const requestBytes = joined(call.encodeRequest(sample.request));
   const item = joined(call.encodeItem(sample.answer));
   samples.push({
     name,
-    encoded: { [`${name}.request`]: question, [`${name}.item`]: item },
+    encoded: { [`${name}.request`]: requestBytes, [`${name}.item`]: item },
     check: () => {
-      expect(call.decodeRequest(question)).toEqual(sample.request);
+      expect(call.decodeRequest(requestBytes)).toEqual(sample.request);
       expect(call.decodeItem(item)).toEqual(sample.answer);
     },
   });

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { allowLarge, decodeOp, encodeOp } from './op-v1.js';
 
-test('an op may allow a large collection, in a place that programs of before pass over', () => {
+test('the flag that allows a large collection is appended to an op, where older versions ignore it', () => {
   const op = encodeOp('sadd', [Buffer.from('a')]);
   expect(decodeOp(op)).toEqual({ name: 'sadd', args: [Buffer.from('a')] });
   const larger = allowLarge(op);

@@ -62,7 +62,7 @@ const small = encode([
   },
   { key: Buffer.from('other'), type: 'Placed' },
 ]);
-/** Makes the checksums right again after a change, so that only the parser stands in the way. */
+/** Recomputes the checksums after a change, so that only the parser can reject the batch. */
 const resealed = (batch: Buffer, change: (copy: Buffer) => Buffer | void): Buffer => {
   let copy: Buffer = Buffer.from(batch);
   copy = change(copy) ?? copy;
@@ -72,7 +72,7 @@ const resealed = (batch: Buffer, change: (copy: Buffer) => Buffer | void): Buffe
 };
 
 describe('record batch', () => {
-  test('holds what was put in', () => {
+  test('round-trips its records', () => {
     fc.assert(
       fc.property(records, (inputs) => {
         const batch = encode(inputs);
@@ -97,7 +97,7 @@ describe('record batch', () => {
     );
   });
 
-  test('a stamp says who, when and where, and leaves the records and their checksum alone', () => {
+  test('stamping sets offset, term, time and group, and leaves the records and their checksum unchanged', () => {
     const batch = Buffer.from(small);
     const crc = batchPayloadCrc(batch);
     const stamp = {
@@ -117,7 +117,7 @@ describe('record batch', () => {
     expect(batch.subarray(BATCH_HEADER_BYTES)).toEqual(small.subarray(BATCH_HEADER_BYTES));
   });
 
-  test('a session is set by the builder or afterwards, to the same bytes', () => {
+  test('setting the session in the builder or afterwards gives the same bytes', () => {
     const session = { low: 2 ** 50, high: 5, sequence: 9 };
     const later = Buffer.from(small);
     setBatchSession(later, session);
@@ -147,7 +147,7 @@ describe('record batch', () => {
     expect(() => checkBatch(Buffer.concat([small, Buffer.alloc(1)]))).toThrow(/length/);
   });
 
-  test('the header can be trusted without the payload', () => {
+  test('the header is validated independently of the payload', () => {
     const damaged = Buffer.from(small);
     damaged[damaged.length - 1] ^= 1;
     expect(batchHeaderIsValid(damaged)).toBe(true);
@@ -155,7 +155,7 @@ describe('record batch', () => {
     expect(batchHeaderIsValid(small, 0, 71)).toBe(false);
   });
 
-  test('numbers that cannot be told apart are refused', () => {
+  test('numbers beyond the safe integer range are refused', () => {
     const batch = Buffer.from(small);
     writeU64(batch, 64, 2 ** 53 + 2);
     setBatchSession(batch, { low: 0, high: 0, sequence: 0 });
@@ -204,7 +204,7 @@ describe('record batch', () => {
     expect(decodeRecords(first).length).toBe(2);
   });
 
-  test('a batch keeps little more memory alive than it takes, and the next one of its size grows no buffer', () => {
+  test('a batch retains little more memory than its size, whatever the size of the previous batch', () => {
     const builder = new BatchBuilder(() => 0, 16 * 1024);
     const batchOf = (bytes: number): Buffer => {
       builder.add({ value: Buffer.alloc(bytes) });
@@ -221,7 +221,7 @@ describe('record batch', () => {
     expect(batchOf(100).buffer.byteLength).toBeLessThanOrEqual(Buffer.poolSize);
   });
 
-  test('every length is written in as few bytes as it takes, and one that was written in more stays readable', () => {
+  test('lengths are written as minimal varints, and padded ones stay readable', () => {
     for (let size = 60; size < 140; size++) {
       const record = encode([{ value: Buffer.alloc(size, 3) }]).subarray(BATCH_HEADER_BYTES);
       const body = 1 + (size < 0x80 ? 1 : 2) + size;
@@ -241,7 +241,7 @@ describe('record batch', () => {
 });
 
 describe('record cursor', () => {
-  test('sees the same as decodeRecords, from a reused object', () => {
+  test('yields the same records as decodeRecords when it is reused', () => {
     const cursor = new RecordCursor();
     fc.assert(
       fc.property(records, (inputs) => {
@@ -293,7 +293,7 @@ describe('record cursor', () => {
     }
   });
 
-  test.each([1, 3, 1000, 0xffff_ffff])('a batch of two that says it has %d is malformed', (count) => {
+  test.each([1, 3, 1000, 0xffff_ffff])('a batch of two records whose header claims %d is malformed', (count) => {
     expect(() => decodeRecords(resealed(small, (copy) => writeU32(copy, 24, count)))).toThrow(
       expect.objectContaining({ code: 'malformed-batch' }),
     );
@@ -310,7 +310,7 @@ describe('validation of what a client encoded', () => {
   const limits = { keyBytesMax: 10, recordBytesMax: 100, headerBytesMax: 30 };
   const check = (input: RecordInput): void => validateRecords(encode([{ value: Buffer.from('fine') }, input]), limits);
 
-  test('lets good records pass', () => {
+  test('accepts records within the limits', () => {
     check({ key: Buffer.alloc(10), value: Buffer.alloc(60), ttlMs: 5 });
   });
 
@@ -326,13 +326,13 @@ describe('validation of what a client encoded', () => {
     );
   });
 
-  test('limits headers by themselves', () => {
+  test('applies a separate limit to headers', () => {
     expect(() => check({ headers: [{ name: 'a', value: Buffer.alloc(31) }] })).toThrow(
       expect.objectContaining({ code: 'record-too-large', details: { index: 1, limit: 30 } }),
     );
   });
 
-  test('refuses a TTL that would leave the range of time', () => {
+  test('refuses a TTL that would overflow log time', () => {
     expect(() => check({ ttlMs: 2 ** 53 - 1 })).toThrow(expect.objectContaining({ code: 'malformed-batch' }));
   });
 });

@@ -10,7 +10,7 @@ import {
   type Result,
 } from './result.js';
 
-test('results are JSON as people write it', () => {
+test('every kind of result converts to plain JSON', () => {
   const text = result.bytes(Buffer.from('a"b'));
   const cases: [Result, string][] = [
     [result.none, 'null'],
@@ -59,7 +59,7 @@ test('a result is read as it was written', () => {
   );
 });
 
-test('bytes that are no result are malformed, also when they are nested without end', () => {
+test('invalid bytes and results nested too deeply are malformed', () => {
   const nested = (depth: number): Result => (depth === 0 ? result.ok : result.list([nested(depth - 1)]));
   expect(decodeResult(encodeResult(nested(RESULT_DEPTH_MAX)))).toEqual(nested(RESULT_DEPTH_MAX));
   for (const bytes of [encodeResult(nested(RESULT_DEPTH_MAX + 1)), Buffer.from([99]), Buffer.from([7, 200])])

@@ -65,7 +65,7 @@ const payload = fc
   })
   .map((bytes) => Buffer.from(bytes));
 
-test.each(decoders)('%s answers noise with a malformed-frame error or a value, and nothing else', (_name, decode) => {
+test.each(decoders)('%s decodes random bytes or throws malformed-frame or unsupported-version', (_name, decode) => {
   fc.assert(
     fc.property(payload, (bytes) => {
       try {
@@ -78,7 +78,7 @@ test.each(decoders)('%s answers noise with a malformed-frame error or a value, a
   );
 });
 
-test('a description has the settings of a view, and those that make no sense are malformed', () => {
+test('a description round-trips the settings of a view, and rejects invalid ones', () => {
   const topic = (view: Partial<ViewSettings>) => ({
     name: 't',
     partitions: [],
@@ -96,9 +96,9 @@ test('a description has the settings of a view, and those that make no sense are
   ];
   const { encodeResponse, decodeResponse } = logServiceV1.describe;
   const known = { metadataOffset: asOffset(9), nextGroup: asGroupId(1) };
-  const whole = { clusterId: 'c', node: asNodeId(1), ...known, nodes: [], topics, level: 1 };
-  expect(decodeResponse(encodeResponse(whole) as Buffer)).toEqual(whole);
-  const wrong = encodeResponse({ ...whole, topics: [topic({ maxEntries: 0 })] }) as Buffer;
+  const description = { clusterId: 'c', node: asNodeId(1), ...known, nodes: [], topics, level: 1 };
+  expect(decodeResponse(encodeResponse(description) as Buffer)).toEqual(description);
+  const wrong = encodeResponse({ ...description, topics: [topic({ maxEntries: 0 })] }) as Buffer;
   expect(() => decodeResponse(wrong)).toThrow('maxEntries of a view is 0');
 });
 

@@ -11,7 +11,7 @@ import {
   sessionTableKey,
 } from './session.js';
 
-test('an idempotency key becomes two safe numbers, always the same, never taken for a session', () => {
+test('an idempotency key maps deterministically to two safe integers that are never a session id', () => {
   fc.assert(
     fc.property(fc.string(), (key) => {
       const session = idempotencySession(key);
@@ -32,7 +32,7 @@ test('different idempotency keys get different table keys', () => {
   expect(keys.size).toBe(10_000);
 });
 
-test('a session is its own table key', () => {
+test('the table key of a session is its id', () => {
   expect(sessionTableKey(42, 0)).toBe(42);
   expect(sessionTableKey(42, 2 ** 20)).toHaveLength(16);
 });
@@ -63,7 +63,7 @@ const batchOfProducer = (firstNumber: number, records: number, epoch = 0): Buffe
     { createTime: 0, session: producerSession({ producerId: 7, epoch, firstNumber }) },
   );
 
-test('a producer counts records, from 0 again after 2^31 of them and in each higher epoch', () => {
+test('a producer sequence counts records, wraps at 2^31, and restarts at 0 in a higher epoch', () => {
   const follows = (batch: Buffer, before: Buffer): boolean => followsProducer(batch, producerPlace(before));
   expect(isIdempotencyKey(producerSession({ producerId: 1, epoch: 32_767, firstNumber: 0 }).high)).toBe(false);
   expect(follows(batchOfProducer(5, 1), batchOfProducer(2, 3))).toBe(true);

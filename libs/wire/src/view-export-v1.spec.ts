@@ -31,7 +31,7 @@ const sectionsOf = (content: readonly (readonly ExportedEntry[])[]): Buffer[] =>
 };
 
 /** Reads the whole file, as `tideline import` does before it appends anything. */
-const check = (pieces: readonly Uint8Array[]): ExportedEntry[] => {
+const readAll = (pieces: readonly Uint8Array[]): ExportedEntry[] => {
   const reader = new ViewExportReader();
   const found = pieces.flatMap((piece) => reader.push(piece));
   reader.finish();
@@ -41,7 +41,7 @@ const check = (pieces: readonly Uint8Array[]): ExportedEntry[] => {
 /** Decodes bytes that may be anything: gives entries, or a TidelineError that says what is wrong and where. */
 const outcomeOf = (pieces: readonly Uint8Array[]): ExportedEntry[] | TidelineError => {
   try {
-    return check(pieces);
+    return readAll(pieces);
   } catch (error) {
     expect(error).toBeInstanceOf(TidelineError);
     const { code, message } = error as TidelineError;
@@ -69,7 +69,7 @@ const WRITTEN_BY_0_1_0 = Buffer.from(
 
 describe('an export of a view', () => {
   test('that release 0.1.0 wrote is read', () => {
-    const entries = check([WRITTEN_BY_0_1_0]).map(({ key, value, contentType, dataType, expiresAt }) => [
+    const entries = readAll([WRITTEN_BY_0_1_0]).map(({ key, value, contentType, dataType, expiresAt }) => [
       key.toString(),
       value.toString(),
       contentType,
@@ -84,10 +84,10 @@ describe('an export of a view', () => {
     ]);
   });
 
-  test('has what was put into it, in pieces of whatever size it comes', () => {
+  test('round-trips its entries, however the bytes are split', () => {
     fc.assert(
       fc.property(anyContent, fc.array(fc.nat(), { maxLength: 8 }), (content, places) => {
-        expect(check(splitAt(Buffer.concat(sectionsOf(content)), places))).toEqual(content.flat());
+        expect(readAll(splitAt(Buffer.concat(sectionsOf(content)), places))).toEqual(content.flat());
       }),
     );
   });
@@ -126,7 +126,7 @@ describe('an export of a view', () => {
     );
   });
 
-  test('that is something else is refused: any bytes, and any bytes in sections whose checksums are good', () => {
+  test('made of random bytes is refused, even in sections with valid checksums', () => {
     const anyBody = fc.record({ kind: fc.integer({ min: 0, max: 4 }), body: fc.uint8Array({ maxLength: 60 }) });
     const section = (kind: number, body: Uint8Array): Buffer => {
       const whole = Buffer.alloc(body.length + 9);
@@ -146,7 +146,7 @@ describe('an export of a view', () => {
     );
   });
 
-  test('of a newer version is refused as that', () => {
+  test('of a newer version is refused as unsupported-version', () => {
     const first = Buffer.from(sectionsOf([])[0]);
     first[9] = 2;
     first.writeUInt32LE(crc32(first.subarray(4, -4)), first.length - 4);

@@ -42,7 +42,7 @@ const takenOf = (...chunks: readonly (readonly Buffer[])[]): string[] => {
   });
 };
 
-test('the batches of a transaction are given out when the last one has come, whatever the chunks they come in', () => {
+test('the batches of a transaction are released only when the last one arrives, across any chunks', () => {
   const [a, b, c] = transaction('a', 'b', 'c');
   expect([a, b, c].map((each) => batchIsContinued(each))).toEqual([true, true, false]);
   expect(takenOf([batch('x'), a, b, c, batch('y')])).toEqual(['x a b c y']);
@@ -50,7 +50,7 @@ test('the batches of a transaction are given out when the last one has come, wha
   expect(takenOf([a, b], [c, a], [b, c])).toEqual(['', 'a b c', 'a b c']);
 });
 
-test('a transaction that the log has only the beginning of is left out, and what follows is not', () => {
+test('an incomplete transaction is dropped, and the batches after it are kept', () => {
   const [a, b, c] = transaction('a', 'b', 'c');
   expect(takenOf([batch('x'), a, b, NOOP, batch('y')])).toEqual(['x noop y']);
   expect(takenOf([batch('x'), a], [b], [NOOP], [a, b, c])).toEqual(['x', '', 'noop', 'a b c']);
@@ -62,7 +62,7 @@ test('a command on several keys stays in the batch of the records that name them
   expect(batches.map((each) => batchRecordCount(each))).toEqual([1, 3]);
 });
 
-test('one batch, a part of a transaction and what is no batch are no transaction of several', () => {
+test('batchesOfTransaction returns null unless the bytes are exactly one multi-batch transaction', () => {
   const [a, b] = transaction('a', 'b');
   for (const bytes of [a, Buffer.concat([a, a]), Buffer.concat([b, b]), Buffer.concat([a, b, Buffer.from('x')])])
     expect(batchesOfTransaction(bytes)).toBeNull();
