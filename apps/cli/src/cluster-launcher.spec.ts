@@ -22,7 +22,7 @@ test('every way to start a server gives Node the same flags', () => {
 test.each([
   ['nodes', false, 'standalone'],
   ['materializers', true, 'materializer'],
-])('%s on one machine share what views may fill', (_what, split, app) => {
+])('%s on one machine split the memory for views among them', (_what, split, app) => {
   const { processes } = new ClusterLauncher({ nodes: 3, dataDir: 'data', basePort: 7400, split });
   const hosts = processes.filter((process) => process.app === app);
   const shares = hosts.map(({ args }) => Number(args.find((arg) => arg.startsWith('--memory='))!.split('=')[1]));

@@ -5,12 +5,12 @@ import { TidelineError } from '#kernel';
 import { ExitCode, UsageError, exitCodeOf } from './exit-code.js';
 import { buildProgram, main } from './main.js';
 
-const before = process.exitCode;
-const written = jest.spyOn(process.stderr, 'write').mockReturnValue(true);
+const originalExitCode = process.exitCode;
+const stderrWrite = jest.spyOn(process.stderr, 'write').mockReturnValue(true);
 
 afterEach(() => {
-  process.exitCode = before;
-  written.mockClear();
+  process.exitCode = originalExitCode;
+  stderrWrite.mockClear();
 });
 
 const exitCodeFor = async (...args: string[]): Promise<number | string | undefined> => {
@@ -21,14 +21,14 @@ const exitCodeFor = async (...args: string[]): Promise<number | string | undefin
 };
 
 describe('exit codes', () => {
-  test('a write of unknown outcome has one of its own', () => {
+  test('a write with an unknown outcome has its own exit code', () => {
     expect(exitCodeOf(new TidelineError('timeout', 'x'), true)).toBe(ExitCode.OutcomeUnknown);
     expect(exitCodeOf(new TidelineError('timeout', 'x'), false)).toBe(ExitCode.Failed);
     expect(exitCodeOf(new TidelineError('overloaded', 'x'), true)).toBe(ExitCode.Failed);
     expect(exitCodeOf(new UsageError('x'), true)).toBe(ExitCode.Usage);
   });
 
-  test('a command that is not there, and an argument that makes no sense, are usage errors', async () => {
+  test('an unknown command and an invalid argument are usage errors', async () => {
     expect(await exitCodeFor('bogus')).toBe(ExitCode.Usage);
     expect(await exitCodeFor('get')).toBe(ExitCode.Usage);
     expect(await exitCodeFor('get', 'x', '--output', 'xml')).toBe(ExitCode.Usage);
@@ -42,7 +42,7 @@ describe('exit codes', () => {
     expect(await exitCodeFor('topic', 'alter', 'orders', '--retention', '7d,50')).toBe(ExitCode.Usage);
   });
 
-  test('nobody at the address is a failure, wherever the address is given', async () => {
+  test('an unreachable address is a failure, before or after the command name', async () => {
     expect(await exitCodeFor('get', 'x', '--address', '127.0.0.1:1', '--timeout', '200ms')).toBe(ExitCode.Failed);
     expect(await exitCodeFor('--address', '127.0.0.1:1', '--timeout', '200ms', 'get', 'x')).toBe(ExitCode.Failed);
     expect(await exitCodeFor('set', 'k', 'v', '-a', '127.0.0.1:1', '--timeout', '200ms')).toBe(ExitCode.Failed);
@@ -111,14 +111,14 @@ describe('a REST request', () => {
   });
 });
 
-test('a region is given up only when that is confirmed, with the nodes that were named', async () => {
-  const asked: unknown[] = [];
+test('cluster recover needs --yes, and then sends the nodes that the plan named', async () => {
+  const postedBodies: unknown[] = [];
   const plan = { home: 'au', nodes: [4], givenUp: [1, 2, 3], lost: [] };
   const server = createServer((request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
-      if (request.method === 'POST') asked.push(JSON.parse(String(Buffer.concat(chunks))));
+      if (request.method === 'POST') postedBodies.push(JSON.parse(String(Buffer.concat(chunks))));
       response.end(JSON.stringify(request.method === 'POST' ? plan : { id: 'c1' }));
     });
   });
@@ -127,16 +127,16 @@ test('a region is given up only when that is confirmed, with the nodes that were
   try {
     expect(await exitCodeFor('--http', http, 'cluster', 'recover')).toBe(ExitCode.Usage);
     expect(await exitCodeFor('--http', http, 'cluster', 'recover', '--lost', 'eu')).toBe(ExitCode.Usage);
-    expect(asked).toEqual([{ lost: 'eu' }]);
+    expect(postedBodies).toEqual([{ lost: 'eu' }]);
     expect(await exitCodeFor('--http', http, 'cluster', 'recover', '--lost', 'eu', '--yes')).toBeUndefined();
-    expect(asked.at(-1)).toEqual({ lost: 'eu', id: 'c1', without: [1, 2, 3] });
+    expect(postedBodies.at(-1)).toEqual({ lost: 'eu', id: 'c1', without: [1, 2, 3] });
   } finally {
     server.closeAllConnections();
     await new Promise((resolve) => server.close(resolve));
   }
 });
 
-test('every command of the list is there', () => {
+test('the program registers all expected commands', () => {
   const names = buildProgram().commands.map((command) => command.name());
   for (const name of [
     'start',

@@ -31,7 +31,7 @@ test.each([
   expect(line).toBe(start + shown + typed);
 });
 
-test('a record shows its headers, who has written it, and which command it carries', () => {
+test('a printed record shows its headers, its user and its command', () => {
   const headers = [
     { name: 'tideline-user', value: Buffer.from('ada') },
     { name: 'trace', value: Buffer.from([255]) },
@@ -45,7 +45,7 @@ test('a record shows its headers, who has written it, and which command it carri
   });
 });
 
-test('what could change a terminal is printed as an escape, and is the same JSON', () => {
+test('terminal control characters are escaped, and the line parses to the same JSON', () => {
   const text = '\u001b[31m\u009b2J\u202eabc\u0007';
   const [key, value] = [Buffer.from(text), Buffer.from(JSON.stringify({ text: '\u009b2J' }))];
   const headers = [{ name: 'content-type', value: Buffer.from('application/json') }];

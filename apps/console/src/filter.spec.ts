@@ -3,7 +3,7 @@ import { difference } from './difference';
 import { timeOf } from './time-field';
 import { parseFilter } from './filter';
 
-const nothing = { key: null, keyPrefix: null, type: null, contains: null, where: null };
+const emptyFilter = { key: null, keyPrefix: null, type: null, contains: null, where: null };
 
 test.each([
   ['', {}],
@@ -13,8 +13,8 @@ test.each([
   ['key:"two words" "key:x"', { key: 'two words', contains: 'key:x' }],
   ['key:"\\"a\\"\\n\\\\*" "C:\\dir"', { key: '"a"\n\\*', contains: 'C:\\dir' }],
   ['qty>=2 tea to.city="New York"', { contains: 'tea', where: 'qty>=2 to.city="New York"' }],
-])('the filter %s is understood', (line, expected) => {
-  expect(parseFilter(line)).toEqual({ ...nothing, ...expected });
+])('the filter %s is parsed', (line, expected) => {
+  expect(parseFilter(line)).toEqual({ ...emptyFilter, ...expected });
 });
 
 test.each([
@@ -25,11 +25,11 @@ test.each([
   ['2h ago', '2h ago'],
   ['2026-03-01T09:30+01:00', '2026-03-01T09:30+01:00'],
   ['soon', 'soon'],
-])('the time %s is taken as it is shown', (typed, expected) => {
+])('the typed time %s is read in the display time zone, or passed on unchanged', (typed, expected) => {
   expect(timeOf(typed, { inUtc: true, today: '2026-03-02' })).toBe(expected);
 });
 
-test('a difference keeps the lines that both have', () => {
+test('a diff marks lines as same, removed or added', () => {
   const marked = difference('a\nb\nc\nd', 'a\nx\nc\nd\ne').map(({ kind, text }) => `${kind} ${text}`);
   expect(marked).toEqual(['same a', 'removed b', 'added x', 'same c', 'same d', 'added e']);
 });

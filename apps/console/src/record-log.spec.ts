@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { RecordLog } from './record-log';
 
-interface Asked {
+interface PendingRequest {
   readonly url: string;
   readonly answer: (body: object) => void;
   readonly fail: () => void;
@@ -9,12 +9,12 @@ interface Asked {
 
 const { fetch: realFetch } = globalThis;
 /** The requests so far. An answer arrives even after an abort, like one that was already received. */
-let asked: Asked[];
+let requests: PendingRequest[];
 let log: RecordLog;
 
-const requests = (part: string): Asked[] => asked.filter(({ url }) => url.includes(part));
-const ends = (): Asked[] => asked.filter(({ url }) => url.endsWith('/orders'));
-const answer = async (request: Asked, body: object): Promise<void> => {
+const requestsTo = (part: string): PendingRequest[] => requests.filter(({ url }) => url.includes(part));
+const endRequests = (): PendingRequest[] => requests.filter(({ url }) => url.endsWith('/orders'));
+const answer = async (request: PendingRequest, body: object): Promise<void> => {
   request.answer(body);
   await jest.advanceTimersByTimeAsync(0);
 };
@@ -28,11 +28,11 @@ const pageOf = (offset: number, cursor: string | null): object => ({
 
 beforeEach(async () => {
   jest.useFakeTimers();
-  asked = [];
+  requests = [];
   globalThis.document = new EventTarget() as Document;
   globalThis.fetch = (url) =>
     new Promise((resolve, reject) => {
-      asked.push({
+      requests.push({
         url: url as string,
         answer: (body) =>
           resolve({ ok: true, headers: new Headers(), text: async () => JSON.stringify(body) } as Response),
@@ -40,7 +40,7 @@ beforeEach(async () => {
       });
     });
   log = new RecordLog({ topic: 'orders', partition: null, filter: {} as never, from: null, to: null });
-  await answer(ends()[0], endAt(5));
+  await answer(endRequests()[0], endAt(5));
 });
 afterEach(() => {
   log.close();
@@ -51,27 +51,27 @@ afterEach(() => {
 
 test('a jump to now searches from the new end, and drops a late page of the earlier search', async () => {
   void log.jumpToNow();
-  await answer(ends()[1], endAt(900));
-  await answer(requests('/search')[0], pageOf(5, '0:5'));
+  await answer(endRequests()[1], endAt(900));
+  await answer(requestsTo('/search')[0], pageOf(5, '0:5'));
   expect(log.rows.value).toEqual([]);
   expect(log.searching.value).toBe(true);
-  expect(requests('/search').map(({ url }) => url.split('cursor=')[1])).toEqual(['0%3A6', '0%3A901']);
-  await answer(requests('/search')[1], pageOf(900, null));
+  expect(requestsTo('/search').map(({ url }) => url.split('cursor=')[1])).toEqual(['0%3A6', '0%3A901']);
+  await answer(requestsTo('/search')[1], pageOf(900, null));
   expect([log.rows.value.length, log.complete.value, log.searching.value]).toEqual([1, true, false]);
 });
 
 test('of two jumps only the later one opens a tail', async () => {
   void log.jumpToNow();
   void log.jumpToNow();
-  await answer(ends()[2], endAt(900));
-  await answer(ends()[1], endAt(800));
-  expect(requests('/tail').map(({ url }) => url.split('lastEventId=')[1])).toEqual(['0%3A5', '0%3A900']);
+  await answer(endRequests()[2], endAt(900));
+  await answer(endRequests()[1], endAt(800));
+  expect(requestsTo('/tail').map(({ url }) => url.split('lastEventId=')[1])).toEqual(['0%3A5', '0%3A900']);
 });
 
 test('a broken tail is not resumed at its old position after a jump', async () => {
-  requests('/tail')[0].fail();
+  requestsTo('/tail')[0].fail();
   await jest.advanceTimersByTimeAsync(0);
   void log.jumpToNow();
   await jest.advanceTimersByTimeAsync(1000);
-  expect(requests('/tail')).toHaveLength(1);
+  expect(requestsTo('/tail')).toHaveLength(1);
 });

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { asOffset, type Clock } from '#kernel';
 import { DefectLog } from './defect-log.js';
 
-test('a defect is told once for each command it shows on, a few a minute, and the rest as a number', () => {
+test('a defect is logged once per failing command, at most ten a minute, and the rest are counted', () => {
   let now = 0;
   const lines: string[] = [];
   const log = new DefectLog({ monotonicMs: () => now } as Clock, (line) => lines.push(line));

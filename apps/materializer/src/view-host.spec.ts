@@ -46,10 +46,10 @@ afterEach(async () => {
 });
 
 const key = (text: string): Buffer => Buffer.from(text);
-const put = (name: string, value: string, more: Partial<RecordInput> = {}): RecordInput => ({
+const put = (name: string, value: string, overrides: Partial<RecordInput> = {}): RecordInput => ({
   key: key(name),
   value: Buffer.from(value),
-  ...more,
+  ...overrides,
 });
 
 const get = async (world: World, name: string, offset = 0): Promise<string | null> => {
@@ -74,7 +74,7 @@ const errorOf = (promise: Promise<unknown>): Promise<TidelineError> =>
   );
 
 describe('reading', () => {
-  test('a read that names an offset sees what was written there', async () => {
+  test('a read at an offset sees the writes up to it', async () => {
     const world = await start();
     const { lastOffset } = await world.append(put('a', '1'), put('b', '2'));
     expect(await get(world, 'a', lastOffset)).toBe('1');
@@ -82,7 +82,7 @@ describe('reading', () => {
     expect(await get(world, 'c', lastOffset)).toBeNull();
   });
 
-  test('a read of many keys sees what each by itself would, and waits as it would', async () => {
+  test('a read of many keys returns and times out like single reads', async () => {
     const world = await start();
     const keys = ['a', 'c', 'b', 'a'].map(key);
     const getMany = (offset: number) =>
@@ -104,7 +104,7 @@ describe('reading', () => {
     expect(await late).toMatchObject({ code: 'timeout' });
   });
 
-  test('a read of an offset that does not come ends as a timeout, outcome unknown', async () => {
+  test('a read at an offset that is never reached times out with an unknown outcome', async () => {
     const world = await start();
     const read = errorOf(
       world.host.get({
@@ -119,7 +119,7 @@ describe('reading', () => {
     expect(await read).toMatchObject({ code: 'timeout', outcome: 'unknown' });
   });
 
-  test('a view or partition that is not there is named', async () => {
+  test('an unknown view and an unknown partition have their own error codes', async () => {
     const { host, time } = await start();
     const at = { offset: asOffset(0), time: null };
     const view = errorOf(host.get({ view: 'nowhere', partition: 0, key: key('a'), at, timeoutMs: 1 }));
@@ -129,7 +129,7 @@ describe('reading', () => {
     expect(await partition).toMatchObject({ code: 'unknown-partition' });
   });
 
-  test('a scan gives a page in the order of the keys and says whether there is more', async () => {
+  test('a scan returns a page in key order, and says whether there is more', async () => {
     const world = await start();
     const { lastOffset } = await world.append(put('b', '2'), put('a', '1'), put('c', '3'), put('x', '4'));
     const scan = (after: Buffer | null): ReturnType<ViewHost['scan']> =>
@@ -153,7 +153,7 @@ describe('reading', () => {
 });
 
 describe('results', () => {
-  test('a conditional write that fails says so and changes nothing', async () => {
+  test('a failed conditional write reports condition-failed and changes nothing', async () => {
     const world = await start();
     const { lastOffset: first } = await world.append(put('a', '1'));
     const op = encodeConditionalOp(PUT_IF, { kind: 'absent' });
@@ -177,15 +177,15 @@ describe('results', () => {
 });
 
 describe('expiry', () => {
-  test('an entry expires although nothing is written: the host asks for the time', async () => {
+  test('an entry expires even if nothing is written', async () => {
     const world = await start();
     const events: WatchEvent[] = [];
     const { lastOffset } = await world.append(put('a', '1', { ttlMs: 5000 }), put('b', '2'));
     expect(await get(world, 'a', lastOffset)).toBe('1');
     const subscription = world.host
       .watch({ view: TOPIC, partition: 0, prefix: key('') })
-      .subscribe(({ events: some, release }) => {
-        events.push(...some);
+      .subscribe(({ events: chunkEvents, release }) => {
+        events.push(...chunkEvents);
         release();
       });
     await world.time.advance(8000);
@@ -206,11 +206,11 @@ describe('watching', () => {
     const events: WatchEvent[] = [];
     const subscription = world.host
       .watch({ view: TOPIC, partition: 0, prefix: key('a/') })
-      .subscribe(({ events: some, release }) => {
-        events.push(...some);
+      .subscribe(({ events: chunkEvents, release }) => {
+        events.push(...chunkEvents);
         release();
       });
-    // The keys are put in order first, a few a turn.
+    // The watch first sorts the keys, a few per turn.
     await world.time.advance(10);
     const { lastOffset: last } = await world.append(put('a/2', '2'), put('b/2', 'x'), { key: key('a/1'), value: null });
     await get(world, 'a/2', last);
@@ -226,7 +226,7 @@ describe('watching', () => {
 });
 
 describe('following the cluster', () => {
-  test('a topic that comes later gets its view', async () => {
+  test('a topic that is created later gets its view', async () => {
     const world = await start();
     world.log.cluster.createTopic({ name: 'later' });
     await world.time.until(world.log.topic('later'));
@@ -246,7 +246,7 @@ describe('following the cluster', () => {
     expect(entry?.value.toString()).toBe('v');
   });
 
-  test('readers that wait when the host closes are told', async () => {
+  test('waiting reads fail with not-ready when the host closes', async () => {
     const { host } = await start();
     const read = errorOf(
       host.get({
@@ -262,7 +262,7 @@ describe('following the cluster', () => {
   });
 });
 
-test('the view of a topic that was deleted ends its watches, and that of a later topic of its name is empty', async () => {
+test('deleting a topic ends its watches, and a new topic of the same name starts empty', async () => {
   const world = await start();
   const { lastOffset } = await world.append(put('a', 'old'));
   expect(await get(world, 'a', lastOffset)).toBe('old');
@@ -280,7 +280,7 @@ test('the view of a topic that was deleted ends its watches, and that of a later
   expect(await get(world, 'a')).toBeNull();
 });
 
-test('what a deleted topic had in the archive goes, and is not found through a later topic of its name', async () => {
+test("a deleted topic's archive is removed, and is not visible through a new topic of the same name", async () => {
   const time = new VirtualTime();
   const topic = { name: TOPIC, view: { archive: true } };
   const log = new MemoryCommandLog({ topics: [topic], clock: time, scheduler: time });
@@ -301,7 +301,7 @@ test('what a deleted topic had in the archive goes, and is not found through a l
   expect((await archive.query({ view: `${id}/${TOPIC}`, limit: 10 })).entries).toEqual([]);
 });
 
-test('a host has the partitions that the cluster names it for, and nothing of one that has gone to another host', async () => {
+test('a host serves the partitions assigned to it, and drops one that moves to another host', async () => {
   const time = new VirtualTime();
   const log = new MemoryCommandLog({ topics: [{ name: TOPIC, partitions: 2 }], clock: time, scheduler: time });
   await time.until(log.topic(TOPIC));
@@ -336,9 +336,9 @@ test('a host has the partitions that the cluster names it for, and nothing of on
     time.until(log.append({ topic: TOPIC, partition }, encodeBatch([put('a', '1')], { createTime: 1 })));
   const read = async (partition: number): Promise<string> => {
     const at = { offset: asOffset(1), time: null };
-    const asked = host.get({ view: TOPIC, partition, key: key('a'), at, timeoutMs: TIMEOUT_MS });
+    const pendingRead = host.get({ view: TOPIC, partition, key: key('a'), at, timeoutMs: TIMEOUT_MS });
     return time.until(
-      asked.then(
+      pendingRead.then(
         ({ entry }) => String(entry?.value),
         ({ code }: TidelineError) => code,
       ),

@@ -3,11 +3,11 @@ import { META_GROUP } from '#kernel';
 import type { ReplicaNode } from '#replica';
 import { ClockWatch } from './clock-watch.js';
 
-test('a difference between log time and the clock is said once, and when it is over', () => {
-  const said: string[] = [];
+test('skew between log time and the clock is logged once, and again when it ends', () => {
+  const messages: string[] = [];
   const group = { currentLogTime: 100_000 };
   const node = { groupIds: () => [META_GROUP], group: () => group } as unknown as ReplicaNode;
-  const watch = new ClockWatch(node, { wallMs: () => 100_000 }, (message) => said.push(message));
+  const watch = new ClockWatch(node, { wallMs: () => 100_000 }, (message) => messages.push(message));
   watch.check();
   expect(watch.difference).toBeNull();
   group.currentLogTime += 25 * 3_600_000 + 12_345;
@@ -15,7 +15,7 @@ test('a difference between log time and the clock is said once, and when it is o
   watch.check();
   group.currentLogTime = 95_000;
   watch.check();
-  expect(said).toEqual([
+  expect(messages).toEqual([
     expect.stringMatching(/^log time is 25h ahead of the clock of this machine/),
     'log time and the clock of this machine agree again',
   ]);

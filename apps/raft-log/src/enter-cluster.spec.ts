@@ -10,15 +10,15 @@ import { enterCluster } from './enter-cluster.js';
 
 describe('new nodes', () => {
   let network: MemoryNetwork;
-  let closing: (() => Promise<void>)[];
+  let cleanups: (() => Promise<void>)[];
   let lastId: number;
   beforeEach(() => {
     network = new MemoryNetwork({ clock: systemClock, scheduler: systemScheduler, rng: new SeededRng(7) });
-    closing = [];
+    cleanups = [];
     lastId = 10;
   });
   afterEach(async () => {
-    for (const close of closing) await close();
+    for (const close of cleanups) await close();
   });
 
   /** Starts machine `name` with an empty disk. Resolves when it is a node of a cluster and answers as one. */
@@ -58,11 +58,11 @@ describe('new nodes', () => {
     const hello = { nodeId, clusterId, service: 'log', software: 'spec', addresses, directory: directoryId };
     const node = { id: nodeId, controller, describe: describeCluster } as unknown as LogNode;
     const listener = await transport.listen(listen, hello, serveLogNode(node));
-    closing.push(() => listener.close());
+    cleanups.push(() => listener.close());
     return membership;
   };
 
-  test('that have the same list found one cluster, in whatever order they start', async () => {
+  test('with the same join list form one cluster, in whatever order they start', async () => {
     const list = ['a', 'b', 'c'];
     const late = start('c', list);
     const second = start('b', list);
@@ -76,7 +76,7 @@ describe('new nodes', () => {
     }
   });
 
-  test('join the one among them that has a cluster of its own', async () => {
+  test('join the listed node that already has a cluster', async () => {
     const { clusterId } = await start('c', []);
     const list = ['a', 'b', 'c'];
     const joined = await Promise.all([start('b', list), start('a', list)]);

@@ -85,7 +85,7 @@ afterEach(async () => {
 const batch = (value: string): Buffer => encodeBatch([{ value: Buffer.from(value) }], { createTime: 1 });
 
 describe('a log node in this process', () => {
-  test('a group that is not open here, while its log is repaired or before its topic is known, is worth another try', async () => {
+  test('requests to a group that is not open on this node fail with a retriable not-ready', async () => {
     const { local } = await start();
     const notReady = { code: 'not-ready', outcome: 'rejected', retriable: true };
     await expect(local.append(asGroupId(99), batch('x'))).rejects.toMatchObject(notReady);
@@ -110,7 +110,7 @@ describe('a log node in this process', () => {
     });
     let taken = 0;
     while ((chunks.at(-1)?.nextOffset ?? 0) <= end) {
-      // Without a release no more than the credit and one batch beyond it may be under way.
+      // Without a release, at most the credit plus one batch may be in flight.
       const waiting = chunks.slice(taken).reduce((bytes, chunk) => bytes + chunk.batches.length, 0);
       expect(waiting).toBeLessThanOrEqual(3000 + 1200);
       if (taken < chunks.length) chunks[taken++].release();
@@ -137,7 +137,7 @@ describe('a log node in this process', () => {
     expect((await waiting).nextOffset).toBe(offset + 2);
   });
 
-  test('tails and waiting fetches end when the copy that they read goes, and may go on from another', async () => {
+  test('tails and waiting fetches fail with a retriable error when their replica is closed', async () => {
     const log = await start();
     const { local, node } = log;
     const group = groupOf(log, 1);
@@ -149,7 +149,7 @@ describe('a log node in this process', () => {
     for (const reading of [tail, waiting]) await expect(reading).rejects.toMatchObject({ retriable: true });
   });
 
-  test('leadership cannot go to a node that is no member', async () => {
+  test('leadership cannot be transferred to a non-member', async () => {
     const log = await start();
     const { local } = log;
     await expect(local.transferLeadership(groupOf(log, 0), asNodeId(9))).rejects.toMatchObject({

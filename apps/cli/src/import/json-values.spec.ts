@@ -2,19 +2,19 @@ import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { JsonValues, type Row } from './json-values.js';
 
-const rowsOf = (pieces: readonly string[]): Row[] => {
+const rowsOf = (chunks: readonly string[]): Row[] => {
   const values = new JsonValues();
-  return [...pieces.flatMap((piece) => values.push(piece)), ...values.end()];
+  return [...chunks.flatMap((chunk) => values.push(chunk)), ...values.end()];
 };
 const linesAndValues = (text: string): unknown[] => rowsOf([text]).map(({ line, value }) => [line, value]);
 
-const splitAt = (text: string, places: readonly number[]): string[] => {
-  const cuts = [0, ...places.map((place) => place % (text.length + 1)).toSorted((a, b) => a - b), text.length];
+const splitAt = (text: string, positions: readonly number[]): string[] => {
+  const cuts = [0, ...positions.map((position) => position % (text.length + 1)).toSorted((a, b) => a - b), text.length];
   return cuts.slice(1).map((cut, i) => text.slice(cuts[i], cut));
 };
 
 describe('JSON values', () => {
-  test('are the same on a line each, over several lines and in an array, whatever pieces they come in', () => {
+  test('parse the same as NDJSON, pretty-printed or in an array, however the input is chunked', () => {
     const layouts: ((values: readonly unknown[]) => string)[] = [
       (values) => values.map((value) => `${JSON.stringify(value)}\n`).join(''),
       (values) => values.map((value) => JSON.stringify(value, null, 2)).join('\r\n'),
@@ -27,15 +27,15 @@ describe('JSON values', () => {
         fc.array(anyObject, { maxLength: 5 }),
         fc.constantFrom(...layouts),
         fc.array(fc.nat(), { maxLength: 9 }),
-        (values, layout, places) => {
+        (values, layout, positions) => {
           const given = values.map((value) => JSON.parse(JSON.stringify(value)) as unknown);
-          expect(rowsOf(splitAt(layout(values), places)).map(({ value }) => value)).toEqual(given);
+          expect(rowsOf(splitAt(layout(values), positions)).map(({ value }) => value)).toEqual(given);
         },
       ),
     );
   });
 
-  test('know the line they begin in', () => {
+  test('carry the number of the line they start on', () => {
     expect(linesAndValues('1\n\n"a\\n"\n{\n "a":\n1}\n[2]')).toEqual([
       [1, 1],
       [3, 'a\n'],
@@ -49,7 +49,7 @@ describe('JSON values', () => {
     ]);
   });
 
-  test('that are no JSON are refused with the line and the cause', () => {
+  test('that are malformed are rejected with the line and the cause', () => {
     const problems: readonly (readonly [string, RegExp])[] = [
       ['1\n{"a":NaN}\n', /^line 2 is not JSON: .*NaN/],
       ['{"a":1}\n{"a":2\n', /^line 2 .* does not end/],
@@ -64,7 +64,7 @@ describe('JSON values', () => {
     for (const [text, problem] of problems) expect(() => rowsOf([text])).toThrow(problem);
   });
 
-  test('that do not end are refused before they fill the memory', () => {
+  test('that never end are rejected before they exhaust memory', () => {
     const values = new JsonValues();
     const megabyte = 'x'.repeat(1024 * 1024);
     values.push('1\n"');

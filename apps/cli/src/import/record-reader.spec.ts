@@ -10,8 +10,8 @@ const recordsOf = (text: string, options: Partial<RecordOptions> = {}): RecordTo
 };
 const keysOf = (text: string): unknown[] => recordsOf(text, { key: 'id' }).map(({ key }) => key);
 
-describe('records of values', () => {
-  test('have the text of the value, with its digits, order and names, and nothing between its parts', () => {
+describe('records imported from JSON values', () => {
+  test("keep the value's digits, member order and names, without whitespace", () => {
     expect(recordsOf('{ "b": 1.10, "1": 12345678901234567890,\n "t": "a \\u00e9\\n" , "big":1e400}')).toEqual([
       { value: '{"b":1.10,"1":12345678901234567890,"t":"a é\\n","big":1e400}' },
     ]);
@@ -21,14 +21,14 @@ describe('records of values', () => {
     ]);
   });
 
-  test('have a key for each number that is another one', () => {
+  test('get distinct keys for distinct numbers, and the same key for equal ones', () => {
     expect(keysOf('{"id":9007199254740992}{"id":9007199254740993}')).toEqual(['9007199254740992', '9007199254740993']);
     expect(keysOf('{"id":1}{"id":1.0}{"id":1e0}{"id":0.5}{"id":"x"}')).toEqual(['1', '1', '1', '0.5', 'x']);
     expect(keysOf('{"a":{"id":7},"id":0.12345678901234567890}')).toEqual(['0.12345678901234567890']);
     expect(keysOf('{"id":1e400}{"id":1e-400}')).toEqual(['1e400', '1e-400']);
   });
 
-  test('without the member, or with one that is no key, are refused', () => {
+  test('are rejected if the key member is missing or not a valid key', () => {
     for (const text of ['{"a":1}', '5', '{"id":null}', '{"id":""}', '{"id":{}}'])
       expect(() => keysOf(text)).toThrow('it has no member "id" that is a string or number');
     expect(() => keysOf('{"ID":1}')).toThrow('string or number; there is "ID"');
@@ -36,8 +36,8 @@ describe('records of values', () => {
   });
 });
 
-describe('records of a log', () => {
-  test('are recognised as commands and REST show them', () => {
+describe('records imported from an exported log', () => {
+  test('are recognised in the formats that the CLI and REST print', () => {
     const place = '"partition":0,"offset":1,"timestamp":"2026-03-01T09:00:00.000Z"';
     const timestamp = Date.UTC(2026, 2, 1, 9);
     const text = [
@@ -66,14 +66,14 @@ describe('records of a log', () => {
     ]);
   });
 
-  test('have the bytes that were stored when a text is shown under the type of JSON', () => {
+  test('get their stored bytes back when a string has a JSON content type', () => {
     const text = '"value":"a\\nb","headers":{"content-type":"application/json"}';
     const valuesOf = (line: string): unknown[] => recordsOf(line, { shape: 'records' }).map(({ value }) => value);
     expect(valuesOf(`{"offset":1,${text}}`)).toEqual(['"a\\nb"']);
     expect(valuesOf(`{${text}}`)).toEqual(['a\nb']);
   });
 
-  test('are values where the key is a member, or other members are there', () => {
+  test('are read as plain values if a key member is named or the first line has unknown members', () => {
     const line = '{"partition":0,"offset":1,"timestamp":5,"key":"a","value":1}';
     expect(recordsOf(line, { key: 'offset' })).toEqual([{ key: '1', value: line }]);
     const other = line.replace('value', 'message');
@@ -81,14 +81,14 @@ describe('records of a log', () => {
     expect(() => recordsOf(`${line}\n${other}`)).toThrow('a record has no member "message"');
   });
 
-  test('that were written under a condition on an offset are refused', () => {
+  test('are rejected if their write was conditional on an offset', () => {
     const line = (op: string): string =>
       `{"partition":0,"offset":1,"timestamp":5,"key":"a","value":"x","op":{"name":"put-if","args":[{"base64":"${op}"}]}}`;
     expect(recordsOf(line('AQ=='))).toHaveLength(1);
     expect(() => recordsOf(line('AwEAAAAAAAAA'))).toThrow(/holds in its own log only/);
   });
 
-  test('come from kcat, too', () => {
+  test("are recognised in kcat's JSON format", () => {
     const line =
       '{"topic":"t","partition":0,"offset":7,"tstype":"create","ts":1700000000000,"broker":1,"headers":["a","1","a","2"],"key":"k","payload":"{\\"x\\":1}"}';
     expect(recordsOf(`${line}\n${line.replace(/"payload".*/, '"payload":null}')}`)).toEqual([

@@ -19,7 +19,7 @@ const record = (given: Partial<TailRecord>): TailRecord => ({
   ...given,
 });
 
-test('a table of records has no cell that a spreadsheet takes for a formula, and gives the records back', () => {
+test('an exported CSV table has no cell that a spreadsheet reads as a formula, and imports as the same records', () => {
   const texts = ['=1+1', '+1', '-1', '@x', '\tx', '\rx', "'x", '', ' =1', 'a"b', 'a;b', '"', 'a\nb', '007', '１'];
   const records = [
     ...texts.map((text) => record({ key: Buffer.from(text || 'k'), value: Buffer.from(text), type: text || 't' })),

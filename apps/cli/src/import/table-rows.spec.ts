@@ -12,7 +12,7 @@ const rowsOf = (text: string, isTable: boolean | null = null): [number, unknown]
 };
 
 describe('a CSV table', () => {
-  test('has the cells that were put into it, whatever pieces it comes in', () => {
+  test('parses to its original cells, however the input is chunked', () => {
     const cell = fc.stringMatching(/^[a",;\t\r\n é]*$/);
     const table = fc.array(fc.array(cell, { minLength: 1, maxLength: 4 }), { minLength: 1, maxLength: 5 });
     fc.assert(
@@ -27,7 +27,7 @@ describe('a CSV table', () => {
     );
   });
 
-  test('is recognised with commas, semicolons and tabs; cells stay the text they are', () => {
+  test('is recognised with commas, semicolons and tabs, and its cells stay strings', () => {
     const ann = { id: '01', name: 'Ann', price: '1,50' };
     expect(rowsOf('id,name,price\n01,Ann,"1,50"\n')).toEqual([[2, ann]]);
     expect(rowsOf('id;name;price\r\n01;Ann;1,50')).toEqual([[2, ann]]);
@@ -37,7 +37,7 @@ describe('a CSV table', () => {
     expect(rowsOf('id\n1\n', true)).toEqual([[2, { id: '1' }]]);
   });
 
-  test('has line breaks in quotes, empty rows and empty columns, as spreadsheets save them', () => {
+  test('may have quoted line breaks, empty rows and empty columns', () => {
     expect(rowsOf('id,text,\n1,"a ""b""\r\nc",\n\n2,d,\n,,\n')).toEqual([
       [2, { id: '1', text: 'a "b"\r\nc' }],
       [5, { id: '2', text: 'd' }],
@@ -50,7 +50,7 @@ describe('a CSV table', () => {
     expect(reader.end()[0].json).toBe('{"name":"a","2026":"1","2025":"2"}');
   });
 
-  test('that is not clear is refused with the line and the cause', () => {
+  test('that is malformed or ambiguous is rejected with the line and the cause', () => {
     const problems: readonly (readonly [string, RegExp])[] = [
       ['id,name\n1,Ann\n2,Bob,3\n', /^line 3: cell 3 has no name/],
       ['id,name\n1,Ann\n2\n', /^line 3: there are 1 cells, and 2 in the header/],

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { PasswordAttempts } from './password-attempts.js';
 
 /** Time that stands still until a test moves it. */
-const stillTime = () => {
+const fakeTime = () => {
   const timers: { readonly atMs: number; readonly task: () => void }[] = [];
   let nowMs = 0;
   return {
@@ -25,27 +25,27 @@ const stillTime = () => {
   };
 };
 
-test('ten wrong passwords are free, then each waits longer, for that name from that address only', async () => {
-  const time = stillTime();
+test('after ten wrong passwords the next attempt is delayed, for that user and address only', async () => {
+  const time = fakeTime();
   const attempts = new PasswordAttempts(time);
-  const wrong = async (): Promise<void> => {
+  const wrongAttempt = async (): Promise<void> => {
     await attempts.turn('ada', '10.0.0.1');
     attempts.ended('ada', '10.0.0.1', false);
   };
-  for (let i = 0; i < 10; i++) await wrong();
-  let over = 0;
-  const next = wrong().then(() => over++);
+  for (let i = 0; i < 10; i++) await wrongAttempt();
+  let finished = 0;
+  const next = wrongAttempt().then(() => finished++);
   await time.pass(100);
-  expect(over).toBe(0);
+  expect(finished).toBe(0);
   await attempts.turn('ada', '10.0.0.2');
   await attempts.turn('bob', '10.0.0.1');
   await time.pass(1000);
   await next;
-  expect(over).toBe(1);
+  expect(finished).toBe(1);
 });
 
-test('those who wait are limited, and a right password ends it', async () => {
-  const time = stillTime();
+test('waiting attempts are limited, and a correct password ends the delay', async () => {
+  const time = fakeTime();
   const attempts = new PasswordAttempts(time);
   for (let i = 0; i < 10; i++) attempts.ended('ada', 'here', false);
   const waiting = Array.from({ length: 10 }, () => attempts.turn('ada', 'here'));

@@ -8,7 +8,7 @@ const VIEW = 'v';
 const PARTITIONS = 4;
 
 test.each([false, true])(
-  'archives of several hosts are read page by page as one would be, newest first: %s',
+  "merged pages of several hosts' archives equal those of a single archive (newest first: %s)",
   async (newestFirst) => {
     const rng = new SeededRng(7);
     const archive = new InMemoryArchive();
@@ -35,7 +35,7 @@ test.each([false, true])(
       });
       return { entries: page.entries as unknown as ArchivedEntry[], cursor: page.cursor ?? null };
     };
-    const whole = (await pageOf(1000, null)).entries.map(({ key }) => String(key));
+    const expectedKeys = (await pageOf(1000, null)).entries.map(({ key }) => String(key));
     for (const limit of [1, 7, 100, 1000]) {
       const read: string[] = [];
       let cursor: string | null = null;
@@ -47,7 +47,7 @@ test.each([false, true])(
         read.push(...merged.entries.map(({ key }) => String(key)));
         ({ cursor } = merged);
       } while (cursor !== null);
-      expect(read).toEqual(whole);
+      expect(read).toEqual(expectedKeys);
     }
   },
 );

@@ -32,17 +32,17 @@ afterEach(async () => {
 
 interface FakeHost {
   /** The offsets that get requests had to wait for. */
-  readonly waited: number[];
+  readonly awaitedOffsets: number[];
   readonly address: string;
-  readonly asked: number[];
+  readonly methodsCalled: number[];
   reject: TidelineError | null;
   stop(): Promise<void>;
 }
 
-/** A materializer that has one entry everywhere. */
+/** Starts a fake materializer that has the same single entry in every partition. */
 const host = async (name: string): Promise<FakeHost> => {
-  const asked: number[] = [];
-  const waited: number[] = [];
+  const methodsCalled: number[] = [];
+  const awaitedOffsets: number[] = [];
   const entry = {
     key: Buffer.from('k'),
     value: Buffer.from(name),
@@ -53,10 +53,10 @@ const host = async (name: string): Promise<FakeHost> => {
   };
   const handler: ConnectionHandler = {
     request: (method, payload, responder) => {
-      asked.push(method);
+      methodsCalled.push(method);
       if (fake.reject) return responder.fail(fake.reject);
       if (method === viewServiceV1.get.method) {
-        waited.push(viewServiceV1.get.decodeRequest(payload).at.offset);
+        awaitedOffsets.push(viewServiceV1.get.decodeRequest(payload).at.offset);
         responder.ok(viewServiceV1.get.encodeResponse({ entry, position }));
       } else if (method === viewServiceV1.getMany.method) {
         const { keys } = viewServiceV1.getMany.decodeRequest(payload);
@@ -86,15 +86,15 @@ const host = async (name: string): Promise<FakeHost> => {
   cleanups.push(() => listener.close());
   const fake: FakeHost = {
     address: `127.0.0.1:${listener.port}`,
-    asked,
-    waited,
+    methodsCalled,
+    awaitedOffsets,
     reject: null,
     stop: () => listener.close(),
   };
   return fake;
 };
 
-/** Topic `v`, of which each partition is on these nodes; node n is at the n-th address. */
+/** Describes topic `v`. `partitions` lists each partition's hosts; node n is at the n-th address. */
 const clusterOf = (addresses: readonly string[], partitions: readonly (readonly number[])[]): ClusterDescription => ({
   clusterId: 'c',
   node: asNodeId(1),
@@ -162,26 +162,26 @@ const get = async (query: RoutingViewQuery, timeoutMs = 5000, partition = 0): Pr
   return String((await query.get(request)).entry?.value);
 };
 
-describe('views elsewhere', () => {
-  test('are asked of one host as long as it answers, then of the next', async () => {
+describe('view queries to other hosts', () => {
+  test('stick to one host while it answers, then fail over to the next', async () => {
     const [a, b] = [await host('a'), await host('b')];
     const query = queryOver(a.address, b.address);
     const first = await get(query);
     for (let i = 0; i < 5; i++) expect(await get(query)).toBe(first);
-    const [asked, other] = first === 'a' ? [a, b] : [b, a];
-    expect(other.asked).toHaveLength(0);
-    await asked.stop();
+    const [chosen, other] = first === 'a' ? [a, b] : [b, a];
+    expect(other.methodsCalled).toHaveLength(0);
+    await chosen.stop();
     expect(await get(query)).toBe(first === 'a' ? 'b' : 'a');
   });
 
-  test('are asked of the next when a host is not ready', async () => {
+  test('go to the next host when a host is not ready', async () => {
     const [a, b] = [await host('a'), await host('b')];
     a.reject = new TidelineError('not-ready', 'starting');
     const query = queryOver(a.address, b.address);
     for (let i = 0; i < 3; i++) expect(await get(query)).toBe('b');
   });
 
-  test('are asked for many keys at once', async () => {
+  test('read many keys in one request', async () => {
     const query = queryOver((await host('a')).address);
     const keys = ['k', 'none', 'k'].map((key) => Buffer.from(key));
     const at = { offset: asOffset(5), time: null };
@@ -194,7 +194,7 @@ describe('views elsewhere', () => {
     expect(read.position).toEqual(position);
   });
 
-  test('an answer that is an error is an answer', async () => {
+  test('are not retried on another host after a non-retriable error', async () => {
     const [a, b] = [await host('a'), await host('b')];
     const query = queryOver(a.address, b.address);
     await get(query);
@@ -206,10 +206,10 @@ describe('views elsewhere', () => {
       timeoutMs: 1000,
     });
     await expect(results).rejects.toMatchObject({ code: 'result-evicted' });
-    expect(a.asked.length + b.asked.length).toBe(2);
+    expect(a.methodsCalled.length + b.methodsCalled.length).toBe(2);
   });
 
-  test('without any host the time is waited for, then it is not ready', async () => {
+  test('fail with not-ready if no host is reachable before the timeout', async () => {
     const query = queryOver('127.0.0.1:1');
     await expect(get(query, 30)).rejects.toMatchObject({ code: 'not-ready', outcome: 'rejected' });
     await expect(
@@ -217,7 +217,7 @@ describe('views elsewhere', () => {
     ).rejects.toMatchObject({ code: 'not-ready' });
   });
 
-  test('are watched from the beginning at a host of 0.1.0, which cannot go on from a position', async () => {
+  test('restart a watch from the beginning on a 0.1.0 host, which cannot resume from a position', async () => {
     const old = await host('old');
     const query = queryOf(new BehaviorSubject(clusterOf([old.address], [[1]])));
     const watched = query.watch({ view: 'v', partition: 0, prefix: Buffer.alloc(0), after: asOffset(3) });
@@ -228,7 +228,7 @@ describe('views elsewhere', () => {
     ]);
   });
 
-  test('are watched at one host; its end is told', async () => {
+  test("deliver a watch's events and the error that ends it", async () => {
     const a = await host('a');
     const query = queryOver(a.address);
     await get(query);
@@ -239,9 +239,9 @@ describe('views elsewhere', () => {
     await expect(firstValueFrom(watched.pipe(toArray()))).rejects.toMatchObject({ code: 'shutting-down' });
   });
 
-  test('are asked for their archive', async () => {
+  test('read the archive', async () => {
     const query = queryOver((await host('one')).address);
-    const asked = {
+    const request = {
       view: 'v',
       key: Buffer.from('old'),
       from: null,
@@ -249,14 +249,14 @@ describe('views elsewhere', () => {
       limit: 5,
       cursor: null,
     };
-    const { entries, cursor } = await query.archive(asked);
+    const { entries, cursor } = await query.archive(request);
     expect(entries).toEqual([
       expect.objectContaining({ key: Buffer.from('old'), partition: 2, expiresAt: 7, archivedAt: 8, evicted: true }),
     ]);
     expect(cursor).toBe('after 5');
   });
 
-  test('are asked of a node that hosts the partition, also when it has moved', async () => {
+  test('go to a node that hosts the partition, also after it has moved', async () => {
     const addresses = [(await host('a')).address, (await host('b')).address, (await host('c')).address];
     const changes = new BehaviorSubject(clusterOf(addresses, [[1], [2]]));
     const query = queryOf(changes);
@@ -265,13 +265,13 @@ describe('views elsewhere', () => {
     expect([await get(query), await get(query, 5000, 1)]).toEqual(['c', 'b']);
   });
 
-  test('are those of this process where it has them and is not behind', async () => {
-    const here = { isReady: true, refuses: false };
+  test('are served locally if this process hosts the partition and is not behind', async () => {
+    const localHost = { isReady: true, refuses: false };
     const entry = { value: Buffer.from('here') };
     const views = {
-      isReady: () => here.isReady,
+      isReady: () => localHost.isReady,
       get: async () => {
-        if (here.refuses) throw new TidelineError('not-ready', 'it moves away');
+        if (localHost.refuses) throw new TidelineError('not-ready', 'it moves away');
         return { entry, position };
       },
       getNow: () => ({ entry, position }),
@@ -279,21 +279,21 @@ describe('views elsewhere', () => {
     const cluster = clusterOf(['127.0.0.1:1', (await host('b')).address], [[1, 2], [2], [1]]);
     const query = queryOf(new BehaviorSubject(cluster), { node: asNodeId(1), views });
     expect(await get(query)).toBe('here');
-    here.isReady = false;
+    localHost.isReady = false;
     // This loop waits for the connection to the other host.
     while ((await get(query)) === 'here') await new Promise(setImmediate);
     expect(await get(query)).toBe('b');
-    here.isReady = here.refuses = true;
+    localHost.isReady = localHost.refuses = true;
     expect(await get(query)).toBe('b');
     // No other host has this partition.
     await expect(get(query, 5000, 2)).rejects.toMatchObject({ code: 'not-ready', message: 'it moves away' });
     const stale = { view: 'v', partition: 0, key: Buffer.from('k'), at: { offset: asOffset(0), time: null } };
     expect(query.getNow(stale)).not.toBeNull();
-    here.isReady = false;
+    localHost.isReady = false;
     expect(query.getNow(stale)).toBeNull();
   });
 
-  test('show nothing older than before, whichever host answers, also to reads that wait for nothing', async () => {
+  test('are monotonic across hosts, also for stale reads', async () => {
     const hosts = [await host('a'), await host('b')];
     const addresses = hosts.map(({ address }) => address);
     const changes = new BehaviorSubject(clusterOf(addresses, [[1]]));
@@ -303,6 +303,6 @@ describe('views elsewhere', () => {
     await read();
     changes.next(clusterOf(addresses, [[2]]));
     await read();
-    expect(hosts.map(({ waited }) => waited)).toEqual([[0], [5]]);
+    expect(hosts.map(({ awaitedOffsets }) => awaitedOffsets)).toEqual([[0], [5]]);
   });
 });

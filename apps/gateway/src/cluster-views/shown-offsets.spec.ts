@@ -11,7 +11,7 @@ const clusterWith = (topics: Readonly<Record<string, number>>): ClusterDescripti
 
 const stale = (view: string) => ({ view, partition: 0, at: { offset: NO_OFFSET, time: null } });
 
-describe('what readers have been shown', () => {
+describe('the highest offset shown to readers', () => {
   const shownOf = (topics: Readonly<Record<string, number>>): ShownOffsets => {
     const shown = new ShownOffsets();
     shown.follow(clusterWith(topics));
@@ -22,14 +22,14 @@ describe('what readers have been shown', () => {
   const floors = (shown: ShownOffsets): number[] =>
     ['orders', 'visits', 'totals'].map((view) => shown.atLeast(stale(view)).at.offset);
 
-  test('outlives other topics', () => {
+  test('is kept when another topic is deleted', () => {
     // The simulator (seed 35) found this: after a topic was deleted, a read through the same gateway went back from offset 125 to 86.
     const shown = shownOf({ orders: 1, visits: 2 });
     shown.follow(clusterWith({ orders: 1 }));
     expect(floors(shown)).toEqual([125, 0, 0]);
   });
 
-  test('says nothing of a later topic of the same name', () => {
+  test('is reset when the topic is recreated under the same name', () => {
     const shown = shownOf({ orders: 1, visits: 2 });
     shown.follow(clusterWith({ orders: 3, visits: 2 }));
     expect(floors(shown)).toEqual([0, 125, 0]);

@@ -8,7 +8,7 @@ import { NO_GROUP, decodeGroup, encodeGroup, type GroupRecord } from './group-re
 const SESSION_MS = 10_000;
 const REBALANCE_MS = 60_000;
 
-const joinOf = (name: string, more: Partial<JoinRequest> = {}): JoinRequest => ({
+const joinRequest = (name: string, overrides: Partial<JoinRequest> = {}): JoinRequest => ({
   memberId: '',
   newMemberId: name,
   needsKnownId: false,
@@ -19,7 +19,7 @@ const joinOf = (name: string, more: Partial<JoinRequest> = {}): JoinRequest => (
   rebalanceTimeoutMs: REBALANCE_MS,
   protocolType: 'consumer',
   protocols: [{ name: 'range', metadata: Buffer.from(name) }],
-  ...more,
+  ...overrides,
 });
 const codeOf = (run: () => unknown): string => {
   try {
@@ -38,22 +38,22 @@ const answersOf = (group: ConsumerGroup) =>
 /** Builds a stable group whose members are each assigned their own name. */
 const stableGroup = (...names: readonly string[]): ConsumerGroup => {
   const group = new ConsumerGroup(NO_GROUP, 0);
-  for (const name of names) group.join(joinOf(name), 0);
+  for (const name of names) group.join(joinRequest(name), 0);
   group.expire(FIRST_ROUND_MS);
   for (const memberId of names) {
     const assignments = names.map((each) => ({ memberId: each, assignment: Buffer.from(`of ${each}`) }));
-    const speaker = { memberId, instanceId: null, generation: 1 };
-    group.sync({ ...speaker, protocolType: null, protocol: null, assignments }, FIRST_ROUND_MS);
+    const identity = { memberId, instanceId: null, generation: 1 };
+    group.sync({ ...identity, protocolType: null, protocol: null, assignments }, FIRST_ROUND_MS);
   }
   group.takeEffects();
   return group;
 };
 
 describe('a consumer group', () => {
-  test('waits a moment for more members when it was empty, and has one generation for all of them', () => {
+  test('delays its first rebalance, so that the first members share one generation', () => {
     const group = new ConsumerGroup(NO_GROUP, 0);
-    group.join(joinOf('a'), 0);
-    group.join(joinOf('b'), 100);
+    group.join(joinRequest('a'), 0);
+    group.join(joinRequest('b'), 100);
     expect(answersOf(group)).toEqual([]);
     group.expire(FIRST_ROUND_MS);
     expect(answersOf(group)).toMatchObject([
@@ -62,22 +62,22 @@ describe('a consumer group', () => {
     ]);
   });
 
-  test('tells its members to join again when one comes, and answers when all have', () => {
+  test('rebalances when a member joins, and answers once all members have rejoined', () => {
     const group = stableGroup('a', 'b');
-    group.join(joinOf('c'), 1_000);
+    group.join(joinRequest('c'), 1_000);
     expect(codeOf(() => group.heartbeat({ memberId: 'a', instanceId: null, generation: 1 }, 1_000))).toBe(
       'rebalancing',
     );
-    group.join(joinOf('a', { memberId: 'a' }), 1_000);
+    group.join(joinRequest('a', { memberId: 'a' }), 1_000);
     expect(answersOf(group)).toEqual([]);
-    group.join(joinOf('b', { memberId: 'b' }), 1_000);
+    group.join(joinRequest('b', { memberId: 'b' }), 1_000);
     expect(answersOf(group)).toMatchObject([{ answer: { generation: 2 } }, {}, {}]);
   });
 
-  test('goes on without a member that does not join in time', () => {
+  test('evicts a member that does not rejoin within the rebalance timeout', () => {
     const group = stableGroup('a', 'b');
-    group.join(joinOf('c'), 1_000);
-    group.join(joinOf('a', { memberId: 'a' }), 1_000);
+    group.join(joinRequest('c'), 1_000);
+    group.join(joinRequest('a', { memberId: 'a' }), 1_000);
     for (let now = 2_000; now < 1_000 + REBALANCE_MS; now += 1_000)
       codeOf(() => group.heartbeat({ memberId: 'b', instanceId: null, generation: 1 }, now));
     group.expire(1_000 + REBALANCE_MS);
@@ -85,7 +85,7 @@ describe('a consumer group', () => {
     expect(group.state).toBe('assigning');
   });
 
-  test('gives the partitions of a silent member to the others', () => {
+  test('evicts a member whose session times out, and rebalances', () => {
     const group = stableGroup('a', 'b');
     group.heartbeat({ memberId: 'a', instanceId: null, generation: 1 }, SESSION_MS);
     group.expire(FIRST_ROUND_MS + SESSION_MS);
@@ -93,11 +93,11 @@ describe('a consumer group', () => {
     expect(group.record.members.map(({ id }) => id)).toEqual(['a']);
   });
 
-  test('takes no offsets from a member of an earlier generation, nor from a stranger', () => {
+  test('rejects commits from a stale generation, and from a non-member unless the group is empty', () => {
     const group = stableGroup('a');
-    const speaker = { memberId: 'a', instanceId: null };
-    expect(codeOf(() => group.checkCommit({ ...speaker, generation: 1 }, 0))).toBe('ok');
-    expect(codeOf(() => group.checkCommit({ ...speaker, generation: 0 }, 0))).toBe('stale-generation');
+    const identity = { memberId: 'a', instanceId: null };
+    expect(codeOf(() => group.checkCommit({ ...identity, generation: 1 }, 0))).toBe('ok');
+    expect(codeOf(() => group.checkCommit({ ...identity, generation: 0 }, 0))).toBe('stale-generation');
     expect(codeOf(() => group.checkCommit({ memberId: '', instanceId: null, generation: -1 }, 0))).toBe(
       'unknown-member',
     );
@@ -106,22 +106,22 @@ describe('a consumer group', () => {
     ).toBe('ok');
   });
 
-  test('gives a new member its id first where the member asks for that, and waits for it', () => {
+  test('answers member-id-required if the client supports it, and then accepts only that id', () => {
     const group = new ConsumerGroup(NO_GROUP, 0);
-    expect(codeOf(() => group.join(joinOf('a', { needsKnownId: true }), 0))).toBe('member-id-required');
-    expect(codeOf(() => group.join(joinOf('x', { needsKnownId: true, memberId: 'b' }), 0))).toBe('unknown-member');
-    expect(group.join(joinOf('x', { needsKnownId: true, memberId: 'a' }), 0)).toBe('a');
+    expect(codeOf(() => group.join(joinRequest('a', { needsKnownId: true }), 0))).toBe('member-id-required');
+    expect(codeOf(() => group.join(joinRequest('x', { needsKnownId: true, memberId: 'b' }), 0))).toBe('unknown-member');
+    expect(group.join(joinRequest('x', { needsKnownId: true, memberId: 'a' }), 0)).toBe('a');
   });
 
-  test('gives a static member that starts again its place without a round, and fences the former one', () => {
+  test('lets a restarted static member rejoin without a rebalance, and fences its old id', () => {
     const group = new ConsumerGroup(NO_GROUP, 0);
-    group.join(joinOf('first', { instanceId: 'one' }), 0);
+    group.join(joinRequest('first', { instanceId: 'one' }), 0);
     group.expire(FIRST_ROUND_MS);
     const assignments = [{ memberId: 'first', assignment: Buffer.from('all') }];
     const sync = { instanceId: 'one', generation: 1, protocolType: null, protocol: null };
     group.sync({ ...sync, memberId: 'first', assignments }, FIRST_ROUND_MS);
     group.takeEffects();
-    group.join(joinOf('second', { instanceId: 'one' }), 1_000);
+    group.join(joinRequest('second', { instanceId: 'one' }), 1_000);
     const { record, answers } = group.takeEffects();
     expect(record?.members.map(({ id }) => id)).toEqual(['second']);
     // A member that saw itself as leader would compute a new assignment.
@@ -131,16 +131,16 @@ describe('a consumer group', () => {
     expect(codeOf(() => group.heartbeat({ ...sync, memberId: 'first' }, 1_000))).toBe('fenced-member');
   });
 
-  test('refuses a member that shares out partitions in another way, and impossible times', () => {
+  test('rejects an inconsistent assignment protocol and invalid timeouts', () => {
     const group = stableGroup('a');
     const protocols = [{ name: 'sticky', metadata: Buffer.alloc(0) }];
-    expect(codeOf(() => group.join(joinOf('b', { protocols }), 0))).toBe('inconsistent-protocol');
-    expect(codeOf(() => group.join(joinOf('b', { protocols: [] }), 0))).toBe('inconsistent-protocol');
-    expect(codeOf(() => group.join(joinOf('b', { sessionTimeoutMs: 1 }), 0))).toBe('bad-request');
-    expect(codeOf(() => group.join(joinOf('b', { rebalanceTimeoutMs: 0 }), 0))).toBe('bad-request');
+    expect(codeOf(() => group.join(joinRequest('b', { protocols }), 0))).toBe('inconsistent-protocol');
+    expect(codeOf(() => group.join(joinRequest('b', { protocols: [] }), 0))).toBe('inconsistent-protocol');
+    expect(codeOf(() => group.join(joinRequest('b', { sessionTimeoutMs: 1 }), 0))).toBe('bad-request');
+    expect(codeOf(() => group.join(joinRequest('b', { rebalanceTimeoutMs: 0 }), 0))).toBe('bad-request');
   });
 
-  test('is the same after it was stored and read', () => {
+  test('is unchanged by encoding and decoding', () => {
     const { record } = stableGroup('a', 'b');
     expect(decodeGroup(encodeGroup(record))).toEqual(record);
     expect(new ConsumerGroup(record, 0).record).toEqual(record);
@@ -149,13 +149,13 @@ describe('a consumer group', () => {
 
 const PARTITIONS = 6;
 
-/** A client of a group: it does what Kafka's consumers do, when the test lets it. */
+/** A group member that behaves like a Kafka consumer, one step at a time. */
 class Client {
   id = '';
   generation = -1;
   /** The partitions that it reads. */
   owned: readonly number[] = [];
-  waits = false;
+  isWaiting = false;
   mustJoin = true;
   joined: Joined | null = null;
 
@@ -166,17 +166,17 @@ class Client {
     readonly isCooperative: boolean,
   ) {}
 
-  get speaker() {
+  get identity() {
     return { memberId: this.id, instanceId: this.isStatic ? this.name : null, generation: this.generation };
   }
 
   forget(): void {
-    Object.assign(this, { id: '', generation: -1, owned: [], waits: false, mustJoin: true, joined: null });
+    Object.assign(this, { id: '', generation: -1, owned: [], isWaiting: false, mustJoin: true, joined: null });
   }
 }
 
 /** The leader's assignment. Eager members have revoked all; a partition that a cooperative one still owns moves in a later generation. */
-const shareOut = ({ members }: Joined): { readonly memberId: string; readonly assignment: Buffer }[] => {
+const assignPartitions = ({ members }: Joined): { readonly memberId: string; readonly assignment: Buffer }[] => {
   const owners = new Map<number, string>();
   for (const { id, metadata } of members) for (const partition of metadata) owners.set(partition, id);
   const wanted = new Map(Array.from({ length: PARTITIONS }, (_, i) => [i, members[i % members.length].id]));
@@ -202,7 +202,7 @@ class Group {
     for (const answer of answers) {
       const client = this.clients.find(({ id }) => id === answer.memberId);
       if (!client) continue;
-      client.waits = false;
+      client.isWaiting = false;
       if ('error' in answer) this.fail(client, answer.error);
       else if (answer.call === 'join') this.onJoined(client, answer.answer);
       else this.onSynced(client, answer.answer);
@@ -237,26 +237,26 @@ class Group {
 
   /** Performs the client's next action. */
   step(client: Client): void {
-    if (client.waits) return;
+    if (client.isWaiting) return;
     try {
       if (client.mustJoin) {
         if (!client.isCooperative) client.owned = [];
         client.mustJoin = false;
         client.joined = null;
-        client.waits = true;
-        const { speaker } = client;
+        client.isWaiting = true;
+        const { identity } = client;
         const newMemberId = `${client.name}-${this.ids++}`;
         const protocols = [{ name: 'range', metadata: Buffer.from(client.owned) }];
-        const more = { memberId: speaker.memberId, instanceId: speaker.instanceId, newMemberId, protocols };
-        client.id = this.machine.join(joinOf('', more), this.now);
+        const overrides = { memberId: identity.memberId, instanceId: identity.instanceId, newMemberId, protocols };
+        client.id = this.machine.join(joinRequest('', overrides), this.now);
       } else if (client.joined) {
-        client.waits = true;
-        const assignments = client.joined.leader === client.id ? shareOut(client.joined) : [];
-        this.machine.sync({ ...client.speaker, protocolType: null, protocol: null, assignments }, this.now);
-      } else this.machine.heartbeat(client.speaker, this.now);
+        client.isWaiting = true;
+        const assignments = client.joined.leader === client.id ? assignPartitions(client.joined) : [];
+        this.machine.sync({ ...client.identity, protocolType: null, protocol: null, assignments }, this.now);
+      } else this.machine.heartbeat(client.identity, this.now);
     } catch (error) {
       if (!isTidelineError(error)) throw error;
-      client.waits = false;
+      client.isWaiting = false;
       this.fail(client, error);
     }
     this.execute();
@@ -266,8 +266,8 @@ class Group {
   takeOver(): void {
     this.machine = new ConsumerGroup(this.stored, this.now);
     for (const client of this.clients) {
-      if (!client.waits) continue;
-      client.waits = false;
+      if (!client.isWaiting) continue;
+      client.isWaiting = false;
       if (client.joined === null) client.mustJoin = true;
     }
   }
@@ -276,7 +276,7 @@ class Group {
     for (const client of this.clients) {
       if (client.generation === this.machine.record.generation || client.id === '') continue;
       assert.notEqual(
-        codeOf(() => this.machine.checkCommit(client.speaker, this.now)),
+        codeOf(() => this.machine.checkCommit(client.identity, this.now)),
         'ok',
         'a late commit is taken',
       );
@@ -300,8 +300,8 @@ const actions = fc.array(
 describe.each([
   ['members that give up all partitions first', false],
   ['cooperative members', true],
-])('whatever %s do, and whoever coordinates them', (_name, isCooperative) => {
-  test('no partition has two owners in a generation, no earlier generation commits, and in the end all is shared out', () => {
+])('with %s, under random actions and coordinator changes', (_name, isCooperative) => {
+  test('no partition has two owners in a generation, no stale generation commits, and all end up assigned', () => {
     fc.assert(
       fc.property(actions, fc.array(fc.boolean(), { minLength: 5, maxLength: 5 }), (run, areStatic) => {
         const clients = areStatic.map((isStatic, n) => new Client(`c${n}`, isStatic, isCooperative));
@@ -312,7 +312,7 @@ describe.each([
           else if (action === 'restart') client.forget();
           else if (action === 'take over') group.takeOver();
           else if (action === 'leave') {
-            codeOf(() => group.machine.leave(client.speaker, group.now));
+            codeOf(() => group.machine.leave(client.identity, group.now));
             group.execute();
             client.forget();
           } else {
@@ -322,16 +322,16 @@ describe.each([
           }
           group.check();
         }
-        const isShared = (): boolean =>
+        const isFullyAssigned = (): boolean =>
           group.machine.state === 'stable' && clients.flatMap(({ owned }) => owned).length === PARTITIONS;
-        for (let round = 0; round < 400 && !isShared(); round++) {
+        for (let round = 0; round < 400 && !isFullyAssigned(); round++) {
           for (const client of clients) group.step(client);
           group.now += 500;
           group.machine.expire(group.now);
           group.execute();
           group.check();
         }
-        assert(isShared(), 'not all partitions are shared out');
+        assert(isFullyAssigned(), 'not all partitions are shared out');
       }),
       { numRuns: 200 },
     );

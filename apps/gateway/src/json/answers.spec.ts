@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { asLogTime, asOffset } from '#kernel';
 import { pageToJson } from './answers.js';
 
-test('others have their turns of the event loop while a long page is written', async () => {
+test('serializing a long page yields to the event loop', async () => {
   const records = Array.from({ length: 1000 }, (_, i) => ({
     offset: asOffset(i + 1),
     timestamp: 1,

@@ -12,7 +12,7 @@ const check = requestCheck(
   }),
 );
 
-test('text becomes the number or flag that it spells, and what is not given its default', () => {
+test('strings are coerced to numbers and flags, and missing parameters get their defaults', () => {
   expect(check({})).toEqual({ limit: 100, values: false });
   expect(check({ limit: '7', offset: '9007199254740991', values: 'true', kind: 'b', from: '5' })).toEqual({
     limit: 7,
@@ -55,11 +55,11 @@ test.each([
   ['all', 'kept must be state or must be object'],
   [{ ms: 0 }, 'kept.ms must be >= 1'],
   [{ days: 1 }, 'kept.days is unknown here'],
-])('of forms that may be given, %j is closest to the one that is named', (kept, message) => {
+])('%j is rejected with the error of the closest union member', (kept, message) => {
   expect(() => nested({ kept })).toThrow(message);
   expect(nested({ kept: { ms: 1 } })).toEqual({ kept: { ms: 1 } });
 });
 
-test.each([null, undefined, 5, 'text', []])('%j is no object of parameters', (given) => {
+test.each([null, undefined, 5, 'text', []])('%j is rejected because it is not an object', (given) => {
   expect(() => check(given)).toThrow(expect.objectContaining({ code: 'bad-request' }));
 });

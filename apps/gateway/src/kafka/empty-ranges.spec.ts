@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { asOffset } from '#kernel';
 import { EmptyRanges } from './empty-ranges.js';
 
-test('a reader behind the last record does not read again what others have passed', () => {
+test('a fetch skips an offset range that is already known to have no records', () => {
   const emptyRanges = new EmptyRanges();
   const skip = (offset: number): number => emptyRanges.skipFrom('t/0', asOffset(offset));
   const add = (from: number, next: number): void =>

@@ -3,22 +3,22 @@ import { VirtualTime } from '../../../../libs/kernel/src/testing/index.js';
 import { ProducerPace } from './producer-pace.js';
 
 const BATCH_BYTES = 16 * 1024;
-const TOOK_MS = 8;
+const LATENCY_MS = 8;
 
 let time: VirtualTime;
 let pace: ProducerPace;
 let waiting: number;
-let underWay: number;
-/** How many requests began together, each time. */
-let begun: number[];
+let inFlight: number;
+/** The size of each group of requests that started together. */
+let groupSizes: number[];
 
 const begin = (): void => {
-  if (waiting === 0 || !pace.mayBegin(Array<number>(waiting).fill(BATCH_BYTES), underWay)) return;
-  begun.push(waiting);
-  underWay += waiting;
+  if (waiting === 0 || !pace.mayBegin(Array<number>(waiting).fill(BATCH_BYTES), inFlight)) return;
+  groupSizes.push(waiting);
+  inFlight += waiting;
   waiting = 0;
 };
-const come = (requests: number): void => {
+const receive = (requests: number): void => {
   for (let i = 0; i < requests; i++) {
     waiting++;
     begin();
@@ -26,8 +26,8 @@ const come = (requests: number): void => {
 };
 /** Answers all requests in flight. */
 const answer = (): void => {
-  time.pass(TOOK_MS);
-  underWay = 0;
+  time.pass(LATENCY_MS);
+  inFlight = 0;
   pace.ended(waiting);
   begin();
 };
@@ -35,36 +35,36 @@ const answer = (): void => {
 beforeEach(() => {
   time = new VirtualTime();
   pace = new ProducerPace({ clock: time, scheduler: time }, begin);
-  [waiting, underWay, begun] = [0, 0, []];
+  [waiting, inFlight, groupSizes] = [0, 0, []];
 });
 
 test('a client that waits for each answer is served at once', () => {
   for (let i = 0; i < 3; i++) {
-    come(1);
+    receive(1);
     answer();
   }
-  expect(begun).toEqual([1, 1, 1]);
+  expect(groupSizes).toEqual([1, 1, 1]);
 });
 
-test('five requests of a client begin together, again and again', () => {
+test("a client's five pipelined requests keep starting together", () => {
   for (let i = 0; i < 5; i++) {
-    come(5 - waiting);
+    receive(5 - waiting);
     answer();
   }
-  expect(begun).toEqual([1, 4, 5, 5, 5, 5]);
+  expect(groupSizes).toEqual([1, 4, 5, 5, 5, 5]);
 });
 
-test('requests wait no longer than the last ones took', () => {
-  come(1);
+test('requests are held no longer than the previous ones took', () => {
+  receive(1);
   answer();
-  come(2);
+  receive(2);
   answer();
-  begun = [];
-  come(1);
-  time.pass(TOOK_MS - 1);
-  expect(begun).toEqual([]);
+  groupSizes = [];
+  receive(1);
+  time.pass(LATENCY_MS - 1);
+  expect(groupSizes).toEqual([]);
   time.pass(1);
-  expect(begun).toEqual([1]);
+  expect(groupSizes).toEqual([1]);
 });
 
 test('large requests do not wait', () => {

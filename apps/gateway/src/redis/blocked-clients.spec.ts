@@ -5,7 +5,7 @@ import type { GatewayServices } from '../service/gateway-services.js';
 import { BlockedClients } from './blocked-clients.js';
 import type { RedisSession } from './redis-session.js';
 
-test('a client that is refused because it waits for too many keys leaves room for others', async () => {
+test('a client that is rejected for blocking on too many keys does not use up the limit for others', async () => {
   const scheduler = { after: () => () => undefined };
   const services = { reads: { puts: () => NEVER }, time: { scheduler } } as unknown as GatewayServices;
   const blocked = new BlockedClients(services);

@@ -7,14 +7,14 @@ import { SYSTEM_USER } from '../access/user.js';
 import { RedisConnection } from './redis-connection.js';
 import type { RedisServer } from './redis-server.js';
 
-test('what a slow subscriber has not taken needs little more memory than it has bytes', () => {
-  const pieces: Buffer[] = [];
+test("a slow subscriber's unsent messages take little more memory than their size", () => {
+  const chunks: Buffer[] = [];
   /** The socket accepts the first write and never completes it. */
   const socket = new Duplex({ read: () => undefined, write: () => undefined, decodeStrings: false });
   const { write } = socket;
-  socket.write = ((piece: Buffer) => {
-    pieces.push(piece);
-    return write.call(socket, piece, 'utf8', undefined);
+  socket.write = ((chunk: Buffer) => {
+    chunks.push(chunk);
+    return write.call(socket, chunk, 'utf8', undefined);
   }) as typeof socket.write;
   Object.assign(socket, { setTimeout: () => socket });
   const deferred: (() => void)[] = [];
@@ -33,9 +33,9 @@ test('what a slow subscriber has not taken needs little more memory than it has 
     connection.push(message);
     for (const task of deferred.splice(0)) task();
   }
-  const kept = pieces.reduce((sum, { buffer }) => sum + buffer.byteLength, 0);
-  expect(pieces.length).toBeLessThan(100);
-  expect(kept).toBeGreaterThan(0.9 * count * 2000);
-  expect(kept).toBeLessThan(1.1 * count * 2000);
+  const retainedBytes = chunks.reduce((sum, { buffer }) => sum + buffer.byteLength, 0);
+  expect(chunks.length).toBeLessThan(100);
+  expect(retainedBytes).toBeGreaterThan(0.9 * count * 2000);
+  expect(retainedBytes).toBeLessThan(1.1 * count * 2000);
   socket.destroy();
 });

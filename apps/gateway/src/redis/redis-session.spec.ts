@@ -33,7 +33,7 @@ const client: RedisClient = {
   close: () => undefined,
 };
 
-test('a client that goes while it subscribes is no subscriber', async () => {
+test('a client that disconnects during SUBSCRIBE leaves no subscription', async () => {
   const session = new RedisSession(1, server, client);
   const plan = COMMAND_TABLE.get('subscribe')!.plan([Buffer.from('news'), Buffer.from('other')], session);
   const done = 'run' in plan ? plan.run() : null;
@@ -42,7 +42,7 @@ test('a client that goes while it subscribes is no subscriber', async () => {
   expect(subscribed).toEqual([]);
 });
 
-test('a client that goes while it looks for elements waits for none', async () => {
+test("a client that disconnects during a blocking command's first attempt is not left blocked", async () => {
   const session = new RedisSession(1, server, client);
   const request = { session, database: {} as LogTopic, keys: [Buffer.from('list')], timeoutMs: 0 };
   const reply = server.blocked.wait({
@@ -55,7 +55,7 @@ test('a client that goes while it looks for elements waits for none', async () =
   expect([await reply, server.blocked.count]).toEqual([null, 0]);
 });
 
-test('a client that goes while it logs in is forgotten by its user', () => {
+test('a client that disconnects during login leaves no listener on the account', () => {
   const session = new RedisSession(1, server, client);
   session.end();
   session.become(account.by('redis'));

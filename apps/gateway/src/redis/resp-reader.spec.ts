@@ -27,22 +27,22 @@ const read = (reader: RespReader, ...chunks: readonly (string | Buffer)[]): stri
   return commands;
 };
 
-describe('commands', () => {
-  test('arrays of byte strings, several in one chunk', () => {
+describe('RESP commands', () => {
+  test('are parsed from arrays of bulk strings, several in one chunk', () => {
     const text = '*2\r\n$3\r\nGET\r\n$3\r\na\0b\r\n*1\r\n$4\r\nPING\r\n';
     expect(read(new RespReader(limits), text)).toEqual([['GET', 'a\0b'], ['PING']]);
   });
 
-  test('lines of words, with quotes and escapes; empty lines are no commands', () => {
+  test('are parsed inline, with quotes and escapes, and empty lines are skipped', () => {
     const text = "PING\r\n\r\n  SET k \"a b\\x00\\n\" 'it\\'s'\nGET k\r\n";
     expect(read(new RespReader(limits), text)).toEqual([['PING'], ['SET', 'k', 'a b\0\n', "it's"], ['GET', 'k']]);
   });
 
-  test('empty arrays are read past', () => {
+  test('that are empty arrays are skipped', () => {
     expect(read(new RespReader(limits), '*0\r\n*-1\r\n*1\r\n$4\r\nPING\r\n')).toEqual([['PING']]);
   });
 
-  test('are the same however the bytes are cut', () => {
+  test('parse the same however the input is chunked', () => {
     const command = fc.array(fc.uint8Array({ maxLength: 40 }), { minLength: 1, maxLength: 6 });
     fc.assert(
       fc.property(fc.array(command, { maxLength: 8 }), fc.array(fc.integer({ min: 1, max: 60 })), (commands, cuts) => {
@@ -66,8 +66,8 @@ describe('commands', () => {
   });
 });
 
-describe('limits', () => {
-  test('an argument that is too long is read past, and its command is marked', () => {
+describe('RESP limits', () => {
+  test('an oversized argument is skipped, and its command is flagged', () => {
     const reader = new RespReader(limits);
     const large = encode([Buffer.from('SET'), Buffer.from('k'), Buffer.alloc(101)]);
     reader.push(large.subarray(0, 50));
@@ -89,11 +89,11 @@ describe('limits', () => {
     ['"a\r\n', 'unbalanced quotes in request'],
     ['a'.repeat(65_537), 'too big inline request'],
     [encode(Array.from({ length: 51 }, () => Buffer.alloc(100))), 'command larger than 5000 bytes'],
-  ])('%j ends the connection', (bytes, message) => {
+  ])('%j is a protocol error', (bytes, message) => {
     expect(() => read(new RespReader(limits), bytes)).toThrow(new RespProtocolError(message));
   });
 
-  test('garbage gives commands, an error or nothing, and no more is kept than has come', () => {
+  test('random input yields commands, a protocol error or nothing, and buffers no more than was received', () => {
     const piece = fc.oneof(
       fc.uint8Array({ maxLength: 30 }).map((bytes) => Buffer.from(bytes)),
       fc

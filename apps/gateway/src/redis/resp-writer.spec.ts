@@ -33,7 +33,7 @@ describe('replies', () => {
     [{ tag: 'by-key', value: [[bytes('k'), one]] }, '*1\r\n*2\r\n$1\r\nk\r\n:1\r\n', '%1\r\n$1\r\nk\r\n:1\r\n'],
     [{ tag: 'push', value: [bytes('message')] }, '*1\r\n$7\r\nmessage\r\n', '>1\r\n$7\r\nmessage\r\n'],
     [{ tag: 'list', value: [result.ok] }, '*1\r\n+OK\r\n', '*1\r\n+OK\r\n'],
-  ])('%j', (reply, version2, version3) => {
+  ])('%j is encoded in RESP2 and RESP3', (reply, version2, version3) => {
     expect([text(reply, 2), text(reply, 3)]).toEqual([version2, version3]);
   });
 });

@@ -18,31 +18,31 @@ const setUp = () => {
     database: () => Promise.resolve({ name: 'default', partitions: 1 }),
     services: { time: { clock: time, scheduler: time }, reads: { changedKeys } },
   } as unknown as RedisServer;
-  const told: unknown[] = [];
-  const client = { pushAfterReplies: ({ value }: { value: unknown[] }) => told.push(value[1]) };
+  const invalidations: unknown[] = [];
+  const client = { pushAfterReplies: ({ value }: { value: unknown[] }) => invalidations.push(value[1]) };
   const session = { version: 3, database: 0, caching: false, tracking: null, client } as unknown as RedisSession;
-  return { time, watches, told, session, tracking: new Tracking(server) };
+  return { time, watches, invalidations, session, tracking: new Tracking(server) };
 };
 const OPTIONS = { prefixes: null, choice: null, redirect: 0 };
 
-test('a key that is read while the watch of its partition is broken counts as changed once the next watch sees changes', async () => {
-  const { time, watches, told, session, tracking } = setUp();
+test("a key read while its partition's watch is broken is invalidated once the next watch is live", async () => {
+  const { time, watches, invalidations, session, tracking } = setUp();
   const begun = tracking.begin(session, OPTIONS);
   await time.advance(0);
   watches[0].next([]);
   await begun;
   watches[0].error(new Error('the connection is lost'));
-  expect(told).toHaveLength(1);
+  expect(invalidations).toHaveLength(1);
   tracking.read(session, [Buffer.from('k')]);
   await time.advance(10_000);
   expect(watches).toHaveLength(2);
   watches[1].next([]);
-  expect(told).toHaveLength(2);
+  expect(invalidations).toHaveLength(2);
   watches[1].next([Buffer.from('other')]);
-  expect(told).toHaveLength(2);
+  expect(invalidations).toHaveLength(2);
 });
 
-test('the changes are followed no longer than a client needs them, also when it leaves before it has begun', async () => {
+test('the watch is closed when its client disconnects before tracking has started', async () => {
   const { time, watches, session, tracking } = setUp();
   const begun = tracking.begin(session, OPTIONS);
   await time.advance(0);

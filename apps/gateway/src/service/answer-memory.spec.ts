@@ -18,13 +18,13 @@ class Response extends EventEmitter {
   }
 }
 
-describe('the memory for answers', () => {
+describe('the memory budget for responses', () => {
   const setUp = () => {
     const memory = new AnswerMemory({ answersBytesMax: 100, slowReaderMs: 30 });
-    const begun: string[] = [];
+    const admitted: string[] = [];
     const ask = async (name: string, bytes: number): Promise<void> => {
       await memory.reserve(responses[name] as unknown as ServerResponse, bytes);
-      begun.push(name);
+      admitted.push(name);
     };
     const responses: Record<string, Response> = {
       a: new Response(),
@@ -33,34 +33,34 @@ describe('the memory for answers', () => {
       d: new Response(),
     };
     const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-    return { memory, begun, ask, responses, settled };
+    return { memory, admitted, ask, responses, settled };
   };
 
-  test('lets answers wait for those before them, first come first served', async () => {
-    const { begun, ask, responses, settled } = setUp();
+  test('queues responses that do not fit, in arrival order', async () => {
+    const { admitted, ask, responses, settled } = setUp();
     for (const [name, bytes] of Object.entries({ a: 60, b: 60, c: 10, d: 1000 })) void ask(name, bytes);
     await settled();
-    expect(begun).toEqual(['a']);
+    expect(admitted).toEqual(['a']);
     expect(responses['a'].timeoutMs).toBe(30);
     responses['a'].close();
     await settled();
-    expect(begun).toEqual(['a', 'b', 'c']);
+    expect(admitted).toEqual(['a', 'b', 'c']);
     responses['b'].close();
     responses['c'].close();
     await settled();
-    expect(begun).toEqual(['a', 'b', 'c', 'd']);
+    expect(admitted).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  test('drops answers whose client has left', async () => {
-    const { begun, ask, responses, settled } = setUp();
+  test('drops a queued response whose client has disconnected', async () => {
+    const { admitted, ask, responses, settled } = setUp();
     for (const name of ['a', 'b', 'c']) void ask(name, 100);
     responses['b'].close();
     responses['a'].close();
     await settled();
-    expect(begun).toEqual(['a', 'c']);
+    expect(admitted).toEqual(['a', 'c']);
   });
 
-  test('refuses an answer that is there already when it has no room', () => {
+  test('rejects an already built response that does not fit', () => {
     const { memory, responses } = setUp();
     memory.add(responses['a'] as unknown as ServerResponse, 60);
     expect(() => memory.add(responses['b'] as unknown as ServerResponse, 60)).toThrow(

@@ -4,7 +4,7 @@ import type { ClusterDescription } from '#command-log';
 import { allowLarge, decodeOp, encodeOp } from '#wire';
 import { ClusterLevel } from './cluster-level.js';
 
-test('what not all nodes understand is refused with the names of those that do not', () => {
+test("a feature above the cluster's level is rejected, naming the nodes to upgrade", () => {
   const node = { addresses: {}, region: '', alive: true };
   const nodes = [THIS_PROGRAM, FIRST_PROGRAM, FIRST_PROGRAM].map((program, i) => ({
     ...node,

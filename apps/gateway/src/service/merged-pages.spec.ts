@@ -13,7 +13,7 @@ const entryOf = (key: string): Entry => ({
   expiresAt: null,
 });
 
-test('pages merged and asked for again from where they ended give every key once, in order', () => {
+test('paging through merged pages yields every key once, in order', () => {
   const keys = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 3 }), { maxLength: 60 });
   fc.assert(
     fc.property(
@@ -28,11 +28,11 @@ test('pages merged and asked for again from where they ended give every key once
         for (let more = true; more;) {
           // A host may end a page before the limit, when it has become too large.
           const pages = Array.from({ length: partitions }, (_, partition) => {
-            const mine = sorted.filter(
+            const remaining = sorted.filter(
               (entry, i) => i % partitions === partition && (after === null || entry.key.compare(after) > 0),
             );
             const size = Math.min(limit, pageMax);
-            return { entries: mine.slice(0, size), more: mine.length > size };
+            return { entries: remaining.slice(0, size), more: remaining.length > size };
           });
           const merged = mergePages(pages, limit);
           expect(merged.entries.length).toBeLessThanOrEqual(limit);

@@ -25,9 +25,9 @@ const entryOf = (key: string): Entry => ({
   expiresAt: null,
 });
 
-describe('a consistency', () => {
+describe('a requested consistency', () => {
   const none = { minOffset: null, maxLagMs: null };
-  test('has the fields that belong to it', () => {
+  test('is parsed with its own fields', () => {
     expect(consistencyOf({ consistency: 'linearizable', ...none })).toEqual({ kind: 'linearizable' });
     expect(consistencyOf({ consistency: 'session', minOffset: asOffset(5), maxLagMs: null })).toEqual({
       kind: 'session',
@@ -40,15 +40,15 @@ describe('a consistency', () => {
     expect(consistencyOf({ minOffset: asOffset(5), maxLagMs: null })).toEqual({ kind: 'default', after: 5 });
   });
 
-  test('refuses those of another', () => {
+  test('is rejected if maxLagMs is missing for bounded or given for session', () => {
     expect(() => consistencyOf({ consistency: 'bounded', ...none })).toThrow('maxLagMs');
     expect(() => consistencyOf({ consistency: 'session', minOffset: null, maxLagMs: 1 })).toThrow('maxLagMs');
   });
 });
 
 describe('a scan of several partitions', () => {
-  const scanOf = (keysOf: readonly (readonly string[])[]) => {
-    const asked: { partition: number; limit: number; timeoutMs: number }[] = [];
+  const scanOf = (keysByPartition: readonly (readonly string[])[]) => {
+    const requests: { partition: number; limit: number; timeoutMs: number }[] = [];
     let nowMs = 0;
     const reads = new ReadPath({
       level: new ClusterLevel(null),
@@ -60,8 +60,8 @@ describe('a scan of several partitions', () => {
       },
       views: {
         scan: (request: { partition: number; limit: number; timeoutMs: number; after: Buffer | null }) => {
-          asked.push(request);
-          const all = keysOf[request.partition].map(entryOf);
+          requests.push(request);
+          const all = keysByPartition[request.partition].map(entryOf);
           const left = all.filter(({ key }) => request.after === null || key.compare(request.after) > 0);
           const entries = left.slice(0, request.limit);
           const position = { offset: asOffset(10), logTime: asLogTime(1) };
@@ -69,39 +69,40 @@ describe('a scan of several partitions', () => {
         },
       },
       topics: {
-        readable: (view: string) => Promise.resolve({ view, topic: { name: 'things', partitions: keysOf.length } }),
+        readable: (view: string) =>
+          Promise.resolve({ view, topic: { name: 'things', partitions: keysByPartition.length } }),
         leaderOf: () => ({ term: asTerm(1), node: asNodeId(1) }),
       },
       limits: { readTimeoutMs: 100 },
       time: { clock: { monotonicMs: () => nowMs } },
     } as never);
     const request = { prefix: Buffer.alloc(0), after: null, limit: 1000, values: true, partition: null, bytesMax: 1e6 };
-    return { asked, read: reads.scan(SYSTEM_USER, 'things', request, LINEARIZABLE) };
+    return { requests, read: reads.scan(SYSTEM_USER, 'things', request, LINEARIZABLE) };
   };
   const keys = Array.from({ length: 4000 }, (_, n) => `key-${n + 10_000}`);
 
   test('asks each for its share of the page, within the time that is left after the barriers', async () => {
-    const { asked, read } = scanOf(Array.from({ length: 8 }, (_, p) => keys.filter((_key, n) => n % 8 === p)));
+    const { requests, read } = scanOf(Array.from({ length: 8 }, (_, p) => keys.filter((_key, n) => n % 8 === p)));
     const { entries, more } = await read;
     expect(entries.map(({ key }) => key.toString())).toEqual(keys.slice(0, 1000));
     expect(more).toBe(true);
-    expect(asked).toHaveLength(8);
-    expect(asked.reduce((sum, { limit }) => sum + limit, 0)).toBeLessThan(1400);
-    expect(asked.map(({ timeoutMs }) => timeoutMs)).toEqual(Array.from({ length: 8 }, () => 40));
+    expect(requests).toHaveLength(8);
+    expect(requests.reduce((sum, { limit }) => sum + limit, 0)).toBeLessThan(1400);
+    expect(requests.map(({ timeoutMs }) => timeoutMs)).toEqual(Array.from({ length: 8 }, () => 40));
   });
 
-  test('fills its page also where the next keys are all in one', async () => {
-    const { asked, read } = scanOf([keys.slice(2000), keys.slice(0, 2000), [], keys.slice(2000, 2001)]);
+  test('fills its page even if the next keys are all in one partition', async () => {
+    const { requests, read } = scanOf([keys.slice(2000), keys.slice(0, 2000), [], keys.slice(2000, 2001)]);
     const { entries, more } = await read;
     expect(entries.map(({ key }) => key.toString())).toEqual(keys.slice(0, 1000));
     expect(more).toBe(true);
-    expect(asked.slice(4).every(({ partition }) => partition === 1)).toBe(true);
+    expect(requests.slice(4).every(({ partition }) => partition === 1)).toBe(true);
   });
 });
 
 describe('a read of many keys', () => {
   const KEYS = [Buffer.from('a'), Buffer.from('b')];
-  const reads = (asked: object[]) =>
+  const reads = (requests: object[]) =>
     new ReadPath({
       level: new ClusterLevel(null),
       log: {
@@ -109,7 +110,7 @@ describe('a read of many keys', () => {
       } as never,
       views: {
         getMany: (request: object) => {
-          asked.push(request);
+          requests.push(request);
           return Promise.resolve({
             found: Buffer.from([0, 0]),
             position: { offset: asOffset(10), logTime: asLogTime(1) },
@@ -126,22 +127,22 @@ describe('a read of many keys', () => {
   const request = { view: 'things', partition: 1, partitions: 2, keys: KEYS, bytesMax: 1000 };
 
   test('asks for all of them at one barrier', async () => {
-    const asked: object[] = [];
-    const read = await reads(asked).getMany(SYSTEM_USER, request, LINEARIZABLE);
+    const requests: object[] = [];
+    const read = await reads(requests).getMany(SYSTEM_USER, request, LINEARIZABLE);
     expect(readAllFound(read.found, 2)).toEqual([null, null]);
-    expect(asked).toEqual([
+    expect(requests).toEqual([
       { view: 'things', partition: 1, keys: KEYS, bytesMax: 1000, at: { offset: 10, time: 1 }, timeoutMs: 100 },
     ]);
   });
 
-  test('answers none when the keys were placed among other partitions than there are', async () => {
-    const asked: object[] = [];
-    const read = await reads(asked).getMany(SYSTEM_USER, { ...request, partitions: 1, partition: 0 }, LINEARIZABLE);
+  test('answers no key if the caller used the wrong partition count', async () => {
+    const requests: object[] = [];
+    const read = await reads(requests).getMany(SYSTEM_USER, { ...request, partitions: 1, partition: 0 }, LINEARIZABLE);
     expect(readAllFound(read.found, 2)).toEqual([undefined, undefined]);
-    expect(asked).toEqual([]);
+    expect(requests).toEqual([]);
   });
 
-  test('refuses a partition there is not, and more keys than are allowed', async () => {
+  test('rejects an unknown partition and too many keys', async () => {
     await expect(reads([]).getMany(SYSTEM_USER, { ...request, partition: 2 }, LINEARIZABLE)).rejects.toMatchObject({
       code: 'unknown-partition',
     });
@@ -153,9 +154,9 @@ describe('a read of many keys', () => {
 });
 
 test('results of more offsets than are allowed are rejected before the view is asked', async () => {
-  const asked: number[] = [];
+  const requests: number[] = [];
   const results = (request: { readonly lastOffset: number }) => {
-    asked.push(request.lastOffset);
+    requests.push(request.lastOffset);
     return Promise.resolve({ results: [] });
   };
   const limits = { readTimeoutMs: 100 } as never;
@@ -172,15 +173,15 @@ test('results of more offsets than are allowed are rejected before the view is a
     code: 'bad-request',
   });
   await reads.results(SYSTEM_USER, { ...request, lastOffset: asOffset(65_536) });
-  expect(asked).toEqual([65_536]);
+  expect(requests).toEqual([65_536]);
 });
 
-describe('a read at a node that does not lead', () => {
+describe('a read on a follower', () => {
   /** A view that has applied offset 10, and a log that counts how often the leader is asked. */
-  const follower = ({ reads: usual, barrierMs = 0 }: { reads?: TopicReads; barrierMs?: number } = {}) => {
+  const follower = ({ reads: topicReads, barrierMs = 0 }: { reads?: TopicReads; barrierMs?: number } = {}) => {
     const counts = { barriers: 0, isCutOff: false };
     const clock = { now: 0, monotonicMs: () => clock.now, wallMs: () => clock.now };
-    const topic = { name: 'things', partitions: 1, ...(usual && { reads: usual }) };
+    const topic = { name: 'things', partitions: 1, ...(topicReads && { reads: topicReads }) };
     const position = { offset: asOffset(10), logTime: asLogTime(1) };
     const reads = new ReadPath({
       level: new ClusterLevel(null),
@@ -207,7 +208,7 @@ describe('a read at a node that does not lead', () => {
   };
   const KEY = Buffer.from('key');
 
-  test('is answered by its own view where it asks for no more than that: stale, or a session whose writes are there', async () => {
+  test('needs no barrier if it is stale, or a session read whose writes are applied', async () => {
     const { reads, counts } = follower();
     for (const consistency of [{ kind: 'stale' }, { kind: 'session', after: asOffset(10) }] as const) {
       expect(await reads.get(SYSTEM_USER, 'things', KEY, consistency)).toMatchObject({
@@ -218,14 +219,14 @@ describe('a read at a node that does not lead', () => {
     expect(counts.barriers).toBe(0);
   });
 
-  test('waits for its own view, and for nobody else, when the writes of its session are not there yet', async () => {
+  test("waits for the local view, without a barrier, if its session's writes are not yet applied", async () => {
     const { reads, counts } = follower();
     const session = { kind: 'session', after: asOffset(11) } as const;
     await expect(reads.get(SYSTEM_USER, 'things', KEY, session)).rejects.toMatchObject({ code: 'timeout' });
     expect(counts.barriers).toBe(0);
   });
 
-  test('asks the leader once for all that may be as old as the bound', async () => {
+  test('reuses one barrier for bounded reads within maxLagMs', async () => {
     const { reads, counts, clock } = follower();
     const bounded = { kind: 'bounded', maxLagMs: 50 } as const;
     await reads.get(SYSTEM_USER, 'things', KEY, bounded);
@@ -237,7 +238,7 @@ describe('a read at a node that does not lead', () => {
     expect(counts.barriers).toBe(2);
   });
 
-  test('has the next barrier before it needs it, where the leader is far away', async () => {
+  test('prefetches the next barrier if the leader is far away', async () => {
     const { reads, counts, clock } = follower({ barrierMs: 20 });
     const bounded = { kind: 'bounded', maxLagMs: 100 } as const;
     await reads.get(SYSTEM_USER, 'things', KEY, bounded);
@@ -250,7 +251,7 @@ describe('a read at a node that does not lead', () => {
     expect(counts.barriers).toBe(3);
   });
 
-  test('says how old its view may be when the leader cannot be reached and the bound has passed', async () => {
+  test('fails with too-old and the age if the leader is unreachable and maxLagMs has passed', async () => {
     const { reads, counts, clock } = follower();
     const bounded = { kind: 'bounded', maxLagMs: 100 } as const;
     await reads.get(SYSTEM_USER, 'things', KEY, bounded);
@@ -265,7 +266,7 @@ describe('a read at a node that does not lead', () => {
     await expect(reads.get(SYSTEM_USER, 'things', KEY, LINEARIZABLE)).rejects.toMatchObject({ code: 'no-leader' });
   });
 
-  test('is as fresh as the topic says where it names no consistency, and has what its caller has seen', async () => {
+  test("uses the topic's default consistency, and still waits for the caller's minimum offset", async () => {
     const { reads, counts } = follower({ reads: { consistency: 'stale', maxLagMs: null } });
     await reads.get(SYSTEM_USER, 'things', KEY, { kind: 'default' });
     expect(counts.barriers).toBe(0);
@@ -275,7 +276,7 @@ describe('a read at a node that does not lead', () => {
     expect(counts.barriers).toBe(1);
   });
 
-  test('has a barrier of its own where it is linearizable', async () => {
+  test('gets its own barrier if it is linearizable', async () => {
     const { reads, counts } = follower();
     await reads.get(SYSTEM_USER, 'things', KEY, LINEARIZABLE);
     expect(counts.barriers).toBe(1);

@@ -28,8 +28,8 @@ const safeJson = fc
   .map((value) => JSON.parse(JSON.stringify(value)) as unknown)
   .filter((value) => isJson(JSON.stringify(value)));
 
-describe('a record', () => {
-  test('comes back with the value it was given', () => {
+describe('a record in JSON', () => {
+  test('round-trips its key and value', () => {
     fc.assert(
       fc.property(safeJson, fc.string({ minLength: 1, unit: 'grapheme' }), (value, key) => {
         const back = roundTrip({ key, value });
@@ -39,7 +39,7 @@ describe('a record', () => {
     );
   });
 
-  test('of any bytes comes back with those bytes', () => {
+  test('round-trips arbitrary bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1 }), fc.uint8Array(), (key, value) => {
         const back = roundTrip({
@@ -54,7 +54,7 @@ describe('a record', () => {
     );
   });
 
-  test('is one line of text, whatever is in it', () => {
+  test('is one line, even if its value has line breaks', () => {
     const [record] = decodeRecords(
       encodeBatch(
         [
@@ -71,7 +71,7 @@ describe('a record', () => {
     expect((JSON.parse(text) as { value: unknown }).value).toEqual({ a: 'b\n' });
   });
 
-  test('that calls itself JSON and is none is given as text, and as the bytes that tell it from a JSON string', () => {
+  test('with a JSON content type but an invalid value is returned as both text and base64', () => {
     const headers = { 'content-type': 'application/json' };
     expect(roundTrip({ value: '{', headers })).toMatchObject({ value: '{', valueBase64: 'ew==' });
     expect(
@@ -81,7 +81,7 @@ describe('a record', () => {
     ).toMatch(/^\[\[/);
   });
 
-  test('nothing a client sends makes the parser throw anything but a rejection', () => {
+  test('is parsed or rejected, and no input throws another error', () => {
     fc.assert(
       fc.property(fc.oneof(fc.jsonValue(), fc.object()), (json) => {
         try {
@@ -94,7 +94,7 @@ describe('a record', () => {
     );
   });
 
-  test('lines of anything are records or a rejection, and many of them leave others their turns', async () => {
+  test('lines are parsed or rejected, and parsing many yields to the event loop', async () => {
     await fc.assert(
       fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), async (bytes) => {
         await recordsOfLines(Buffer.from(bytes), DEFAULT_LIMITS).catch((error: unknown) =>

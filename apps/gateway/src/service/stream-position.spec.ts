@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { asOffset } from '#kernel';
 import { formatPosition, parsePosition, parseStart } from './stream-position.js';
 
-describe('a position', () => {
-  test('that was written is read back', () => {
+describe('a stream position', () => {
+  test('is unchanged by formatting and parsing', () => {
     const offsets = fc.dictionary(fc.nat(255).map(String), fc.nat(), { minKeys: 1 });
     fc.assert(
       fc.property(offsets, (byPartition) => {
@@ -21,7 +21,7 @@ describe('a position', () => {
     },
   );
 
-  test('no text makes it throw anything else', () => {
+  test('throws only bad-request, whatever the text', () => {
     fc.assert(
       fc.property(fc.string(), (text) => {
         for (const parse of [parseStart, (t: string) => parsePosition(t, 'x')]) {
@@ -36,8 +36,8 @@ describe('a position', () => {
   });
 });
 
-describe('a start', () => {
-  test('is a word, an offset or a time', () => {
+describe("a stream's start", () => {
+  test('is earliest, latest, an offset or a time', () => {
     expect(parseStart('earliest')).toEqual({ kind: 'earliest' });
     expect(parseStart('latest')).toEqual({ kind: 'latest' });
     expect(parseStart('17')).toEqual({ kind: 'offset', offset: 17 });

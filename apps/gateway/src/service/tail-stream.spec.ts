@@ -31,12 +31,12 @@ const start = async (partitions = 1) => {
     limits: { tailCreditBytes: 64 * 1024, slowReaderMs: 1000 },
   });
   const until = async <T>(promise: Promise<T>): Promise<T> => {
-    const state = { over: false };
+    const state = { settled: false };
     const watched = promise.finally(() => {
-      state.over = true;
+      state.settled = true;
     });
     watched.catch(() => undefined);
-    while (!state.over) await time.advance(10);
+    while (!state.settled) await time.advance(10);
     return watched;
   };
   let next = 0;
@@ -113,22 +113,24 @@ describe('a tail', () => {
     );
   });
 
-  test('is dropped when its reader takes nothing for too long, and holds no more of the log than its credit', async () => {
+  test('ends with too-slow when its reader stalls, and delivers nothing more', async () => {
     const { services, log, append, until, time } = await start();
-    let given = 0;
+    let delivered = 0;
     const tail = await until(services.tail(SYSTEM_USER, EARLIEST));
-    const ended = tail.giveTo({ take: () => ++given < 3, whenReady: () => undefined }).catch((error: unknown) => error);
+    const ended = tail
+      .giveTo({ take: () => ++delivered < 3, whenReady: () => undefined })
+      .catch((error: unknown) => error);
     for (let i = 0; i < 50; i++) await append(0, 100);
-    expect(given).toBe(3);
+    expect(delivered).toBe(3);
     await time.advance(2000);
     expect(await ended).toMatchObject({ code: 'too-slow', details: { position: tail.positionText } });
     expect(services.streams.count).toBe(0);
     await append(0, 10);
-    expect(given).toBe(3);
+    expect(delivered).toBe(3);
     await until(log.close());
   });
 
-  test('that is left while it waits ends at once, and is forgotten', async () => {
+  test('ends at once and is released if its reader leaves while it waits', async () => {
     const { services, until } = await start();
     const tail = await until(services.tail(SYSTEM_USER, { ...EARLIEST, start: { kind: 'latest' } }));
     const items = tail[Symbol.asyncIterator]();
@@ -138,7 +140,7 @@ describe('a tail', () => {
     expect(services.streams.count).toBe(0);
   });
 
-  test('refuses an offset where it does not say of which partition', async () => {
+  test('rejects a start offset without a partition on a topic with several', async () => {
     const { services, until } = await start(2);
     const tail = services.tail(SYSTEM_USER, { ...EARLIEST, start: { kind: 'offset', offset: asOffset(5) } });
     await expect(until(tail)).rejects.toMatchObject({ code: 'bad-request' });

@@ -21,8 +21,8 @@ const gatewayOver = (views: Partial<ViewQuery>, topics = [{ name: 't', partition
 const records = Array.from({ length: 20 }, (_, n) => ({ key: Buffer.from(`k${n}`), value: Buffer.from('v') }));
 const QUORUM = { acks: 'quorum', idempotencyKey: null } as const;
 
-describe('an outcome', () => {
-  test('is unknown when some partitions have their records and others not, and says which have', async () => {
+describe("a write's outcome", () => {
+  test('is unknown if only some partitions committed, and the error lists those that did', async () => {
     const { log, services } = gatewayOver({});
     await services.writes.append(SYSTEM_USER, 't', records, QUORUM);
     log.cluster.log('t', 2).leader = 0 as never;
@@ -38,8 +38,8 @@ describe('an outcome', () => {
         (thrown: TidelineError) => thrown,
       );
     expect(error).toMatchObject({ outcome: 'unknown' });
-    const have = error.details['partitions'] as { partition: number; firstOffset: number }[];
-    expect(have.map(({ partition }) => partition)).toEqual([0, 1, 3]);
+    const committed = error.details['partitions'] as { partition: number; firstOffset: number }[];
+    expect(committed.map(({ partition }) => partition)).toEqual([0, 1, 3]);
     log.cluster.log('t', 2).commitLimit = Number.POSITIVE_INFINITY;
     log.cluster.log('t', 2).elect(log.node.id);
     const completed = await services.writes.append(SYSTEM_USER, 't', records, {
@@ -47,12 +47,12 @@ describe('an outcome', () => {
       idempotencyKey: 'once',
     });
     expect(completed.partitions).toHaveLength(4);
-    for (const { partition, firstOffset } of have)
+    for (const { partition, firstOffset } of committed)
       expect(completed.partitions[partition].firstOffset).toBe(firstOffset);
     await log.close();
   });
 
-  test('is unknown when the record is in the log and the view does not answer, whatever the view says', async () => {
+  test('is unknown if the record is in the log but the view gives no result, whatever the error code', async () => {
     for (const code of ['not-ready', 'timeout', 'result-evicted', 'unknown-view'] as const) {
       const { log, services } = gatewayOver({ results: () => Promise.reject(new TidelineError(code, 'no')) });
       const write = services.writes.put(
@@ -85,13 +85,13 @@ describe('an outcome', () => {
   });
 });
 
-test('records without a key take turns over the partitions, and with an Idempotency-Key always go to the same', async () => {
+test('keyless records go round-robin, but a retry with an Idempotency-Key keeps its offset', async () => {
   const { log, services } = gatewayOver({});
   const keyless = [{ value: Buffer.from('v') }];
-  const where = new Set<number>();
+  const partitionsUsed = new Set<number>();
   for (let i = 0; i < 4; i++)
-    where.add((await services.writes.append(SYSTEM_USER, 't', keyless, QUORUM)).partitions[0].partition);
-  expect(where.size).toBe(4);
+    partitionsUsed.add((await services.writes.append(SYSTEM_USER, 't', keyless, QUORUM)).partitions[0].partition);
+  expect(partitionsUsed.size).toBe(4);
   const once = { acks: 'quorum', idempotencyKey: 'k' } as const;
   const first = await services.writes.append(SYSTEM_USER, 't', keyless, once);
   expect((await services.writes.append(SYSTEM_USER, 't', keyless, once)).partitions[0].firstOffset).toBe(
@@ -100,7 +100,7 @@ test('records without a key take turns over the partitions, and with an Idempote
   await log.close();
 });
 
-test('requests that come together share a batch', async () => {
+test('concurrent requests share a batch', async () => {
   const { log, services } = gatewayOver({}, [{ name: 't', partitions: 1 }]);
   await services.writes.append(SYSTEM_USER, 't', [records[0]], QUORUM);
   const { append } = log.node.calls;
@@ -109,7 +109,7 @@ test('requests that come together share a batch', async () => {
   await log.close();
 });
 
-test("a native client's batch is checked before it goes on", async () => {
+test("a native client's batch is validated before it is appended", async () => {
   const { log, services } = gatewayOver({});
   const batch = encodeBatch([{ key: Buffer.alloc(5000), value: null }], { createTime: 1 });
   const options = { acks: 'quorum', timeoutMs: 0 } as const;
@@ -122,7 +122,7 @@ test("a native client's batch is checked before it goes on", async () => {
   await log.close();
 });
 
-test('a batch that was damaged on its way says so, whatever its records look like', async () => {
+test('a corrupted batch is rejected as corrupt, not for an invalid record', async () => {
   const { log, services } = gatewayOver({});
   const target = { topic: 't', partition: 0 };
   const options = { acks: 'quorum', timeoutMs: 0 } as const;

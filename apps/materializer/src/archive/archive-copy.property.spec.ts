@@ -13,9 +13,9 @@ import {
 } from '../testing/hosts-with-archives.js';
 import { ViewHost } from '../view-host.js';
 
-const closing: (() => Promise<void> | void)[] = [];
+const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {
-  for (const close of closing.splice(0).toReversed()) await close();
+  for (const close of cleanups.splice(0).toReversed()) await close();
 });
 
 const SEEDS = 15;
@@ -23,12 +23,12 @@ const STEPS = 40;
 const pick = <T>(rng: SeededRng, items: readonly T[]): T => items[randomBelow(rng, items.length)];
 
 /** Injects crashes, restarts, lost disks, failing archives, broken connections and log trimming, and then heals everything. */
-class Trouble {
+class FaultInjector {
   private readonly up = new Map<Name, Host>();
   private readonly newest = new Map<Name, number>();
   private lostDisk = false;
   private values = 0;
-  /** Archives that were copied, all hosts together. */
+  /** The number of archive-copy messages of all hosts. */
   copies = 0;
 
   constructor(
@@ -87,7 +87,7 @@ class Trouble {
   private async stop(name: Name): Promise<void> {
     const host = this.up.get(name)!;
     this.up.delete(name);
-    this.copies += host.told.length;
+    this.copies += host.archiveMessages.length;
     await host.crash();
   }
 
@@ -113,7 +113,7 @@ class Trouble {
     await time
       .until(this.up.get(name)?.views.upkeep.restoreSnapshots(request) ?? Promise.resolve([]))
       .catch((error: unknown) => {
-        // There may be no snapshot to go on from by now, or the view may not be there yet.
+        // There may be no usable snapshot any more, or the view may not be ready yet.
         if (!isTidelineError(error) || !['not-found', 'not-ready'].includes(error.code)) throw error;
       });
   }
@@ -121,16 +121,16 @@ class Trouble {
   /** Loses a disk at most once, and only while the other hosts have complete archives. */
   private async loseDisk(name: Name): Promise<void> {
     const others = NAMES.filter((other) => other !== name).map((other) => this.up.get(other));
-    const isWhole = (host: Host | undefined): boolean =>
+    const isComplete = (host: Host | undefined): boolean =>
       host !== undefined && host.views.hosted.archiveCopies.length === 0 && host.views.hosted.lagRecords === 0;
-    if (this.lostDisk || !others.every(isWhole)) return;
+    if (this.lostDisk || !others.every(isComplete)) return;
     this.lostDisk = true;
     if (this.up.has(name)) await this.stop(name);
     this.newest.delete(name);
     this.world.disks[name] = diskOf(this.world.time);
   }
 
-  async allIsWell(): Promise<void> {
+  async healAndCheck(): Promise<void> {
     const { world } = this;
     world.network.heal();
     for (const name of NAMES) {
@@ -139,8 +139,8 @@ class Trouble {
     }
     await world.time.advance(60_000);
     for (const name of NAMES) {
-      const { views, told } = this.up.get(name)!;
-      this.copies += told.length;
+      const { views, archiveMessages } = this.up.get(name)!;
+      this.copies += archiveMessages.length;
       expect({ name, copies: views.hosted.archiveCopies, health: views.hosted.health }).toEqual({
         name,
         copies: [],
@@ -150,30 +150,30 @@ class Trouble {
   }
 }
 
-describe('whatever happens to hosts, archives and connections', () => {
+describe('under random faults of hosts, archives and connections', () => {
   let copies = 0;
 
   test.each(Array.from({ length: SEEDS }, (_, n) => n + 1))(
-    'all archives have in the end what has departed (seed %i)',
+    'every archive eventually holds all removed entries (seed %i)',
     async (seed) => {
-      const world = await startHosts(closing);
+      const world = await startHosts(cleanups);
       const { time, log, rows, archived } = world;
       // The reference host is always up, and skips nothing.
       const reference = new InMemoryArchive(time);
-      const witness = new ViewHost({ log, archive: reference, clock: time, scheduler: time });
-      closing.push(() => witness.close());
-      const trouble = new Trouble(world, new SeededRng(seed));
-      for (const name of NAMES) await trouble.start(name);
-      for (let step = 0; step < STEPS; step++) await trouble.step();
-      await trouble.allIsWell();
+      const referenceHost = new ViewHost({ log, archive: reference, clock: time, scheduler: time });
+      cleanups.push(() => referenceHost.close());
+      const faults = new FaultInjector(world, new SeededRng(seed));
+      for (const name of NAMES) await faults.start(name);
+      for (let step = 0; step < STEPS; step++) await faults.step();
+      await faults.healAndCheck();
       const removed = await rows(reference);
       expect(removed.length).toBeGreaterThan(10);
       for (const name of NAMES) expect({ name, archived: await archived(name) }).toEqual({ name, archived: removed });
-      copies += trouble.copies;
+      copies += faults.copies;
     },
   );
 
-  test('and there were archives to copy', () => {
+  test('the seeds caused enough archive copies to be meaningful', () => {
     expect(copies).toBeGreaterThan(SEEDS);
   });
 });

@@ -2,18 +2,18 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { asLogTime, asOffset } from '#kernel';
 import { CLEAR, encodeOp, type RecordInput } from '#wire';
 import { archiveNameOf } from '../snapshots/snapshot-store.js';
-import { VIEW, many, put, startHosts, type Host, type World } from '../testing/hosts-with-archives.js';
+import { VIEW, manyPuts, put, startHosts, type Host, type World } from '../testing/hosts-with-archives.js';
 import { COPIED_PAGE_ENTRIES_MAX as PAGE } from './archive-copy.js';
 
-const closing: (() => Promise<void> | void)[] = [];
+const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {
-  for (const close of closing.splice(0).toReversed()) await close();
+  for (const close of cleanups.splice(0).toReversed()) await close();
 });
 
-const BEGUN = 'what other archives have and this one lacks is copied';
+const COPY_STARTED = 'what other archives have and this one lacks is copied';
 
 /** Host two was down while entries were removed. Host one has a later snapshot, and the log begins there. */
-const behind = async (world: World, removed: readonly RecordInput[]): Promise<Host> => {
+const leaveHostTwoBehind = async (world: World, removed: readonly RecordInput[]): Promise<Host> => {
   const { time, host, append, snapshot, trim } = world;
   const one = await host('one');
   const two = await host('two');
@@ -31,14 +31,14 @@ const behind = async (world: World, removed: readonly RecordInput[]): Promise<Ho
 
 const stateOf = ({ views }: Host): string => views.viewCopies()[0].copies[0].state;
 
-describe('a host with a catalog of its own that goes on from the snapshot of another', () => {
-  test('has in its archive what departed in the stretch of log that it skipped', async () => {
-    const world = await startHosts(closing);
+describe("a host with its own catalog that starts from another host's snapshot", () => {
+  test('copies the entries that were archived in the part of the log it skipped', async () => {
+    const world = await startHosts(cleanups);
     const { time, host, archived } = world;
-    await behind(world, [put('skipped', '1', 1000), put('skipped too', '1', 500)]);
+    await leaveHostTwoBehind(world, [put('skipped', '1', 1000), put('skipped too', '1', 500)]);
     expect(await archived('two')).toHaveLength(1);
     const two = await host('two');
-    expect(two.told).toEqual([BEGUN, 'the archive is complete; 2 entries were copied']);
+    expect(two.archiveMessages).toEqual([COPY_STARTED, 'the archive is complete; 2 entries were copied']);
     expect(await archived('two')).toEqual(await archived('one'));
     await time.advance(120_000);
     expect(await archived('one')).toHaveLength(4);
@@ -46,21 +46,21 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
   });
 
   test('copies page by page, from where its own archive ended', async () => {
-    const world = await startHosts(closing);
+    const world = await startHosts(cleanups);
     const { host, archived, disks, append, time } = world;
     const zero = await host('one');
-    await append(...many(800, 500, 'old'));
+    await append(...manyPuts(800, 500, 'old'));
     await time.advance(3000);
     await zero.crash();
-    await behind(world, many(3.5 * PAGE, 500));
+    await leaveHostTwoBehind(world, manyPuts(3.5 * PAGE, 500));
     const two = await host('two');
-    expect(two.told.at(-1)).toContain(`${3.5 * PAGE} entries`);
-    expect(disks.one.archive.asked.map(({ cursor }) => cursor !== undefined)).toEqual([false, true, true, true]);
+    expect(two.archiveMessages.at(-1)).toContain(`${3.5 * PAGE} entries`);
+    expect(disks.one.archive.queries.map(({ cursor }) => cursor !== undefined)).toEqual([false, true, true, true]);
     expect(await archived('two')).toEqual(await archived('one'));
   });
 
-  test('looks far enough back for what had expired, but was not archived, when it wrote its own snapshot', async () => {
-    const world = await startHosts(closing);
+  test('also copies entries that had expired but were not yet archived at its own last snapshot', async () => {
+    const world = await startHosts(cleanups);
     const { time, host, append, snapshot, trim, archived, disks } = world;
     const one = await host('one');
     const two = await host('two');
@@ -82,27 +82,32 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     expect(await archived('two')).toEqual(await archived('one'));
   });
 
-  test('serves the live view at once, says of the archive that it is not ready, and takes over no copy until it is', async () => {
-    const world = await startHosts(closing);
-    const { time, host, disks, get, lookBack, list } = world;
-    await behind(world, [put('skipped', '1', 1000)]);
+  test('serves the live view at once, but answers archive reads with not-ready until the copy is done', async () => {
+    const world = await startHosts(cleanups);
+    const { time, host, disks, get, readRemoved, list } = world;
+    await leaveHostTwoBehind(world, [put('skipped', '1', 1000)]);
     disks.one.archive.pages = 0;
     const two = await host('two');
     expect(two.views.hosted.archiveCopies[0].problem).toContain('one:7420: the archive gives nothing');
     expect([await get(two, 'live'), stateOf(two)]).toEqual(['1', 'archiving']);
     const notReady = { code: 'not-ready', message: expect.stringContaining('being copied from others') };
-    for (const key of ['skipped', 'never', 'before']) await expect(lookBack(two, key)).rejects.toMatchObject(notReady);
+    for (const key of ['skipped', 'never', 'before'])
+      await expect(readRemoved(two, key)).rejects.toMatchObject(notReady);
     await expect(list(two)).rejects.toMatchObject(notReady);
     disks.one.archive.pages = Infinity;
     await time.advance(6000);
-    expect([await lookBack(two, 'skipped'), await lookBack(two, 'never'), await list(two)]).toEqual(['1', null, 2]);
+    expect([await readRemoved(two, 'skipped'), await readRemoved(two, 'never'), await list(two)]).toEqual([
+      '1',
+      null,
+      2,
+    ]);
     expect(stateOf(two)).toBe('ready');
   });
 
-  test('goes on after a crash where it was at its last snapshot, also if it starts from that', async () => {
-    const world = await startHosts(closing);
+  test('resumes the copy after a crash from the position in its last snapshot', async () => {
+    const world = await startHosts(cleanups);
     const { time, host, disks, append, snapshot, archived, get } = world;
-    const one = await behind(world, many(3.5 * PAGE, 500));
+    const one = await leaveHostTwoBehind(world, manyPuts(3.5 * PAGE, 500));
     disks.one.archive.pages = 2;
     const two = await host('two');
     await append(put('live', '3'));
@@ -111,23 +116,23 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     expect(await archived('two')).toHaveLength(1 + 2 * PAGE);
     await two.crash();
     await one.crash();
-    const again = await host('two');
-    expect(again.views.hosted.health).toEqual([]);
-    expect(await get(again, 'live')).toBe('3');
-    expect(again.views.hosted.archiveCopies).toHaveLength(1);
+    const restarted = await host('two');
+    expect(restarted.views.hosted.health).toEqual([]);
+    expect(await get(restarted, 'live')).toBe('3');
+    expect(restarted.views.hosted.archiveCopies).toHaveLength(1);
     disks.one.archive.pages = Infinity;
-    disks.one.archive.asked.length = 0;
+    disks.one.archive.queries.length = 0;
     await host('one');
     await time.advance(6000);
-    expect(disks.one.archive.asked).toHaveLength(2);
-    expect(again.told.at(-1)).toBe(`the archive is complete; ${1.5 * PAGE} entries were copied`);
+    expect(disks.one.archive.queries).toHaveLength(2);
+    expect(restarted.archiveMessages.at(-1)).toBe(`the archive is complete; ${1.5 * PAGE} entries were copied`);
     expect(await archived('two')).toEqual(await archived('one'));
   });
 
-  test('does not copy again what it had copied when it starts anew, though nothing was written since', async () => {
-    const world = await startHosts(closing);
+  test('does not repeat a finished copy after a restart, even if nothing was written since', async () => {
+    const world = await startHosts(cleanups);
     const { host, snapshot, disks } = world;
-    const one = await behind(world, many(100, 500));
+    const one = await leaveHostTwoBehind(world, manyPuts(100, 500));
     disks.one.archive.pages = 0;
     const two = await host('two');
     await world.append(put('live', '3'));
@@ -138,14 +143,14 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     await snapshot(two);
     await two.crash();
     await one.crash();
-    expect((await host('two')).told).toEqual([]);
+    expect((await host('two')).archiveMessages).toEqual([]);
   });
 
-  test('gets it from a third host when the one whose snapshot it was is gone', async () => {
-    const world = await startHosts(closing);
+  test("copies from a third host if the snapshot's source is down", async () => {
+    const world = await startHosts(cleanups);
     const { time, host, disks, archived } = world;
     const three = await host('three');
-    const one = await behind(world, many(100, 500));
+    const one = await leaveHostTwoBehind(world, manyPuts(100, 500));
     disks.one.archive.pages = 0;
     disks.three.archive.pages = 0;
     const two = await host('two');
@@ -154,14 +159,14 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     await time.advance(6000);
     expect(two.views.hosted.archiveCopies).toEqual([]);
     expect(await archived('two')).toEqual(await archived('three'));
-    expect(three.told).toEqual([]);
+    expect(three.archiveMessages).toEqual([]);
   });
 
-  test('waits for a host that is away rather than take an incomplete archive, until the cluster has given that host up', async () => {
-    const world = await startHosts(closing);
+  test('waits for a host that is down rather than accept an incomplete archive, until that host is removed', async () => {
+    const world = await startHosts(cleanups);
     const { time, host, disks, archived, members, list } = world;
     await (await host('three')).crash();
-    const one = await behind(world, many(1.5 * PAGE, 500));
+    const one = await leaveHostTwoBehind(world, manyPuts(1.5 * PAGE, 500));
     disks.one.archive.pages = 1;
     const two = await host('two');
     const three = await host('three');
@@ -171,15 +176,17 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     members.next(['two', 'three']);
     await time.advance(20_000);
     for (const each of [two, three]) {
-      expect(each.told.at(-1)).toMatch(/^(no host has a complete archive|the archive is complete)/);
+      expect(each.archiveMessages.at(-1)).toMatch(/^(no host has a complete archive|the archive is complete)/);
       expect(await list(each)).toBe(1 + PAGE);
     }
-    expect([two, three].flatMap(({ told }) => told).join()).toContain('no host has a complete archive');
+    expect([two, three].flatMap(({ archiveMessages }) => archiveMessages).join()).toContain(
+      'no host has a complete archive',
+    );
     expect(await archived('three')).toEqual(await archived('two'));
   });
 
-  test('waits for what the other host has not archived yet', async () => {
-    const world = await startHosts(closing);
+  test('waits for entries that the other host has not archived yet', async () => {
+    const world = await startHosts(cleanups);
     const { time, host, disks, append, snapshot, trim, archived } = world;
     const one = await host('one');
     await host('three');
@@ -195,21 +202,21 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     await time.advance(10);
     disks.one.archive.pages = 0;
     await trim(await snapshot(one));
-    const again = await host('two');
+    const restarted = await host('two');
     await one.crash();
     await time.advance(6000);
-    expect(again.views.hosted.archiveCopies[0].problem).toContain(
+    expect(restarted.views.hosted.archiveCopies[0].problem).toContain(
       `three:7420: view ${VIEW}, partition 0 has entries on their way to its archive`,
     );
     expect(await archived('two')).toEqual([]);
     disks.three.archive.rejectsWrites = false;
     await time.advance(40_000);
-    expect(again.views.hosted.archiveCopies).toEqual([]);
+    expect(restarted.views.hosted.archiveCopies).toEqual([]);
     expect(await archived('two')).toEqual([expect.stringContaining('skipped=1')]);
   });
 
-  test('gives nothing to others before it has applied as much as the snapshot that they went on from', async () => {
-    const { time, host, append, log } = await startHosts(closing);
+  test('serves its archive to other hosts only once it has applied the offset they ask for', async () => {
+    const { time, host, append, log } = await startHosts(cleanups);
     const { views } = await host('one');
     const applied = await append(put('gone', '1', 500));
     await time.advance(3000);
@@ -222,23 +229,25 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
       code: 'not-ready',
       message: expect.stringMatching(new RegExp(`at offset \\d+ of ${later}`)),
     });
-    const ofAnother = { ...request, topicId: 'another', applied: asOffset(applied) };
-    await expect(time.until(views.upkeep.archivedEntries(ofAnother))).rejects.toMatchObject({ code: 'not-found' });
+    const otherTopicRequest = { ...request, topicId: 'another', applied: asOffset(applied) };
+    await expect(time.until(views.upkeep.archivedEntries(otherTopicRequest))).rejects.toMatchObject({
+      code: 'not-found',
+    });
   });
 
   test('copies nothing from a host with the same catalog', async () => {
-    const world = await startHosts(closing);
+    const world = await startHosts(cleanups);
     const { host, disks, archived } = world;
     disks.two = { ...disks.two, archive: disks.one.archive, catalog: disks.one.catalog };
-    await behind(world, many(3 * PAGE, 500));
+    await leaveHostTwoBehind(world, manyPuts(3 * PAGE, 500));
     const two = await host('two');
-    expect(two.told).toEqual([BEGUN, 'the archive is complete; 0 entries were copied']);
-    expect(disks.one.archive.asked).toHaveLength(1);
+    expect(two.archiveMessages).toEqual([COPY_STARTED, 'the archive is complete; 0 entries were copied']);
+    expect(disks.one.archive.queries).toHaveLength(1);
     expect(await archived('two')).toHaveLength(1 + 3 * PAGE);
   });
 
-  test('has what had expired, and was not archived, when an operator restored the snapshot of another', async () => {
-    const world = await startHosts(closing);
+  test('copies expired but unarchived entries after an operator restores that snapshot', async () => {
+    const world = await startHosts(cleanups);
     const { time, host, disks, append, snapshot, archived } = world;
     const one = await host('one');
     const two = await host('two');
@@ -260,10 +269,10 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
     expect(await archived('two')).toEqual([expect.stringContaining('waits=1')]);
   });
 
-  test('archives by itself what expires meanwhile, and copies the rest also if the view is cleared', async () => {
-    const world = await startHosts(closing);
+  test('archives entries that expire during the copy, and finishes the copy even if the view is cleared', async () => {
+    const world = await startHosts(cleanups);
     const { time, host, disks, append, archived, get } = world;
-    await behind(world, [put('skipped', '1', 500)]);
+    await leaveHostTwoBehind(world, [put('skipped', '1', 500)]);
     disks.one.archive.pages = 0;
     const two = await host('two');
     await append(put('meanwhile', '1', 500), put('overwritten', '1', 500));
@@ -280,9 +289,9 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
   });
 
   test('keeps nothing of a topic that is deleted meanwhile', async () => {
-    const world = await startHosts(closing);
+    const world = await startHosts(cleanups);
     const { time, log, host, disks } = world;
-    await behind(world, many(3 * PAGE, 500));
+    await leaveHostTwoBehind(world, manyPuts(3 * PAGE, 500));
     disks.one.archive.pages = 1;
     const two = await host('two');
     expect(two.views.hosted.archiveCopies).toHaveLength(1);
@@ -296,8 +305,8 @@ describe('a host with a catalog of its own that goes on from the snapshot of ano
   });
 });
 
-test('what a host has of a topic that was deleted while it was down is removed when it is back, and the archive allows it', async () => {
-  const world = await startHosts(closing);
+test('data of a topic deleted while its host was down is removed at a restart, once the archive accepts writes', async () => {
+  const world = await startHosts(cleanups);
   const { time, log, host, append, snapshot, archived, disks } = world;
   const one = await host('one');
   await append(put('expired', '1', 500));
@@ -311,8 +320,8 @@ test('what a host has of a topic that was deleted while it was down is removed w
   log.cluster.topics = [];
   await time.until(log.refresh());
   disks.one.archive.rejectsWrites = true;
-  const again = await host('one');
-  await again.crash();
+  const restarted = await host('one');
+  await restarted.crash();
   expect(disks.one.fileSystem.existsSync(`/snapshots/${topicId}/${VIEW}-0`)).toBe(true);
   disks.one.archive.rejectsWrites = false;
   await host('one');

@@ -13,7 +13,7 @@ const VIEW = 'sessions';
 const TARGET = { topic: VIEW, partition: 0 };
 
 /** Shortens the value, which may be long. */
-const shown = ({ key, value }: ArchiveEntry): string => `${String(key)}=${String(value.subarray(0, 20))}`;
+const entryText = ({ key, value }: ArchiveEntry): string => `${String(key)}=${String(value.subarray(0, 20))}`;
 
 /** An archive that can be down, or hold a write until it is released, and that records its writes. */
 class ObservedArchive extends InMemoryArchive {
@@ -30,9 +30,9 @@ class ObservedArchive extends InMemoryArchive {
     this.attempts++;
     if (this.hold) await this.hold;
     if (this.down) throw new TidelineError('not-ready', 'the archive is down');
-    this.writes.push(entries.map(shown));
+    this.writes.push(entries.map(entryText));
     for (const entry of entries) {
-      if ((await super.write([entry])) === 1) this.stored.push(shown(entry));
+      if ((await super.write([entry])) === 1) this.stored.push(entryText(entry));
     }
     return entries.length;
   }
@@ -45,16 +45,16 @@ class ObservedArchive extends InMemoryArchive {
   }
 }
 
-/** A promise and how to fulfil it. */
-const held = (): { readonly promise: Promise<void>; release(): void } => {
+/** Returns a promise and the function that resolves it. */
+const deferred = (): { readonly promise: Promise<void>; release(): void } => {
   let release = (): void => undefined;
   const promise = new Promise<void>((resolve) => (release = resolve));
   return { promise, release };
 };
 
-const closing: (() => Promise<void> | void)[] = [];
+const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {
-  for (const close of closing.splice(0).toReversed()) await close();
+  for (const close of cleanups.splice(0).toReversed()) await close();
 });
 
 const put = (name: string, value: string, ttlMs?: number): RecordInput => ({
@@ -67,11 +67,11 @@ const start = async (settings: Partial<ViewSettings> = {}) => {
   const time = new VirtualTime();
   const topics = [{ name: VIEW, view: { archive: true, ...settings } }];
   const log = new MemoryCommandLog({ topics, clock: time, scheduler: time });
-  closing.push(() => log.close());
+  cleanups.push(() => log.close());
   const archive = new ObservedArchive(time);
   const host = (): { views: ViewHost; expired: () => number; failures: () => number } => {
     const views = new ViewHost({ log, clock: time, scheduler: time, archive });
-    closing.push(() => views.close());
+    cleanups.push(() => views.close());
     let expired = 0;
     let failures = 0;
     views.events.subscribe((event) => {
@@ -93,7 +93,7 @@ const start = async (settings: Partial<ViewSettings> = {}) => {
     );
     return entry === null ? null : String(entry.value);
   };
-  const now = (): Promise<Barrier> => time.until(log.barrier(TARGET));
+  const barrier = (): Promise<Barrier> => time.until(log.barrier(TARGET));
   const lookBack = async (views: ViewHost, name: string, at: ReadPoint): Promise<string | null> => {
     const request = { view: VIEW, partition: 0, key: Buffer.from(name), at, timeoutMs: 1000 };
     const { entry, removed: gone } = await views.getOrRemoved(request);
@@ -102,16 +102,16 @@ const start = async (settings: Partial<ViewSettings> = {}) => {
     if (gone === null) return null;
     return `${String(gone.value)} ${gone.evicted ? 'evicted' : 'expired'}, ${gone.archivedAt === null ? 'waiting' : 'archived'}`;
   };
-  const removed = async (views: ViewHost, name: string): Promise<string | null> =>
-    time.until(lookBack(views, name, await now()));
+  const readAtBarrier = async (views: ViewHost, name: string): Promise<string | null> =>
+    time.until(lookBack(views, name, await barrier()));
   const inMemory = (views: ViewHost): number => views.hosted.partitionStats()[0].entries;
-  return { time, log, archive, host, append, get, now, lookBack, removed, inMemory, ...first };
+  return { time, log, archive, host, append, get, barrier, lookBack, readAtBarrier, inMemory, ...first };
 };
 
 describe('a view with an archive', () => {
-  test('keeps what has expired, unseen, until the archive has it', async () => {
+  test('keeps an expired entry in memory, hidden from reads, until it is archived', async () => {
     const { time, archive, append, get, inMemory, views, expired } = await start();
-    const { promise, release } = held();
+    const { promise, release } = deferred();
     archive.hold = promise;
     await append(put('a', '1', 1000), put('b', '2'));
     await time.advance(4000);
@@ -126,7 +126,7 @@ describe('a view with an archive', () => {
     expect(expired()).toBe(1);
   });
 
-  test('tries again, later each time, while the archive is down, counts, and archives once', async () => {
+  test('retries with backoff while the archive is down, counts the failures, and archives once', async () => {
     const { time, archive, append, get, inMemory, views, failures } = await start();
     archive.down = true;
     await append(put('a', '1', 1000), put('b', '2', 1000));
@@ -144,7 +144,7 @@ describe('a view with an archive', () => {
     expect(inMemory(views)).toBe(0);
   });
 
-  test('archives an entry that was overwritten or deleted after it had expired, those of a key in order', async () => {
+  test('archives entries that were overwritten or deleted after they expired, in order per key', async () => {
     const { time, archive, append, get, inMemory, views } = await start();
     archive.down = true;
     await append(put('a', '1', 1000), put('b', '1', 1000));
@@ -160,7 +160,7 @@ describe('a view with an archive', () => {
     expect(inMemory(views)).toBe(1);
   });
 
-  test('does not archive what was overwritten or deleted alive', async () => {
+  test('does not archive entries that were overwritten or deleted before they expired', async () => {
     const { time, archive, append } = await start();
     await append(put('a', '1', 1000), put('b', '1', 1000));
     await append(put('a', '2'), { key: Buffer.from('b'), value: null });
@@ -168,7 +168,7 @@ describe('a view with an archive', () => {
     expect(archive.attempts).toBe(0);
   });
 
-  test('comes to what has expired at once, though much else was overwritten before it did', async () => {
+  test('archives an expired entry promptly, even behind many that were overwritten before expiry', async () => {
     const { time, archive, append } = await start();
     const names = Array.from({ length: 5 * ARCHIVE_BATCH_ENTRIES_MAX }, (_, n) => `k${n}`);
     await append(...names.map((name) => put(name, 'v', 1000)), put('first', 'v', 990));
@@ -192,9 +192,9 @@ describe('a view with an archive', () => {
     expect(inMemory(views)).toBe(0);
   });
 
-  test('has one batch under way, bounded in entries and bytes, and lets go of them batch by batch', async () => {
+  test('has one batch in flight, bounded in entries and bytes, and frees memory batch by batch', async () => {
     const { time, archive, append, inMemory, views } = await start();
-    const { promise, release } = held();
+    const { promise, release } = deferred();
     archive.hold = promise;
     const value = 'x'.repeat(900_000);
     for (let n = 0; n < 12; n++) await append(put(`large${n}`, value, 60_000));
@@ -208,13 +208,13 @@ describe('a view with an archive', () => {
     await time.advance(1000);
     expect(gone.reduce((sum, count) => sum + count, 0)).toBe(12 + 2 * ARCHIVE_BATCH_ENTRIES_MAX);
     expect(Math.max(...gone)).toBe(ARCHIVE_BATCH_ENTRIES_MAX);
-    // A write has 4 MB, and the entry that goes beyond them.
+    // A write holds up to 4 MB, plus the entry that crosses that limit.
     const largeOnes = archive.writes.map((write) => write.filter((name) => name.startsWith('large')).length);
     expect(Math.max(...largeOnes)).toBeLessThanOrEqual(5);
     expect(inMemory(views)).toBe(0);
   });
 
-  test('archives nothing twice when a host starts anew on the same log', async () => {
+  test('archives nothing twice when a new host replays the same log', async () => {
     const { time, archive, append, host, inMemory, views } = await start();
     await append(put('a', '1', 1000), put('b', '1', 1000));
     await time.advance(3000);
@@ -230,7 +230,7 @@ describe('a view with an archive', () => {
     expect(archive.stored.toSorted()).toEqual(stored);
   });
 
-  test('stops applying when too much waits for the archive, and goes on when it has it', async () => {
+  test('stops applying while the archive backlog is too large, and resumes when it drains', async () => {
     const { time, archive, append, get, views } = await start();
     archive.down = true;
     const value = 'x'.repeat(900_000);
@@ -250,7 +250,7 @@ describe('a view with an archive', () => {
     expect(archive.stored).toHaveLength(100);
   });
 
-  test('archives again, and once, what a host that ended had written but not let go of', async () => {
+  test('stores no duplicates when it rewrites a batch that a crashed host had already written', async () => {
     const { time, archive, host, append, get, inMemory, views } = await start();
     await append(put('a', '1', 1000), put('b', '2', 1000), put('c', '3'));
     // The host stops after the write took effect, and before it gets the answer.
@@ -270,7 +270,7 @@ describe('a view with an archive', () => {
     expect([await get(next.views, 'a'), inMemory(next.views), next.expired()]).toEqual([null, 1, 2]);
   });
 
-  test('archives what has to make room before it is gone, with the reason, and counts it', async () => {
+  test('archives evicted entries, marks them as evicted, and counts them separately', async () => {
     const { time, archive, append, get, inMemory, views, expired } = await start({ maxEntries: 3 });
     let evicted = 0;
     views.events.subscribe((event) => event.type === 'evicted' && (evicted += event.count));
@@ -286,9 +286,9 @@ describe('a view with an archive', () => {
     await append(put('k6', '6', 1000));
     await time.advance(40_000);
     expect([evicted, expired()]).toEqual([3, 1]);
-    const asked = { view: VIEW, key: null, from: null, to: null, limit: 9, cursor: null };
-    const { entries } = await views.archive(asked);
-    expect(entries.map(({ key, evicted: byRoom }) => [String(key), byRoom])).toEqual([
+    const query = { view: VIEW, key: null, from: null, to: null, limit: 9, cursor: null };
+    const { entries } = await views.archive(query);
+    expect(entries.map(({ key, evicted: wasEvicted }) => [String(key), wasEvicted])).toEqual([
       ['k1', true],
       ['k2', true],
       ['k3', true],
@@ -296,7 +296,7 @@ describe('a view with an archive', () => {
     ]);
   });
 
-  test('has the lifetimes that its topic says', async () => {
+  test("expires entries by the topic's lifetime settings, and a touch resets the idle time", async () => {
     const { append, time, get, views } = await start({ defaultTtlMs: 5000, maxIdleMs: 2000 });
     await append(put('a', '1'), put('b', '2', 60_000));
     await time.advance(1500);
@@ -305,8 +305,8 @@ describe('a view with an archive', () => {
     expect([await get(views, 'a'), await get(views, 'b')]).toEqual([null, '2']);
   });
 
-  test('answers questions about its archive', async () => {
-    const { time, append, removed, views } = await start();
+  test('answers archive queries by page and by key', async () => {
+    const { time, append, readAtBarrier, views } = await start();
     await append(put('a', '1', 1000), put('b', '2', 2000));
     await time.advance(10_000);
     const all = { view: VIEW, key: null, from: null, to: null, limit: 1, cursor: null };
@@ -319,45 +319,45 @@ describe('a view with an archive', () => {
     expect(entries.map(({ value }) => String(value))).toEqual(['2']);
     await append(put('b', '3', 1000));
     await time.advance(10_000);
-    expect(await removed(views, 'b')).toBe('3 expired, archived');
-    expect(await removed(views, 'z')).toBeNull();
+    expect(await readAtBarrier(views, 'b')).toBe('3 expired, archived');
+    expect(await readAtBarrier(views, 'z')).toBeNull();
     await expect(views.archive({ ...all, view: 'nowhere' })).rejects.toMatchObject({ code: 'unknown-view' });
   });
 });
 
-describe('a read that may look back', () => {
-  test('finds what has expired while the archive is down, the newest of its key, and what is live first', async () => {
-    const { time, archive, append, removed, views } = await start();
+describe('a read that includes removed entries', () => {
+  test("returns the live entry, or else the key's newest expired one, even while the archive is down", async () => {
+    const { time, archive, append, readAtBarrier, views } = await start();
     archive.down = true;
     await append(put('a', '1', 1000));
-    expect(await removed(views, 'a')).toBe('1 live');
+    expect(await readAtBarrier(views, 'a')).toBe('1 live');
     await time.advance(2000);
-    expect(await removed(views, 'a')).toBe('1 expired, waiting');
+    expect(await readAtBarrier(views, 'a')).toBe('1 expired, waiting');
     await append({ key: Buffer.from('a'), value: null });
-    expect(await removed(views, 'a')).toBe('1 expired, waiting');
+    expect(await readAtBarrier(views, 'a')).toBe('1 expired, waiting');
     await append(put('a', '2', 1000));
-    expect(await removed(views, 'a')).toBe('2 live');
+    expect(await readAtBarrier(views, 'a')).toBe('2 live');
     await time.advance(2000);
-    expect(await removed(views, 'a')).toBe('2 expired, waiting');
+    expect(await readAtBarrier(views, 'a')).toBe('2 expired, waiting');
     await append(put('a', '3'));
     await append({ key: Buffer.from('a'), value: null });
-    expect(await removed(views, 'a')).toBe('2 expired, waiting');
+    expect(await readAtBarrier(views, 'a')).toBe('2 expired, waiting');
     expect(archive.reads).toBe(0);
     archive.down = false;
     await time.advance(31_000);
-    expect(await removed(views, 'a')).toBe('2 expired, archived');
+    expect(await readAtBarrier(views, 'a')).toBe('2 expired, archived');
   });
 
-  test('finds it while it goes from memory to the archive, however slow that is to answer', async () => {
-    const { time, archive, append, now, lookBack, removed, inMemory, views } = await start();
-    const writing = held();
+  test('finds an entry while it moves from memory to a slow archive', async () => {
+    const { time, archive, append, barrier, lookBack, readAtBarrier, inMemory, views } = await start();
+    const writing = deferred();
     archive.hold = writing.promise;
     await append(put('a', '1', 1000));
     await time.advance(2000);
-    expect([archive.attempts, await removed(views, 'a')]).toEqual([1, '1 expired, waiting']);
-    const at = await now();
+    expect([archive.attempts, await readAtBarrier(views, 'a')]).toEqual([1, '1 expired, waiting']);
+    const at = await barrier();
     // The entry leaves memory while an earlier archive query would still find nothing.
-    const reading = held();
+    const reading = deferred();
     archive.holdReads = reading.promise;
     const read = lookBack(views, 'a', at);
     writing.release();
@@ -365,11 +365,11 @@ describe('a read that may look back', () => {
     expect(inMemory(views)).toBe(0);
     reading.release();
     expect(await read).toMatch(/^1 expired/);
-    expect(await removed(views, 'a')).toBe('1 expired, archived');
+    expect(await readAtBarrier(views, 'a')).toBe('1 expired, archived');
   });
 
-  test('finds it on a host that has just started, and on one that has it from the log alone', async () => {
-    const { time, archive, append, removed, host, views } = await start();
+  test('finds unarchived expired entries on a new host that replayed the log', async () => {
+    const { time, archive, append, readAtBarrier, host, views } = await start();
     archive.down = true;
     await append(put('a', '1', 1000), put('b', '1', 1000));
     await time.advance(2000);
@@ -378,28 +378,31 @@ describe('a read that may look back', () => {
     views.close();
     const next = host();
     await time.advance(10);
-    expect([await removed(next.views, 'a'), await removed(next.views, 'b')]).toEqual([
+    expect([await readAtBarrier(next.views, 'a'), await readAtBarrier(next.views, 'b')]).toEqual([
       '1 expired, waiting',
       '1 expired, waiting',
     ]);
   });
 
-  test('finds what had to make room', async () => {
-    const { archive, append, removed, views } = await start({ maxEntries: 1 });
+  test('finds an evicted entry', async () => {
+    const { archive, append, readAtBarrier, views } = await start({ maxEntries: 1 });
     archive.down = true;
     await append(put('a', '1'), put('b', '1'));
-    expect([await removed(views, 'a'), await removed(views, 'b')]).toEqual(['1 evicted, waiting', '1 live']);
+    expect([await readAtBarrier(views, 'a'), await readAtBarrier(views, 'b')]).toEqual([
+      '1 evicted, waiting',
+      '1 live',
+    ]);
   });
 
-  test('finds nothing that was deleted alive, and nothing in a view without an archive', async () => {
-    const { archive, append, removed, views } = await start();
+  test('finds nothing that was deleted before expiry, and nothing in a view without an archive', async () => {
+    const { archive, append, readAtBarrier, views } = await start();
     archive.down = true;
     await append(put('a', '1', 1000), { key: Buffer.from('a'), value: null });
-    expect(await removed(views, 'a')).toBeNull();
+    expect(await readAtBarrier(views, 'a')).toBeNull();
     const plain = await start({ archive: false });
     await plain.append(put('a', '1', 1000));
-    expect(await plain.removed(plain.views, 'a')).toBe('1 live');
+    expect(await plain.readAtBarrier(plain.views, 'a')).toBe('1 live');
     await plain.time.advance(1000);
-    expect(await plain.removed(plain.views, 'a')).toBeNull();
+    expect(await plain.readAtBarrier(plain.views, 'a')).toBeNull();
   });
 });

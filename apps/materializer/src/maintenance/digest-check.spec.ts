@@ -5,17 +5,17 @@ import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 import { Subject } from 'rxjs';
 import { DigestCheck } from './digest-check.js';
 
-/** Returns how many slots a host checks in `forMs`, when checking one takes `lookMs`. */
-const slotsLookedThrough = (lookMs: number, forMs: number): number => {
+/** Returns how many slots a host checks in `forMs`, when checking one takes `checkMs`. */
+const slotsChecked = (checkMs: number, forMs: number): number => {
   let now = 0;
   let slots = 0;
   let due: { at: number; task: () => void } | null = null;
-  const look = (): boolean => {
+  const checkSlot = (): boolean => {
     slots++;
-    now += lookMs;
+    now += checkMs;
     return true;
   };
-  const view = { matchesDigest: look };
+  const view = { matchesDigest: checkSlot };
   const hosted = { partition: 0, view } as unknown as HostedView['partitions'][number];
   const clock = { wallMs: () => now, monotonicMs: () => now };
   const scheduler: Scheduler = {
@@ -43,11 +43,11 @@ const slotsLookedThrough = (lookMs: number, forMs: number): number => {
   return slots;
 };
 
-test('a view is looked through at a tenth of a second a slot while slots are small', () => {
-  expect(slotsLookedThrough(0, 10_000)).toBe(100);
+test('the digest check covers one slot every 100 ms while slots are small', () => {
+  expect(slotsChecked(0, 10_000)).toBe(100);
 });
 
-test('looking through large slots takes two hundredths of the time, not more', () => {
-  const lookMs = 30;
-  expect(slotsLookedThrough(lookMs, 60_000) * lookMs).toBeLessThanOrEqual(60_000 / 50 + lookMs);
+test('checking large slots takes at most 2% of the time', () => {
+  const checkMs = 30;
+  expect(slotsChecked(checkMs, 60_000) * checkMs).toBeLessThanOrEqual(60_000 / 50 + checkMs);
 });

@@ -9,9 +9,9 @@ import { expireEntries } from './expiry.js';
 const SHARE_MS = 4;
 
 /** A fake partition with a settable number of expired entries. */
-const partitionOf = () => {
+const fakePartition = () => {
   const time = new VirtualTime();
-  const state = { expired: 0, dead: 0, asked: 0, dueAt: null as LogTime | null, looks: 0 };
+  const state = { expired: 0, dead: 0, timeRequests: 0, dueAt: null as LogTime | null, reclaimCalls: 0 };
   const applied = new Subject<Offset>();
   const view = {
     offset: asOffset(1),
@@ -23,7 +23,7 @@ const partitionOf = () => {
       return removed;
     },
     reclaim: () => {
-      state.looks++;
+      state.reclaimCalls++;
       return state.dead > 0 ? state.dead-- : 0;
     },
   };
@@ -34,7 +34,7 @@ const partitionOf = () => {
     source: { view: 'sessions', partition: 0 },
     askForTime: () => {
       const dueMs = (state.dueAt ?? Infinity) - time.wallMs();
-      if (dueMs <= 0) state.asked++;
+      if (dueMs <= 0) state.timeRequests++;
       return dueMs;
     },
   } as unknown as HostedPartition;
@@ -48,8 +48,8 @@ const partitionOf = () => {
 };
 
 describe('expired entries', () => {
-  test('are all removed within a tenth of a second after the log went on, and their memory is given back', async () => {
-    const { time, state, applied, removed } = partitionOf();
+  test('are all removed within 100 ms after the log advances, and their memory is reclaimed', async () => {
+    const { time, state, applied, removed } = fakePartition();
     await time.advance(100);
     Object.assign(state, { expired: 10_000, dead: 5 });
     applied.next(asOffset(2));
@@ -59,22 +59,22 @@ describe('expired entries', () => {
   });
 
   test('are removed when nothing is written: the log is asked for the time as soon as an entry is due', async () => {
-    const { time, state, applied } = partitionOf();
+    const { time, state, applied } = fakePartition();
     await time.advance(100);
     state.dueAt = asLogTime(time.wallMs() + 1500);
     applied.next(asOffset(2));
     await time.advance(1400);
-    expect(state.asked).toBe(0);
+    expect(state.timeRequests).toBe(0);
     await time.advance(200);
-    expect(state.asked).toBeGreaterThan(0);
+    expect(state.timeRequests).toBeGreaterThan(0);
   });
 
-  test('cost a view to which nothing happens a look every five seconds', async () => {
-    const { time, state, subscription } = partitionOf();
+  test('are checked for every five seconds in an idle view, until unsubscribed', async () => {
+    const { time, state, subscription } = fakePartition();
     await time.advance(60_000);
-    expect(state.looks).toBe(12);
+    expect(state.reclaimCalls).toBe(12);
     subscription.unsubscribe();
     await time.advance(60_000);
-    expect(state.looks).toBe(12);
+    expect(state.reclaimCalls).toBe(12);
   });
 });

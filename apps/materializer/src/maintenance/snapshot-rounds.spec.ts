@@ -11,7 +11,7 @@ import { ViewHost } from '../view-host.js';
 
 const TOPIC = 'people';
 
-/** Offsets of the snapshots of a partition that got one record and nothing more, and the end of its log, after 20 and after 60 minutes. */
+/** Appends one record, and returns the snapshot offsets and the log's end after 20 and after 60 minutes. */
 const afterOneRecord = async (retention: Retention): Promise<{ snapshots: readonly number[]; end: number }[]> => {
   const time = new VirtualTime();
   const log = new MemoryCommandLog({ topics: [{ name: TOPIC }], clock: time, scheduler: time });
@@ -54,7 +54,7 @@ const afterOneRecord = async (retention: Retention): Promise<{ snapshots: readon
   return seen;
 };
 
-test('where a topic does not keep everything, all snapshots reach beyond the last record though nothing follows, and then nothing more is written', async () => {
+test('with limited retention, all kept snapshots of an idle partition cover its last record, and then writes stop', async () => {
   const [first, later] = await afterOneRecord('state');
   const [newest, older] = first.snapshots;
   expect(older).toBeGreaterThanOrEqual(1);
@@ -62,7 +62,7 @@ test('where a topic does not keep everything, all snapshots reach beyond the las
   expect(later).toEqual(first);
 });
 
-test('a topic that keeps everything is left alone', async () => {
+test('an idle topic with unlimited retention gets only one snapshot', async () => {
   const [first, later] = await afterOneRecord({ ms: null, bytes: null });
   expect(first.snapshots).toHaveLength(1);
   expect(later).toEqual(first);

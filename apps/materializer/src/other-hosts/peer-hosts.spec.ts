@@ -19,9 +19,9 @@ const TARGET = { topic: VIEW, partition: 0 };
 const DIGEST_MS = 1_000;
 const HOUR = 3_600_000;
 
-const closing: (() => Promise<void> | void)[] = [];
+const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {
-  for (const close of closing.splice(0).toReversed()) await close();
+  for (const close of cleanups.splice(0).toReversed()) await close();
 });
 
 interface Host {
@@ -34,7 +34,7 @@ interface Host {
   crash(): Promise<void>;
 }
 
-/** Hosts of the same views over one log, that know each other. */
+/** Sets up a log and a network on which hosts of the same view can be started. */
 const start = async (settings: { readonly view?: { readonly maxEntries?: number } } = {}) => {
   const time = new VirtualTime();
   const log = new MemoryCommandLog({
@@ -42,7 +42,7 @@ const start = async (settings: { readonly view?: { readonly maxEntries?: number 
     clock: time,
     scheduler: time,
   });
-  closing.push(() => log.close());
+  cleanups.push(() => log.close());
   await time.until(log.topic(VIEW));
   const network = new MemoryNetwork({ clock: time, scheduler: time, rng: new SeededRng(5) });
   const disks = new Map<string, { fileSystem: MemoryFileSystem; catalog: InMemorySnapshotCatalog }>();
@@ -93,7 +93,7 @@ const start = async (settings: { readonly view?: { readonly maxEntries?: number 
       views.close();
       await time.until(listener.close());
     };
-    closing.push(() => views.close());
+    cleanups.push(() => views.close());
     if (options.settle !== false) await time.advance(1500);
     return { name, views, fileSystem: disk.fileSystem, reports, mismatches, crash };
   };
@@ -128,13 +128,13 @@ const start = async (settings: { readonly view?: { readonly maxEntries?: number 
 type World = Awaited<ReturnType<typeof start>>;
 
 /** The first partition of a host, for a test that damages its memory. */
-const inside = ({ views }: Host): HostedPartition => views.hosted.get(VIEW)!.partitions[0]!;
+const firstPartition = ({ views }: Host): HostedPartition => views.hosted.get(VIEW)!.partitions[0]!;
 
 const slotOfKey = (key: string): number => slotOf(hashKey(Buffer.from(key)));
 
-/** The host applies something that is not in the log, as if a bit had flipped on its way: its digest follows what it did. */
+/** Simulates a record that was corrupted before it was applied: the value and the digest both change. */
 const misapply = (host: Host, key: string): void => {
-  const { view } = inside(host);
+  const { view } = firstPartition(host);
   const { slots } = (view as unknown as { state: { slots: { digestA: number; removedA: number }[] } }).state;
   bytesInMemory(view, Buffer.from(key)).value[0] ^= 1;
   const slot = slots[slotOfKey(key)];
@@ -142,19 +142,19 @@ const misapply = (host: Host, key: string): void => {
   slot.removedA = (slot.removedA + 0x55) | 0;
 };
 
-/** A bit of the entry's offset in memory flips. */
+/** Flips a bit of the entry's offset in memory, and leaves the digest unchanged. */
 const damage = (host: Host, key: string): void => {
   // The offset follows the flags byte.
-  bytesInMemory(inside(host).view, Buffer.from(key)).whole[1] ^= 1;
+  bytesInMemory(firstPartition(host).view, Buffer.from(key)).whole[1] ^= 1;
 };
 
-const sizeOf = async ({ stats }: World, host: Host): Promise<unknown> => {
+const summaryOf = async ({ stats }: World, host: Host): Promise<unknown> => {
   const { digest, entries, offset } = await stats(host);
   return { digest, entries, offset };
 };
 
 describe('a host that starts', () => {
-  test('takes the snapshot of another when it has none, and says from where and how far', async () => {
+  test("fetches another host's snapshot if it has none, and reports the source and offset", async () => {
     const world = await start();
     const { time, host, fill, log } = world;
     const one = await host('one');
@@ -181,11 +181,11 @@ describe('a host that starts', () => {
     );
     expect(tails).toEqual([offset + 1]);
     expect([...seen].some((text) => text.includes(`snapshot at offset ${offset} on one:7420`))).toBe(true);
-    expect(await sizeOf(world, two)).toEqual(await sizeOf(world, one));
+    expect(await summaryOf(world, two)).toEqual(await summaryOf(world, one));
     expect(two.views.hosted.health).toEqual([]);
   });
 
-  test('takes its own when that is as good, and the newer of another when it is not', async () => {
+  test("uses its own snapshot if it is recent enough, and otherwise another host's newer one", async () => {
     const world = await start();
     const { time, host, fill, log } = world;
     const one = await host('one');
@@ -197,33 +197,33 @@ describe('a host that starts', () => {
     const { barrier } = log;
     const noLeader = () => Promise.reject(new TidelineError('no-leader', 'not yet'));
     log.barrier = noLeader;
-    const again = await host('two', { settle: false });
+    const restarted = await host('two', { settle: false });
     const sources = new Set<string>();
-    const look = async (each: Host): Promise<void> => {
+    const collectSources = async (each: Host): Promise<void> => {
       for (let n = 0; n < 300; n++) {
         await time.advance(5);
         for (const { restoring } of each.views.hosted.health) if (restoring) sources.add(restoring.source);
       }
     };
-    await look(again);
+    await collectSources(restarted);
     log.barrier = barrier;
-    await look(again);
-    expect(again.views.hosted.health).toEqual([]);
+    await collectSources(restarted);
+    expect(restarted.views.hosted.health).toEqual([]);
     expect([...sources]).toEqual([expect.stringContaining('on this host')]);
-    await again.crash();
+    await restarted.crash();
     await fill(2000, 9000);
     await time.until(one.views.upkeep.createSnapshots({ view: VIEW, partition: null }));
     sources.clear();
     log.barrier = noLeader;
     const third = await host('two', { settle: false });
-    await look(third);
+    await collectSources(third);
     log.barrier = barrier;
-    await look(third);
+    await collectSources(third);
     expect([...sources][0]).toContain('on one:7420');
-    expect(await sizeOf(world, third)).toEqual(await sizeOf(world, one));
+    expect(await summaryOf(world, third)).toEqual(await summaryOf(world, one));
   });
 
-  test('goes on from what else there is when the other host is lost on the way', async () => {
+  test('still builds the view if the connection to the other host is cut', async () => {
     const world = await start();
     const { time, host, fill, network } = world;
     const one = await host('one');
@@ -232,11 +232,11 @@ describe('a host that starts', () => {
     const two = await host('two', { settle: false });
     network.cut('one', 'two');
     await time.advance(30_000);
-    expect(await sizeOf(world, two)).toEqual(await sizeOf(world, one));
+    expect(await summaryOf(world, two)).toEqual(await summaryOf(world, one));
     expect(two.views.hosted.health).toEqual([]);
   });
 
-  test('takes a snapshot of another at once while a replica of the trimmed log is away', async () => {
+  test("uses another host's snapshot at once, even while fetches of the trimmed log hang", async () => {
     const world = await start();
     const { time, host, fill, log } = world;
     const one = await host('one');
@@ -246,17 +246,17 @@ describe('a host that starts', () => {
     await time.until(log.refresh());
     const { fetch } = log;
     log.fetch = async (target, from, options) => {
-      // A replica that is away may still have what the others have trimmed.
+      // A replica that is down may still have what the others have trimmed.
       if (from < 1000) await new Promise<void>((resolve) => time.after(10_000, resolve));
       return fetch.call(log, target, from, options);
     };
     const two = await host('two', { settle: false });
     await time.advance(2000);
     expect(two.views.hosted.health).toEqual([]);
-    expect(await sizeOf(world, two)).toEqual(await sizeOf(world, one));
+    expect(await summaryOf(world, two)).toEqual(await summaryOf(world, one));
   });
 
-  test('below the start of a trimmed log needs another host, and says so until there is one', async () => {
+  test('reports that it cannot build the view from a trimmed log until another host is up', async () => {
     const world = await start();
     const { time, host, fill, log, get } = world;
     const one = await host('one');
@@ -297,14 +297,14 @@ const threeWithSnapshots = async ({ time, host, fill }: World): Promise<Host[]> 
   return hosts;
 };
 
-describe('hosts that differ', () => {
-  test('one of three: it withdraws the partition and has it again from snapshot and log', async () => {
+describe('on a digest mismatch', () => {
+  test('the minority host of three stops serving the partition and rebuilds it', async () => {
     const world = await start();
     const { time, get } = world;
     const hosts = await threeWithSnapshots(world);
-    const right = await get(hosts[0], 'k7');
+    const correctValue = await get(hosts[0], 'k7');
     misapply(hosts[2], 'k7');
-    expect(await get(hosts[2], 'k7')).not.toBe(right);
+    expect(await get(hosts[2], 'k7')).not.toBe(correctValue);
     const answers = new Set<string | null>();
     let refused = 0;
     for (let n = 0; n < 600; n++) {
@@ -322,8 +322,8 @@ describe('hosts that differ', () => {
       expect.objectContaining({ view: VIEW, partition: 0, hosts: 3, verdict: 'minority' }),
     ]);
     expect(refused).toBeGreaterThan(0);
-    expect([...answers]).toEqual([right]);
-    expect(await sizeOf(world, hosts[2])).toEqual(await sizeOf(world, hosts[0]));
+    expect([...answers]).toEqual([correctValue]);
+    expect(await summaryOf(world, hosts[2])).toEqual(await summaryOf(world, hosts[0]));
     expect(hosts[2].views.hosted.health).toEqual([]);
     for (const each of hosts.slice(0, 2)) {
       // The other hosts report `majority` if they compared before the third withdrew its view.
@@ -332,7 +332,7 @@ describe('hosts that differ', () => {
     }
   });
 
-  test('a snapshot that has what is wrong is not what it is built from', async () => {
+  test('the view is not rebuilt from a snapshot that contains the error', async () => {
     const world = await start();
     const { time, host, fill, get } = world;
     const one = await host('one');
@@ -345,53 +345,53 @@ describe('hosts that differ', () => {
     await time.advance(10_000);
     expect(three.mismatches.at(-1)).toMatchObject({ verdict: 'minority' });
     expect(await get(three, 'k7')).toBe(await get(one, 'k7'));
-    expect(await sizeOf(world, three)).toEqual(await sizeOf(world, two));
+    expect(await summaryOf(world, three)).toEqual(await summaryOf(world, two));
   });
 
-  test('two, of which one has damaged memory: that one finds it, and the other serves on', async () => {
+  test('the one of two hosts whose memory is damaged detects it, and the other keeps serving', async () => {
     const world = await start();
     const { time, host, fill, get } = world;
     const one = await host('one');
     const two = await host('two');
     await fill(0, 1500);
-    const right = await get(one, 'k7');
+    const correctValue = await get(one, 'k7');
     damage(two, 'k7');
     // The digest that the other host receives is damaged, too.
-    const { slots } = (inside(two).view as unknown as { state: { slots: { digestA: number }[] } }).state;
+    const { slots } = (firstPartition(two).view as unknown as { state: { slots: { digestA: number }[] } }).state;
     slots[slotOfKey('k7')].digestA ^= 1;
     for (let n = 0; n < 100; n++) {
       await time.advance(100);
-      expect(await get(one, 'k7')).toBe(right);
+      expect(await get(one, 'k7')).toBe(correctValue);
     }
     expect(one.mismatches).toEqual([]);
     expect(two.mismatches).toEqual([expect.objectContaining({ verdict: 'memory' })]);
-    expect(await get(two, 'k7')).toBe(right);
-    expect(await sizeOf(world, two)).toEqual(await sizeOf(world, one));
+    expect(await get(two, 'k7')).toBe(correctValue);
+    expect(await summaryOf(world, two)).toEqual(await summaryOf(world, one));
   });
 
-  test('two whose memory is sound: neither is believed, and a view is built anew from the log while the old one serves', async () => {
+  test('two hosts with intact memory are undecided, and rebuild from the log while the old view serves', async () => {
     const world = await start();
     const { time, host, fill, get } = world;
     const one = await host('one');
     const two = await host('two');
     await fill(0, 1500);
-    const right = await get(one, 'k7');
+    const correctValue = await get(one, 'k7');
     misapply(two, 'k7');
     for (let n = 0; n < 100; n++) {
       await time.advance(100);
-      expect(await get(one, 'k7')).toBe(right);
+      expect(await get(one, 'k7')).toBe(correctValue);
       expect(await get(two, 'k7')).not.toBeNull();
     }
     expect(two.mismatches).toEqual([expect.objectContaining({ hosts: 2, verdict: 'undecided' })]);
     for (const each of [one, two]) {
       expect(each.mismatches.filter(({ verdict }) => verdict !== 'undecided')).toEqual([]);
-      expect(await get(each, 'k7')).toBe(right);
+      expect(await get(each, 'k7')).toBe(correctValue);
       expect(each.views.hosted.health).toEqual([]);
     }
-    expect(await sizeOf(world, one)).toEqual(await sizeOf(world, two));
+    expect(await summaryOf(world, one)).toEqual(await summaryOf(world, two));
   });
 
-  test('are found while records go on coming, at the marks they have in common', async () => {
+  test('the minority host is found while appends continue', async () => {
     const world = await start();
     const { time, host, fill } = world;
     const hosts = [await host('one'), await host('two'), await host('three')];
@@ -403,10 +403,10 @@ describe('hosts that differ', () => {
     }
     expect(hosts[1].mismatches.some(({ verdict }) => verdict === 'minority')).toBe(true);
     await time.advance(10_000);
-    expect(await sizeOf(world, hosts[1])).toEqual(await sizeOf(world, hosts[0]));
+    expect(await summaryOf(world, hosts[1])).toEqual(await summaryOf(world, hosts[0]));
   });
 
-  test('in a view that evicts it is built anew, too', async () => {
+  test('a view with an entry limit is rebuilt too', async () => {
     const world = await start({ view: { maxEntries: 100_000 } });
     const { time, host, fill } = world;
     const hosts = [await host('one'), await host('two'), await host('three')];
@@ -414,27 +414,27 @@ describe('hosts that differ', () => {
     misapply(hosts[0], 'k7');
     await time.advance(15_000);
     expect(hosts[0].mismatches[0]).toMatchObject({ verdict: 'minority' });
-    expect(await sizeOf(world, hosts[0])).toEqual(await sizeOf(world, hosts[1]));
+    expect(await summaryOf(world, hosts[0])).toEqual(await summaryOf(world, hosts[1]));
   });
 
-  test("memory that was changed behind a view's back is found without any other host", async () => {
+  test('a single host detects and repairs its damaged memory without any peer', async () => {
     const world = await start();
     const { time, host, fill, get } = world;
     const one = await host('one');
     await fill(0, 700);
-    const { view } = inside(one);
+    const { view } = firstPartition(one);
     const before = view.get(Buffer.from('k7'), view.logTime)!.offset;
     damage(one, 'k7');
     expect(view.get(Buffer.from('k7'), view.logTime)!.offset).not.toBe(before);
     await time.advance(SLOTS * 100 + 5000);
     expect(one.mismatches).toEqual([expect.objectContaining({ verdict: 'memory' })]);
-    expect(inside(one).view.get(Buffer.from('k7'), view.logTime)!.offset).toBe(before);
+    expect(firstPartition(one).view.get(Buffer.from('k7'), view.logTime)!.offset).toBe(before);
     expect(await get(one, 'k7')).toBe('7');
   });
 });
 
 describe('an operator', () => {
-  test('lists the snapshots of all hosts, takes one, and has a view built from one', async () => {
+  test('can create snapshots, list those of all hosts, and restore a view from one', async () => {
     const world = await start();
     const { time, host, fill } = world;
     const one = await host('one');
@@ -450,13 +450,13 @@ describe('an operator', () => {
       ['two:7420', newer.offset],
       ['one:7420', created.offset],
     ]);
-    const before = await sizeOf(world, one);
+    const before = await summaryOf(world, one);
     const restored = one.views.upkeep.restoreSnapshots({ view: VIEW, partition: null, offset: created.offset });
     expect(await time.until(restored)).toEqual([
       { partition: 0, source: `snapshot at offset ${created.offset} on this host`, offset: created.offset },
     ]);
     await time.advance(100);
-    expect(await sizeOf(world, one)).toEqual(before);
+    expect(await summaryOf(world, one)).toEqual(before);
     await expect(
       time.until(one.views.upkeep.restoreSnapshots({ view: VIEW, partition: null, offset: asOffset(5) })),
     ).rejects.toMatchObject({ code: 'not-found' });

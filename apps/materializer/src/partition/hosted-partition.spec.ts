@@ -5,7 +5,7 @@ import { NEVER, Subject } from 'rxjs';
 import { VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { HostedPartition, REPLACED, type PartitionHost } from './hosted-partition.js';
 
-test('a view that waits for memory keeps nothing of the times it has looked', async () => {
+test('a view that waits for memory does not accumulate the timers of its retries', async () => {
   const time = new VirtualTime();
   let cancelled = 0;
   const scheduler = {

@@ -7,7 +7,7 @@ import { VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { Backlog, applyLog } from './log-pipeline.js';
 
 const SHARE_MS = 4;
-/** The value of a batch that is a step by itself. */
+/** A batch with a value of this size fills a whole apply step. */
 const STEP_VALUE_BYTES = 32 * 1024;
 
 /** A view that counts batches as offsets, and the log that it is made from. */
@@ -22,15 +22,15 @@ const pipelineOf = (
       return tails.at(-1)!.chunks;
     },
   } as unknown as CommandLog;
-  /** Bytes of each call. */
+  /** The bytes passed to each call of `applyBatches`. */
   const applied: number[] = [];
-  const state = { released: 0, turns: 0, trimmed: 0, takesMs: (): void => undefined };
+  const state = { released: 0, turns: 0, trimmed: 0, onApply: (): void => undefined };
   const content = {
     offset: asOffset(0),
     applyBatches: (batches: Buffer) => {
       applied.push(batches.length);
       content.offset = asOffset(content.offset + 1);
-      state.takesMs();
+      state.onApply();
     },
   };
   const waiters = { size: 0 };
@@ -56,8 +56,8 @@ const pipelineOf = (
   return { time, tails, applied, state, waiters, backlog, subscription, commit };
 };
 
-describe('what is committed is applied', () => {
-  test('after the turn in which it came, so that those who wait for the log alone are answered first; what came since goes along', async () => {
+describe('committed batches are applied', () => {
+  test('together after the current event loop turn, so that appends are answered first', async () => {
     const { time, applied, state, commit } = pipelineOf();
     commit();
     commit();
@@ -67,7 +67,7 @@ describe('what is committed is applied', () => {
     expect(state).toMatchObject({ released: 2, turns: 1 });
   });
 
-  test('at once when somebody waits for it', () => {
+  test('at once if a read is waiting', () => {
     const { applied, state, waiters, commit } = pipelineOf();
     waiters.size = 1;
     commit();
@@ -75,7 +75,7 @@ describe('what is committed is applied', () => {
     expect(state.released).toBe(1);
   });
 
-  test('at once when it is little', () => {
+  test('at once if they are small', () => {
     const { applied, state, commit } = pipelineOf();
     commit(100);
     commit(100);
@@ -83,7 +83,7 @@ describe('what is committed is applied', () => {
     expect(state).toMatchObject({ released: 2, turns: 2 });
   });
 
-  test('in order: little that comes behind what waits for the end of the turn waits, too', async () => {
+  test('in order: a small batch waits behind a deferred large one', async () => {
     const { time, applied, commit } = pipelineOf();
     commit();
     commit(100);
@@ -93,7 +93,7 @@ describe('what is committed is applied', () => {
     expect(applied[0]).toBeGreaterThan(applied[1]);
   });
 
-  test('not after the partition was closed', async () => {
+  test('only until the partition is closed', async () => {
     const { time, subscription, applied, state, commit } = pipelineOf();
     commit();
     subscription.unsubscribe();
@@ -102,7 +102,7 @@ describe('what is committed is applied', () => {
     expect(state.released).toBe(1);
   });
 
-  test('not while the view is paused for any reason; then from the next turn on, however many chunks have come', async () => {
+  test('only after every pause has been lifted, from the next turn on, however many have queued', async () => {
     const { time, applied, backlog, state, commit } = pipelineOf();
     const chunks = 10_000;
     backlog.pause('archive');
@@ -119,7 +119,7 @@ describe('what is committed is applied', () => {
     expect(state.released).toBe(chunks);
   });
 
-  test('from where the view is when a tail ended, which is said when the log has been trimmed there', async () => {
+  test("from the view's offset after a tail ends, and a trimmed log is reported", async () => {
     const { time, tails, applied, state, commit } = pipelineOf();
     commit(100);
     commit();
@@ -138,16 +138,16 @@ describe('what is committed is applied', () => {
     expect(state.trimmed).toBe(1);
   });
 
-  test('no more in a turn than there is time for, but a batch', () => {
+  test("within each turn's time budget, but at least one per turn", () => {
     let now = 0;
     let turn: () => void = () => undefined;
     const { applied, state, subscription, commit } = pipelineOf(new VirtualTime(), {
       clock: { wallMs: () => now, monotonicMs: () => now },
       scheduler: { defer: (task) => (turn = task), after: () => () => undefined },
     });
-    let tookMs = 1;
-    state.takesMs = () => {
-      now += tookMs;
+    let applyMs = 1;
+    state.onApply = () => {
+      now += applyMs;
     };
     commit(STEP_VALUE_BYTES, 10);
     const appliedInTurn = (): number => {
@@ -156,10 +156,10 @@ describe('what is committed is applied', () => {
       return applied.length;
     };
     expect(appliedInTurn()).toBe(4);
-    tookMs = 9;
+    applyMs = 9;
     expect(appliedInTurn()).toBe(1);
     expect(appliedInTurn()).toBe(1);
-    tookMs = 0.1;
+    applyMs = 0.1;
     expect(appliedInTurn()).toBe(4);
     subscription.unsubscribe();
   });

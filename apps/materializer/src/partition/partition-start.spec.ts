@@ -13,9 +13,9 @@ import { ViewHost } from '../view-host.js';
 const KEYS = 1500;
 
 /** Called when a state is indexed. */
-let whileIndexed = (): void => undefined;
+let onIndex = (): void => undefined;
 const first = (text: string): string => {
-  whileIndexed();
+  onIndex();
   return text[0];
 };
 
@@ -27,9 +27,9 @@ class Projected {
   }
 }
 
-const closing: (() => Promise<void> | void)[] = [];
+const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {
-  for (const close of closing.splice(0).toReversed()) await close();
+  for (const close of cleanups.splice(0).toReversed()) await close();
 });
 
 /** A host with a view of each kind, a snapshot of each, and records after it. */
@@ -37,16 +37,16 @@ const start = async () => {
   const time = new VirtualTime();
   const topics = [{ name: 'plain' }, { name: 'limited', view: { maxEntries: 2 * KEYS } }];
   const log = new MemoryCommandLog({ topics, clock: time, scheduler: time });
-  closing.push(() => log.close());
+  cleanups.push(() => log.close());
   /** Added to the clock that says how long a snapshot is kept. */
-  const later = { ms: 0 };
+  const clockOffset = { ms: 0 };
   const store = new SnapshotStore({
     fileSystem: new MemoryFileSystem(time),
     catalog: new InMemorySnapshotCatalog(),
     directory: '/snapshots',
     host: 'here',
     kept: 2,
-    clock: { wallMs: () => time.wallMs(), monotonicMs: () => time.monotonicMs() + later.ms },
+    clock: { wallMs: () => time.wallMs(), monotonicMs: () => time.monotonicMs() + clockOffset.ms },
     scheduler: time,
     report: () => undefined,
   });
@@ -57,7 +57,7 @@ const start = async () => {
     snapshots: { store, intervalMs: 3_600_000 },
     projections: [Projected],
   });
-  closing.push(() => host.close());
+  cleanups.push(() => host.close());
   /** Open tails by topic. */
   const tails = new Map<string, number>();
   const { tail } = log;
@@ -85,7 +85,7 @@ const start = async () => {
     return String((await time.until(read)).entry?.value);
   };
   const snapshot = (view: string) => time.until(host.upkeep.createSnapshots({ view, partition: null }));
-  return { time, log, later, host, append, get, snapshot, tails };
+  return { time, log, clockOffset, host, append, get, snapshot, tails };
 };
 
 test.each(['plain', 'limited', 'projected'])('the view %s serves while an operator restores it', async (view) => {
@@ -93,46 +93,46 @@ test.each(['plain', 'limited', 'projected'])('the view %s serves while an operat
   await append('old');
   await snapshot(view);
   await append('new');
-  const now = await get(view);
-  expect(now).toContain('new');
+  const currentValue = await get(view);
+  expect(currentValue).toContain('new');
   // The leader is asked before the new view is fed, and does not answer yet.
   const { barrier } = log;
   log.barrier = () => Promise.reject(new TidelineError('no-leader', 'not yet'));
   const restored = host.upkeep.restoreSnapshots({ view, partition: null, offset: null });
   await time.advance(300);
-  expect(await get(view)).toBe(now);
+  expect(await get(view)).toBe(currentValue);
   log.barrier = barrier;
   await time.until(restored);
   for (let n = 0; n < 20; n++) {
-    expect(await get(view)).toBe(now);
+    expect(await get(view)).toBe(currentValue);
     await time.advance(1);
   }
   await time.advance(300);
   expect(host.hosted.health).toEqual([]);
-  expect(await get(view)).toBe(now);
+  expect(await get(view)).toBe(currentValue);
 });
 
-test('one feed is left when a view is restored again while its indexes are built', async () => {
+test('only one tail remains when a view is restored again while its indexes are being built', async () => {
   const { time, host, append, get, snapshot, tails } = await start();
   await append('old');
   await snapshot('projected');
   await append('new');
   const before = new Map(tails);
   const restore = () => host.upkeep.restoreSnapshots({ view: 'projected', partition: null, offset: null });
-  let again: Promise<unknown> | null = null;
-  whileIndexed = () => {
-    again ??= restore();
+  let secondRestore: Promise<unknown> | null = null;
+  onIndex = () => {
+    secondRestore ??= restore();
   };
   await time.until(restore());
   await time.advance(100);
-  await time.until(again!);
+  await time.until(secondRestore!);
   await time.advance(500);
   expect(tails).toEqual(before);
   expect(await get('projected')).toContain('new');
 });
 
-test('a snapshot that is being read is kept for ten minutes after the last read, whatever others are taken', async () => {
-  const { time, later, host, append, snapshot } = await start();
+test('a snapshot is kept for ten minutes after its last read, even if newer ones are taken', async () => {
+  const { time, clockOffset, host, append, snapshot } = await start();
   await append('0');
   const [{ offset, bytes }] = await snapshot('plain');
   const { topicId } = host.upkeep.marks().parts.find((part) => part.view === 'plain')!;
@@ -142,9 +142,9 @@ test('a snapshot that is being read is kept for ten minutes after the last read,
     await append(String(n));
     await snapshot('plain');
     expect((await time.until(read(n * 100))).fileBytes).toBe(bytes);
-    later.ms += 9 * 60_000;
+    clockOffset.ms += 9 * 60_000;
   }
-  later.ms += 60_000;
+  clockOffset.ms += 60_000;
   await append('last');
   await snapshot('plain');
   await expect(time.until(read(0))).rejects.toMatchObject({ code: 'not-found' });

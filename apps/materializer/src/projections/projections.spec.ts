@@ -63,7 +63,7 @@ describe('a projection on a host', () => {
     });
   });
 
-  test('gives what it has as soon as it has answered a linearizable read', async () => {
+  test('serves stale reads as soon as it has answered a linearizable read', async () => {
     const world = new World();
     const host = world.host([Counts]);
     await world.append(0, event('a', 'x'));
@@ -71,7 +71,7 @@ describe('a projection on a host', () => {
     expect(await world.get(host, 'a', false)).toEqual({ count: 1, last: 'x' });
   });
 
-  test('starts from its snapshot, with its indexes and what was set aside', async () => {
+  test('starts from its snapshot, with its indexes and dead letters', async () => {
     const world = new World();
     const first = world.host([Counts]);
     await world.append(0, event('a', 'x'), event('a', 'y', 'bad'), event('b', 'y'));
@@ -105,7 +105,7 @@ describe('a projection on a host', () => {
     expect((await world.described(second)).deadLetters).toBe(1);
   });
 
-  test('that cannot be hosted right is rejected by name, and the rest goes on', async () => {
+  test('that is misconfigured is rejected with the reason, and the others keep running', async () => {
     @View({ topic: 'events', name: 'by-value', version: 1, key: ({ bytes }) => bytes })
     class Rekeyed {
       @Apply()
@@ -137,22 +137,22 @@ describe('a projection on a host', () => {
     expect(() => other.host([Counts, Counts])).toThrow('view counts has two classes of version 1');
   });
 
-  test('sets events aside, lists them, and tries them again when the log says so', async () => {
+  test('parks failing events, lists them, and retries them on a replay record', async () => {
     const world = new World();
-    let mended = false;
+    let isFixed = false;
     @View({ topic: 'events', name: 'counts', version: 1 })
-    class Mendable {
+    class Fixable {
       @Apply()
       any(): number {
-        if (!mended) throw new Error('not yet');
+        if (!isFixed) throw new Error('not yet');
         return 1;
       }
     }
-    const host = world.host([Mendable]);
+    const host = world.host([Fixable]);
     const parked = async (after: number): Promise<(readonly [number, string, number])[]> => {
       const at = await world.time.until(world.log.barrier({ topic: 'events', partition: 0 }));
-      const asked = { view: 'counts', partition: 0, after: asOffset(after), limit: 1, at, timeoutMs: 1000 };
-      const { events } = await world.time.until(host.parked(asked));
+      const request = { view: 'counts', partition: 0, after: asOffset(after), limit: 1, at, timeoutMs: 1000 };
+      const { events } = await world.time.until(host.parked(request));
       return events.map(({ offset, error, attempts }) => [offset, error, attempts]);
     };
     const { lastOffset } = await world.append(0, event('a', 'x'), event('b', 'x'));
@@ -160,13 +160,13 @@ describe('a projection on a host', () => {
     expect(await parked(lastOffset - 1)).toEqual([[lastOffset, 'Error: not yet', 1]]);
     await world.append(0, encodeReplay({ view: 'counts', offset: asOffset(lastOffset) }));
     expect(await parked(lastOffset - 1)).toEqual([[lastOffset, 'Error: not yet', 2]]);
-    mended = true;
+    isFixed = true;
     await world.append(0, encodeReplay({ view: 'counts', offset: null }));
     expect(await parked(0)).toEqual([]);
     expect(await world.get(host, 'a')).toBe(1);
   });
 
-  test('that halts says so to who reads beyond, and keeps what it has', async () => {
+  test('that halts fails reads beyond its offset with view-halted, and still serves stale reads', async () => {
     @View<Count>({ topic: 'events', name: 'counts', version: 1, onError: 'halt' })
     class Halting extends Counts {}
     const world = new World();
@@ -193,8 +193,8 @@ describe('a projection on a host', () => {
   });
 });
 
-describe('a new version', () => {
-  /** A log of some events, and the snapshot that a host of version 1 left. */
+describe('a new version of a projection', () => {
+  /** Returns a world with some events in the log and a snapshot of version 1. */
   const withSnapshot = async (): Promise<World> => {
     const world = new World();
     const host = world.host([Counts]);
@@ -207,7 +207,7 @@ describe('a new version', () => {
     return world;
   };
   /** Holds back tails from the start of the log until the returned function is called. */
-  const gate = (world: World): (() => void) => {
+  const holdTails = (world: World): (() => void) => {
     const held: (() => void)[] = [];
     let open = false;
     const { tail } = world.log;
@@ -224,9 +224,9 @@ describe('a new version', () => {
     };
   };
 
-  test('is built beside the old one and takes its place at once when it has caught up', async () => {
+  test('is built while the old one serves, and replaces it when it has caught up', async () => {
     const world = await withSnapshot();
-    const release = gate(world);
+    const release = holdTails(world);
     const host = world.host([Counts, CountsByTen]);
     const swaps: [string, number][] = [];
     host.events.subscribe((event) => event.type === 'version-served' && swaps.push([event.view, event.version]));
@@ -278,7 +278,7 @@ describe('a new version', () => {
     ['had no code any more', [CountsByTen]],
   ])('leaves no snapshots of an old version that %s, once it serves and has one itself', async (_which, views) => {
     const world = await withSnapshot();
-    const release = gate(world);
+    const release = holdTails(world);
     const host = world.host(views);
     await world.time.advance(3000);
     const before = await snapshotsOf(world);
@@ -293,36 +293,36 @@ describe('a new version', () => {
     expect(world.reports).toEqual([]);
   });
 
-  test('comes in the place of a class that its author has changed, whatever its version', async () => {
+  test('replaces a class whose code has changed, even with the same version number', async () => {
     const world = new World();
-    const edition = (type: new () => object, name: string) => new ProjectionDefinition(type, name);
+    const definitionOf = (type: new () => object, name: string) => new ProjectionDefinition(type, name);
     const host = world.host([]);
-    host.changeProjections([edition(Counts, 'a')]);
+    host.changeProjections([definitionOf(Counts, 'a')]);
     await world.append(0, event('a', 'x'));
     expect(await world.get(host, 'a')).toEqual({ count: 1, last: 'x' });
     await world.time.advance(1000);
-    const release = gate(world);
-    host.changeProjections([edition(Counts, 'b'), edition(Leases, 'b')]);
+    const release = holdTails(world);
+    host.changeProjections([definitionOf(Counts, 'b'), definitionOf(Leases, 'b')]);
     await world.time.advance(1000);
     expect(await world.get(host, 'a')).toEqual({ count: 1, last: 'x' });
     expect(await world.described(host)).toMatchObject({ version: 1, state: 'live', building: { version: 1 } });
     // The change is taken back, and another one follows.
-    host.changeProjections([edition(Counts, 'a')]);
+    host.changeProjections([definitionOf(Counts, 'a')]);
     expect(await world.described(host)).toMatchObject({ state: 'live', building: null });
-    host.changeProjections([edition(CountsByTen, 'c')]);
+    host.changeProjections([definitionOf(CountsByTen, 'c')]);
     release();
     await world.time.advance(1000);
     expect(await world.get(host, 'a')).toEqual({ count: 10, last: 'x' });
     expect(await snapshotsOf(world)).toEqual(['counts@2-c catalogued', 'counts@2-c file']);
-    expect(() => host.changeProjections([edition(Counts, 'd'), edition(Counts, 'd')])).toThrow('two classes');
+    expect(() => host.changeProjections([definitionOf(Counts, 'd'), definitionOf(Counts, 'd')])).toThrow('two classes');
     expect(await world.get(host, 'a')).toEqual({ count: 10, last: 'x' });
     host.changeProjections([]);
     expect(await errorOf(world.get(host, 'a'))).toMatchObject({ code: 'unknown-view' });
   });
 
-  test('without the old class is not ready for stale reads until it has caught up; the others wait', async () => {
+  test('without the old class rejects stale reads until it has caught up, then serves all reads', async () => {
     const world = await withSnapshot();
-    const release = gate(world);
+    const release = holdTails(world);
     const host = world.host([CountsByTen]);
     await world.time.advance(3000);
     await world.append(0, event('a', 'new'));
@@ -335,7 +335,7 @@ describe('a new version', () => {
     expect(await world.described(host)).toMatchObject({ version: 2, state: 'live' });
   });
 
-  test('shows what has expired on its way to the archive', async () => {
+  test('finds expired states that are not archived yet', async () => {
     const world = new World();
     const write = world.archive.write.bind(world.archive);
     world.archive.write = () => Promise.reject(new TidelineError('not-ready', 'the archive is down'));
@@ -346,7 +346,7 @@ describe('a new version', () => {
     expect(await world.getOrRemoved(first, 'a')).toEqual({ state: { count: 1, last: 'x' }, archived: false });
     await world.time.until(first.finish(1000));
     first.close();
-    const release = gate(world);
+    const release = holdTails(world);
     const second = world.host([LaterLeases]);
     await world.time.advance(3000);
     release();
@@ -357,10 +357,10 @@ describe('a new version', () => {
     expect(await world.getOrRemoved(second, 'a')).toEqual({ state: { count: 1, last: 'x' }, archived: true });
   });
 
-  test('is not ready before it has anything to show when nothing is left of the old one', async () => {
+  test('with no old snapshot answers a linearizable read from the replayed log', async () => {
     const world = new World();
     await world.append(0, event('a', '1'));
-    const release = gate(world);
+    const release = holdTails(world);
     const host = world.host([CountsByTen]);
     await world.time.advance(500);
     const read = world.get(host, 'a');
@@ -369,7 +369,7 @@ describe('a new version', () => {
   });
 });
 
-test('a slow projection slows its own tail and nothing else, and holds no more of the log than its credit', async () => {
+test('a slow projection delays no other view, and buffers a bounded amount of the log', async () => {
   const world = new World([{ name: 'events' }, { name: 'others' }]);
   let spentMs = 0;
   @View({ topic: 'events', name: 'slow', version: 1 })
@@ -388,7 +388,7 @@ test('a slow projection slows its own tail and nothing else, and holds no more o
     }
   }
   let unreleased = 0;
-  let most = 0;
+  let unreleasedMax = 0;
   let tails = 0;
   const { tail } = world.log;
   world.log.tail = (target, from, options) => {
@@ -398,7 +398,7 @@ test('a slow projection slows its own tail and nothing else, and holds no more o
     return source.pipe(
       map((chunk) => {
         unreleased += chunk.batches.length;
-        most = Math.max(most, unreleased);
+        unreleasedMax = Math.max(unreleasedMax, unreleased);
         const release = (): void => {
           unreleased -= chunk.batches.length;
           chunk.release();
@@ -410,7 +410,7 @@ test('a slow projection slows its own tail and nothing else, and holds no more o
   const clock: Clock = { wallMs: () => world.time.wallMs(), monotonicMs: () => world.time.monotonicMs() + spentMs };
   const records = Array.from({ length: 64 }, (_, n) => event(`k${n}`, 'v'.repeat(16 * 1024)));
   for (let n = 0; n < 24; n++) await world.append(0, ...records);
-  /** What is deferred runs a turn at a time, as in an event loop. */
+  /** Deferred tasks run one turn at a time, as in an event loop. */
   let deferred: (() => void)[] = [];
   const scheduler: Scheduler = {
     defer: (task) => void deferred.push(task),
@@ -430,10 +430,10 @@ test('a slow projection slows its own tail and nothing else, and holds no more o
   expect([offsetOf('quick@1') >= end, offsetOf('events') >= end]).toEqual([true, true]);
   expect(offsetOf('slow@1')).toBeLessThan(end);
   expect(unreleased).toBeGreaterThan(0);
-  expect(most).toBeLessThanOrEqual(2 * LOG_CREDIT_BYTES + 2 * 1024 * 1024);
+  expect(unreleasedMax).toBeLessThanOrEqual(2 * LOG_CREDIT_BYTES + 2 * 1024 * 1024);
 });
 
-test('a watch reads the entries when its reader takes them, and shows every key as it is last', async () => {
+test("a watch reads entries only as its reader consumes them, and shows each key's latest state", async () => {
   const world = new World();
   const host = world.host([Counts]);
   const keys = Array.from({ length: 3000 }, (_, n) => `k${String(n).padStart(4, '0')}`);
@@ -441,7 +441,7 @@ test('a watch reads the entries when its reader takes them, and shows every key 
   await world.get(host, 'k0000');
   const seen = new Map<string, number>();
   const types: string[] = [];
-  const wentBack: string[] = [];
+  const regressedKeys: string[] = [];
   const waiting: (() => void)[] = [];
   const take = ({ events, release }: { events: readonly WatchEvent[]; release(): void }): void => {
     for (const one of events) {
@@ -450,7 +450,7 @@ test('a watch reads the entries when its reader takes them, and shows every key 
       const key = String(one.type === 'put' ? one.entry.key : one.key);
       if (one.type === 'put') {
         const { count } = JSON.parse(one.entry.value.toString()) as Count;
-        if (count <= (seen.get(key) ?? 0)) wentBack.push(key);
+        if (count <= (seen.get(key) ?? 0)) regressedKeys.push(key);
         seen.set(key, count);
       } else seen.delete(key);
     }
@@ -458,19 +458,19 @@ test('a watch reads the entries when its reader takes them, and shows every key 
   };
   const watching = host.watch({ view: 'counts', partition: 0, prefix: Buffer.from('k') }).subscribe(take);
   await world.time.advance(10);
-  const given = types.length;
-  expect(given).toBeLessThan(1500);
+  const deliveredCount = types.length;
+  expect(deliveredCount).toBeLessThan(1500);
   // Some of these keys were sent already, and some are still to come.
   await world.append(0, event('k0000', 'y'), event('k2999', 'y'), event('k2999', 'z'), event('a', 'x'));
   await world.time.advance(10);
-  expect(types.length).toBe(given);
+  expect(types.length).toBe(deliveredCount);
   while (waiting.length > 0) {
     for (const release of waiting.splice(0)) release();
     await world.time.advance(10);
   }
   expect(types.filter((type) => type === 'live')).toHaveLength(1);
   expect(seen.size).toBe(3000);
-  expect(wentBack).toEqual([]);
+  expect(regressedKeys).toEqual([]);
   expect([seen.get('k0000'), seen.get('k2999')]).toEqual([2, 3]);
   expect(types.length).toBe(3000 + 1 + 1);
   watching.unsubscribe();

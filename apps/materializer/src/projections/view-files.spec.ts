@@ -35,7 +35,7 @@ describe("projections in a user's files", () => {
     );
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  test('are found in a file with what it imports, and in a folder', async () => {
+  test('are loaded from a file with its imports, and from a folder', async () => {
     write('money.ts', MONEY);
     write('views.ts', VIEW);
     write('views.spec.ts', 'throw new Error("a test is no view");');
@@ -48,7 +48,7 @@ describe("projections in a user's files", () => {
     expect((await ViewFiles.open(folder)).definitions.map(({ id }) => id)).toEqual(['more@2', 'cents@1']);
   });
 
-  test('say where they are wrong', async () => {
+  test('report load errors with the file and line', async () => {
     write('wrong.ts', `const one = 1;\n\nconst two = = 2;\n`);
     expect(await errorOf(join(folder, 'wrong.ts'))).toMatch(/wrong\.ts:3: Expression expected/);
     write('wrong.ts', `interface Long {\n  a: 1;\n}\nexport const a = (null as unknown as Long).a;\n`);
@@ -60,7 +60,7 @@ describe("projections in a user's files", () => {
     expect(await errorOf(join(folder, 'absent.ts'))).toContain('there is no such file or folder');
   });
 
-  test('are read again when they or what they import change, and stay while they are wrong', async () => {
+  test('are reloaded when they or their imports change, and a failed reload is reported', async () => {
     write('money.ts', MONEY);
     const files = await ViewFiles.open(file, true);
     const [{ id }] = files.definitions;
@@ -72,16 +72,16 @@ describe("projections in a user's files", () => {
       failed: ({ message }) => next(message),
     });
     try {
-      let told = event();
+      let nextEvent = event();
       write('money.ts', `${MONEY.replace('paid.cents;', '2 * paid.cents')};`);
-      const changed = await told;
+      const changed = await nextEvent;
       expect([changed.slice(0, 8), changed === id]).toEqual(['cents@1-', false]);
-      told = event();
+      nextEvent = event();
       write('money.ts', 'export const = 1;');
-      expect(await told).toMatch(/money\.ts:1: /);
-      told = event();
+      expect(await nextEvent).toMatch(/money\.ts:1: /);
+      nextEvent = event();
       write('money.ts', MONEY);
-      expect(await told).toBe(id);
+      expect(await nextEvent).toBe(id);
     } finally {
       files.stop();
     }

@@ -60,7 +60,7 @@ const start = () => {
 };
 
 describe('a watch of one partition', () => {
-  test('whose reader does not read ends with too-slow when more changes wait than it may keep; the others go on', async () => {
+  test('ends with too-slow when too many changes queue for its reader, and other watches continue', async () => {
     const { time, put, watch, open } = start();
     put('a', '0');
     const slow = watch();
@@ -90,7 +90,7 @@ describe('a watch of one partition', () => {
     expect(again.seen).toEqual(['a=last', 'live']);
   });
 
-  test('can do without the current entries', async () => {
+  test('can skip the current entries', async () => {
     const { put, watch } = start();
     put('a', 'old');
     const changes = watch(false);
@@ -100,7 +100,7 @@ describe('a watch of one partition', () => {
     expect(changes.seen).toEqual(['live', 'a=new']);
   });
 
-  test('that was cut off goes on from its position: each key that changed comes once, as it is now', async () => {
+  test('resumes from its position, sending each changed key once with its latest value', async () => {
     const { put, remove, watch } = start();
     put('a', '1');
     put('b', '1');
@@ -122,7 +122,7 @@ describe('a watch of one partition', () => {
     expect(entries.seen).toEqual(['delete', 'b=1', 'c=2', 'd=1', 'seen=1', 'live']);
   });
 
-  test('that gives a position from which the changes are not known is told so', async () => {
+  test('signals a restart if the changes since its position are unknown', async () => {
     const { time, put, watch } = start();
     put('a', '1');
     const elsewhere = watch(false, 1 as Offset);
@@ -143,7 +143,7 @@ describe('a watch of one partition', () => {
     expect(beyond.seen).toEqual(['restart', 'live']);
   });
 
-  test('keeps nothing of keys that are still to come, however many change', async () => {
+  test('queues no changes for keys that its initial scan has not reached', async () => {
     const { time, put, watch } = start();
     for (let n = 0; n < 2000; n++) put(`k${String(n).padStart(4, '0')}`, 'old');
     const slow = watch();

@@ -11,14 +11,14 @@ const handleOf = (watched: readonly Observable<unknown>[]) => {
   return new ViewHandle('orders', 'orders', views as unknown as ViewQuery, log as unknown as CommandLog);
 };
 
-test('a loop over changes is left at once, also while nothing changes', async () => {
+test('a loop over changes can be left at once while nothing changes', async () => {
   const changes = handleOf([NEVER]).changes()[Symbol.asyncIterator]();
   const next = changes.next();
   await changes.return!(undefined);
   expect(await next).toEqual({ done: true, value: undefined });
 }, 5_000);
 
-test('changes end with the first partition of which no more come, and give its last ones', async () => {
+test("changes end when any partition's watch ends, after its last events", async () => {
   const ending = new Subject<unknown>();
   const seen: unknown[] = [];
   const reading = (async () => {

@@ -13,9 +13,9 @@ import { ViewHost } from '../view-host.js';
 const VIEW = 'sessions';
 const INTERVAL_MS = 10_000;
 
-const closing: (() => Promise<void> | void)[] = [];
+const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {
-  for (const close of closing.splice(0).toReversed()) await close();
+  for (const close of cleanups.splice(0).toReversed()) await close();
 });
 
 const put = (name: string, value: string, ttlMs?: number): RecordInput => ({
@@ -34,7 +34,7 @@ const start = async ({ logBytes, kept = 2 }: { readonly logBytes?: number; reado
     clock: time,
     scheduler: time,
   });
-  closing.push(() => log.close());
+  cleanups.push(() => log.close());
   const fileSystem = new MemoryFileSystem(time);
   const catalog = new InMemorySnapshotCatalog();
   const archive = new InMemoryArchive(time);
@@ -65,7 +65,7 @@ const start = async ({ logBytes, kept = 2 }: { readonly logBytes?: number; reado
       clock: time,
       scheduler: time,
     });
-    closing.push(() => views.close());
+    cleanups.push(() => views.close());
     await time.settle();
     await time.advance(10);
     return views;
@@ -110,7 +110,7 @@ const storeOf = (
 
 type World = Awaited<ReturnType<typeof start>>;
 
-/** Two snapshots of partition 0, and records after them. */
+/** Starts a host, lets it take two snapshots of partition 0, and appends more records. */
 const twoSnapshots = async ({ time, append, host }: World): Promise<ViewHost> => {
   const first = await host();
   for (let n = 0; n < 50; n++) await append(n % 2, put(`k${n % 30}`, `${n}`, n % 3 === 0 ? 5000 : undefined));
@@ -123,7 +123,7 @@ const twoSnapshots = async ({ time, append, host }: World): Promise<ViewHost> =>
 };
 
 describe('a host with snapshots', () => {
-  test('writes a view for the log applied to it, less often the larger it is: snapshots are a share of the work', async () => {
+  test('snapshots by the amount of log applied, less often as the view grows', async () => {
     const logBytes = 64 * 1024;
     const world = await start({ logBytes });
     const { append, host, listed, time } = world;
@@ -163,7 +163,7 @@ describe('a host with snapshots', () => {
     expect((await listed())[0].offset).toBe(offset);
   });
 
-  test('goes on from the newest after a restart and is what a full replay is', async () => {
+  test('restarts from the newest snapshot, and reaches the same state as a full replay', async () => {
     const world = await start();
     const { time, host, tailedFrom, state, listed, log } = world;
     const first = await twoSnapshots(world);
@@ -176,13 +176,13 @@ describe('a host with snapshots', () => {
     await time.advance(1000);
     expect(await state(second)).toEqual(before);
     const replayed = new ViewHost({ log, archive: world.archive, clock: time, scheduler: time });
-    closing.push(() => replayed.close());
+    cleanups.push(() => replayed.close());
     await time.advance(1000);
     expect(tailedFrom[0]).toBe(1);
     expect(await state(replayed)).toEqual(before);
   });
 
-  test('keeps two, and files for those alone', async () => {
+  test('keeps two snapshots, and deletes the files of older ones', async () => {
     const world = await start();
     const { time, append, fileSystem, listed } = world;
     await twoSnapshots(world);
@@ -197,7 +197,7 @@ describe('a host with snapshots', () => {
     expect(fileSystem.readdirSync(folder)).toEqual(names.toSorted());
   });
 
-  test('are reported with the offsets of those that are good and on the disk, also after a restart', async () => {
+  test('reports the offsets of its intact snapshots, also after a restart', async () => {
     const world = await start();
     const { host, corrupt, listed, log } = world;
     const reported = (views: ViewHost) => views.viewCopies().find(({ name }) => name === VIEW)!.copies[0];
@@ -212,7 +212,7 @@ describe('a host with snapshots', () => {
     expect(reported(await host()).snapshotOffsets).toEqual([offsets[1]]);
   });
 
-  test('are reported twice where one is kept, so that the log does not wait for an older one', async () => {
+  test('reports the offset twice if it keeps one snapshot, so that trimming waits for no older one', async () => {
     const world = await start({ kept: 1 });
     const views = await twoSnapshots(world);
     const [{ offset }, ...others] = await world.listed();
@@ -221,7 +221,7 @@ describe('a host with snapshots', () => {
     expect(copies[0].snapshotOffsets).toEqual([offset, offset]);
   });
 
-  test('skips a damaged one, says so, and takes the one before; the beginning of the log when none is good', async () => {
+  test('reports a damaged snapshot and falls back to the older one, or else to the start of the log', async () => {
     const world = await start();
     const { time, host, corrupt, tailedFrom, reports, state, listed } = world;
     const first = await twoSnapshots(world);
@@ -244,7 +244,7 @@ describe('a host with snapshots', () => {
     expect(await state(third)).toEqual(before);
   });
 
-  test('takes snapshots before it stops, and none of what has not changed', async () => {
+  test('takes snapshots at shutdown, except of unchanged partitions', async () => {
     const { time, host, append, catalog, tailedFrom } = await start();
     const first = await host();
     await append(0, put('a', '1'));
@@ -260,7 +260,7 @@ describe('a host with snapshots', () => {
     expect(await catalog.list({ view: VIEW })).toHaveLength(2);
   });
 
-  test('takes none when there is no time left, and leaves nothing behind', async () => {
+  test('takes no snapshot at shutdown if no time is left, and leaves no files', async () => {
     const { time, host, append, catalog, fileSystem } = await start();
     const views = await host();
     await append(0, put('a', '1'));
@@ -270,13 +270,13 @@ describe('a host with snapshots', () => {
     expect(fileSystem.existsSync('/snapshots')).toBe(false);
   });
 
-  test('does not keep one that reads back otherwise than it was written, says so, and leaves nothing of it', async () => {
+  test('reports and deletes a snapshot that reads back differently than it was written', async () => {
     const world = await start();
     const { time, host, append, fileSystem, listed, corrupt } = world;
     const views = await host();
-    const said: string[] = [];
+    const failures: string[] = [];
     views.events.subscribe((event) => {
-      if (event.type === 'snapshot-failed') said.push(`${event.partition} ${event.error.message}`);
+      if (event.type === 'snapshot-failed') failures.push(`${event.partition} ${event.error.message}`);
     });
     const { openSync } = fileSystem;
     fileSystem.openSync = (path, options) => {
@@ -285,7 +285,7 @@ describe('a host with snapshots', () => {
     };
     await append(0, put('a', '1'));
     await time.advance(INTERVAL_MS);
-    expect(said).toContainEqual(expect.stringMatching(/^0 .*\.snap\.tmp reads back otherwise/));
+    expect(failures).toContainEqual(expect.stringMatching(/^0 .*\.snap\.tmp reads back otherwise/));
     expect(await listed()).toEqual([]);
     fileSystem.openSync = openSync;
     await append(0, put('b', '1'));
@@ -296,12 +296,12 @@ describe('a host with snapshots', () => {
     expect(fileSystem.readdirSync(folder)).toEqual([entries[0].path.slice(folder.length + 1)]);
   });
 
-  test('leaves nothing of one that is given up while it is written or read back', async () => {
+  test('leaves no file when a snapshot is cancelled while it is written or verified', async () => {
     const world = await start();
     const { time, fileSystem, catalog } = world;
     const store = storeOf({ fileSystem, catalog, clock: time, scheduler: time });
     const { view } = overwritable(2.5 * 1024 * 1024);
-    let givenUp = 0;
+    let cancelledWrites = 0;
     for (let steps = 0; ; steps++) {
       let left = steps;
       const entry = await time.until(store.write(SOURCE, view, { cancelled: () => left-- === 0 }));
@@ -311,13 +311,13 @@ describe('a host with snapshots', () => {
         break;
       }
       expect(names).toEqual([]);
-      givenUp++;
+      cancelledWrites++;
     }
-    // Three blocks, three pieces.
-    expect(givenUp).toBe(6);
+    // The write can be cancelled at three blocks, and the read-back at three pieces.
+    expect(cancelledWrites).toBe(6);
   });
 
-  test('that cannot be written leaves the view free to overwrite in place', async () => {
+  test('lets the view overwrite in place again after a snapshot has failed', async () => {
     const { time, fileSystem, catalog } = await start();
     const store = storeOf({ fileSystem, catalog, clock: time, scheduler: time });
     const bytesMax = 1024 * 1024;
@@ -331,7 +331,7 @@ describe('a host with snapshots', () => {
     expect(view.bytes).toBe(bytes);
   });
 
-  test('are taken away by two at once', async () => {
+  test('can discard the same snapshots twice concurrently without an error', async () => {
     const { time, fileSystem, catalog } = await start();
     const reports: string[] = [];
     const store = storeOf({
@@ -347,7 +347,7 @@ describe('a host with snapshots', () => {
     expect(reports).toEqual([]);
   });
 
-  test('are found where the data directory was moved to', async () => {
+  test('finds its snapshots after the data directory has moved', async () => {
     const { time, fileSystem, catalog } = await start();
     const before = storeOf({ fileSystem, catalog, clock: time, scheduler: time, directory: '/before' });
     const written = (await time.until(before.write(SOURCE, overwritable(1000).view, { cancelled: () => false })))!;
@@ -361,7 +361,7 @@ describe('a host with snapshots', () => {
     after.open((await time.until(after.list(SOURCE)))[0]).close();
   });
 
-  test('does not take that of a topic of the same name that is gone', async () => {
+  test('does not use the snapshot of a deleted topic of the same name', async () => {
     const world = await start();
     const { host, catalog, tailedFrom, listed } = world;
     const first = await twoSnapshots(world);
@@ -375,35 +375,35 @@ describe('a host with snapshots', () => {
     expect(await listed()).toEqual([]);
   });
 
-  test('does not take one that is ahead of the log, which was lost or replaced', async () => {
+  test('does not use a snapshot that is ahead of the log', async () => {
     const world = await start();
     const { time, log, host, state, listed, tailedFrom } = world;
     const first = await twoSnapshots(world);
     const before = await state(first);
     first.close();
     const { barrier } = log;
-    let known = false;
+    let hasLeader = false;
     log.barrier = async (target, options) => {
       const found = await barrier.call(log, target, options);
-      if (!known) throw new TidelineError('no-leader', 'not yet');
+      if (!hasLeader) throw new TidelineError('no-leader', 'not yet');
       return { ...found, offset: asOffset((await listed())[0].offset - 1) };
     };
     tailedFrom.length = 0;
     const second = await host();
     await time.advance(1000);
     expect(tailedFrom[0]).toBeUndefined();
-    const said: string[] = [];
+    const failures: string[] = [];
     second.events.subscribe((event) => {
-      if (event.type === 'snapshot-failed') said.push(`${event.partition} ${event.error.message}`);
+      if (event.type === 'snapshot-failed') failures.push(`${event.partition} ${event.error.message}`);
     });
-    known = true;
+    hasLeader = true;
     await time.advance(1000);
     expect(tailedFrom[0]).toBe(1);
-    expect(said).toContainEqual(expect.stringMatching(/^0 the snapshot at offset .* is ahead of the log/));
+    expect(failures).toContainEqual(expect.stringMatching(/^0 the snapshot at offset .* is ahead of the log/));
     expect(((await state(second)) as unknown[])[0]).toEqual((before as unknown[])[0]);
   });
 
-  test('is not ready until what there is has been restored', async () => {
+  test('is not ready until its snapshots have been restored', async () => {
     const world = await start();
     const { time, log, fileSystem, catalog } = world;
     (await twoSnapshots(world)).close();
@@ -419,7 +419,7 @@ describe('a host with snapshots', () => {
     });
     const snapshots = { store, intervalMs: INTERVAL_MS };
     const views = new ViewHost({ log, archive: world.archive, snapshots, clock: time, scheduler: time });
-    closing.push(() => views.close());
+    cleanups.push(() => views.close());
     expect(views.hosted.lagRecords).toBeNull();
     const request = { view: VIEW, partition: 0, key: Buffer.from('later'), timeoutMs: 1000 };
     const at = { offset: asOffset(0), time: null };

@@ -24,9 +24,9 @@ export const addressOf = (name: string): string => `${name}:7420`;
 export class FailingArchive extends InMemoryArchive {
   rejectsWrites = false;
   rejectsReads = false;
-  /** Pages that it still gives to other hosts. */
+  /** The number of pages that other hosts can still read before queries fail. */
   pages = Infinity;
-  readonly asked: ArchiveQuery[] = [];
+  readonly queries: ArchiveQuery[] = [];
 
   override async write(entries: readonly ArchiveEntry[]): Promise<number> {
     if (this.rejectsWrites) throw new TidelineError('not-ready', 'the archive takes nothing');
@@ -39,11 +39,11 @@ export class FailingArchive extends InMemoryArchive {
   }
 
   override async query(query: ArchiveQuery): Promise<ArchivePage> {
-    const forAnother = query.partition !== undefined;
-    if (this.rejectsReads || (forAnother && this.pages-- <= 0)) {
+    const isFromOtherHost = query.partition !== undefined;
+    if (this.rejectsReads || (isFromOtherHost && this.pages-- <= 0)) {
       throw new TidelineError('not-ready', 'the archive gives nothing');
     }
-    if (forAnother) this.asked.push(query);
+    if (isFromOtherHost) this.queries.push(query);
     return super.query(query);
   }
 }
@@ -59,7 +59,7 @@ export interface Host {
   readonly name: Name;
   readonly views: ViewHost;
   /** Messages of the host about the copying of its archive. */
-  readonly told: string[];
+  readonly archiveMessages: string[];
   /** Stops the host without a final snapshot. */
   crash(): Promise<void>;
 }
@@ -71,14 +71,14 @@ export const put = (name: string, value: string, ttlMs?: number): RecordInput =>
 });
 
 /** Returns records that expire one after the other. */
-export const many = (count: number, ttlMs: number, name = 'k'): RecordInput[] =>
+export const manyPuts = (count: number, ttlMs: number, name = 'k'): RecordInput[] =>
   Array.from({ length: count }, (_, n) => put(`${name}${n}`, `${n}`, ttlMs + n));
 
-/** Starts connected hosts of one view over one log, each with its own catalog. `closing` collects cleanups, to be run last first. */
-export const startHosts = async (closing: (() => Promise<void> | void)[]) => {
+/** Starts connected hosts of one view over one log, each with its own catalog. The caller runs `cleanups` in reverse. */
+export const startHosts = async (cleanups: (() => Promise<void> | void)[]) => {
   const time = new VirtualTime();
   const log = new MemoryCommandLog({ topics: [{ name: VIEW, view: { archive: true } }], clock: time, scheduler: time });
-  closing.push(() => log.close());
+  cleanups.push(() => log.close());
   await time.until(log.topic(VIEW));
   const network = new MemoryNetwork({ clock: time, scheduler: time, rng: new SeededRng(5) });
   const disks = Object.fromEntries(NAMES.map((name) => [name, diskOf(time)])) as Record<Name, Disk>;
@@ -122,9 +122,9 @@ export const startHosts = async (closing: (() => Promise<void> | void)[]) => {
     const peers = new PeerHosts({ transport, clock: time, scheduler: time, rng, own: store.host, host: store.host });
     const snapshots = { store, peers, intervalMs: HOUR };
     const views = new ViewHost({ log, cluster, node: idOf(name), archive, clock: time, scheduler: time, snapshots });
-    closing.push(() => views.close());
-    const told: string[] = [];
-    views.events.subscribe((event) => event.type === 'archive-copying' && told.push(event.text));
+    cleanups.push(() => views.close());
+    const archiveMessages: string[] = [];
+    views.events.subscribe((event) => event.type === 'archive-copying' && archiveMessages.push(event.text));
     const hello = { nodeId: 0, clusterId: '', service: 'view', software: 'spec', addresses: {} };
     const listener = await time.until(transport.listen({ host: name, port: 7420 }, hello, serveViewQuery(views)));
     const crash = async (): Promise<void> => {
@@ -132,7 +132,7 @@ export const startHosts = async (closing: (() => Promise<void> | void)[]) => {
       await time.until(listener.close());
     };
     await time.advance(settleMs);
-    return { name, views, told, crash };
+    return { name, views, archiveMessages, crash };
   };
 
   const append = async (...records: RecordInput[]): Promise<number> => {
@@ -169,7 +169,7 @@ export const startHosts = async (closing: (() => Promise<void> | void)[]) => {
     const { entry } = await time.until(views.get(request));
     return entry === null ? null : String(entry.value);
   };
-  const lookBack = async ({ views }: Host, key: string): Promise<string | null> => {
+  const readRemoved = async ({ views }: Host, key: string): Promise<string | null> => {
     const at = { offset: asOffset(0), time: null };
     const request = { view: VIEW, partition: 0, key: Buffer.from(key), at, timeoutMs: 1000 };
     const { removed } = await time.until(views.getOrRemoved(request));
@@ -179,7 +179,7 @@ export const startHosts = async (closing: (() => Promise<void> | void)[]) => {
     const request = { view: VIEW, key: null, from: null, to: null, limit: 1000, cursor: null };
     return (await time.until(views.archive(request))).entries.length;
   };
-  return { time, log, network, disks, members, host, append, snapshot, rows, archived, trim, get, lookBack, list };
+  return { time, log, network, disks, members, host, append, snapshot, rows, archived, trim, get, readRemoved, list };
 };
 
 export type World = Awaited<ReturnType<typeof startHosts>>;

@@ -8,9 +8,9 @@ import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js'
 import { SnapshotStore } from '../snapshots/snapshot-store.js';
 import { ViewHost } from '../view-host.js';
 
-const closing: (() => Promise<void> | void)[] = [];
+const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {
-  for (const close of closing.splice(0).toReversed()) await close();
+  for (const close of cleanups.splice(0).toReversed()) await close();
 });
 
 export interface Count {
@@ -66,7 +66,7 @@ export class World {
 
   constructor(topics: readonly MemoryTopic[] = [{ name: 'events', partitions: 2 }]) {
     this.log = new MemoryCommandLog({ topics, clock: this.time, scheduler: this.time });
-    closing.push(() => this.log.close());
+    cleanups.push(() => this.log.close());
   }
 
   host(
@@ -92,7 +92,7 @@ export class World {
       scheduler,
       projections,
     });
-    closing.push(() => host.close());
+    cleanups.push(() => host.close());
     return host;
   }
 
@@ -114,8 +114,8 @@ export class World {
   async getOrRemoved(host: ViewHost, key: string, linearizable = true): Promise<unknown> {
     const barrier = await this.time.until(this.log.barrier({ topic: 'events', partition: 0 }));
     const at = linearizable ? barrier : { offset: asOffset(0), time: null };
-    const asked = { view: 'leases', partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 };
-    const { entry, removed } = await this.time.until(host.getOrRemoved(asked));
+    const request = { view: 'leases', partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 };
+    const { entry, removed } = await this.time.until(host.getOrRemoved(request));
     const { value } = entry ?? removed ?? { value: Buffer.from('null') };
     return { state: JSON.parse(value.toString()) as unknown, archived: removed && removed.archivedAt !== null };
   }

@@ -2,24 +2,24 @@ import { TidelineError, asOffset, type Offset } from '#kernel';
 import { NO_GROUP, decodeGroup, encodeGroup } from '../group-record.js';
 import type { CommittedOffset, GroupChange, GroupStore, StoredGroup } from '../group-store.js';
 
-interface Kept {
+interface EncodedGroup {
   readonly record: Buffer;
   readonly version: Offset;
 }
 
 /** An in-memory GroupStore with the view's encoding. Each change first awaits `delay`, so that another coordinator can overtake it. */
 export class MemoryGroupStore implements GroupStore {
-  private readonly groups = new Map<string, Kept>();
+  private readonly groups = new Map<string, EncodedGroup>();
   private readonly committed = new Map<string, Map<string, CommittedOffset>>();
   private lastOffset = 0;
 
   constructor(private readonly delay: () => Promise<void> = () => Promise.resolve()) {}
 
   async read(group: string): Promise<StoredGroup> {
-    const kept = this.groups.get(group);
-    return kept === undefined
+    const stored = this.groups.get(group);
+    return stored === undefined
       ? { record: NO_GROUP, version: asOffset(0) }
-      : { record: decodeGroup(kept.record), version: kept.version };
+      : { record: decodeGroup(stored.record), version: stored.version };
   }
 
   async change(group: string, version: Offset, { record, commits, forgotten }: GroupChange): Promise<Offset> {

@@ -3,7 +3,7 @@ import { describe, expect, test } from '@jest/globals';
 import { shapeOf } from './command-shape.js';
 import { commandsMarkdown } from './commands-markdown.js';
 
-describe('the shape of a usage', () => {
+describe('argument counts and key positions are derived from the usage', () => {
   test.each([
     ['', [0, 0, 0, 0, 0]],
     ['key', [1, 1, 1, 1, 1]],

@@ -21,7 +21,7 @@ const textOf = (reply: Reply): unknown => {
   return reply.tag === 'list' ? reply.value.map(textOf) : 'value' in reply ? reply.value : reply.tag;
 };
 
-describe('a script', () => {
+describe('a Lua script', () => {
   test.each([
     ['return 10 / 2 .. "a"', '5a'],
     ['return tostring(2 ^ 53)', '9.007199254741e+15'],
@@ -38,7 +38,7 @@ describe('a script', () => {
     ['return redis.status_reply("FINE")', 'FINE'],
     ['return redis.sha1hex("")', 'da39a3ee5e6b4b0d3255bfef95601890afd80709'],
     ['return ("a,b"):gsub(",", ";")', 'a;b'],
-  ])('%s', (text, expected) => {
+  ])('%s gives the expected reply', (text, expected) => {
     expect(textOf(run(text, ['k'], ['{"x":[1,"ä"]}']))).toEqual(expected);
   });
 
@@ -50,7 +50,7 @@ describe('a script', () => {
     'getmetatable("").__index = nil',
     '_G.redis = nil',
     'KEYS = 1',
-  ])('%s is an error, and changes nothing for the next one', (text) => {
+  ])('%s is an error, and does not affect the next script', (text) => {
     expect(run(text).tag).toBe('error');
     expect(textOf(run('return ("a"):rep(3) .. type(redis.call)'))).toBe('aaafunction');
   });
