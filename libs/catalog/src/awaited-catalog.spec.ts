@@ -8,14 +8,14 @@ const rejection = (code: string): TidelineError =>
     cause: Object.assign(new Error(code), { code }),
   });
 
-/** A database that fails with these errors, one per attempt, and then opens. Time passes when `later` is called. */
+/** A database that fails with these errors, one per attempt, and then opens. Time passes when `runNextTimer` is called. */
 const openingAfter = (...errors: Error[]) => {
-  const due: (() => void)[] = [];
+  const timers: (() => void)[] = [];
   const reports: string[] = [];
   const scheduler: Scheduler = {
     after: (_ms, task) => {
-      due.push(task);
-      return () => void due.splice(due.indexOf(task), 1);
+      timers.push(task);
+      return () => void timers.splice(timers.indexOf(task), 1);
     },
   } as Scheduler;
   const open = async (): Promise<Catalog> => {
@@ -26,9 +26,9 @@ const openingAfter = (...errors: Error[]) => {
   const url = 'postgres://u:secret@db/tideline';
   return {
     opening: { url, open, scheduler, report: (message: string) => reports.push(message) },
-    due,
+    timers,
     reports,
-    later: () => due.shift()!(),
+    runNextTimer: () => timers.shift()!(),
   };
 };
 
@@ -43,17 +43,17 @@ const entry = {
   evicted: false,
 };
 
-describe('a catalog whose server is away when a process starts', () => {
-  test('is opened when the server is back; what views need waits for it, reads of the archive are refused', async () => {
-    const { opening, reports, later } = openingAfter(rejection('ECONNREFUSED'), rejection('57P03'));
+describe('a catalog whose server is down at startup', () => {
+  test('opens when the server is back; until then writes and snapshot lists wait, and archive reads fail', async () => {
+    const { opening, reports, runNextTimer } = openingAfter(rejection('ECONNREFUSED'), rejection('57P03'));
     const catalog = await openOrAwait(opening);
     await expect(catalog.ping()).rejects.toThrow('ECONNREFUSED');
     await expect(catalog.archive.latest('v', entry.key)).rejects.toMatchObject({ code: 'not-ready' });
     const [listed, written] = [catalog.snapshots.list(), catalog.archive.write([entry])];
-    later();
+    runNextTimer();
     await new Promise(setImmediate);
     await expect(catalog.ping()).rejects.toThrow('57P03');
-    later();
+    runNextTimer();
     expect(await listed).toEqual([]);
     expect(await written).toBe(1);
     await catalog.ping();
@@ -63,16 +63,16 @@ describe('a catalog whose server is away when a process starts', () => {
     await expect(catalog.ping()).rejects.toThrow();
   });
 
-  test('is not waited for any more when the process stops', async () => {
-    const { opening, due } = openingAfter(rejection('ENOTFOUND'));
+  test('stops retrying when it is closed', async () => {
+    const { opening, timers } = openingAfter(rejection('ENOTFOUND'));
     const catalog = await openOrAwait(opening);
     const listed = catalog.snapshots.list();
     await catalog.close();
     await expect(listed).rejects.toMatchObject({ code: 'shutting-down' });
-    expect(due).toEqual([]);
+    expect(timers).toEqual([]);
   });
 
-  test.each(['28P01', '3D000', 'DEPTH_ZERO_SELF_SIGNED_CERT'])('ends the start when it says %s', async (code) => {
+  test.each(['28P01', '3D000', 'DEPTH_ZERO_SELF_SIGNED_CERT'])('fails startup on the error %s', async (code) => {
     const { opening } = openingAfter(rejection(code));
     await expect(openOrAwait(opening)).rejects.toThrow(code);
   });

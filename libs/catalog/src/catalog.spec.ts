@@ -14,10 +14,10 @@ import { InMemoryArchive, InMemorySnapshotCatalog } from './testing/index.js';
 import { snapshotCatalogConformance } from './testing/snapshot-catalog.conformance.js';
 
 const POSTGRES = process.env.TIDELINE_TEST_POSTGRES;
-const nothing = async (): Promise<void> => undefined;
+const noop = async (): Promise<void> => undefined;
 
-archiveConformance('in memory', async (clock) => ({ archive: new InMemoryArchive(clock), close: nothing }));
-snapshotCatalogConformance('in memory', async () => ({ snapshots: new InMemorySnapshotCatalog(), close: nothing }));
+archiveConformance('in memory', async (clock) => ({ archive: new InMemoryArchive(clock), close: noop }));
+snapshotCatalogConformance('in memory', async () => ({ snapshots: new InMemorySnapshotCatalog(), close: noop }));
 
 const entry: ArchiveEntry = {
   view: 'v',
@@ -43,7 +43,7 @@ async function sqlite(clock?: Clock): Promise<Catalog> {
 archiveConformance('SQLite', sqlite);
 snapshotCatalogConformance('SQLite', () => sqlite());
 
-/** The suites name their own views; what an earlier run left behind goes first. */
+/** Opens the Postgres catalog after deleting the rows of earlier runs. */
 async function postgres(clock?: Clock): Promise<Catalog> {
   const dataSource = await openDataSource(POSTGRES as string);
   await dataSource.query('TRUNCATE tideline_archive, tideline_snapshots');
@@ -70,8 +70,8 @@ if (POSTGRES === undefined) {
 describe.each([
   ['SQLite', 'sqlite::memory:'],
   ['Postgres', POSTGRES],
-])('an entry that %s refuses for its content', (_name, url) => {
-  (url === undefined ? test.skip : test)('is left out and named, and holds up no other', async () => {
+])('an entry that %s rejects for its content', (_name, url) => {
+  (url === undefined ? test.skip : test)('is skipped and reported, and the rest is written', async () => {
     const dataSource = await openDataSource(url!);
     try {
       await dataSource.query('DELETE FROM tideline_archive');
@@ -103,7 +103,7 @@ describe('the catalog on SQLite', () => {
   });
   afterAll(() => rm(directory, { recursive: true }));
 
-  test('refuses what the disk has no room for, in words, and takes it when there is', async () => {
+  test('rejects a write with storage-full on a full disk, and accepts it once there is space', async () => {
     const dataSource = await openDataSource(`sqlite:${join(directory, 'full.sqlite')}`);
     try {
       const archive = new SqlArchive(dataSource, 'sqlite');
@@ -118,12 +118,12 @@ describe('the catalog on SQLite', () => {
     }
   });
 
-  test('says in its own words that the database does not answer', async () => {
+  test('reports a database failure as not-ready', async () => {
     const dataSource = await openDataSource('sqlite::memory:');
     const archive = new SqlArchive(dataSource, 'sqlite');
     await dataSource.query('DROP TABLE tideline_archive');
-    for (const asked of [archive.query({ view: 'v', limit: 1 }), archive.latest('v', entry.key)]) {
-      const error: unknown = await asked.catch((thrown: unknown) => thrown);
+    for (const read of [archive.query({ view: 'v', limit: 1 }), archive.latest('v', entry.key)]) {
+      const error: unknown = await read.catch((thrown: unknown) => thrown);
       expect(error).toMatchObject({ code: 'not-ready' });
       expect(String(error)).toContain('the archive cannot be read: ');
     }
@@ -131,7 +131,7 @@ describe('the catalog on SQLite', () => {
     await expect(archive.write([entry])).rejects.toMatchObject({ code: 'not-ready' });
   });
 
-  test('keeps what it has when it is opened again, and creates its folder', async () => {
+  test('creates its folder, and keeps its data when it is reopened', async () => {
     const url = `sqlite:${directory}/a/b/catalog.sqlite`;
     const first = await openCatalog(url);
     await first.archive.write([entry]);
@@ -150,12 +150,12 @@ describe('the catalog on SQLite', () => {
     await dataSource.destroy();
   });
 
-  test('refuses tables of another version, in words, and leaves them alone', async () => {
-    const made = {
+  test('rejects tables of another version, with advice', async () => {
+    const adviceByMigration = {
       Initial1762800000000: 'before the first release',
       Later1999000000000: 'start that version or a later one',
     };
-    for (const [name, advice] of Object.entries(made)) {
+    for (const [name, advice] of Object.entries(adviceByMigration)) {
       const url = `sqlite:${directory}/${name}.sqlite`;
       const before = await openDataSource(url);
       await before.query('UPDATE tideline_migrations SET name = ?', [name]);
@@ -167,25 +167,25 @@ describe('the catalog on SQLite', () => {
     }
   });
 
-  test('finds what is asked for by an index', async () => {
+  test('uses an index for every archive query', async () => {
     const dataSource = await openDataSource(`sqlite:${directory}/plans.sqlite`);
     const archive = new SqlArchive(dataSource, 'sqlite');
     await archive.write(Array.from({ length: 500 }, (_, n) => ({ ...entry, key: Buffer.from(`k${n}`) })));
-    const asked: { query: string; parameters: unknown[] }[] = [];
-    const nothing = (): void => undefined;
+    const loggedQueries: { query: string; parameters: unknown[] }[] = [];
+    const noop = (): void => undefined;
     dataSource.logger = {
-      logQuery: (query, parameters) => void asked.push({ query, parameters: parameters as unknown[] }),
-      logQueryError: nothing,
-      logQuerySlow: nothing,
-      logSchemaBuild: nothing,
-      logMigration: nothing,
-      log: nothing,
+      logQuery: (query, parameters) => void loggedQueries.push({ query, parameters: parameters as unknown[] }),
+      logQueryError: noop,
+      logQuerySlow: noop,
+      logSchemaBuild: noop,
+      logMigration: noop,
+      log: noop,
     };
     const plansOf = async (work: () => Promise<unknown>): Promise<string[]> => {
-      asked.length = 0;
+      loggedQueries.length = 0;
       await work();
       const plans: { detail: string }[][] = [];
-      for (const { query, parameters } of asked.splice(0)) {
+      for (const { query, parameters } of loggedQueries.splice(0)) {
         plans.push(await dataSource.query(`EXPLAIN QUERY PLAN ${query}`, parameters));
       }
       return plans.map((steps) => steps.map(({ detail }) => detail).join('; '));
@@ -202,7 +202,7 @@ describe('the catalog on SQLite', () => {
     await dataSource.destroy();
   });
 
-  test('refuses a file that is no database, and says which', async () => {
+  test('rejects a file that is not a database, naming the path', async () => {
     const path = join(directory, 'text.sqlite');
     await writeFile(path, 'this is not a database, but long enough to look at; '.repeat(50));
     await expect(openCatalog(`sqlite:${path}`)).rejects.toMatchObject({
@@ -211,7 +211,7 @@ describe('the catalog on SQLite', () => {
     });
   });
 
-  test('a number a table cannot hold exactly stops the reader', async () => {
+  test('fails to read a number above 2^53 instead of rounding it', async () => {
     const dataSource = await openDataSource(`sqlite:${directory}/large.sqlite`);
     await dataSource.query(
       `INSERT INTO tideline_snapshots VALUES ('v', 0, 0, 'h', 9007199254740993, 1, 1, 'd', 1, 'p', 1, 1, x'', NULL, 0)`,
@@ -223,7 +223,7 @@ describe('the catalog on SQLite', () => {
   });
 });
 
-test('writes to Postgres leave connections to those who read', async () => {
+test('writes to Postgres use at most four connections, leaving the others to reads', async () => {
   const statements: (() => void)[] = [];
   const dataSource = {
     getRepository: () => null,
@@ -233,18 +233,18 @@ test('writes to Postgres leave connections to those who read', async () => {
   const written = Promise.all(
     Array.from({ length: 40 }, (_, n) => archive.write([{ ...entry, partition: asPartitionId(n) }])),
   );
-  let most = 0;
+  let concurrentMax = 0;
   for (let left = 40; left > 0; left--) {
     while (statements.length === 0) await new Promise(setImmediate);
-    most = Math.max(most, statements.length);
+    concurrentMax = Math.max(concurrentMax, statements.length);
     statements.shift()!();
   }
   expect(await written).toEqual(Array.from({ length: 40 }, () => 1));
-  expect(most).toBe(4);
+  expect(concurrentMax).toBe(4);
 });
 
 describe('opening a catalog', () => {
-  test('that does not answer says where, without the password', async () => {
+  test('that is unreachable names the address, without the password', async () => {
     // No server listens on port 1.
     const error = await openCatalog('postgres://u:hunter2@127.0.0.1:1/tideline').catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 'not-ready', message: expect.stringContaining('u:***@127.0.0.1:1') });
@@ -260,13 +260,13 @@ describe('opening a catalog', () => {
     expect(withoutPassword(url)).toBe(shown);
   });
 
-  test('of another kind is refused', () => {
+  test('with an unsupported URL scheme is rejected', () => {
     expect(() => dataSourceOptions('mysql://h/d')).toThrow('sqlite:PATH or postgres://');
     expect(withoutPassword('sqlite::memory:')).toBe('sqlite::memory:');
     expect(withoutPassword('postgres://u@h/d')).toBe('postgres://u@h/d');
   });
 
-  test('as a Nest module gives its parts, and closes with the app', async () => {
+  test('as a Nest module provides the archive and the snapshots, and closes with the app', async () => {
     const module = await Test.createTestingModule({ imports: [CatalogModule.forRoot('sqlite::memory:')] }).compile();
     await module.init();
     const catalog = module.get<Catalog>(CATALOG);

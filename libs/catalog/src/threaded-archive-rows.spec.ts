@@ -10,7 +10,7 @@ import { entriesOf, messageOf } from './archive-message.js';
 import { openCatalog, type Catalog } from './catalog.js';
 import { ThreadedArchiveRows } from './threaded-archive-rows.js';
 
-const entry = (offset: number, changes: Partial<ArchiveEntry> = {}): ArchiveEntry => ({
+const entry = (offset: number, overrides: Partial<ArchiveEntry> = {}): ArchiveEntry => ({
   view: 'v',
   partition: asPartitionId(3),
   key: Buffer.from(`k${offset}`),
@@ -19,7 +19,7 @@ const entry = (offset: number, changes: Partial<ArchiveEntry> = {}): ArchiveEntr
   logTime: asLogTime(1),
   expiresAt: asLogTime(2),
   evicted: false,
-  ...changes,
+  ...overrides,
 });
 
 const inserted = (written: number) => expect.objectContaining({ written, refused: [] });
@@ -51,7 +51,7 @@ describe('the thread that writes the archive', () => {
 
   const query = { view: 'v', limit: 100 };
 
-  test('writes what it was given before it is closed, and takes nothing more', async () => {
+  test('finishes pending writes when it is closed, and rejects later ones', async () => {
     const writes = [1, 2, 3].map((n) => catalog.archive.write([entry(n), entry(n + 10)]));
     const closed = catalog.close();
     expect(await Promise.all(writes)).toEqual([2, 2, 2]);
@@ -59,12 +59,12 @@ describe('the thread that writes the archive', () => {
     await expect(catalog.archive.write([entry(9)])).rejects.toMatchObject({ code: 'not-ready' });
     const database = new BetterSqlite3(path);
     expect(database.prepare('SELECT count(*) AS n FROM tideline_archive').get()).toEqual({ n: 6 });
-    // All is in the file itself.
+    // The database file is intact after the close.
     expect(database.pragma('integrity_check')).toEqual([{ integrity_check: 'ok' }]);
     database.close();
   });
 
-  test('what the database refuses is refused with its reason, whole, and taken when the reason is gone', async () => {
+  test("fails a whole batch with the database's reason, and accepts it once the cause is gone", async () => {
     await catalog.archive.write([entry(1)]);
     const database = new BetterSqlite3(path);
     database.exec(`CREATE TRIGGER refuse BEFORE INSERT ON tideline_archive WHEN NEW."offset" = 3
@@ -79,7 +79,7 @@ describe('the thread that writes the archive', () => {
     expect(await catalog.archive.write([entry(2), entry(3)])).toBe(2);
   });
 
-  test('what has come meanwhile is one transaction, but one that is refused is refused alone', async () => {
+  test('commits queued writes in one transaction, but a failing write fails alone', async () => {
     const rows = new ThreadedArchiveRows(path);
     const database = new BetterSqlite3(path);
     database.exec(`CREATE TRIGGER refuse BEFORE INSERT ON tideline_archive WHEN NEW."offset" = 3
@@ -109,14 +109,14 @@ describe('the thread that writes the archive', () => {
     await together.close();
   });
 
-  test('a file that is gone is said with each write, and nothing is created in its place', async () => {
+  test('fails every write if the database file is missing', async () => {
     const rows = new ThreadedArchiveRows(join(path, '..', 'missing.sqlite'));
     await expect(rows.insert([entry(1)], 1)).rejects.toMatchObject({ code: 'SQLITE_CANTOPEN' });
     await expect(rows.insert([entry(1)], 1)).rejects.toMatchObject({ code: 'SQLITE_CANTOPEN' });
     await rows.close();
   });
 
-  test('one that dies leaves its writes unanswered no longer than that; the next write starts another', async () => {
+  test('settles pending writes when it dies, and is restarted by the next write', async () => {
     const rows = new ThreadedArchiveRows(path);
     expect(await rows.insert([entry(1)], 1)).toEqual(inserted(1));
     const dying = rows.insert([entry(2)], 1);
@@ -127,7 +127,7 @@ describe('the thread that writes the archive', () => {
     await rows.close();
   });
 
-  test('the snapshots of the same file are catalogued meanwhile', async () => {
+  test('lets the snapshots in the same file be listed during a large write', async () => {
     const entries = Array.from({ length: 5000 }, (_, n) => entry(n + 1));
     const writing = catalog.archive.write(entries);
     await catalog.snapshots.list();
@@ -135,10 +135,10 @@ describe('the thread that writes the archive', () => {
   });
 });
 
-test('a message to the thread has what was put into it', () => {
+test('entries are unchanged by encoding them as a message to the thread', () => {
   const whole = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
   const bytes = fc.uint8Array({ maxLength: 40 });
-  const any = fc.record({
+  const anyEntry = fc.record({
     view: fc.string(),
     partition: fc.nat().map(asPartitionId),
     key: bytes,
@@ -150,7 +150,7 @@ test('a message to the thread has what was put into it', () => {
     evicted: fc.boolean(),
   });
   fc.assert(
-    fc.property(fc.array(any, { maxLength: 20 }), (entries) => {
+    fc.property(fc.array(anyEntry, { maxLength: 20 }), (entries) => {
       const expected = entries.map(({ contentType, ...rest }) => ({
         ...rest,
         ...(contentType !== undefined && { contentType }),

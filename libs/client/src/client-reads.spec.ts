@@ -25,7 +25,7 @@ describe('views', () => {
     expect(() => json(undefined)).toThrow(expect.objectContaining({ code: 'bad-request' }));
   });
 
-  test('entries that are set in one turn keep keys of their own', async () => {
+  test('entries that are set in the same turn keep their own keys', async () => {
     const { time, client } = await setUp();
     const keys = ['a', 'bb', 'c'.repeat(64), 'ключ', 'd'.repeat(65), 'e'];
     await time.until(client.describe());
@@ -35,7 +35,7 @@ describe('views', () => {
     expect(read.map((entry) => entry?.text() ?? null)).toEqual(['0', null, '2', '3', '4', '5']);
   });
 
-  test('a command that not all nodes know is refused before it is sent, whichever way it goes', async () => {
+  test('a command that not all nodes support is rejected before it is sent, by every write method', async () => {
     const { time, cluster, client, orders } = await setUp();
     const sent = orders.values.length;
     cluster.program = { version: '0.0.1', level: FIRST_PROGRAM.level - 1 };
@@ -55,11 +55,11 @@ describe('views', () => {
     await time.until(client.set('orders', 'k', 'no command'));
   });
 
-  test('conditions are kept and broken ones are told, with the offset that is there', async () => {
+  test('a conditional write applies if its condition holds, and otherwise fails with the current offset', async () => {
     const { time, client } = await setUp();
     const { offset } = await time.until(client.set('orders', 'k', '1', { ifAbsent: true }));
-    const taken = await time.until(errorOf(client.set('orders', 'k', '2', { ifAbsent: true })));
-    expect(taken).toMatchObject({ code: 'condition-failed', outcome: 'rejected', details: { offset } });
+    const conflict = await time.until(errorOf(client.set('orders', 'k', '2', { ifAbsent: true })));
+    expect(conflict).toMatchObject({ code: 'condition-failed', outcome: 'rejected', details: { offset } });
     await time.until(client.set('orders', 'k', '3', { ifOffset: offset }));
     expect((await time.until(errorOf(client.del('orders', 'k', { ifOffset: offset })))).code).toBe('condition-failed');
     await time.until(client.del('orders', 'k'));
@@ -79,33 +79,35 @@ describe('views', () => {
     expect((await time.until(client.get('orders', 'k')))!.text()).toBe('3');
   });
 
-  test('a command gives its result', async () => {
+  test('a command returns its result', async () => {
     const { time, client } = await setUp();
     const { result, partition } = await time.until(client.command('orders', 'k', 'incrby', [5, 'x']));
     expect(result).toEqual(['incrby', '5', 'x']);
     expect(partition).toBe(0);
   });
 
-  test('a client asks gateways of its own region, others when none of these answers, and comes back', async () => {
+  test('a client prefers gateways in its region, fails over to another region, and fails back', async () => {
     const { time, client, cluster, one, two, three } = await setUp();
     [one.region, two.region, three.region] = ['au', 'au', 'eu'];
     cluster.elect(three.id);
     await time.until(client.describe());
     const { get, append } = gatewayServiceV1;
-    const askedOf = async (): Promise<number[]> => {
-      for (const { asked } of cluster.gateways) asked.clear();
+    const gatewaysUsed = async (): Promise<number[]> => {
+      for (const { requestCounts } of cluster.gateways) requestCounts.clear();
       await time.until(client.set('orders', 'k', '1'));
       await time.until(client.get('orders', 'k'));
-      return cluster.gateways.flatMap(({ id, asked }) => (asked.has(get.method) && asked.has(append.method) ? id : []));
+      return cluster.gateways.flatMap(({ id, requestCounts }) =>
+        requestCounts.has(get.method) && requestCounts.has(append.method) ? id : [],
+      );
     };
-    const near = await askedOf();
+    const near = await gatewaysUsed();
     expect([one.id, two.id]).toContain(near[0]);
     await time.until(Promise.all([one.stop(), two.stop()]));
     await time.until(client.get('orders', 'k'));
-    expect(await askedOf()).toEqual([three.id]);
+    expect(await gatewaysUsed()).toEqual([three.id]);
     await time.until(Promise.all([one.start(), two.start()]));
     time.pass(5000);
-    expect(await askedOf()).toEqual(near);
+    expect(await gatewaysUsed()).toEqual(near);
   });
 
   test('a client has a connection to another region before it needs one', async () => {
@@ -120,27 +122,28 @@ describe('views', () => {
     expect(opened).toBe(1);
   });
 
-  test('every read asks for what this client has written', async () => {
+  test("every read passes the offset of the client's last write as minOffset", async () => {
     const { time, client, one, two, three } = await setUp();
     const { offset } = await time.until(client.set('orders', 'k', '1'));
-    const asked: number[] = [];
+    const minOffsets: number[] = [];
     for (const gateway of [one, two, three]) {
       const request = gateway.request.bind(gateway);
       gateway.request = (method, payload, responder, connection) => {
-        if (method === gatewayServiceV1.get.method) asked.push(gatewayServiceV1.get.decodeRequest(payload).minOffset);
+        if (method === gatewayServiceV1.get.method)
+          minOffsets.push(gatewayServiceV1.get.decodeRequest(payload).minOffset);
         request(method, payload, responder, connection);
       };
     }
     await time.until(client.get('orders', 'k', { consistency: 'session' }));
     await time.until(client.get('orders', 'k'));
-    expect(asked).toEqual([offset, offset]);
+    expect(minOffsets).toEqual([offset, offset]);
   });
 
-  describe('gets of one turn', () => {
+  describe('gets in the same turn', () => {
     const { get, getMany } = gatewayServiceV1;
-    const askedOf = (cluster: FakeGatewayCluster, { method }: { readonly method: number }): number =>
-      cluster.gateways.reduce((sum, gateway) => sum + (gateway.asked.get(method) ?? 0), 0);
-    const filled = async (options: Partial<TidelineClientOptions> = {}) => {
+    const requestCount = (cluster: FakeGatewayCluster, { method }: { readonly method: number }): number =>
+      cluster.gateways.reduce((sum, gateway) => sum + (gateway.requestCounts.get(method) ?? 0), 0);
+    const setUpWithKeys = async (options: Partial<TidelineClientOptions> = {}) => {
       const all = await setUp(options);
       const keys = Array.from({ length: 60 }, (_, i) => `key-${i}`);
       await all.time.until(
@@ -149,19 +152,19 @@ describe('views', () => {
       return { ...all, keys };
     };
 
-    test('share a request of each partition, and each has its own answer', async () => {
-      const { time, cluster, client, keys } = await filled();
+    test('share one request per partition, and each gets its own answer', async () => {
+      const { time, cluster, client, keys } = await setUpWithKeys();
       const wanted = [...keys, 'none', keys[0]];
       const entries = await time.until(Promise.all(wanted.map((key) => client.get('wide', key))));
       expect(entries.map((entry) => entry && [entry.keyText(), entry.text()])).toEqual(
         wanted.map((key) => (key === 'none' ? null : [key, `value of ${key}`])),
       );
       expect(entries[3]!.expiresAt).toBe(entries[3]!.logTime + 60_000);
-      expect([askedOf(cluster, getMany), askedOf(cluster, get)]).toEqual([4, 0]);
+      expect([requestCount(cluster, getMany), requestCount(cluster, get)]).toEqual([4, 0]);
     });
 
-    test('do not when there is one, or it has options of its own', async () => {
-      const { time, cluster, client } = await filled();
+    test('are not batched if there is only one, or if they have their own options', async () => {
+      const { time, cluster, client } = await setUpWithKeys();
       await time.until(client.get('wide', 'key-1'));
       const options = [
         { timeoutMs: 500 },
@@ -170,84 +173,84 @@ describe('views', () => {
       ] as const;
       const gets = [...options, ...options].map((option) => client.get('wide', 'key-1', option));
       for (const entry of await time.until(Promise.all(gets))) expect(entry!.text()).toBe('value of key-1');
-      expect([askedOf(cluster, getMany), askedOf(cluster, get)]).toEqual([0, 7]);
+      expect([requestCount(cluster, getMany), requestCount(cluster, get)]).toEqual([0, 7]);
     });
 
-    test('go by their consistency, and ask for what the client has written', async () => {
-      const { time, cluster, client } = await filled();
+    test("are batched by consistency, and pass the offset of the client's last write", async () => {
+      const { time, cluster, client } = await setUpWithKeys();
       const { offset } = await time.until(client.set('orders', 'k', '1'));
-      const asked: unknown[] = [];
+      const requests: unknown[] = [];
       for (const gateway of cluster.gateways) {
         const request = gateway.request.bind(gateway);
         gateway.request = (method, payload, responder, connection) => {
           if (method === getMany.method) {
             const { consistency, minOffset, keys } = getMany.decodeRequest(payload);
-            asked.push([consistency, minOffset, keys.length]);
+            requests.push([consistency, minOffset, keys.length]);
           }
           request(method, payload, responder, connection);
         };
       }
       const levels = ['session', 'linearizable', 'stale', 'stale', 'session', 'linearizable', 'linearizable'] as const;
       await time.until(Promise.all(levels.map((consistency) => client.get('orders', 'k', { consistency }))));
-      expect(asked.toSorted()).toEqual([
+      expect(requests.toSorted()).toEqual([
         ['linearizable', offset, 3],
         ['session', offset, 2],
         ['stale', offset, 2],
       ]);
     });
 
-    test('that are not answered with the others are asked for by themselves', async () => {
-      const { time, cluster, client, keys } = await filled();
+    test('that the batch leaves unanswered are retried individually', async () => {
+      const { time, cluster, client, keys } = await setUpWithKeys();
       for (const { answeredAlone } of cluster.gateways) answeredAlone.add('key-3').add('none');
       const wanted = [...keys, 'none'];
       const entries = await time.until(Promise.all(wanted.map((key) => client.get('wide', key))));
       expect(entries.map((entry) => entry?.text())).toEqual([...keys.map((key) => `value of ${key}`), undefined]);
-      expect([askedOf(cluster, getMany), askedOf(cluster, get)]).toEqual([4, 2]);
+      expect([requestCount(cluster, getMany), requestCount(cluster, get)]).toEqual([4, 2]);
     });
 
-    test('get large values too, which no answer has room for together', async () => {
+    test('return large values that do not fit in one response', async () => {
       const { time, cluster, client } = await setUp();
       const keys = ['a', 'b', 'c', 'd'];
       for (const key of keys) await time.until(client.set('orders', key, Buffer.alloc(300_000, key)));
       const entries = await time.until(Promise.all(keys.map((key) => client.get('orders', key))));
       expect(entries.map((entry) => entry!.value.subarray(-1).toString())).toEqual(keys);
-      expect([askedOf(cluster, getMany), askedOf(cluster, get)]).toEqual([1, 3]);
+      expect([requestCount(cluster, getMany), requestCount(cluster, get)]).toEqual([1, 3]);
     });
 
-    test('are as many to a request as it may have keys', async () => {
+    test('are split at the maximum number of keys per request', async () => {
       const { time, cluster, client } = await setUp();
       await time.until(client.set('orders', 'k', 'v'));
       const entries = await time.until(
         Promise.all(Array.from({ length: 2 * GET_KEYS_MAX + 1 }, () => client.get('orders', 'k'))),
       );
       expect(new Set(entries.map((entry) => entry!.text()))).toEqual(new Set(['v']));
-      expect([askedOf(cluster, getMany), askedOf(cluster, get)]).toEqual([2, 1]);
+      expect([requestCount(cluster, getMany), requestCount(cluster, get)]).toEqual([2, 1]);
     });
 
-    test('keep the key that was given, whatever becomes of its buffer', async () => {
-      const { time, client } = await filled();
+    test("are unaffected by later changes to the key's buffer", async () => {
+      const { time, client } = await setUpWithKeys();
       const key = Buffer.from('key-1');
       const gets = [client.get('wide', key), client.get('wide', key)];
       key.fill('x');
       for (const entry of await time.until(Promise.all(gets))) expect(entry!.keyText()).toBe('key-1');
     });
 
-    test('all hear of an error, and go to another gateway when theirs is lost', async () => {
-      const { time, client, cluster, keys, one, orders } = await filled({ timeoutMs: 3_000 });
-      const asked = keys.slice(0, 5);
-      const failed = await time.until(Promise.all(asked.map((key) => errorOf(client.get('nowhere', key)))));
-      expect(failed.map((error) => error.code)).toEqual(asked.map(() => 'unknown-view'));
+    test("all get their batch's error, and fail over when their gateway is lost", async () => {
+      const { time, client, cluster, keys, one, orders } = await setUpWithKeys({ timeoutMs: 3_000 });
+      const someKeys = keys.slice(0, 5);
+      const failed = await time.until(Promise.all(someKeys.map((key) => errorOf(client.get('nowhere', key)))));
+      expect(failed.map((error) => error.code)).toEqual(someKeys.map(() => 'unknown-view'));
       expect(orders.leader).toBe(one.id);
       await time.until(one.stop());
-      const entries = await time.until(Promise.all(asked.map((key) => client.get('wide', key))));
-      expect(entries.map((entry) => entry!.keyText())).toEqual(asked);
+      const entries = await time.until(Promise.all(someKeys.map((key) => client.get('wide', key))));
+      expect(entries.map((entry) => entry!.keyText())).toEqual(someKeys);
       for (const gateway of cluster.gateways) await time.until(gateway.stop());
-      const lost = await time.until(Promise.all(asked.map((key) => errorOf(client.get('wide', key)))));
+      const lost = await time.until(Promise.all(someKeys.map((key) => errorOf(client.get('wide', key)))));
       for (const error of lost) expect(['connection-lost', 'timeout']).toContain(error.code);
     });
 
-    test('of a topic that was made anew with other partitions find their entries', async () => {
-      const { time, cluster, client } = await filled();
+    test('find their entries after the topic is recreated with another partition count', async () => {
+      const { time, cluster, client } = await setUpWithKeys();
       const [, two, three] = cluster.topics.get('wide')!;
       await time.until(client.set('wide', 'key-1', 'new'));
       const entry = { ...(await time.until(client.get('wide', 'key-1')))!, value: Buffer.from('elsewhere') };
@@ -257,8 +260,8 @@ describe('views', () => {
       expect(entries.map((found) => found!.text())).toEqual(['elsewhere', 'elsewhere']);
     });
 
-    test('that wait when the client is closed are told', async () => {
-      const { time, client } = await filled();
+    test('fail with shutting-down when the client is closed', async () => {
+      const { time, client } = await setUpWithKeys();
       const gets = [errorOf(client.get('wide', 'key-1')), errorOf(client.get('wide', 'key-1'))];
       await time.until(client.close());
       for (const error of await time.until(Promise.all(gets))) expect(error.code).toBe('shutting-down');
@@ -279,7 +282,7 @@ describe('views', () => {
     expect((await time.until(errorOf(client.scan('wide', { limit: 0 })))).code).toBe('bad-request');
   });
 
-  test('a typed view takes and gives values, and says where one is not JSON', async () => {
+  test('a typed view encodes and decodes JSON, and fails with malformed-json on other values', async () => {
     const { time, client } = await setUp();
     const orders = client.view<{ readonly cents: number }>('orders');
     const { offset } = await time.until(orders.set('a', { cents: 5 }));
@@ -298,7 +301,7 @@ describe('views', () => {
     expect((await time.until(errorOf(orders.get('text')))).code).toBe('malformed-json');
   });
 
-  test('a watch begins again after a disconnect and says so', async () => {
+  test('a watch restarts after a disconnect, and emits a restart event', async () => {
     const { time, client, network, one, two, three } = await setUp();
     await time.until(client.set('orders', 'k', '1'));
     const events: ViewWatchEvent[] = [];
@@ -313,7 +316,7 @@ describe('views', () => {
     subscription.unsubscribe();
   });
 
-  test('a watch is read by a loop, too, which a signal ends at once', async () => {
+  test('a watch is async iterable, and an abort signal ends the loop at once', async () => {
     const { time, client } = await setUp();
     await time.until(client.set('orders', 'k', '1'));
     const stop = new AbortController();
@@ -342,7 +345,7 @@ describe('reading the log', () => {
   };
   const valuesOf = (records: readonly TailRecord[]): string[] => records.map((record) => String(record.value));
 
-  test('a tail goes on at another node without loss or repetition', async () => {
+  test('a tail resumes on another node without loss or duplicates', async () => {
     const { time, network, client, one, two, three, orders } = await setUp();
     const reader = follow(client, { from: 'earliest', creditBytes: 300 });
     const expected: string[] = [];
@@ -366,7 +369,7 @@ describe('reading the log', () => {
     expect(one.openStreams + two.openStreams + three.openStreams).toBe(0);
   });
 
-  test('a tail begins at the earliest, the latest, an offset, in the middle of a batch, or a position of each partition', async () => {
+  test('a tail can start at earliest, latest, an offset inside a batch, or per-partition positions', async () => {
     const { time, client } = await setUp();
     await time.until(
       client.append(
@@ -397,14 +400,16 @@ describe('reading the log', () => {
     await time.advance(100);
     expect(reader.records).toHaveLength(60);
     for (const key of new Set(records.map((record) => record.key))) {
-      const mine = reader.records.filter((record) => String(record.key) === key).map((record) => Number(record.value));
-      expect(mine).toEqual([...mine].sort((a, b) => a - b));
+      const valuesOfKey = reader.records
+        .filter((record) => String(record.key) === key)
+        .map((record) => Number(record.value));
+      expect(valuesOfKey).toEqual([...valuesOfKey].sort((a, b) => a - b));
     }
     expect(new Set(reader.records.map((record) => record.partition)).size).toBeGreaterThan(1);
     reader.stop();
   });
 
-  test('a loop that stops reading makes the server stop sending, and then gets everything', async () => {
+  test('a loop that stops reading applies backpressure, and later gets every record', async () => {
     const { time, client, one, two, three, orders } = await setUp();
     const values = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(5_000, '.'));
     for (const value of values) await time.until(client.append('orders', { value }));
@@ -421,7 +426,7 @@ describe('reading the log', () => {
     expect(one.openStreams + two.openStreams + three.openStreams).toBe(0);
   });
 
-  test('a tail that moves while its reader holds everything does not hold ever more', async () => {
+  test('reconnects do not grow the memory of a tail whose reader releases nothing', async () => {
     const { time, network, client } = await setUp();
     for (let i = 0; i < 60; i++) await time.until(client.append('orders', { value: 'x'.repeat(10_000) }));
     const held: TailBatches[] = [];
@@ -446,7 +451,7 @@ describe('reading the log', () => {
     subscription.unsubscribe();
   });
 
-  test('an offset that is gone and a topic that is not there end a tail for good', async () => {
+  test('a trimmed offset and an unknown topic end a tail with an error', async () => {
     const { time, client, orders } = await setUp();
     for (const value of ['a', 'b', 'c']) await time.until(client.append('orders', { value }));
     orders.trimBefore(asOffset(5));
@@ -461,7 +466,7 @@ describe('reading the log', () => {
     earliest.stop();
   });
 
-  test('fetch gives records from an offset on', async () => {
+  test('fetch returns the records from an offset on', async () => {
     const { time, client } = await setUp();
     await time.until(
       client.append(
@@ -474,7 +479,7 @@ describe('reading the log', () => {
     expect(fetched.nextOffset).toBe(6);
   });
 
-  test('fetch from 0 begins where a trimmed log does', async () => {
+  test('fetch from 0 starts at the first offset of a trimmed log', async () => {
     const { time, client, orders } = await setUp();
     for (const value of ['a', 'b', 'c']) await time.until(client.append('orders', { value }));
     orders.trimBefore(asOffset(4));

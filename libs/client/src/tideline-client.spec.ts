@@ -23,7 +23,7 @@ describe('connecting', () => {
     await time.until(late.close());
   });
 
-  test('nobody there is an error when the time is over', async () => {
+  test('fails with connection-lost if no node listens at the address', async () => {
     const { time, network } = await setUp();
     const error = await time.until(
       errorOf(
@@ -40,7 +40,7 @@ describe('connecting', () => {
     expect(error).toMatchObject({ code: 'connection-lost', outcome: 'rejected' });
   });
 
-  test('an address that never answers is an error of the same code', async () => {
+  test('fails with connection-lost if the address never answers', async () => {
     const { time, network } = await setUp();
     const transport = { ...network.transport('lost'), connect: () => new Promise<never>(() => undefined) };
     const connecting = TidelineClient.connect({
@@ -55,16 +55,16 @@ describe('connecting', () => {
     expect(error.message).toContain('127.0.0.1:9');
   });
 
-  describe('where nothing listens is an error within a second', () => {
+  describe('fails within a second if connections are refused', () => {
     const refusedWith = (cause: Error) =>
       new TidelineError('connection-lost', 'refused', { cause, outcome: 'rejected' });
     const refused = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
-    const noWay = Object.assign(new Error('connect ENETUNREACH'), { code: 'ENETUNREACH' });
+    const unreachable = Object.assign(new Error('connect ENETUNREACH'), { code: 'ENETUNREACH' });
     const many = Array.from({ length: 12 }, (_, i) => `127.0.0.1:${i + 1}`);
 
     test.each([
       ['while a new attempt is under way', ['127.0.0.1:9'], refused],
-      ['for a name with two addresses', ['localhost:9'], new AggregateError([noWay, refused])],
+      ['for a name with two addresses', ['localhost:9'], new AggregateError([unreachable, refused])],
       ['for more addresses than can be tried one by one', many, refused],
     ])('%s', async (_case, addresses, cause) => {
       const time = new VirtualTime();
@@ -85,7 +85,7 @@ describe('connecting', () => {
     });
   });
 
-  test('a cluster of another id is refused at once', async () => {
+  test('a cluster with another id and an empty address list are rejected', async () => {
     const { time, network, one } = await setUp();
     const error = await time.until(
       errorOf(
@@ -103,8 +103,8 @@ describe('connecting', () => {
   });
 });
 
-describe('a tail or watch that is stopped', () => {
-  test('ends at once, by a signal as by leaving the loop, while nothing comes', async () => {
+describe('a tail or watch', () => {
+  test('ends at once on an abort signal or when the loop is left, even while idle', async () => {
     const { time, client } = await setUp();
     const stop = new AbortController();
     const tail = client.tail('orders', { from: 'latest', signal: stop.signal });
@@ -123,16 +123,16 @@ describe('a tail or watch that is stopped', () => {
     expect(await time.until(next)).toMatchObject({ done: true });
   });
 
-  test('begins at a time that is one, and refuses what only looks like it', async () => {
+  test('rejects a start that is not a valid time', async () => {
     const { time, client } = await setUp();
     const error = await time.until(errorOf(client.tail('orders', { from: 'last 5' })[Symbol.asyncIterator]().next()));
     expect(error).toMatchObject({ code: 'bad-request', message: expect.stringContaining('2h ago') });
   });
 });
 
-describe('one deadline a request', () => {
+describe("a request's deadline", () => {
   /** Each request takes 700 ms. */
-  const slow = async (timeoutMs: number) => {
+  const setUpSlow = async (timeoutMs: number) => {
     const all = await setUp({ timeoutMs });
     all.network.weather.delayMsMin = all.network.weather.delayMsMax = 350;
     const errorWithin = async (request: Promise<unknown>): Promise<TidelineError> => {
@@ -144,24 +144,24 @@ describe('one deadline a request', () => {
     return { ...all, errorWithin };
   };
 
-  test('counts the look for a topic that is not known yet', async () => {
-    const { cluster, client, errorWithin, orders } = await slow(1_000);
+  test('includes the lookup of a topic that is not known yet', async () => {
+    const { cluster, client, errorWithin, orders } = await setUpSlow(1_000);
     cluster.topics.set('new', [orders]);
     expect(await errorWithin(client.set('new', 'k', 'v'))).toMatchObject({ code: 'timeout', outcome: 'unknown' });
     cluster.topics.set('newer', [orders]);
     expect(await errorWithin(client.append('newer', { value: 'v' }))).toMatchObject({ code: 'timeout' });
   });
 
-  test('counts the first answer to a get that is then asked for alone', async () => {
-    const { cluster, client, errorWithin } = await slow(1_000);
+  test('includes the batched attempt of a get that is then retried alone', async () => {
+    const { cluster, client, errorWithin } = await setUpSlow(1_000);
     for (const { answeredAlone } of cluster.gateways) answeredAlone.add('a');
     const [a, b] = [client.get('orders', 'a'), client.get('orders', 'b')];
     expect(await errorWithin(a)).toMatchObject({ code: 'timeout' });
     expect(await b).toBeNull();
   });
 
-  test('counts the attempt to connect', async () => {
-    const { time, network, one, errorWithin } = await slow(1_000);
+  test('includes the attempt to connect', async () => {
+    const { time, network, one, errorWithin } = await setUpSlow(1_000);
     network.cut('late', 'node-1');
     const options = { addresses: [one.address], transport: network.transport('late'), clock: time, scheduler: time };
     const error = await errorWithin(TidelineClient.connect({ ...options, timeoutMs: 1_000 }));
@@ -181,7 +181,7 @@ describe('writing', () => {
     expect(orders.values).toHaveLength(256);
   });
 
-  test('append gives the range of each partition', async () => {
+  test('append returns the offset range of each partition', async () => {
     const { time, cluster, client } = await setUp();
     const ranges = await time.until(
       client.append(
@@ -199,7 +199,7 @@ describe('writing', () => {
     }
   });
 
-  test('append takes more than a request may hold, in order and with a range for each batch', async () => {
+  test('append splits records that exceed one request, in order and with a range for each batch', async () => {
     const { time, client, orders } = await setUp();
     const values = Array.from({ length: 40 }, (_, i) => `${i}`.padEnd(1_000_000));
     const ranges = await time.until(
@@ -212,7 +212,7 @@ describe('writing', () => {
     expect(ranges.map(({ firstOffset, lastOffset }) => lastOffset - firstOffset + 1)).toEqual([16, 16, 8]);
   });
 
-  test('records without a key take turns over the partitions, or go where they are told', async () => {
+  test('keyless records go round-robin over the partitions, and an explicit partition is respected', async () => {
     const { time, client } = await setUp();
     const partitions: number[] = [];
     for (let i = 0; i < 4; i++) partitions.push((await time.until(client.append('wide', { value: 'x' })))[0].partition);
@@ -222,7 +222,7 @@ describe('writing', () => {
     expect((await time.until(errorOf(beyond))).code).toBe('unknown-partition');
   });
 
-  test('a leader that moves is followed, and the receipt of the forwarded write says where', async () => {
+  test('the client learns of a new leader from the receipt of a forwarded write', async () => {
     const { time, cluster, client, one, three } = await setUp();
     await time.until(client.set('orders', 'a', '1'));
     cluster.elect(three.id);
@@ -233,7 +233,7 @@ describe('writing', () => {
     expect(three.appends).toBe(1);
   });
 
-  test('a connection that is lost in the middle of an append does not make it happen twice', async () => {
+  test('a connection lost during an append does not duplicate the record', async () => {
     const { time, client, one, two, three, orders } = await setUp();
     await time.until(client.set('orders', 'warm', 'up'));
     for (const gateway of [one, two, three]) gateway.answersToLose = 1;
@@ -265,7 +265,7 @@ describe('writing', () => {
     expect(confirmed).toHaveLength(400);
   });
 
-  test('without a session an answer that got lost is an unknown outcome and nothing is sent again', async () => {
+  test('without a session a lost response is an unknown outcome, and nothing is resent', async () => {
     const { time, client, one, two, three, orders } = await setUp();
     for (const gateway of [one, two, three]) Object.assign(gateway, { answersToLose: 1, hasSessions: false });
     const error = await time.until(errorOf(client.append('orders', { value: 'a' })));
@@ -273,14 +273,14 @@ describe('writing', () => {
     expect(orders.values).toEqual(['a']);
   });
 
-  test('a gateway that says overloaded is asked again, later', async () => {
+  test('a write is retried when the gateway answers overloaded', async () => {
     const { time, client, one, orders } = await setUp();
     one.rejections = [new TidelineError('overloaded', 'full'), new TidelineError('overloaded', 'full')];
     await time.until(client.set('orders', 'a', '1'));
     expect(orders.values).toEqual(['1']);
   });
 
-  test('too much waiting is refused at once with overloaded', async () => {
+  test('writes beyond the queue limit are rejected with overloaded', async () => {
     const { time, client } = await setUp({ producer: { queuedRecordsMax: 10 } });
     const writes = Array.from({ length: 12 }, (_, i) => client.set('orders', `k${i}`, 'v'));
     const outcomes = await time.until(Promise.allSettled(writes));
@@ -289,16 +289,16 @@ describe('writing', () => {
     for (const { reason } of refused) expect(reason).toMatchObject({ code: 'overloaded', outcome: 'rejected' });
   });
 
-  test('when no leader is found in time the outcome says whether anything may have happened', async () => {
+  test('a write that finds no leader before its timeout has the outcome rejected', async () => {
     const { time, client, one, two, three } = await setUp({ timeoutMs: 500 });
     await time.until(client.set('orders', 'warm', 'up'));
-    const nobody = Array.from({ length: 1_000 }, () => new TidelineError('no-leader', 'nobody'));
-    for (const gateway of [one, two, three]) gateway.rejections = [...nobody];
+    const noLeaderErrors = Array.from({ length: 1_000 }, () => new TidelineError('no-leader', 'nobody'));
+    for (const gateway of [one, two, three]) gateway.rejections = [...noLeaderErrors];
     const error = await time.until(errorOf(client.set('orders', 'a', '1')));
     expect(error).toMatchObject({ code: 'no-leader', outcome: 'rejected' });
   });
 
-  test('an idempotency key makes repeated calls one', async () => {
+  test('an idempotency key deduplicates repeated calls, and conflicts if the records differ', async () => {
     const { time, client, orders } = await setUp();
     const append = (value: string) =>
       client.append('orders', { value, timestamp: 1_000 }, { idempotencyKey: 'order-42' });
@@ -309,7 +309,7 @@ describe('writing', () => {
     expect((await time.until(errorOf(append('b')))).code).toBe('idempotency-conflict');
   });
 
-  test('what is refused before it is sent is a rejected promise, not a thrown error', async () => {
+  test('an invalid write gives a rejected promise, not a synchronous throw', async () => {
     const { time, client } = await setUp();
     const error = await time.until(errorOf(client.set('orders', 'x'.repeat(5_000), 'v')));
     expect(error).toMatchObject({ code: 'key-too-large', outcome: 'rejected' });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { keyBytes, scratchKeyBytes } from './values.js';
 
-describe('a key that is copied at once', () => {
+describe('scratchKeyBytes', () => {
   const texts = [
     '',
     'a',
@@ -16,12 +16,12 @@ describe('a key that is copied at once', () => {
     'x'.repeat(5000),
   ];
 
-  test.each(texts)('has the bytes that any key has (%#)', (text) => {
+  test.each(texts)('gives the same bytes as keyBytes (%#)', (text) => {
     scratchKeyBytes('something longer that was there before it, of sixty chars or so.');
     expect(Buffer.from(scratchKeyBytes(text))).toEqual(Buffer.from(keyBytes(text)));
   });
 
-  test('is itself when it is bytes', () => {
+  test('returns a Buffer key unchanged', () => {
     const key = Buffer.from('k');
     expect(scratchKeyBytes(key)).toBe(key);
   });

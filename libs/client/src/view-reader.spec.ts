@@ -4,7 +4,7 @@ import { RecordWriter, type RecordWriterOptions } from './record-writer.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import { ViewReader } from './view-reader.js';
 
-test('a command that reads from a view nobody has named before says its partition, and the next read sees as much', async () => {
+test('a read command on a topic that is not cached yet returns its partition, and records the offset seen', async () => {
   const topics = new Map<string, object>();
   const router = {
     topicIfKnown: (name: string) => topics.get(name),

@@ -4,28 +4,28 @@ import { ChannelHub } from './channels.js';
 import { VirtualTime } from '../../kernel/src/testing/index.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
-const want = (name: string, clients = 1, kind: 'channel' | 'pattern' | 'shard' = 'channel') => ({
+const interest = (name: string, clients = 1, kind: 'channel' | 'pattern' | 'shard' = 'channel') => ({
   kind,
   name: bytes(name),
   clients,
 });
 
 let time: VirtualTime;
-let leads: boolean;
+let isLeader: boolean;
 let hub: ChannelHub;
 beforeEach(() => {
   time = new VirtualTime();
-  leads = true;
+  isLeader = true;
   hub = new ChannelHub({
     clock: time,
     scheduler: time,
     assertLeads: () => {
-      if (!leads) throw new TidelineError('not-leader', 'another one leads');
+      if (!isLeader) throw new TidelineError('not-leader', 'another one leads');
     },
   });
 });
 
-const listen = (listener: string, ...interests: ReturnType<typeof want>[]) =>
+const listen = (listener: string, ...interests: ReturnType<typeof interest>[]) =>
   hub.listen({ listener, first: true, interests });
 const publish = async (channel: string, message = 'm', sharded = false): Promise<number> =>
   (await hub.publish({ sharded, channel: bytes(channel), message: bytes(message) })).clients;
@@ -35,23 +35,23 @@ const received = async (listener: string): Promise<string[]> => {
   return (await waiting).messages.map(({ channel, message }) => `${channel.toString()}=${message.toString()}`);
 };
 
-describe('messages', () => {
-  test('reach every gateway that wants them once, and the clients of all are counted', async () => {
-    await listen('a', want('news', 2), want('n*', 1, 'pattern'));
-    await listen('b', want('news'), want('other'));
+describe('published messages', () => {
+  test('reach each subscribed gateway once, and publish counts the clients of all gateways', async () => {
+    await listen('a', interest('news', 2), interest('n*', 1, 'pattern'));
+    await listen('b', interest('news'), interest('other'));
     expect([await publish('news', '1'), await publish('nothing', '2'), await publish('other channels')]).toEqual([
       4, 1, 0,
     ]);
     expect([await received('a'), await received('b')]).toEqual([['news=1', 'nothing=2'], ['news=1']]);
   });
 
-  test('of sharded channels are apart from the others', async () => {
-    await listen('a', want('news', 1, 'shard'), want('*', 1, 'pattern'));
+  test('on sharded channels are separate from those on plain channels', async () => {
+    await listen('a', interest('news', 1, 'shard'), interest('*', 1, 'pattern'));
     expect([await publish('news', '1'), await publish('news', '2', true)]).toEqual([1, 1]);
   });
 
-  test('end a wait for them', async () => {
-    await listen('a', want('news'));
+  test('complete a pending receive', async () => {
+    await listen('a', interest('news'));
     const waiting = hub.receive({ listener: 'a' });
     await publish('news');
     await publish('news');
@@ -60,40 +60,40 @@ describe('messages', () => {
   });
 });
 
-describe('counts', () => {
-  test('are of the whole cluster', async () => {
-    await listen('a', want('news', 2), want('x*', 1, 'pattern'));
-    await listen('b', want('news', 3), want('x*', 1, 'pattern'), want('b'));
+describe('subscriber counts', () => {
+  test('cover the whole cluster', async () => {
+    await listen('a', interest('news', 2), interest('x*', 1, 'pattern'));
+    await listen('b', interest('news', 3), interest('x*', 1, 'pattern'), interest('b'));
     expect(await hub.count({ sharded: false, channels: [bytes('news'), bytes('none')] })).toEqual({ clients: [5, 0] });
     expect(await hub.list({ sharded: false })).toEqual({ channels: [bytes('news'), bytes('b')], patterns: 1 });
   });
 
-  test('change with what a gateway wants', async () => {
-    await listen('a', want('news', 2));
-    await hub.listen({ listener: 'a', first: false, interests: [want('news', 0), want('more')] });
+  test("follow changes in a gateway's subscriptions", async () => {
+    await listen('a', interest('news', 2));
+    await hub.listen({ listener: 'a', first: false, interests: [interest('news', 0), interest('more')] });
     expect(await hub.count({ sharded: false, channels: [bytes('news'), bytes('more')] })).toEqual({ clients: [0, 1] });
   });
 });
 
-describe('a gateway that may have lost messages hears of it', () => {
+describe('a gateway that may have lost messages gets session-expired', () => {
   test('when it was silent for too long', async () => {
-    await listen('a', want('news'));
+    await listen('a', interest('news'));
     await time.advance(3001);
     expect(await publish('news')).toBe(0);
     await expect(hub.receive({ listener: 'a' })).rejects.toMatchObject({ code: 'session-expired' });
   });
 
   test('when it did not fetch them', async () => {
-    await listen('a', want('news'));
+    await listen('a', interest('news'));
     for (let i = 0; i < 9; i++) await publish('news', 'x'.repeat(1024 * 1024));
     await expect(hub.receive({ listener: 'a' })).rejects.toMatchObject({ code: 'session-expired' });
   });
 
-  test('when another node led meanwhile', async () => {
-    await listen('a', want('news'));
-    leads = false;
+  test('when another node was leader meanwhile', async () => {
+    await listen('a', interest('news'));
+    isLeader = false;
     await expect(hub.receive({ listener: 'a' })).rejects.toMatchObject({ code: 'not-leader' });
-    leads = true;
+    isLeader = true;
     await expect(hub.receive({ listener: 'a' })).rejects.toMatchObject({ code: 'session-expired' });
   });
 });

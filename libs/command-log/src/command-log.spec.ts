@@ -10,7 +10,7 @@ import { MemoryCommandLog, MemoryLogCluster, PlainLog } from './testing/index.js
 
 const TOPICS = [{ name: 'orders', partitions: 2 }];
 
-const ofCluster = (name: string, create: () => { log: RoutingCommandLog; cluster: MemoryLogCluster }): void => {
+const runConformance = (name: string, create: () => { log: RoutingCommandLog; cluster: MemoryLogCluster }): void => {
   const harness = async (): Promise<ProducerSessionsHarness> => {
     const { log, cluster } = create();
     return {
@@ -24,18 +24,18 @@ const ofCluster = (name: string, create: () => { log: RoutingCommandLog; cluster
   for (const conformance of [commandLogConformance, producerSessionsConformance]) conformance(name, harness);
 };
 
-ofCluster('MemoryCommandLog', () => {
+runConformance('MemoryCommandLog', () => {
   const log = new MemoryCommandLog({ topics: TOPICS });
   return { log, cluster: log.cluster };
 });
 
-ofCluster('RoutingCommandLog beside a follower', () => {
+runConformance('RoutingCommandLog beside a follower', () => {
   const cluster = new MemoryLogCluster({ nodes: 3, topics: TOPICS });
   const directory = new FixedLogNodeDirectory({ local: cluster.nodes[2], others: cluster.nodes });
   return { log: new RoutingCommandLog({ directory, rng: new SeededRng(1) }), cluster };
 });
 
-ofCluster('RoutingCommandLog without a log node of its own', () => {
+runConformance('RoutingCommandLog without a log node of its own', () => {
   const cluster = new MemoryLogCluster({ nodes: 3, topics: TOPICS });
   const directory = new FixedLogNodeDirectory({ local: null, others: cluster.nodes });
   return { log: new RoutingCommandLog({ directory, rng: new SeededRng(2) }), cluster };

@@ -64,7 +64,7 @@ for (const conformance of [commandLogConformance, producerSessionsConformance]) 
   conformance('RoutingCommandLog over a network in memory', overMemory);
 }
 
-describe('a log node behind a connection', () => {
+describe('a remote log node', () => {
   const setUp = async () => {
     const time = new VirtualTime();
     const network = new MemoryNetwork({ clock: time, scheduler: time, rng: new SeededRng(5) });
@@ -81,7 +81,7 @@ describe('a log node behind a connection', () => {
   const batchOf = (value: string): Buffer => encodeBatch([{ value: Buffer.from(value) }], { createTime: 0 });
   const GROUP = asGroupId(1);
 
-  test('tells who it is from the first answer on', async () => {
+  test('learns its id from the first response', async () => {
     const { time, remote } = await setUp();
     expect(remote.id).toBe(NO_NODE);
     await time.until(remote.describe());
@@ -96,7 +96,7 @@ describe('a log node behind a connection', () => {
     expect(error).toMatchObject({ code: 'not-leader', outcome: 'rejected', details: { leader: 0 } });
   });
 
-  test('nobody there is a rejection: nothing was sent', async () => {
+  test('an append to an unreachable node is rejected, because nothing was sent', async () => {
     const { time, network, remote } = await setUp();
     network.crash('node-1');
     const error = await time.until(remote.append(GROUP, batchOf('a')).catch((thrown) => thrown));
@@ -151,16 +151,16 @@ describe('a log node behind a connection', () => {
     subscription.unsubscribe();
   });
 
-  test('a method the service does not have is refused and nothing else is disturbed', async () => {
+  test('an unknown method and a malformed request get errors, and the connection stays open', async () => {
     const { time, network, listener } = await setUp();
     const connecting = network
       .transport('stranger')
       .connect(listener.address, { ...HELLO, clusterId: '', service: 'log' }, null);
     const connection = await time.until(connecting);
-    const asked = new Promise((resolve) => {
+    const unknownMethod = new Promise((resolve) => {
       connection.request(0x7777, Buffer.alloc(0), { timeoutMs: 1_000 }, resolve);
     });
-    expect(await time.until(asked)).toMatchObject({ code: 'unsupported-version' });
+    expect(await time.until(unknownMethod)).toMatchObject({ code: 'unsupported-version' });
     const garbage = new Promise((resolve) => {
       connection.request(0x0202, Buffer.from('no'), { timeoutMs: 1_000 }, resolve);
     });

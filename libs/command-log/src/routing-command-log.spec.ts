@@ -32,7 +32,7 @@ const setUp = (options: { readonly local?: number; readonly down?: boolean } = {
     scheduler: time,
   });
   const [one, two, three] = cluster.nodes;
-  return { time, cluster, log, data: cluster.log('orders'), one, two, three };
+  return { time, cluster, log, partitionLog: cluster.log('orders'), one, two, three };
 };
 
 const batchOf = (value: string, session?: BatchSession): Buffer =>
@@ -55,15 +55,15 @@ const errorOf = (promise: Promise<unknown>): Promise<TidelineError> =>
 
 describe('appending', () => {
   test('a not-leader hint is followed at once', async () => {
-    const { time, cluster, log, data, one, two } = setUp();
+    const { time, cluster, log, partitionLog, one, two } = setUp();
     await time.until(log.append(TARGET, batchOf('a')));
     cluster.elect(two.id);
     const before = time.monotonicMs();
     await time.until(log.append(TARGET, batchOf('b')));
-    expect(log.leaderOf(TARGET)).toMatchObject({ node: two.id, term: data.term });
+    expect(log.leaderOf(TARGET)).toMatchObject({ node: two.id, term: partitionLog.term });
     expect(time.monotonicMs()).toBe(before);
     expect(one.calls.append).toBe(2);
-    expect(valuesIn(data.batches)).toEqual(['a', 'b']);
+    expect(valuesIn(partitionLog.batches)).toEqual(['a', 'b']);
   });
 
   test('an append waits for an election and then goes through', async () => {
@@ -78,25 +78,25 @@ describe('appending', () => {
   });
 
   test('a batch of a session whose answer is lost is sent again and appended once', async () => {
-    const { time, log, data, one } = setUp();
+    const { time, log, partitionLog, one } = setUp();
     const session = await time.until(log.openSession(TARGET));
     one.loseAnswers(3);
     const result = await time.until(log.append(TARGET, batchOf('a', { low: session, high: 0, sequence: 1 })));
     expect(result.duplicate).toBe(true);
     expect(one.calls.append).toBe(4);
-    expect(valuesIn(data.batches)).toEqual(['a']);
+    expect(valuesIn(partitionLog.batches)).toEqual(['a']);
   });
 
   test('a batch without a session whose answer is lost is not sent again: its outcome is unknown', async () => {
-    const { time, log, data, one } = setUp();
+    const { time, log, partitionLog, one } = setUp();
     one.loseAnswers(1);
     const error = await time.until(errorOf(log.append(TARGET, batchOf('a'))));
     expect(error).toMatchObject({ code: 'connection-lost', outcome: 'unknown' });
     expect(one.calls.append).toBe(1);
-    expect(valuesIn(data.batches)).toEqual(['a']);
+    expect(valuesIn(partitionLog.batches)).toEqual(['a']);
   });
 
-  test('without a leader an append that was never sent is rejected when its time is over', async () => {
+  test('without a leader an append times out with the outcome rejected', async () => {
     const { time, cluster, log } = setUp();
     cluster.elect(NO_NODE);
     const error = await time.until(errorOf(log.append(TARGET, batchOf('a'), { timeoutMs: 2_000 })));
@@ -105,8 +105,8 @@ describe('appending', () => {
     expect(time.monotonicMs()).toBeLessThan(2_200);
   });
 
-  test('an append in doubt stays in doubt whatever the later attempts say', async () => {
-    const { time, cluster, log, data, one } = setUp();
+  test('an unknown outcome stays unknown, whatever later attempts return', async () => {
+    const { time, cluster, log, partitionLog, one } = setUp();
     const session = await time.until(log.openSession(TARGET));
     const batch = batchOf('a', { low: session, high: 0, sequence: 1 });
     one.loseAnswers(1);
@@ -120,34 +120,34 @@ describe('appending', () => {
     one.loseAnswers(1);
     const expiring = errorOf(log.append(TARGET, batchOf('b', { low: session, high: 0, sequence: 2 })));
     await time.settle();
-    data.expireSessions();
+    partitionLog.expireSessions();
     expect(await time.until(expiring)).toMatchObject({ code: 'session-expired', outcome: 'unknown' });
   });
 
-  test('an append that nobody answers ends as unknown when its time is over', async () => {
-    const { time, log, data } = setUp();
+  test('an append that never commits times out with an unknown outcome', async () => {
+    const { time, log, partitionLog } = setUp();
     await time.until(log.append(TARGET, batchOf('a')));
-    data.commitLimit = 2;
+    partitionLog.commitLimit = 2;
     const error = await time.until(errorOf(log.append(TARGET, batchOf('b'), { timeoutMs: 4_000 })));
     expect(error).toMatchObject({ code: 'timeout', outcome: 'unknown' });
-    expect(valuesIn(data.batches)).toEqual(['a', 'b']);
+    expect(valuesIn(partitionLog.batches)).toEqual(['a', 'b']);
   });
 
-  test('a batch of a session that hangs is asked for again without a second effect', async () => {
-    const { time, log, data, one } = setUp();
+  test('a batch of a session that gets no answer is resent, and appended once', async () => {
+    const { time, log, partitionLog, one } = setUp();
     const session = await time.until(log.openSession(TARGET));
-    const held = data.lastOffset;
-    data.commitLimit = held;
+    const held = partitionLog.lastOffset;
+    partitionLog.commitLimit = held;
     const pending = log.append(TARGET, batchOf('a', { low: session, high: 0, sequence: 1 }));
     await time.advance(3_500);
     expect(one.calls.append).toBe(2);
-    data.commitLimit = Number.POSITIVE_INFINITY;
-    data.changed();
+    partitionLog.commitLimit = Number.POSITIVE_INFINITY;
+    partitionLog.changed();
     expect((await time.until(pending)).firstOffset).toBe(held + 1);
-    expect(valuesIn(data.batches)).toEqual(['a']);
+    expect(valuesIn(partitionLog.batches)).toEqual(['a']);
   });
 
-  test('a full disk is said at once', async () => {
+  test('storage-full is returned at once, without retries', async () => {
     const { time, log, one } = setUp();
     one.append = () => Promise.reject(new TidelineError('storage-full', 'no room'));
     const error = await time.until(errorOf(log.append(TARGET, batchOf('a'))));
@@ -155,11 +155,11 @@ describe('appending', () => {
     expect(time.monotonicMs()).toBe(0);
   });
 
-  test('two nodes that point at each other are not asked in a circle without pause', async () => {
+  test('retries back off when two nodes name each other as the leader', async () => {
     const { time, log, one, two, three } = setUp();
-    let asked = 0;
+    let attempts = 0;
     const pointTo = (leader: number) => () => {
-      asked++;
+      attempts++;
       return Promise.reject(new TidelineError('not-leader', 'not me', { details: { leader } }));
     };
     one.append = pointTo(two.id);
@@ -167,10 +167,10 @@ describe('appending', () => {
     three.append = pointTo(one.id);
     const error = await time.until(errorOf(log.append(TARGET, batchOf('a'), { timeoutMs: 1_000 })));
     expect(error).toMatchObject({ code: 'not-leader', outcome: 'rejected' });
-    expect(asked).toBeLessThan(200);
+    expect(attempts).toBeLessThan(200);
   });
 
-  test('a stale description of a node that is cut off does not take a newer leader back', async () => {
+  test('a stale description from an isolated node does not override a newer leader', async () => {
     const { time, cluster, log, one, two } = setUp({ local: 0 });
     await time.until(log.append(TARGET, batchOf('a')));
     const stale = await one.describe();
@@ -183,8 +183,8 @@ describe('appending', () => {
     expect(one.calls.append).toBe(before);
   });
 
-  test('later attempts do not stamp the bytes that an earlier one may still hold', async () => {
-    const { time, log, data, one } = setUp();
+  test('each attempt sends its own copy of the batch', async () => {
+    const { time, log, partitionLog, one } = setUp();
     const session = await time.until(log.openSession(TARGET));
     const seen: Buffer[] = [];
     const append = one.append.bind(one);
@@ -195,32 +195,32 @@ describe('appending', () => {
     one.loseAnswers(2);
     await time.until(log.append(TARGET, batchOf('a', { low: session, high: 0, sequence: 1 })));
     expect(new Set(seen).size).toBe(3);
-    expect(data.batches).toContain(seen[0]);
+    expect(partitionLog.batches).toContain(seen[0]);
   });
 });
 
 describe('barriers', () => {
-  test('callers of one turn share one barrier', async () => {
+  test('callers in the same turn share one barrier', async () => {
     const { time, log, one } = setUp();
     await time.until(log.barrier(TARGET));
-    const asked = one.calls.barrier;
+    const callsBefore = one.calls.barrier;
     await time.until(Promise.all(Array.from({ length: 100 }, () => log.barrier(TARGET))));
-    expect(one.calls.barrier).toBe(asked + 1);
+    expect(one.calls.barrier).toBe(callsBefore + 1);
   });
 
-  test('at a node that does not lead cost the leader one for all callers of a turn, and the node itself none', async () => {
+  test('on a follower, callers in the same turn share one barrier request to the leader', async () => {
     const { time, log, one, two } = setUp({ local: 1 });
     await time.until(log.barrier(TARGET));
-    const asked = one.calls.barrier;
+    const callsBefore = one.calls.barrier;
     await time.until(Promise.all(Array.from({ length: 100 }, () => log.barrier(TARGET))));
-    expect(one.calls.barrier).toBe(asked + 1);
+    expect(one.calls.barrier).toBe(callsBefore + 1);
     expect(two.calls.barrier).toBe(0);
   });
 
-  test('who comes while a barrier is under way gets the next one', async () => {
+  test('a caller that arrives while a barrier is in flight gets the next barrier', async () => {
     const { time, log, one } = setUp();
     await time.until(log.barrier(TARGET));
-    const asked = one.calls.barrier;
+    const callsBefore = one.calls.barrier;
     const answers: (() => void)[] = [];
     const barrier = one.barrier.bind(one);
     one.barrier = async (group) => {
@@ -242,10 +242,10 @@ describe('barriers', () => {
     expect(answers).toHaveLength(2);
     answers[1]();
     for (const each of await time.until(Promise.all(late))) expect(each.offset).toBeGreaterThanOrEqual(lastOffset);
-    expect(one.calls.barrier).toBe(asked + 2);
+    expect(one.calls.barrier).toBe(callsBefore + 2);
   });
 
-  test('a barrier that fails is asked again at the new leader', async () => {
+  test('a failed barrier is retried on the new leader', async () => {
     const { time, cluster, log, two } = setUp();
     await time.until(log.barrier(TARGET));
     cluster.elect(NO_NODE);
@@ -256,7 +256,7 @@ describe('barriers', () => {
     expect(log.leaderOf(TARGET).node).toBe(two.id);
   });
 
-  test('a caller whose time is over is told, the others go on waiting', async () => {
+  test("one caller's timeout does not affect other callers", async () => {
     const { time, cluster, log, two } = setUp();
     await time.until(log.barrier(TARGET));
     cluster.elect(NO_NODE);
@@ -288,14 +288,14 @@ describe('reading', () => {
     return { ...state, state, stop: () => subscription.unsubscribe() };
   };
 
-  test('a tail goes on at another replica without loss or repetition', async () => {
-    const { time, log, data, one, two, three } = setUp({ local: 2 });
+  test('a tail resumes on another replica without loss or duplicates', async () => {
+    const { time, log, partitionLog, one, two, three } = setUp({ local: 2 });
     const expected: string[] = [];
     const reader = readAll(log, 500);
     const nodes = [three, one, two];
     for (let i = 0; i < 60; i++) {
       expected.push(`v${i}`);
-      data.append(batchOf(`v${i}`));
+      partitionLog.append(batchOf(`v${i}`));
       const victim = nodes[i % 3];
       if (i % 4 === 0) {
         victim.stop();
@@ -311,16 +311,16 @@ describe('reading', () => {
     reader.stop();
   });
 
-  test('a replica that lags behind the position is waited for', async () => {
-    const { time, log, data, one, two, three } = setUp({ local: 2 });
+  test('a tail waits for a replica that lags behind its position', async () => {
+    const { time, log, partitionLog, one, two, three } = setUp({ local: 2 });
     const reader = readAll(log, 10_000);
-    for (const value of ['a', 'b', 'c']) data.append(batchOf(value));
+    for (const value of ['a', 'b', 'c']) partitionLog.append(batchOf(value));
     await time.advance(10);
     expect(reader.values).toEqual(['a', 'b', 'c']);
     one.lagBehind(2);
     two.lagBehind(2);
     three.stop();
-    data.append(batchOf('d'));
+    partitionLog.append(batchOf('d'));
     await time.advance(1_000);
     expect(reader.values).toEqual(['a', 'b', 'c']);
     one.lagBehind(0);
@@ -330,9 +330,9 @@ describe('reading', () => {
     reader.stop();
   });
 
-  test('a tail that moves does not hold more than twice its credit and a chunk', async () => {
-    const { time, log, data, one, two, three } = setUp({ local: 2 });
-    for (let i = 0; i < 50; i++) data.append(batchOf('x'.repeat(70_000)));
+  test('across reconnects a tail holds at most twice its credit plus a chunk', async () => {
+    const { time, log, partitionLog, one, two, three } = setUp({ local: 2 });
+    for (let i = 0; i < 50; i++) partitionLog.append(batchOf('x'.repeat(70_000)));
     let held = 0;
     const subscription = log.tail(TARGET, asOffset(1), { creditBytes: 100_000 }).subscribe((chunk) => {
       held += chunk.batches.length;
@@ -349,19 +349,19 @@ describe('reading', () => {
   });
 
   test('a fetch tries the next replica', async () => {
-    const { time, log, data, three } = setUp({ local: 2 });
-    data.append(batchOf('a'));
+    const { time, log, partitionLog, three } = setUp({ local: 2 });
+    partitionLog.append(batchOf('a'));
     await time.until(log.topic('orders'));
     three.stop();
     const fetched = await time.until(log.fetch(TARGET, asOffset(1), { maxBytes: 10_000, maxWaitMs: 0 }));
     expect(valuesIn([fetched.batches])).toEqual(['a']);
   });
 
-  test('what all that answer have let go of is gone, though one of them is away for good', async () => {
+  test('an offset trimmed on all reachable replicas is out of range, even if another replica stays down', async () => {
     // Found by the scenario "each founder replaced in turn": a lost node among the replicas kept a new copy from getting its view.
-    const { time, log, data, three } = setUp();
-    for (const value of ['a', 'b', 'c']) data.append(batchOf(value));
-    data.trimBefore(asOffset(3));
+    const { time, log, partitionLog, three } = setUp();
+    for (const value of ['a', 'b', 'c']) partitionLog.append(batchOf(value));
+    partitionLog.trimBefore(asOffset(3));
     three.stop();
     const gone = { code: 'offset-out-of-range', details: { logStartOffset: 3 } };
     const reader = readAll(log, 10_000);
@@ -371,23 +371,23 @@ describe('reading', () => {
     expect(await time.until(fetched)).toMatchObject(gone);
   });
 
-  test('reads go to the local node while it is there', async () => {
-    const { time, log, data, one, two, three } = setUp({ local: 2 });
-    data.append(batchOf('a'));
+  test('reads go to the local node while it is up', async () => {
+    const { time, log, partitionLog, one, two, three } = setUp({ local: 2 });
+    partitionLog.append(batchOf('a'));
     for (let i = 0; i < 5; i++) await time.until(log.fetch(TARGET, asOffset(1), { maxBytes: 10_000, maxWaitMs: 0 }));
     expect([one.calls.fetch, two.calls.fetch, three.calls.fetch]).toEqual([0, 0, 5]);
   });
 });
 
-describe('the description', () => {
-  test('changes speaks when a leader changes and is silent when only offsets move', async () => {
-    const { time, cluster, log, data, two } = setUp();
+describe('the cluster description', () => {
+  test('is emitted when a leader changes, but not when only offsets move', async () => {
+    const { time, cluster, log, partitionLog, two } = setUp();
     await time.until(log.topic('orders'));
     const leaders: number[] = [];
     const subscription = log.changes.subscribe((description) => {
       leaders.push(description.topics[0].partitions[0].leader);
     });
-    data.append(batchOf('a'));
+    partitionLog.append(batchOf('a'));
     await time.advance(3_000);
     expect(leaders).toEqual([1]);
     cluster.elect(two.id);
@@ -396,7 +396,7 @@ describe('the description', () => {
     subscription.unsubscribe();
   });
 
-  test('before any node answers, calls wait and the topic is not called unknown', async () => {
+  test('is awaited by calls until a node answers, and topics are not-ready rather than unknown', async () => {
     const { time, cluster, log } = setUp({ down: true });
     const pending = log.append(TARGET, batchOf('a'));
     expect(await time.until(errorOf(log.topic('orders')))).toMatchObject({ code: 'not-ready' });
@@ -406,7 +406,7 @@ describe('the description', () => {
     expect(log.leaderOf(TARGET).node).toBe(asNodeId(1));
   });
 
-  test('is asked for a few times a second, however many readers wait for their partitions to open', async () => {
+  test('is fetched at most 20 times a second, however many tails wait for their partitions', async () => {
     const { time, cluster, log, one } = setUp({ local: 0 });
     cluster.createTopic({ name: 'many', partitions: 100 });
     for (const node of cluster.nodes) {
@@ -424,7 +424,7 @@ describe('the description', () => {
     await log.close();
   });
 
-  test('close ends what waits', async () => {
+  test('is no longer polled after close, which fails waiting calls with shutting-down', async () => {
     const { time, cluster, log } = setUp();
     await time.until(log.topic('orders'));
     cluster.elect(NO_NODE);
@@ -438,7 +438,7 @@ describe('the description', () => {
 });
 
 describe('the controller', () => {
-  test('is found whichever node is asked, and found again when it moves or its node is gone', async () => {
+  test('is found again when leadership moves or its node is down', async () => {
     const { time, cluster, log, one, two, three } = setUp({ local: 0 });
     const answeredBy = async (): Promise<unknown> => (await time.until(log.controller.status())).node;
     expect(await answeredBy()).toBe(one.id);
@@ -460,7 +460,7 @@ describe('the controller', () => {
     expect(await time.until(log.controller.status())).toMatchObject({ node: three.id });
   });
 
-  test('is not waited for longer than until the next beat', async () => {
+  test('fails a beat within the beat timeout if there is no leader', async () => {
     const { time, cluster, log } = setUp({ local: 0 });
     cluster.elect(NO_NODE);
     const before = time.monotonicMs();
@@ -487,7 +487,7 @@ describe('the controller', () => {
 describe('topics', () => {
   const SETTINGS = topicSettingsOf({ partitions: 2 }) as TopicSettings;
 
-  test('are created, altered and deleted through any process, which knows them when that is done', async () => {
+  test('can be created, altered and deleted through a follower, which sees each change on return', async () => {
     const { time, log } = setUp({ local: 2 });
     await time.until(log.createTopic('bids', SETTINGS));
     await time.until(log.append({ topic: 'bids', partition: 1 }, batchOf('a')));
@@ -498,7 +498,7 @@ describe('topics', () => {
     expect(await time.until(errorOf(log.deleteTopic('bids')))).toMatchObject({ code: 'unknown-topic' });
   });
 
-  test('that another process has created are found, though the node that is asked first is behind', async () => {
+  test("created by another process are found, even if the local node's metadata is stale", async () => {
     const { time, cluster, log, three } = setUp({ local: 2 });
     await time.until(log.topic('orders'));
     const behind = await three.describe();
@@ -513,14 +513,14 @@ describe('topics', () => {
     });
   });
 
-  test('that are deleted end their tails, also when their name is taken again at once', async () => {
+  test('that are deleted end their tails, even if the name is reused at once', async () => {
     const { time, cluster, log } = setUp();
     await time.until(log.append(TARGET, batchOf('old')));
-    const heard: string[] = [];
+    const received: string[] = [];
     const ended = errorOf(
       new Promise((resolve, reject) => {
         log.tail(TARGET, asOffset(1)).subscribe({
-          next: ({ batches }) => heard.push(...valuesIn([batches])),
+          next: ({ batches }) => received.push(...valuesIn([batches])),
           error: reject,
           complete: () => resolve(undefined),
         });
@@ -531,10 +531,10 @@ describe('topics', () => {
     cluster.createTopic({ name: 'orders' });
     cluster.log('orders').append(batchOf('new'));
     expect(await time.until(ended)).toMatchObject({ code: 'unknown-topic' });
-    expect(heard).toEqual(['old']);
+    expect(received).toEqual(['old']);
   });
 
-  test('of a name that is taken again do not get what was meant for the one before', async () => {
+  test('recreated under the same name get no calls that were meant for the old topic', async () => {
     const { time, cluster, log } = setUp();
     const { id } = await time.until(log.topic('orders'));
     const before = { ...TARGET, id };

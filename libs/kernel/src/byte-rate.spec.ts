@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { ByteRate } from './byte-rate.js';
 
-test('bytes pass at the rate, whatever their pieces', () => {
+test('bytes are throttled to the configured rate, and not at all without one', () => {
   let nowMs = 5000;
   const rate = new ByteRate({ monotonicMs: () => nowMs, wallMs: () => 0 });
   rate.passed(10 ** 9);

@@ -1,32 +1,32 @@
 import { expect, test } from '@jest/globals';
 import { ConcurrencyLimit } from './concurrency-limit.js';
 
-test('so many at a time, in the order in which they came, whether they succeed or not', async () => {
-  const turns = new ConcurrencyLimit(2);
-  const begun: number[] = [];
-  const ends: ((fails: boolean) => void)[] = [];
-  const taken = [0, 1, 2, 3, 4].map((n) =>
-    turns.take(
+test('at most the limit of tasks runs at once, in arrival order, whether they succeed or fail', async () => {
+  const limit = new ConcurrencyLimit(2);
+  const started: number[] = [];
+  const finishers: ((fails: boolean) => void)[] = [];
+  const results = [0, 1, 2, 3, 4].map((n) =>
+    limit.take(
       () =>
         new Promise<number>((resolve, reject) => {
-          begun.push(n);
-          ends.push((fails) => (fails ? reject(new Error(`${n} failed`)) : resolve(n)));
+          started.push(n);
+          finishers.push((fails) => (fails ? reject(new Error(`${n} failed`)) : resolve(n)));
         }),
     ),
   );
-  const outcomes = Promise.allSettled(taken);
+  const outcomes = Promise.allSettled(results);
   const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   await settle();
-  expect(begun).toEqual([0, 1]);
-  ends[1](true);
+  expect(started).toEqual([0, 1]);
+  finishers[1](true);
   await settle();
-  expect(begun).toEqual([0, 1, 2]);
-  ends[0](false);
-  ends[2](false);
+  expect(started).toEqual([0, 1, 2]);
+  finishers[0](false);
+  finishers[2](false);
   await settle();
-  expect(begun).toEqual([0, 1, 2, 3, 4]);
-  ends[3](false);
-  ends[4](true);
+  expect(started).toEqual([0, 1, 2, 3, 4]);
+  finishers[3](false);
+  finishers[4](true);
   expect((await outcomes).map(({ status }) => status === 'fulfilled')).toEqual([true, false, true, true, false]);
-  expect(await turns.take(() => Promise.resolve('again'))).toBe('again');
+  expect(await limit.take(() => Promise.resolve('again'))).toBe('again');
 });

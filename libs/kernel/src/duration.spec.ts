@@ -16,20 +16,20 @@ describe('durations', () => {
     expect(parseDurationMs(text)).toBe(ms);
   });
 
-  test('a bare number needs someone to say its unit', () => {
+  test('a bare number is accepted only with a default unit', () => {
     expect(parseDurationMs('30')).toBeUndefined();
     expect(parseDurationMs('30', 's')).toBe(30_000);
     expect(parseDurationMs('30', 'ms')).toBe(30);
   });
 
   test.each(['', 's', '-1s', '1 year', '1e3s', '0x10s', '1s2', '99999999999d', 'NaN', 'constructor', '1constructor'])(
-    '%j is none',
+    '%j is rejected',
     (text) => {
       expect(parseDurationMs(text, 'ms')).toBeUndefined();
     },
   );
 
-  test('what is formatted reads back the same', () => {
+  test('formatting and parsing round-trip', () => {
     fc.assert(fc.property(fc.nat({ max: 10 ** 9 }), (ms) => expect(parseDurationMs(formatDurationMs(ms))).toBe(ms)));
   });
 });
@@ -47,13 +47,13 @@ describe('sizes', () => {
   });
 
   test.each(['', 'MiB', '-1', '1.5', '1 parsec', '9999999999999999', '9007199254740992', '1e6'])(
-    '%j is none',
+    '%j is rejected',
     (text) => {
       expect(parseByteSize(text)).toBeUndefined();
     },
   );
 
-  test('what is formatted reads back the same', () => {
+  test('formatting and parsing round-trip', () => {
     fc.assert(fc.property(fc.maxSafeNat(), (bytes) => expect(parseByteSize(formatByteSize(bytes))).toBe(bytes)));
   });
 });

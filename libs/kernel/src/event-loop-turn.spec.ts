@@ -8,7 +8,7 @@ const settled = async (): Promise<void> => {
 };
 
 describe('a turn of the event loop', () => {
-  test('runs deferred tasks in order, then promise reactions, then endings', async () => {
+  test('runs deferred tasks in order, then promise reactions, then atEnd callbacks', async () => {
     const seen: string[] = [];
     eventLoopTurn.atEnd(() => seen.push('ending 1'));
     eventLoopTurn.defer(() => {
@@ -26,7 +26,7 @@ describe('a turn of the event loop', () => {
     expect(seen).toEqual(['task 1', 'task 2', 'reaction', 'ending 1', 'ending 2', 'ending 3']);
   });
 
-  test('lets endings of a task leave in the same pass', async () => {
+  test("runs a task's atEnd callbacks before the next pass", async () => {
     const seen: string[] = [];
     eventLoopTurn.defer(() => {
       eventLoopTurn.atEnd(() => seen.push('ending'));
@@ -36,7 +36,7 @@ describe('a turn of the event loop', () => {
     expect(seen).toEqual(['ending', 'next pass']);
   });
 
-  test('has nothing deferred wait for more than one pass, and lets callbacks in between', async () => {
+  test('runs a task that is deferred by another, and other callbacks too, after the first task', async () => {
     const seen: string[] = [];
     eventLoopTurn.defer(() => {
       seen.push('first');
@@ -48,7 +48,7 @@ describe('a turn of the event loop', () => {
     expect(seen[0]).toBe('first');
   });
 
-  test('runs endings alone when nothing was deferred', async () => {
+  test('runs atEnd callbacks even if nothing was deferred', async () => {
     const seen: string[] = [];
     eventLoopTurn.atEnd(() => {
       seen.push('one');

@@ -15,7 +15,7 @@ test.each([
   ['a\\*', 'a*'],
   ['[\\]]', ']'],
   ['[a', 'a'],
-])('%j stands for %j', (pattern, text) => {
+])('%j matches %j', (pattern, text) => {
   expect(matches(pattern, text)).toBe(true);
 });
 
@@ -26,15 +26,15 @@ test.each([
   ['h[^e]llo', 'hello'],
   ['a\\*', 'ab'],
   ['a', 'aa'],
-])('%j does not stand for %j', (pattern, text) => {
+])('%j does not match %j', (pattern, text) => {
   expect(matches(pattern, text)).toBe(false);
 });
 
-test('many stars take no time', () => {
+test('a pattern with many stars does not backtrack exponentially', () => {
   expect(matches(`${'a*'.repeat(50)}b`, 'a'.repeat(5000))).toBe(false);
 });
 
-test('every match begins with the fixed part', () => {
+test('the fixed prefix of a pattern ends at its first wildcard', () => {
   expect(
     ['user:*', 'a\\*b[cd]', 'plain', '?'].map((pattern) => fixedPrefixOf(Buffer.from(pattern)).toString()),
   ).toEqual(['user:', 'a*b', 'plain', '']);

@@ -20,7 +20,7 @@ import {
 const safeInteger = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 
 describe('bytes', () => {
-  test('what a writer wrote, a reader reads', () => {
+  test('ByteReader reads what ByteWriter wrote', () => {
     fc.assert(
       fc.property(safeInteger, safeInteger, fc.uint8Array(), fc.string(), (a, b, bytes, text) => {
         const written = new ByteWriter(1).u64(a).varint(b).lengthPrefixed(bytes).string(text).u16(7).u32(9).finish();
@@ -36,11 +36,11 @@ describe('bytes', () => {
     );
   });
 
-  test('the size of a varint is what the writer takes', () => {
+  test('varintSize equals the number of bytes written', () => {
     fc.assert(fc.property(safeInteger, (n) => new ByteWriter().varint(n).position === varintSize(n)));
   });
 
-  test('a reader never reads past its end, whatever the bytes say', () => {
+  test('a reader never reads past its end, whatever the input', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const reader = new ByteReader(bytes);
@@ -54,7 +54,7 @@ describe('bytes', () => {
     );
   });
 
-  test('part of a buffer is written as a whole one is, by words or not, and nothing around it changes', () => {
+  test('lengthPrefixedPart writes the same bytes as lengthPrefixed, with or without word copies', () => {
     const length = fc.oneof(fc.nat(40), fc.integer({ min: WORD_COPY_BYTES_MAX - 9, max: WORD_COPY_BYTES_MAX + 9 }));
     fc.assert(
       fc.property(fc.nat(20), fc.nat(20), length, fc.boolean(), (before, start, bytes, byWords) => {
@@ -79,14 +79,14 @@ describe('key hash', () => {
     ['a-little-bit-longer-string', -1486304829],
     ['lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8', -58897971],
     ['abc', 479470107],
-  ])("of %j is that of Kafka's own tests", (text, expected) => {
+  ])("of %j matches Kafka's test vector", (text, expected) => {
     const key = Buffer.from(text);
     expect(murmur2(key)).toBe(expected);
     expect(murmur2(Buffer.from(`<${text}>`), 1, 1 + key.length)).toBe(expected);
     expect(partitionOf(key, 1000)).toBe((expected & 0x7fffffff) % 1000);
   });
 
-  test.each([1, 3, 8, 12, 100, 256])('with %d partitions, keys of each use all slots alike', (partitions) => {
+  test.each([1, 3, 8, 12, 100, 256])('with %d partitions, a partition uses all slots evenly', (partitions) => {
     const [perSlot, last] = [20, partitions - 1];
     const counts = new Uint32Array(SLOTS);
     let found = 0;
@@ -102,7 +102,7 @@ describe('key hash', () => {
 });
 
 describe('errors', () => {
-  test('a code carries its outcome unless the error says otherwise', () => {
+  test("an error has its code's default outcome unless it overrides it", () => {
     expect(new TidelineError('timeout', 'x').outcome).toBe('unknown');
     expect(new TidelineError('timeout', 'x', { outcome: 'rejected' }).outcome).toBe('rejected');
     expect(new TidelineError('overloaded', 'x').retriable).toBe(true);
@@ -115,7 +115,7 @@ describe('errors', () => {
   });
 });
 
-test('the seeded generator repeats itself and a fork has a stream of its own', () => {
+test('the seeded generator is deterministic, and a fork has its own sequence', () => {
   const draw = (rng: SeededRng): number[] => Array.from({ length: 5 }, () => rng.nextU32());
   expect(draw(new SeededRng(42))).toEqual(draw(new SeededRng(42)));
   expect(draw(new SeededRng(42))).not.toEqual(draw(new SeededRng(43)));

@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { Scheduler } from './clock.js';
 import { afterRunningTime } from './running-time.js';
 
-/** An event loop, pass by pass as Node's: timers that are due, then sockets, then what was deferred. */
+/** A fake event loop. Like Node's, each pass runs due timers, then socket reads, then deferred tasks. */
 class EventLoop implements Scheduler {
   nowMs = 0;
   private timers: { readonly dueMs: number; readonly task: () => void }[] = [];
@@ -23,7 +23,7 @@ class EventLoop implements Scheduler {
     return this.timers.length;
   }
 
-  standStill(durationMs: number): void {
+  stall(durationMs: number): void {
     this.nowMs += durationMs;
     const due = this.timers.filter(({ dueMs }) => dueMs <= this.nowMs);
     this.timers = this.timers.filter(({ dueMs }) => dueMs > this.nowMs);
@@ -32,21 +32,21 @@ class EventLoop implements Scheduler {
     for (const task of this.deferred.splice(0)) task();
   }
   run(durationMs: number): void {
-    for (let i = 0; i < durationMs; i++) this.standStill(1);
+    for (let i = 0; i < durationMs; i++) this.stall(1);
   }
 }
 
-/** When the task ran. */
-const started = (delayMs: number) => {
+/** Starts a timeout, and records when its task runs. */
+const startTimeout = (delayMs: number) => {
   const loop = new EventLoop();
   const ranAtMs: number[] = [];
   const cancel = afterRunningTime(loop, delayMs, () => ranAtMs.push(loop.nowMs));
   return { loop, ranAtMs, cancel };
 };
 
-describe('a limit in running time', () => {
-  test.each([0, 1, 3, 30, 100, 101, 1000])('of %i ms is over after that, in a process that runs', (delayMs) => {
-    const { loop, ranAtMs } = started(delayMs);
+describe('a timeout in running time', () => {
+  test.each([0, 1, 3, 30, 100, 101, 1000])('of %i ms fires on time if the process does not stall', (delayMs) => {
+    const { loop, ranAtMs } = startTimeout(delayMs);
     loop.run(Math.max(0, delayMs - 1));
     expect(ranAtMs).toEqual([]);
     loop.run(4);
@@ -54,11 +54,11 @@ describe('a limit in running time', () => {
     expect(loop.timerCount).toBe(0);
   });
 
-  test('is not over after a standstill before three quarters of it have passed besides', () => {
+  test('does not fire after a stall until three quarters of it have passed in running time', () => {
     for (let atMs = 0; atMs < 100; atMs++) {
-      const { loop, ranAtMs } = started(100);
+      const { loop, ranAtMs } = startTimeout(100);
       loop.run(atMs);
-      loop.standStill(10_000);
+      loop.stall(10_000);
       loop.run(74 - atMs);
       expect(ranAtMs.length).toBe(atMs < 75 ? 0 : 1);
       loop.run(100);
@@ -66,20 +66,20 @@ describe('a limit in running time', () => {
     }
   });
 
-  test('is over in the end, though the process stands still again and again', () => {
-    const { loop, ranAtMs } = started(100);
+  test('fires eventually, even if the process stalls repeatedly', () => {
+    const { loop, ranAtMs } = startTimeout(100);
     for (let i = 0; i < 4; i++) {
       expect(ranAtMs).toEqual([]);
-      loop.standStill(10_000);
+      loop.stall(10_000);
     }
     expect(ranAtMs).toEqual([40_000]);
   });
 
-  test('can be cancelled by what is read last', () => {
-    const { loop, ranAtMs, cancel } = started(100);
+  test('can be cancelled by socket input that is read after a stall', () => {
+    const { loop, ranAtMs, cancel } = startTimeout(100);
     loop.run(90);
     loop.readSockets = cancel;
-    loop.standStill(10_000);
+    loop.stall(10_000);
     loop.run(100);
     expect(ranAtMs).toEqual([]);
     expect(loop.timerCount).toBe(0);

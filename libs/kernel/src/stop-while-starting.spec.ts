@@ -10,7 +10,7 @@ class FakeProcess extends EventEmitter {
   }
 }
 
-test('a process that has not begun to listen for signals ends at the first', () => {
+test('a process without its own signal handlers exits on the first signal', () => {
   const port = new FakeProcess();
   stopWhileStarting(port);
   stopWhileStarting(port);
@@ -18,7 +18,7 @@ test('a process that has not begun to listen for signals ends at the first', () 
   expect(port.exits).toEqual([0]);
 });
 
-test('a process that listens for signals decides itself', () => {
+test('a process with its own signal handler is not exited', () => {
   const port = new FakeProcess();
   stopWhileStarting(port);
   port.on('SIGINT', () => undefined);

@@ -19,7 +19,7 @@ describe('a time', () => {
     expect(read(text)).toBe(expected);
   });
 
-  test('without a zone is of the own one, a day alone, too', () => {
+  test('without a zone is in local time, and so is a bare date', () => {
     expect(parseTimeMs('2026-07-01T09:30')).toBe(new Date(2026, 6, 1, 9, 30).getTime());
     expect(parseTimeMs('2026-07-01')).toBe(new Date(2026, 6, 1).getTime());
   });
@@ -37,12 +37,12 @@ describe('a time', () => {
     '',
     'ago',
     '5 March',
-  ])('is not guessed from %j', (text) => {
+  ])('is not parsed from %j', (text) => {
     expect(read(text)).toBeUndefined();
   });
 });
 
-test('a day in a request begins in UTC, whatever the zone of the server', () => {
+test("a bare date in a request is in UTC, whatever the server's zone", () => {
   expect(parseRequestTimeMs('2026-03-01')).toBe(Date.UTC(2026, 2, 1));
   expect(parseRequestTimeMs('2026-03-01T10:00Z')).toBe(Date.UTC(2026, 2, 1, 10));
 });

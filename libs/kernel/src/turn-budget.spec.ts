@@ -13,10 +13,10 @@ const loopOf = (ms: number) => {
     },
     ms,
   );
-  /** A step that takes `took` ms. */
-  const step = (name: string, took: number) => (): void => {
+  /** A step that takes `durationMs` ms. */
+  const step = (name: string, durationMs: number) => (): void => {
     seen.push(name);
-    now += took;
+    now += durationMs;
   };
   /** Runs the next turn and returns what it did. */
   const turn = (): string[] => {
@@ -25,13 +25,13 @@ const loopOf = (ms: number) => {
     for (const task of tasks) task();
     return seen.splice(0);
   };
-  const pass = (took: number): void => {
-    now += took;
+  const pass = (durationMs: number): void => {
+    now += durationMs;
   };
   return { share, step, turn, pass };
 };
 
-test('steps share what a turn has for them; those for whom nothing is left come first in the next', () => {
+test("steps share a turn's budget, and those left over run first in the next turn", () => {
   const { share, step, turn } = loopOf(4);
   for (const name of ['a', 'b', 'c', 'd']) share.run(step(name, 2));
   expect(turn()).toEqual(['a', 'b']);
@@ -41,7 +41,7 @@ test('steps share what a turn has for them; those for whom nothing is left come 
   expect(turn()).toEqual([]);
 });
 
-test('one that takes longer than all that there is gets its turn', () => {
+test('a step that takes longer than the whole budget still runs', () => {
   const { share, step, turn } = loopOf(4);
   share.run(step('long', 9));
   share.run(step('short', 1));
@@ -49,7 +49,7 @@ test('one that takes longer than all that there is gets its turn', () => {
   expect(turn()).toEqual(['short']);
 });
 
-test('a step that asks again comes in a turn after this one, behind those that wait', () => {
+test('a step that reschedules itself runs in a later turn, behind the waiting steps', () => {
   const { share, step, turn } = loopOf(4);
   let rounds = 0;
   const again = (): void => {
@@ -64,7 +64,7 @@ test('a step that asks again comes in a turn after this one, behind those that w
   expect(turn()).toEqual(['again 2']);
 });
 
-test('a step that throws takes none of the others with it', () => {
+test('a step that throws does not drop the other steps', () => {
   const { share, step, turn } = loopOf(4);
   share.run(() => {
     throw new Error('a defect');
@@ -74,25 +74,25 @@ test('a step that throws takes none of the others with it', () => {
   expect(turn()).toEqual(['other']);
 });
 
-test('a step is told what is left, and what begins now has a whole share', () => {
+test('a step can read the remaining budget, and begin starts a full one', () => {
   const { share, turn, pass } = loopOf(4);
-  const told: number[] = [];
+  const remainingMs: number[] = [];
   share.run((left) => {
     pass(3);
-    told.push(left());
-    told.push(share.begin()());
+    remainingMs.push(left());
+    remainingMs.push(share.begin()());
   });
-  share.run((left) => told.push(left()));
+  share.run((left) => remainingMs.push(left()));
   turn();
-  expect(told).toEqual([1, 4, 1]);
+  expect(remainingMs).toEqual([1, 4, 1]);
 });
 
-test('a part is repeated while another like it fits in, but done once', () => {
+test('repeatWithin repeats while another run fits the budget, and runs at least once', () => {
   const { share, pass } = loopOf(10);
-  const repeated = (took: number, parts: number): [number, boolean] => {
+  const repeated = (durationMs: number, parts: number): [number, boolean] => {
     let done = 0;
     const more = repeatWithin(share.begin(), () => {
-      pass(took);
+      pass(durationMs);
       return ++done < parts;
     });
     return [done, more];

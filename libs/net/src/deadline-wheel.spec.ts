@@ -14,7 +14,7 @@ class Alarm extends Deadline {
   }
 }
 
-test('a deadline is never early, at most two ticks late, and not at all when it was removed', () => {
+test('a deadline fires never early, at most two ticks late, and not at all once removed', () => {
   fc.assert(
     fc.property(
       fc.array(
@@ -50,7 +50,7 @@ test('a deadline is never early, at most two ticks late, and not at all when it 
   );
 });
 
-test('after a standstill of the process everything due fires at once, earliest first, when sockets have been read', () => {
+test('after a stall all due deadlines fire, earliest first, once sockets have been read', () => {
   let nowMs = 0;
   const queue: (() => void)[] = [];
   const wheel = new DeadlineWheel(

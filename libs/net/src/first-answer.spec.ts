@@ -4,12 +4,12 @@ import { VirtualTime } from '../../kernel/src/testing/index.js';
 import { FirstAnswer } from './first-answer.js';
 
 class Server {
-  asked = 0;
+  requestCount = 0;
   error: TidelineError | null = null;
 
   constructor(
     readonly name: string,
-    public takesMs: number,
+    public latencyMs: number,
   ) {}
 }
 
@@ -33,20 +33,20 @@ const ask = (first = near, second = far): Promise<string> =>
       second: () => second,
       ask: (server) =>
         new Promise<string>((resolve, reject) => {
-          server.asked++;
-          time.after(server.takesMs, () => (server.error === null ? resolve(server.name) : reject(server.error)));
+          server.requestCount++;
+          time.after(server.latencyMs, () => (server.error === null ? resolve(server.name) : reject(server.error)));
         }),
     }),
   );
 
-test('one server is asked while it answers as usual', async () => {
+test('only the first server is asked while it answers in its usual time', async () => {
   for (let i = 0; i < 20; i++) expect(await ask()).toBe('near');
-  expect(far.asked).toBe(0);
+  expect(far.requestCount).toBe(0);
 });
 
-test('a second one is asked after twice the usual time, and the first is asked last for a while, longer each time', async () => {
+test('a request is hedged after twice the usual time, and the slow server is demoted for longer each time', async () => {
   await ask();
-  near.takesMs = 3000;
+  near.latencyMs = 3000;
   const beganMs = time.monotonicMs();
   expect(await ask()).toBe('far');
   expect(time.monotonicMs() - beganMs).toBeCloseTo(20 + 40);
@@ -58,68 +58,68 @@ test('a second one is asked after twice the usual time, and the first is asked l
   expect(answers.isSlow(near)).toBe(true);
 });
 
-test('few questions are asked twice, and none after a server was overloaded', async () => {
+test('hedging is limited by a budget, and stops after a server was overloaded', async () => {
   await ask();
-  near.takesMs = 1000;
-  far.takesMs = 2000;
+  near.latencyMs = 1000;
+  far.latencyMs = 2000;
   for (let i = 0; i < 30; i++) await ask();
-  expect(far.asked).toBeLessThanOrEqual(12);
+  expect(far.requestCount).toBeLessThanOrEqual(12);
   answers = new FirstAnswer({ clock: time, scheduler: time });
-  near.takesMs = 10;
+  near.latencyMs = 10;
   await ask();
   near.error = new TidelineError('overloaded', 'a queue is full');
   await expect(ask()).rejects.toMatchObject({ code: 'overloaded' });
   near.error = null;
-  near.takesMs = 1000;
-  far.asked = 0;
+  near.latencyMs = 1000;
+  far.requestCount = 0;
   await ask();
-  expect(far.asked).toBe(0);
+  expect(far.requestCount).toBe(0);
 });
 
-test('answers that vary much use up no allowance, so that it is there when a server stands still', async () => {
+test('varying latency does not use up the hedging budget that a stall needs', async () => {
   for (let i = 0; i < 200; i++) {
-    near.takesMs = i % 4 === 0 ? 60 : 5;
+    near.latencyMs = i % 4 === 0 ? 60 : 5;
     await ask();
   }
-  far.asked = 0;
-  near.takesMs = 3000;
+  far.requestCount = 0;
+  near.latencyMs = 3000;
   expect(await ask()).toBe('far');
 });
 
-test('an error of one counts only when the other has failed, too', async () => {
+test('a hedged request fails only if both servers fail', async () => {
   await ask();
-  near.takesMs = 30;
+  near.latencyMs = 30;
   near.error = new TidelineError('connection-lost', 'gone');
   expect(await ask()).toBe('far');
   far.error = new TidelineError('not-ready', 'starting');
-  near.takesMs = 300;
+  near.latencyMs = 300;
   await expect(ask()).rejects.toMatchObject({ code: 'connection-lost' });
-  expect(far.asked).toBe(2);
+  expect(far.requestCount).toBe(2);
 });
 
-test('a server that answers before the second one is not asked last', async () => {
+test('a server that answers before the hedge is not marked slow', async () => {
   await ask();
-  near.takesMs = 30;
+  near.latencyMs = 30;
   expect(await ask()).toBe('near');
-  expect(far.asked).toBe(1);
+  expect(far.requestCount).toBe(1);
   time.pass(100);
   await Promise.resolve();
   expect(answers.isSlow(near)).toBe(false);
 });
 
-test('answers from far away do not make the wait for a server nearby longer', async () => {
+test("a distant server's latency does not delay hedging for a near one", async () => {
   for (let i = 0; i < 20; i++) await ask();
-  far.takesMs = 150;
+  far.latencyMs = 150;
   for (let i = 0; i < 20; i++) await ask(far, near);
-  near.takesMs = 3000;
+  near.latencyMs = 3000;
   const beganMs = time.monotonicMs();
   expect(await ask()).toBe('far');
   expect(time.monotonicMs() - beganMs).toBeLessThan(200);
 });
 
-test('all questions that a server stands still on are asked elsewhere, however many they are', async () => {
+test('all concurrent requests to a stalled server are hedged', async () => {
   await ask();
-  near.takesMs = 3000;
+  near.latencyMs = 3000;
   const beganMs = time.monotonicMs();
   const names = await Promise.all(Array.from({ length: 100 }, () => ask()));
   expect(new Set(names)).toEqual(new Set(['far']));

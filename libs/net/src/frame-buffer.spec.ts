@@ -29,7 +29,7 @@ test('the frames that were added are taken in their order', () => {
   );
 });
 
-test('small frames of a turn are one piece, a large payload is not copied', () => {
+test('small frames are coalesced into one piece, and a large payload is not copied', () => {
   const buffer = new FrameBuffer();
   const large = Buffer.alloc(10_000);
   for (let i = 0; i < 10; i++) buffer.add(FrameType.Post, 1, 0, 0, Buffer.alloc(100));

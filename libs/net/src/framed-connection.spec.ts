@@ -46,7 +46,7 @@ class EventLoop implements Clock, Scheduler {
   }
 
   /** Stalls this side. With `others` the peer's machine stalls, too, and its messages arrive that much later. */
-  standStill(durationMs: number, others: 'run' | 'stand still'): void {
+  stall(durationMs: number, others: 'run' | 'stand still'): void {
     this.nowMs += durationMs;
     if (others === 'stand still') for (const arrival of this.arrivals) arrival.dueMs += durationMs;
     this.pass();
@@ -109,21 +109,21 @@ const openConnection = (answersAfterMs: number | null) => {
       flushLater: (flush) => loop.defer(flush),
     },
   });
-  const ends: (TidelineError | null)[] = [];
-  connection.onClose((error) => ends.push(error));
+  const closeErrors: (TidelineError | null)[] = [];
+  connection.onClose((error) => closeErrors.push(error));
   connection.data(frameOf(FrameType.Hello, encodeHello(hello)));
   const pings = (): number => sent.filter((type) => type === FrameType.Ping).length;
-  return { loop, connection, ends, pings };
+  return { loop, connection, closeErrors, pings };
 };
 
-describe('silence on a connection', () => {
-  test('a peer that says nothing is asked once, and given up after twice the idle time', () => {
-    const { loop, connection, ends, pings } = openConnection(null);
+describe('an idle connection', () => {
+  test('pings a silent peer once, and closes after twice the idle time', () => {
+    const { loop, connection, closeErrors, pings } = openConnection(null);
     loop.run(IDLE_PING_MS * 2 - 1);
     expect(connection.isOpen).toBe(true);
     loop.run(2);
     expect(connection.isOpen).toBe(false);
-    expect(ends.map((error) => error?.code)).toEqual(['connection-lost']);
+    expect(closeErrors.map((error) => error?.code)).toEqual(['connection-lost']);
     expect(pings()).toBe(1);
   });
 
@@ -131,14 +131,14 @@ describe('silence on a connection', () => {
     { others: 'run', answersAfterMsMax: IDLE_PING_MS - 2 },
     { others: 'stand still', answersAfterMsMax: IDLE_PING_MS / 2 },
   ] as const)(
-    'this side stands still, whenever and however long, and the others $others: its peer answers and is not given up',
+    'stays open through a local stall at any time and of any length (others: $others)',
     ({ others, answersAfterMsMax }) => {
       for (const answersAfterMs of [0, IDLE_PING_MS / 4, answersAfterMsMax]) {
         for (const stillMs of [IDLE_PING_MS / 2, IDLE_PING_MS, IDLE_PING_MS * 2, IDLE_PING_MS * 50]) {
           for (let atMs = 0; atMs <= IDLE_PING_MS * 2; atMs++) {
             const { loop, connection, pings } = openConnection(answersAfterMs);
             loop.run(atMs);
-            loop.standStill(stillMs, others);
+            loop.stall(stillMs, others);
             loop.run(IDLE_PING_MS * 4);
             expect({ stillMs, atMs, open: connection.isOpen }).toEqual({ stillMs, atMs, open: true });
             expect(pings()).toBeGreaterThan(1);
@@ -148,24 +148,24 @@ describe('silence on a connection', () => {
     },
   );
 
-  test('this side stands still again and again: its peer answers and is not given up', () => {
+  test('stays open through repeated local stalls if the peer answers', () => {
     const { loop, connection, pings } = openConnection(0);
-    for (let i = 0; i < 100; i++) loop.standStill(IDLE_PING_MS * (1 + (i % 7)), 'stand still');
+    for (let i = 0; i < 100; i++) loop.stall(IDLE_PING_MS * (1 + (i % 7)), 'stand still');
     expect(connection.isOpen).toBe(true);
     expect(pings()).toBeGreaterThan(10);
   });
 
-  test('this side stands still: a peer that says nothing is given up all the same', () => {
+  test('is still closed after a local stall if the peer stays silent', () => {
     for (let atMs = 0; atMs < IDLE_PING_MS * 2; atMs++) {
-      const { loop, connection, ends } = openConnection(null);
+      const { loop, connection, closeErrors } = openConnection(null);
       loop.run(atMs);
-      loop.standStill(IDLE_PING_MS * 50, 'run');
+      loop.stall(IDLE_PING_MS * 50, 'run');
       loop.run(IDLE_PING_MS + 1);
       expect(connection.isOpen).toBe(false);
-      expect(ends.map((error) => error?.code)).toEqual(['connection-lost']);
+      expect(closeErrors.map((error) => error?.code)).toEqual(['connection-lost']);
     }
     const { loop, connection } = openConnection(null);
-    for (let i = 0; i < 6; i++) loop.standStill(IDLE_PING_MS * 50, 'run');
+    for (let i = 0; i < 6; i++) loop.stall(IDLE_PING_MS * 50, 'run');
     expect(connection.isOpen).toBe(false);
   });
 });

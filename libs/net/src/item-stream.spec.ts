@@ -9,7 +9,7 @@ const setUp = (signal?: AbortSignal) => {
   return { batches, released, send, stream: new ItemStream(batches, signal) };
 };
 
-test('a loop gives a batch back when it has taken it, an observer when it has returned', async () => {
+test('a loop releases a batch once it has consumed it, and an observer once its callback has returned', async () => {
   const { released, send, stream } = setUp();
   const loop = stream.mapItems((item) => `${item}`)[Symbol.asyncIterator]();
   const first = loop.next();
@@ -26,7 +26,7 @@ test('a loop gives a batch back when it has taken it, an observer when it has re
   expect(released).toEqual([2, 3]);
 });
 
-test('a loop ends at once when it is left or its signal aborts, and lets go of the source', async () => {
+test('a loop ends at once when it is left or its signal aborts, and unsubscribes from the source', async () => {
   const stop = new AbortController();
   const { batches, send, stream } = setUp(stop.signal);
   const left = stream[Symbol.asyncIterator]();
@@ -41,7 +41,7 @@ test('a loop ends at once when it is left or its signal aborts, and lets go of t
   expect(await stream[Symbol.asyncIterator]().next()).toEqual({ done: true });
 });
 
-test('what came before an error is given, then the error', async () => {
+test('items that arrived before an error are delivered before the error', async () => {
   const { batches, send, stream } = setUp();
   const loop = stream[Symbol.asyncIterator]();
   const first = loop.next();

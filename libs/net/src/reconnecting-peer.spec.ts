@@ -36,7 +36,7 @@ const setup = (options: Partial<ReconnectingPeerOptions> = {}) => {
 };
 
 describe('reconnecting peer', () => {
-  test('connects, and again after the connection has gone', async () => {
+  test('connects, and reconnects after the connection is lost', async () => {
     const { time, network, listen, opened, closed, peer, posts } = setup();
     await listen(1);
     time.pass(10);
@@ -54,7 +54,7 @@ describe('reconnecting peer', () => {
     peer.close();
   });
 
-  test('tries less and less often, never less than the maximum wait, never in step', () => {
+  test('backs off with jitter, up to the maximum wait', () => {
     const { time, refused, peer } = setup();
     time.pass(60_000);
     const waits = refused.slice(1).map((at, i) => at - refused[i]);
@@ -65,7 +65,7 @@ describe('reconnecting peer', () => {
     peer.close();
   });
 
-  test('tries less and less often also where somebody else answers, whose connection is ended at once', async () => {
+  test('also backs off if each connection is closed as soon as it opens', async () => {
     const { time, listen, opened, peer } = setup({
       onOpen: (connection) => {
         opened.push(connection);
@@ -79,7 +79,7 @@ describe('reconnecting peer', () => {
     peer.close();
   });
 
-  test('without a connection everything fails at once and says nothing was sent', () => {
+  test('fails all calls at once as rejected while it has no connection', () => {
     const { time, peer } = setup();
     expect(peer.post(1, Buffer.from('x'))).toBe(false);
     const ends: (TidelineError | null)[] = [];
@@ -97,7 +97,7 @@ describe('reconnecting peer', () => {
     peer.close();
   });
 
-  test('goes to another address when told, at once', async () => {
+  test('switches to another address at once on redirect', async () => {
     const { time, listen, opened, closed, peer } = setup();
     const first = await listen(1);
     const second = await listen(2);
@@ -113,7 +113,7 @@ describe('reconnecting peer', () => {
     peer.close();
   });
 
-  test('closed, it does not come back', async () => {
+  test('does not reconnect after close', async () => {
     const { time, listen, opened, peer } = setup();
     const listener = await listen(1);
     time.pass(10);

@@ -7,7 +7,7 @@ import { sendChunks, serveCalls, servedCalls } from './service.js';
 
 const { stats } = viewServiceV1;
 
-test('a call that the service has not, bytes that do not parse and a handler that throws are answered with the error', async () => {
+test('an unknown method, a malformed request and a handler that throws are each answered with their error', async () => {
   const failures: TidelineError[] = [];
   const responder = {
     ok: () => undefined,
@@ -51,7 +51,7 @@ const streamOf = (creditBytes: number) => {
   return {
     chunks,
     seen,
-    give: (name: string) => chunks.next({ name, release: () => seen.push(`${name} released`) }),
+    emit: (name: string) => chunks.next({ name, release: () => seen.push(`${name} released`) }),
     grant: () => {
       credit++;
       granted();
@@ -60,9 +60,9 @@ const streamOf = (creditBytes: number) => {
 };
 
 test('a chunk is sent and released when there is credit, and the end comes after the last', () => {
-  const { chunks, seen, give, grant } = streamOf(1);
-  give('a');
-  give('b');
+  const { chunks, seen, emit, grant } = streamOf(1);
+  emit('a');
+  emit('b');
   chunks.complete();
   expect(seen).toEqual(['a', 'a released']);
   grant();
@@ -71,8 +71,8 @@ test('a chunk is sent and released when there is credit, and the end comes after
 });
 
 test('an error does not wait for credit', () => {
-  const { chunks, seen, give, grant } = streamOf(0);
-  give('a');
+  const { chunks, seen, emit, grant } = streamOf(0);
+  emit('a');
   chunks.error(new TidelineError('shutting-down', 'going'));
   grant();
   expect(seen).toEqual(['shutting-down']);

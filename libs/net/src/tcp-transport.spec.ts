@@ -36,7 +36,7 @@ const frame = (type: FrameType, options: { id?: number; argument?: number; metho
   );
 const helloFrame = frame(FrameType.Hello, { payload: encodeHello(hello) });
 
-/** A peer that says what the test wants, byte by byte. */
+/** A peer on a raw socket, which sends whatever bytes the test writes. */
 class RawPeer {
   readonly frames: { type: number; id: number; payload: Buffer }[] = [];
   ended = false;
@@ -69,10 +69,10 @@ class RawPeer {
   }
 }
 
-describe('TCP transport against strangers', () => {
-  const ends: (() => unknown)[] = [];
+describe('TCP transport with a misbehaving peer', () => {
+  const cleanups: (() => unknown)[] = [];
   afterEach(async () => {
-    for (const end of ends.splice(0).reverse()) await end();
+    for (const end of cleanups.splice(0).reverse()) await end();
   });
 
   const listen = async (options: { limits?: Partial<NetLimits>; handler?: Partial<ConnectionHandler> } = {}) => {
@@ -87,13 +87,13 @@ describe('TCP transport against strangers', () => {
       },
       options.limits,
     );
-    ends.push(() => listener.close());
+    cleanups.push(() => listener.close());
     const raw = async (): Promise<RawPeer> => {
       const peer = await RawPeer.to(listener.port);
-      ends.push(() => peer.socket.destroy());
+      cleanups.push(() => peer.socket.destroy());
       return peer;
     };
-    const works = async (): Promise<void> => {
+    const expectEcho = async (): Promise<void> => {
       const connection: Connection = await tcpTransport.connect(listener.address, hello, null);
       const answer = await new Promise((resolve) => {
         connection.request(1, Buffer.from('still here?'), { timeoutMs: 5000 }, (error, payload) =>
@@ -103,7 +103,7 @@ describe('TCP transport against strangers', () => {
       expect(answer).toBe('still here?');
       connection.close();
     };
-    return { listener, raw, works };
+    return { listener, raw, expectEcho };
   };
 
   test.each([
@@ -125,18 +125,18 @@ describe('TCP transport against strangers', () => {
       Buffer.concat([helloFrame, frame(FrameType.Goaway, { payload: Buffer.from([9]) })]),
       'malformed-frame',
     ],
-  ])('%s gets its reason and the end, and the server goes on', async (_name, bytes, code) => {
+  ])('%s is answered with Goaway and closed, and the server keeps serving', async (_name, bytes, code) => {
     // A stream that stays open, so that its id stays in use.
-    const { raw, works, listener } = await listen({ handler: { stream: () => undefined } });
+    const { raw, expectEcho, listener } = await listen({ handler: { stream: () => undefined } });
     const peer = await raw();
     peer.socket.write(bytes);
     await until(() => peer.ended);
     expect(peer.goaway?.code).toBe(code);
     await until(() => listener.connections === 0);
-    await works();
+    await expectEcho();
   });
 
-  test('a hello gets less room than other frames', async () => {
+  test('a hello has a lower size limit than other frames', async () => {
     const { raw } = await listen();
     const peer = await raw();
     peer.socket.write(frame(FrameType.Hello, { payload: Buffer.alloc(70_000) }));
@@ -144,7 +144,7 @@ describe('TCP transport against strangers', () => {
     expect(peer.goaway?.code).toBe('malformed-frame');
   });
 
-  test('a connection that says nothing is closed', async () => {
+  test('a connection that sends no hello is closed', async () => {
     const { raw, listener } = await listen({ limits: { helloTimeoutMs: 30 } });
     const peer = await raw();
     await until(() => peer.ended);
@@ -152,29 +152,29 @@ describe('TCP transport against strangers', () => {
     await until(() => listener.connections === 0);
   });
 
-  test('a peer that falls silent is asked, and closed when it does not answer', async () => {
+  test('a silent peer is pinged, and closed if it does not answer', async () => {
     const { raw, listener } = await listen({ limits: { idlePingMs: 30 } });
     const peer = await raw();
     peer.socket.write(helloFrame);
     await until(() => peer.ended);
     // On a slow machine the peer may be pinged more than once before it is dropped.
-    const [hello, ...asked] = peer.frames.map(({ type }) => type);
+    const [hello, ...later] = peer.frames.map(({ type }) => type);
     expect(hello).toBe(FrameType.Hello);
-    expect(new Set(asked)).toEqual(new Set([FrameType.Ping]));
+    expect(new Set(later)).toEqual(new Set([FrameType.Ping]));
     await until(() => listener.connections === 0);
   });
 
-  test('a half frame and then the end is only an end', async () => {
-    const { raw, works, listener } = await listen();
+  test('a connection that closes in the middle of a frame does not affect the server', async () => {
+    const { raw, expectEcho, listener } = await listen();
     const peer = await raw();
     peer.socket.write(Buffer.concat([helloFrame, frame(FrameType.Request, { id: 1 }).subarray(0, 9)]));
     await until(() => peer.frames.length === 1);
     peer.socket.destroy();
     await until(() => listener.connections === 0);
-    await works();
+    await expectEcho();
   });
 
-  test('answers to what nobody asked are nothing', async () => {
+  test('frames for unknown request and stream ids are ignored', async () => {
     const { raw } = await listen();
     const peer = await raw();
     peer.socket.write(
@@ -193,22 +193,22 @@ describe('TCP transport against strangers', () => {
     expect(peer.frames[1]).toMatchObject({ type: FrameType.Response, id: 2, payload: Buffer.from('q') });
   });
 
-  test('a consumer that is sent more than it granted ends the connection', async () => {
+  test('a consumer closes the connection if it is sent more than its credit', async () => {
     const server = await listen();
-    let far: Connection | null = null;
+    let accepted: Connection | null = null;
     const listener = await tcpTransport.listen({ host: '127.0.0.1', port: 0 }, hello, {
       request: () => undefined,
       stream: () => undefined,
       post: () => undefined,
-      opened: (connection) => (far = connection),
+      opened: (connection) => (accepted = connection),
     });
-    ends.push(() => listener.close(), server.listener.close.bind(server.listener));
+    cleanups.push(() => listener.close(), server.listener.close.bind(server.listener));
     const peer = await RawPeer.to(listener.port);
-    ends.push(() => peer.socket.destroy());
+    cleanups.push(() => peer.socket.destroy());
     peer.socket.write(helloFrame);
-    await until(() => far !== null);
+    await until(() => accepted !== null);
     const reasons: (string | undefined)[] = [];
-    far!.openStream(1, Buffer.alloc(0), { creditBytes: 10 }, { item: () => 0, end: (e) => reasons.push(e?.code) });
+    accepted!.openStream(1, Buffer.alloc(0), { creditBytes: 10 }, { item: () => 0, end: (e) => reasons.push(e?.code) });
     await until(() => peer.frames.length === 2);
     const { id } = peer.frames[1];
     const item = frame(FrameType.StreamItem, { id, payload: Buffer.alloc(10) });
@@ -218,7 +218,7 @@ describe('TCP transport against strangers', () => {
     expect(reasons).toEqual(['connection-lost']);
   });
 
-  test('a reader that grants much and reads nothing costs no more than the stream buffer', async () => {
+  test('a reader that grants much credit but does not read costs no more than the stream buffer', async () => {
     let producer: StreamProducer | null = null;
     const connections: Connection[] = [];
     const { raw } = await listen({
@@ -237,15 +237,15 @@ describe('TCP transport against strangers', () => {
     const [connection] = connections;
     let sent = 0;
     let highest = 0;
-    const go = (): void => {
+    const produce = (): void => {
       while (producer!.credit > 0 && sent < 2000) {
         producer!.item(item);
         sent++;
         highest = Math.max(highest, connection.bufferedBytes);
       }
     };
-    producer!.onCredit(go);
-    go();
+    producer!.onCredit(produce);
+    produce();
     // The kernel has its own buffers; when they are full nothing moves any more.
     for (let still = 0, before = -1; still < 20; still = before === sent ? still + 1 : 0) {
       before = sent;
@@ -258,13 +258,13 @@ describe('TCP transport against strangers', () => {
     await until(() => sent === 2000);
   });
 
-  test('a peer that asks and does not read is not read from any more, and ended when nothing moves', async () => {
-    let asked = 0;
+  test('a peer that sends requests but does not read gets backpressure, and is then closed', async () => {
+    let handled = 0;
     const { raw, listener } = await listen({
       limits: { bufferedBytesMax: 4 << 20, idlePingMs: 50 },
       handler: {
         request: (_method, _payload, responder) => {
-          asked++;
+          handled++;
           responder.ok(Buffer.alloc(100_000));
         },
       },
@@ -276,11 +276,11 @@ describe('TCP transport against strangers', () => {
     for (let id = 1; id <= requests; id++)
       peer.socket.write(frame(FrameType.Request, { id, payload: Buffer.alloc(500) }));
     await until(() => listener.connections === 0);
-    expect(asked).toBeLessThan(requests);
+    expect(handled).toBeLessThan(requests);
   });
 
-  test('no sequence of frames, however odd, and no noise stops the server', async () => {
-    const { raw, works, listener } = await listen({
+  test('the server survives random frames and random bytes', async () => {
+    const { raw, expectEcho, listener } = await listen({
       handler: {
         stream: (_method, _payload, producer) => {
           const send = (): void => {
@@ -305,9 +305,9 @@ describe('TCP transport against strangers', () => {
       fc.asyncProperty(
         fc.boolean(),
         fc.array(fc.oneof({ weight: 6, arbitrary: anyFrame }, { weight: 1, arbitrary: noise }), { maxLength: 20 }),
-        async (polite, parts) => {
+        async (sendsHello, parts) => {
           const peer = await raw();
-          if (polite) peer.socket.write(helloFrame);
+          if (sendsHello) peer.socket.write(helloFrame);
           peer.socket.write(Buffer.concat(parts));
           peer.socket.end();
           await until(() => peer.ended);
@@ -317,6 +317,6 @@ describe('TCP transport against strangers', () => {
       { numRuns: 150 },
     );
     await until(() => listener.connections === 0);
-    await works();
+    await expectEcho();
   });
 });

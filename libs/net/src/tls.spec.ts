@@ -12,24 +12,29 @@ const identityOf = (name: string): TlsIdentity => ({
   options: { cert: read(`${name}.pem`), key: read(`${name}.key`), ca },
   onChange: () => () => undefined,
 });
-const node = (name: string): Transport => tcpTransportWith({ peers: { identity: identityOf(name) } });
-const knowing = (letter: string): Transport => tcpTransportWith({ peers: { key: Buffer.alloc(32, letter) } });
+const withCertificate = (name: string): Transport => tcpTransportWith({ peers: { identity: identityOf(name) } });
+const withKey = (letter: string): Transport => tcpTransportWith({ peers: { key: Buffer.alloc(32, letter) } });
 
 const hello: Hello = { nodeId: 0, clusterId: '', service: 'log', software: 'test', addresses: {} };
 const LIMITS = { timeoutMs: 2000 };
-const reach = (transport: Transport, { address }: Listener): Promise<Connection> =>
+const connectTo = (transport: Transport, { address }: Listener): Promise<Connection> =>
   transport.connect(address, hello, null, LIMITS);
 
-const strangers: readonly [string, Transport][] = [
+const outsiders: readonly [string, Transport][] = [
   ['without TLS', tcpTransport],
   ['without a certificate', tcpTransportWith({ client: { ca } })],
-  ['with another key', knowing('b')],
+  ['with another key', withKey('b')],
 ];
 
 describe.each([
-  ['whose certificates the same authority has signed', node('first'), node('second'), strangers],
-  ['with the same key', knowing('a'), knowing('a'), [...strangers, ['with a certificate', node('second')] as const]],
-])('nodes %s', (_how, one, other, shutOut) => {
+  ['whose certificates the same authority has signed', withCertificate('first'), withCertificate('second'), outsiders],
+  [
+    'with the same key',
+    withKey('a'),
+    withKey('a'),
+    [...outsiders, ['with a certificate', withCertificate('second')] as const],
+  ],
+])('nodes %s', (_how, one, other, refusedClients) => {
   let listener: Listener;
   beforeAll(async () => {
     listener = await one.listen({ host: '127.0.0.1', port: 0 }, hello, serveCalls('log', []));
@@ -37,23 +42,23 @@ describe.each([
   afterAll(() => listener.close());
 
   test('reach each other', async () => {
-    const connection = await reach(other, listener);
+    const connection = await connectTo(other, listener);
     expect(connection.remote.service).toBe('log');
     connection.close();
   });
 
-  test.each(shutOut)('give a stranger %s nothing, and nothing breaks', async (_name, transport) => {
-    await expect(reach(transport, listener)).rejects.toMatchObject({ code: 'connection-lost' });
+  test.each(refusedClients)('refuse a client %s, and keep serving', async (_name, transport) => {
+    await expect(connectTo(transport, listener)).rejects.toMatchObject({ code: 'connection-lost' });
     const noise = connect(listener.port, '127.0.0.1', () => noise.end('GET / HTTP/1.1\r\n\r\n'));
     noise.on('error', () => undefined);
     await new Promise((closed) => noise.on('close', closed).resume());
-    (await reach(other, listener)).close();
+    (await connectTo(other, listener)).close();
   });
 });
 
-test('a node that looks for others with its key takes no certificate instead', async () => {
+test('a node that authenticates peers by a shared key does not accept a certificate instead', async () => {
   const server = tcpTransportWith({ server: identityOf('first') });
   const listener = await server.listen({ host: '127.0.0.1', port: 0 }, hello, serveCalls('log', []));
-  await expect(reach(knowing('a'), listener)).rejects.toMatchObject({ code: 'connection-lost' });
+  await expect(connectTo(withKey('a'), listener)).rejects.toMatchObject({ code: 'connection-lost' });
   await listener.close();
 });

@@ -15,14 +15,14 @@ let server: Server;
 afterEach(() => void server.close());
 
 const live: RequestListener = ({ url }, response) => response.writeHead(url === '/livez' ? 200 : 404).end();
-const listen = async (made: Server, host = '127.0.0.1'): Promise<string> => {
-  server = made;
-  await new Promise<void>((listening) => made.listen(0, host, listening));
-  return String((made.address() as AddressInfo).port);
+const listen = async (newServer: Server, host = '127.0.0.1'): Promise<string> => {
+  server = newServer;
+  await new Promise<void>((listening) => newServer.listen(0, host, listening));
+  return String((newServer.address() as AddressInfo).port);
 };
 
 /** Runs the health check, and resolves with its exit code and output. */
-const check = (env: Record<string, string>): Promise<[code: number, said: string]> =>
+const check = (env: Record<string, string>): Promise<[code: number, output: string]> =>
   new Promise((done) => {
     const child = execFile(
       process.execPath,
@@ -32,7 +32,7 @@ const check = (env: Record<string, string>): Promise<[code: number, said: string
     );
   });
 
-test('the health check asks the address and the port of the file of options', async () => {
+test('the health check uses the address and port in the configuration file', async () => {
   const port = await listen(createServer(live), '127.0.0.2');
   const directory = await mkdtemp(join(tmpdir(), 'tideline-health-'));
   const file = join(directory, 'tideline.yaml');
@@ -41,7 +41,7 @@ test('the health check asks the address and the port of the file of options', as
   await rm(directory, { recursive: true });
 });
 
-test('the health check asks a node with a certificate over TLS, and one that listens everywhere on loopback', async () => {
+test('the health check uses TLS if there is a certificate, and loopback if the node binds 0.0.0.0', async () => {
   const port = await listen(createSecureServer({ cert: readFileSync(CERT), key: readFileSync(KEY) }, live));
   const env = { TIDELINE_BIND: '0.0.0.0', TIDELINE_TLS_CERT: CERT, TIDELINE_TLS_KEY: KEY, TIDELINE_HTTP_PORT: port };
   expect(await check(env)).toEqual([0, `127.0.0.1:${port} is live`]);

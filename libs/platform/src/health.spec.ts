@@ -19,7 +19,7 @@ describe('readiness', () => {
     expect(await new HealthRegistry().ready({ verbose: true })).toEqual({ status: 200, body: { status: 'ready' } });
   });
 
-  test('lists failed checks always and the others if asked', async () => {
+  test('always lists failed checks, and passing ones only if verbose', async () => {
     const health = new HealthRegistry();
     health.register('leader', () => ({ ok: true, detail: '8 of 8 partitions' }));
     health.register('catalog', () => Promise.reject(new Error('connection refused')));
@@ -40,7 +40,7 @@ describe('readiness', () => {
     expect((await health.ready({ verbose: true })).body.checks).toHaveLength(3);
   });
 
-  test('a check that hangs has failed, and no timer is left behind by one that answers', async () => {
+  test('a check that hangs fails by timeout, and one that answers leaves no timer', async () => {
     const { scheduler, tasks } = timers();
     const health = new HealthRegistry(scheduler);
     health.register('view-lag', () => ({ ok: true }));
@@ -54,14 +54,14 @@ describe('readiness', () => {
     expect((await report).body.checks).toEqual([{ name: 'catalog', ok: false, detail: 'no answer within 1000 ms' }]);
   });
 
-  test('a node that stops is alive but not ready', async () => {
+  test('a draining node is live but not ready', async () => {
     const health = new HealthRegistry();
     health.drain();
     expect((await health.ready({ verbose: false })).status).toBe(503);
     expect(health.live().status).toBe(200);
   });
 
-  test('taking a check away does not take its successor of the same name', async () => {
+  test('removing a check does not remove a newer one of the same name', async () => {
     const health = new HealthRegistry();
     const remove = health.register('leader', () => ({ ok: false }));
     health.register('leader', () => ({ ok: true }));

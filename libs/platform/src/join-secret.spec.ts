@@ -11,56 +11,56 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-const node = (name: string, ...argv: readonly string[]): TidelineOptions =>
+const optionsOf = (name: string, ...argv: readonly string[]): TidelineOptions =>
   loadOptions({
     app: 'standalone',
     argv: ['--data-dir', join(folder, name), ...argv],
     env: {},
     readFile: () => '',
   });
-const secretOf = (name: string): string => join(folder, name, 'join-secret');
-const OPEN = ['--bind=10.0.0.1', '--tls-elsewhere'];
+const secretPathOf = (name: string): string => join(folder, name, 'join-secret');
+const ON_NETWORK = ['--bind=10.0.0.1', '--tls-elsewhere'];
 
 test('on loopback without users, and in a trusted network, nodes need no secret', () => {
-  expect(joinKeyOf(node('a'))).toBeNull();
-  expect(joinKeyOf(node('a', '--bind=10.0.0.1', '--insecure'))).toBeNull();
+  expect(joinKeyOf(optionsOf('a'))).toBeNull();
+  expect(joinKeyOf(optionsOf('a', '--bind=10.0.0.1', '--insecure'))).toBeNull();
   expect(existsSync(join(folder, 'a'))).toBe(false);
 });
 
-test.each([[OPEN], [['--admin-password-file=password']]])(
-  'the first node makes a secret for itself with %s',
+test.each([[ON_NETWORK], [['--admin-password-file=password']]])(
+  'the first node generates its own secret with %s',
   (argv) => {
-    const key = joinKeyOf(node('a', ...argv));
+    const key = joinKeyOf(optionsOf('a', ...argv));
     expect(key).toHaveLength(32);
-    expect(statSync(secretOf('a')).mode & 0o777).toBe(0o600);
+    expect(statSync(secretPathOf('a')).mode & 0o777).toBe(0o600);
     expect(statSync(join(folder, 'a')).mode & 0o007).toBe(0);
-    expect(joinKeyOf(node('a'))).toEqual(key);
-    expect(joinKeyOf(node('b', ...argv))).not.toEqual(key);
+    expect(joinKeyOf(optionsOf('a'))).toEqual(key);
+    expect(joinKeyOf(optionsOf('b', ...argv))).not.toEqual(key);
   },
 );
 
-test('a node that joins others in the open needs a copy', () => {
-  const key = joinKeyOf(node('a', ...OPEN));
-  const joining = [...OPEN, '--join=10.0.0.2'];
-  expect(() => joinKeyOf(node('b', ...joining))).toThrow(/join-secret is missing: copy/);
+test('a node that joins over the network needs a copy of the secret', () => {
+  const key = joinKeyOf(optionsOf('a', ...ON_NETWORK));
+  const joining = [...ON_NETWORK, '--join=10.0.0.2'];
+  expect(() => joinKeyOf(optionsOf('b', ...joining))).toThrow(/join-secret is missing: copy/);
   mkdirSync(join(folder, 'b'));
-  cpSync(secretOf('a'), secretOf('b'));
-  expect(joinKeyOf(node('b', ...joining))).toEqual(key);
+  cpSync(secretPathOf('a'), secretPathOf('b'));
+  expect(joinKeyOf(optionsOf('b', ...joining))).toEqual(key);
 });
 
-test('a node that others know without a secret gets none with the first users', () => {
+test('an existing node without a secret generates none when users are enabled', () => {
   mkdirSync(join(folder, 'a'));
   writeFileSync(join(folder, 'a', 'node.meta'), '');
-  expect(joinKeyOf(node('a', '--admin-password-file=password'))).toBeNull();
+  expect(joinKeyOf(optionsOf('a', '--admin-password-file=password'))).toBeNull();
 });
 
-test('a file that is named has to be there', () => {
-  const named = node('a', '--join=127.0.0.1:1', `--join-secret-file=${join(folder, 'mistyped')}`);
+test('a missing join-secret-file is an error', () => {
+  const named = optionsOf('a', '--join=127.0.0.1:1', `--join-secret-file=${join(folder, 'mistyped')}`);
   expect(() => joinKeyOf(named)).toThrow(/mistyped is missing/);
 });
 
-test('a secret that could be guessed is refused', () => {
+test('a secret of less than 32 characters is refused', () => {
   mkdirSync(join(folder, 'a'));
-  writeFileSync(secretOf('a'), 'secret\n');
-  expect(() => joinKeyOf(node('a'))).toThrow(/less than 32 characters/);
+  writeFileSync(secretPathOf('a'), 'secret\n');
+  expect(() => joinKeyOf(optionsOf('a'))).toThrow(/less than 32 characters/);
 });

@@ -1,15 +1,15 @@
 import { describe, expect, test } from '@jest/globals';
 import { TidelineLogger, type LoggerOptions } from './logger.js';
 
-const make = (options: Partial<LoggerOptions> & { isTTY?: boolean } = {}) => {
+const createLogger = (options: Partial<LoggerOptions> & { isTTY?: boolean } = {}) => {
   const lines: string[] = [];
   const sink = { isTTY: options.isTTY, write: (line: string) => lines.push(line) };
   return { lines, logger: new TidelineLogger({ logLevel: 'info', logFormat: 'auto', sink, ...options }) };
 };
 
 describe('the log', () => {
-  test('is one JSON object a line when nobody watches', () => {
-    const { lines, logger } = make({ fields: { node: '1' } });
+  test('is one JSON object per line if the output is not a terminal', () => {
+    const { lines, logger } = createLogger({ fields: { node: '1' } });
     logger.log('opened', { group: 3 }, 'replica');
     expect(JSON.parse(lines[0])).toEqual({
       level: 'info',
@@ -23,17 +23,17 @@ describe('the log', () => {
   });
 
   test('is one short line on a terminal', () => {
-    const { lines, logger } = make({ isTTY: true });
+    const { lines, logger } = createLogger({ isTTY: true });
     logger.warn('slow disk', { ms: 40, path: 'a b' }, 'storage');
     // eslint-disable-next-line no-control-regex
     expect(lines[0].replace(/\u001b\[\d+m/g, '')).toMatch(
       /^\d\d:\d\d:\d\d\.\d{3} WARN  storage: slow disk ms=40 path=a b\n$/,
     );
-    expect(make({ isTTY: true, logFormat: 'json' }).logger.log('x')).toBeUndefined();
+    expect(createLogger({ isTTY: true, logFormat: 'json' }).logger.log('x')).toBeUndefined();
   });
 
   test('keeps the stack of an error, given as an error or in the way Nest gives it', () => {
-    const { lines, logger } = make();
+    const { lines, logger } = createLogger();
     const error = new Error('boom');
     logger.error(error);
     logger.error('failed', error.stack, 'http');
@@ -41,13 +41,13 @@ describe('the log', () => {
     expect(JSON.parse(lines[0])).toMatchObject({ msg: 'boom', err: { stack: error.stack } });
     expect(JSON.parse(lines[1])).toMatchObject({ msg: 'failed', context: 'http', stack: error.stack });
     expect(JSON.parse(lines[2])).toMatchObject({ msg: 'failed', stack: error.stack });
-    const pretty = make({ logFormat: 'pretty' });
+    const pretty = createLogger({ logFormat: 'pretty' });
     pretty.logger.error('failed', error.stack, 'http');
     expect(pretty.lines[0]).toMatch(/ERROR http: failed\n    Error: boom\n        at /);
   });
 
-  test('leaves out what is below its level, and secrets', () => {
-    const { lines, logger } = make({ logLevel: 'warn' });
+  test('omits messages below its level, and masks passwords', () => {
+    const { lines, logger } = createLogger({ logLevel: 'warn' });
     logger.log('no');
     logger.debug('no');
     logger.verbose('no');

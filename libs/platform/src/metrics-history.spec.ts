@@ -27,8 +27,8 @@ const step = async (): Promise<void> => {
 const valuesOf = (name: HistoryName, of: string | null = null): readonly (number | null)[] | undefined =>
   history.read().series.find((series) => series.name === name && series.of === of)?.values;
 
-describe('the last hour of a process', () => {
-  test('a counter is shown as its growth in a second, by topic', async () => {
+describe('the metrics history', () => {
+  test('a counter is shown as a rate per second, by topic', async () => {
     const written = metrics.counter('tideline_gateway_records_written_total');
     await step();
     written.inc({ topic: 'orders' }, 50);
@@ -48,7 +48,7 @@ describe('the last hour of a process', () => {
     expect(valuesOf('viewLag', 'orders')).toEqual([7]);
   });
 
-  test('percentiles are those of the last step alone, and there are none where nothing happened', async () => {
+  test('percentiles cover one step each, and are null for a step without observations', async () => {
     const reads = metrics.histogram('tideline_gateway_read_seconds');
     for (let i = 0; i < 1000; i++) reads.observe(2);
     await step();
@@ -76,7 +76,7 @@ describe('the last hour of a process', () => {
     expect(history.read().at).toBe(time.wallMs());
   });
 
-  test('the series of one topic or view can be had alone, and those of all together', async () => {
+  test('series can be selected for one topic or view, or combined over all', async () => {
     const written = metrics.counter('tideline_gateway_records_written_total');
     const lag = metrics.gauge('tideline_view_lag_records');
     metrics.gauge('tideline_node_memory_bytes').set({}, 5);
@@ -102,7 +102,7 @@ describe('the last hour of a process', () => {
     );
   });
 
-  test('there are never more series than the limit, and those of deleted topics make room after an hour', async () => {
+  test('the number of series is limited, and those of deleted topics are dropped after an hour', async () => {
     const written = metrics.counter('tideline_gateway_records_written_total');
     for (let i = 0; i < HISTORY_SERIES_MAX + 10; i++) written.inc({ topic: `t${i}` });
     await step();

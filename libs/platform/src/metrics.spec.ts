@@ -11,7 +11,7 @@ describe('metrics', () => {
     return expect(metrics.render()).resolves.toContain('tideline_view_expired_total{view="v",partition="0"} 3');
   });
 
-  test('a collector sets its gauge when someone asks, until it is ended', async () => {
+  test('a collector sets its gauge on each scrape, until it is removed', async () => {
     const metrics = new Metrics({ labels: { node: '2' } });
     let entries = 5;
     const end = metrics.collect('tideline_view_entries', (gauge) => gauge.set({ view: 'v', partition: '0' }, entries));
@@ -24,7 +24,7 @@ describe('metrics', () => {
     expect(await metrics.render()).not.toContain('view="v"');
   });
 
-  test('counters have the names that Prometheus expects of them', () => {
+  test('the names of counters, and only those, end in _total', () => {
     for (const [name, { type }] of Object.entries(METRICS))
       expect([name, name.endsWith('_total')]).toEqual([name, type === 'counter']);
   });

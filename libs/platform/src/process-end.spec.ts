@@ -19,7 +19,7 @@ class FakeProcess extends EventEmitter {
   }
 }
 
-const manual = () => {
+const manualScheduler = () => {
   const tasks = new Set<() => void>();
   const scheduler: Scheduler = {
     defer: (task) => void tasks.add(task),
@@ -36,7 +36,7 @@ const hanging = { close: () => new Promise<void>(() => undefined) };
 describe('signals', () => {
   test('the first drains, closes and exits with 0', async () => {
     const process = new FakeProcess();
-    const { scheduler, tasks } = manual();
+    const { scheduler, tasks } = manualScheduler();
     const order: string[] = [];
     const app = { close: async () => void order.push('close') };
     closeOnSignal(app, { timeoutMs: 5000, process: process.port, scheduler, drain: () => order.push('drain') });
@@ -49,16 +49,16 @@ describe('signals', () => {
 
   test('the second ends the process at once', () => {
     const process = new FakeProcess();
-    closeOnSignal(hanging, { timeoutMs: 5000, process: process.port, scheduler: manual().scheduler });
+    closeOnSignal(hanging, { timeoutMs: 5000, process: process.port, scheduler: manualScheduler().scheduler });
     process.emit('SIGINT', 'SIGINT');
     expect(process.exits).toEqual([]);
     process.emit('SIGINT', 'SIGINT');
     expect(process.exits).toEqual([130]);
   });
 
-  test('a stop that takes too long ends with 1', () => {
+  test('a shutdown that times out exits with 1', () => {
     const process = new FakeProcess();
-    const { scheduler, tasks } = manual();
+    const { scheduler, tasks } = manualScheduler();
     closeOnSignal(hanging, { timeoutMs: 5000, process: process.port, scheduler });
     process.emit('SIGTERM', 'SIGTERM');
     for (const task of tasks) task();
@@ -66,24 +66,24 @@ describe('signals', () => {
     expect(process.text).toContain('not stopped within 5000 ms');
   });
 
-  test('a stop that fails says why and ends with 1', async () => {
+  test('a shutdown that fails prints the reason and exits with 1', async () => {
     const process = new FakeProcess();
     const app = { close: () => Promise.reject(new Error('stuck')) };
-    closeOnSignal(app, { timeoutMs: 5000, process: process.port, scheduler: manual().scheduler });
+    closeOnSignal(app, { timeoutMs: 5000, process: process.port, scheduler: manualScheduler().scheduler });
     process.emit('SIGTERM', 'SIGTERM');
     await process.exited;
     expect(process.exits).toEqual([1]);
     expect(process.text).toContain('stopping failed: stuck');
   });
 
-  test('are left alone again once the returned function was called', () => {
+  test('are no longer handled after the returned function is called', () => {
     const process = new FakeProcess();
     closeOnSignal(hanging, { timeoutMs: 1, process: process.port })();
     expect(process.listenerCount('SIGTERM') + process.listenerCount('SIGINT')).toBe(0);
   });
 });
 
-describe('a start that fails', () => {
+describe('a start', () => {
   const run = async (error: unknown) => {
     const process = new FakeProcess();
     await runMain(async () => {
@@ -92,20 +92,20 @@ describe('a start that fails', () => {
     return process;
   };
 
-  test('because of options exits with 2 and their message, without a stack', async () => {
+  test('that fails on options exits with 2 and their message, without a stack', async () => {
     const process = await run(new TidelineError('bad-option', 'an option cannot be used:\n  --x: no such option'));
     expect(process.exits).toEqual([2]);
     expect(process.text).toBe('tideline: an option cannot be used:\n  --x: no such option\n');
   });
 
-  test('for another reason exits with 1', async () => {
+  test('that fails for another reason exits with 1', async () => {
     expect((await run(new TidelineError('directory-locked', 'locked by process 7'))).exits).toEqual([1]);
     const defect = await run(new Error('oops', { cause: new Error('deep down') }));
     expect(defect.exits).toEqual([1]);
     expect(defect.text).toMatch(/^tideline: the start failed: oops: deep down\n\s+at /);
   });
 
-  test('and succeeds quietly otherwise', async () => {
+  test('that succeeds prints nothing and does not exit', async () => {
     const process = new FakeProcess();
     await runMain(() => Promise.resolve(), process.port);
     expect(process.exits).toEqual([]);
@@ -118,7 +118,7 @@ describe('a start that fails', () => {
     [{ code: 'EACCES', path: '/root/x' }, 'no permission to use /root/x'],
     [{ code: 'EACCES', address: '127.0.0.1', port: 80 }, 'choose ports above 1023'],
     [{ code: 'ERR_DLOPEN_FAILED' }, 'npm rebuild'],
-  ])('tells what %j means', (fields, message) => {
+  ])('that fails with %j gets an explanation', (fields, message) => {
     expect(startupMessage(Object.assign(new Error('raw'), fields))).toContain(message);
     expect(startupMessage(Object.assign(new Error('raw'), fields))).not.toMatch(/^\s+at /m);
   });
@@ -132,7 +132,7 @@ describe('fatal errors', () => {
     expect(process.text).toMatch(/^fatal: sync failed: EIO\n\s+at /);
   });
 
-  test('are those nobody caught, too', () => {
+  test('include unhandled rejections, until the handlers are removed', () => {
     const process = new FakeProcess();
     const stop = endOnUncaughtErrors(process.port);
     process.emit('unhandledRejection', 'a string');

@@ -19,7 +19,7 @@ describe('errors over Nest microservices', () => {
     expect(toRpcException(error).getError()).toEqual(toRpcPayload(error));
   });
 
-  test('hide the message of a defect', () => {
+  test('hide the message of an unexpected error', () => {
     expect(toRpcPayload(new Error('secret'))).toMatchObject({ code: 'internal', outcome: 'unknown' });
     expect(JSON.stringify(toRpcPayload(new Error('secret')))).not.toContain('secret');
   });

@@ -35,7 +35,7 @@ describe('parseJson', () => {
     );
   });
 
-  test('refuses, and never fails in another way, whatever the text', () => {
+  test('throws only malformed-json or unsafe-key on random text', () => {
     const soup = fc.array(fc.constantFrom('{', '}', '[', ']', '"', '\\', ':', ',', ' ', '\n', 'a', '1', '__proto__'), {
       maxLength: 40,
     });
@@ -47,7 +47,7 @@ describe('parseJson', () => {
     );
   });
 
-  test('is malformed-json where JSON.parse throws', () => {
+  test('throws malformed-json where JSON.parse throws', () => {
     for (const text of ['', '  ', '{', '{"a":}', 'undefined', '{"a":1}}', '"\u0001"', "{'a':1}", '\ufeff{}']) {
       expect(codeOf(text)).toBe('malformed-json');
     }
@@ -68,7 +68,7 @@ describe('parseJson', () => {
     expect(parseJson('1e400', { isTextKept: true })).toBe(Infinity);
   });
 
-  test('takes 50,000 members, in one object, in one array or in many', () => {
+  test('accepts at most 50,000 members, in one object, one array or many', () => {
     const object = (count: number): string => `{${Array.from({ length: count }, (_, i) => `"${i}":","`).join(',')}}`;
     expect(codeOf(object(50_000))).toBe('accepted');
     expect(codeOf(object(50_001))).toBe('request-too-large');
@@ -100,13 +100,13 @@ describe('parseJson', () => {
     expect(codeOf(text)).toBe('unsafe-key');
   });
 
-  test('the same words are fine as values and as parts of names', () => {
+  test('accepts unsafe names as values and as parts of names', () => {
     const value = { a: '__proto__', b: ['constructor', 'prototype'], __proto: 1, constructors: 2, '"__proto__': 3 };
     expect(parseJson(JSON.stringify(value))).toEqual(value);
     expect(parseJson('"__proto__"')).toBe('__proto__');
   });
 
-  test('a text made to be slow takes time in proportion to its length', () => {
+  test('handles pathological input in linear time', () => {
     // Quadratic work on a megabyte would take minutes, not fit into the time a test has.
     for (const text of [`"${'\\\\'.repeat(500_000)}"`, `"${'\\"'.repeat(500_000)}"`]) {
       expect(codeOf(text)).toBe('accepted');

@@ -11,7 +11,7 @@ export interface OpenArchive {
 const NOW = 1_700_000_000_000;
 const fixedClock: Clock = { wallMs: () => NOW, monotonicMs: () => 0 };
 
-const entry = (offset: number, changes: Partial<ArchiveEntry> = {}): ArchiveEntry => ({
+const entry = (offset: number, overrides: Partial<ArchiveEntry> = {}): ArchiveEntry => ({
   view: 'sessions',
   partition: asPartitionId(0),
   key: Buffer.from(`key-${offset}`),
@@ -21,7 +21,7 @@ const entry = (offset: number, changes: Partial<ArchiveEntry> = {}): ArchiveEntr
   logTime: asLogTime(1000 + offset),
   expiresAt: asLogTime(2000 + offset),
   evicted: offset % 2 === 0,
-  ...changes,
+  ...overrides,
 });
 
 /** Every archive must pass these tests. Each uses views of its own, so a shared database is fine. */
@@ -38,8 +38,8 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
 
     const offsetsOf = (entries: readonly ArchivedEntry[]) => entries.map(({ offset }) => Number(offset));
 
-    /** All pages, one after the other. */
-    async function all(query: Parameters<Archive['query']>[0]): Promise<ArchivedEntry[]> {
+    /** Reads all pages of a query. */
+    async function readAll(query: Parameters<Archive['query']>[0]): Promise<ArchivedEntry[]> {
       const entries: ArchivedEntry[] = [];
       let cursor: string | undefined;
       do {
@@ -52,7 +52,7 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       return entries;
     }
 
-    test('gives back an entry as it was written, with the time of writing', async () => {
+    test('returns an entry as it was written, with the time of writing', async () => {
       const view = 'exact';
       const key = Buffer.from([0, 255, 10, 39, 92]);
       const written = entry(Number.MAX_SAFE_INTEGER, {
@@ -70,7 +70,7 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       expect(await archive.query({ view, limit: 10 })).toEqual({ entries: [expected] });
     });
 
-    test('bytes need not come in Buffers, and may be part of a larger array', async () => {
+    test('accepts keys and values that are slices of a Uint8Array', async () => {
       const view = 'arrays';
       const larger = Uint8Array.of(9, 9, 1, 2, 3, 9);
       await archive.write([entry(1, { view, key: larger.subarray(2, 4), value: larger.subarray(4, 5) })]);
@@ -79,7 +79,7 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       expect([...found.value]).toEqual([3]);
     });
 
-    test('writing again changes nothing, whoever does it', async () => {
+    test('writing an entry again changes nothing', async () => {
       const view = 'idempotent';
       const batch = [entry(1, { view }), entry(2, { view })];
       expect(await archive.write(batch)).toBe(2);
@@ -90,7 +90,7 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       expect(entries.map(({ value }) => value.toString())).toEqual(['value-1', 'value-2', 'value-3']);
     });
 
-    test('an entry with U+0000 in its content type holds up no other, and is kept itself', async () => {
+    test('stores an entry with U+0000 in its content type, and the rest of its batch', async () => {
       const view = 'nul';
       const refused: unknown[] = [];
       const batch = [entry(1, { view }), entry(2, { view, contentType: 'text\0/plain' }), entry(3, { view })];
@@ -101,7 +101,7 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       expect(entries[1].contentType?.replaceAll('\0', '')).toBe('text/plain');
     });
 
-    test('the same entry twice in one batch is one', async () => {
+    test('stores an entry once if it is in a batch twice', async () => {
       const view = 'twice';
       expect(await archive.write([entry(1, { view }), entry(1, { view })])).toBe(1);
     });
@@ -115,8 +115,8 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
         entry(5, { view, key: a }),
         entry(3, { view, key: a }),
       ]);
-      expect(await all({ view, limit: 10 })).toHaveLength(4);
-      expect(offsetsOf(await all({ view, key: a, limit: 10 }))).toEqual([1, 3, 5]);
+      expect(await readAll({ view, limit: 10 })).toHaveLength(4);
+      expect(offsetsOf(await readAll({ view, key: a, limit: 10 }))).toEqual([1, 3, 5]);
       expect((await archive.latest(view, a))?.offset).toBe(5);
       expect((await archive.latest(view, b))?.offset).toBe(1);
       expect(await archive.latest(view, Buffer.from('c'))).toBeUndefined();
@@ -128,25 +128,25 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       await archive.write([entry(1, { view: 'stays' })]);
       await archive.remove('goes');
       await archive.remove('goes');
-      expect(await all({ view: 'goes', limit: 10 })).toEqual([]);
-      expect(offsetsOf(await all({ view: 'stays', limit: 10 }))).toEqual([1]);
+      expect(await readAll({ view: 'goes', limit: 10 })).toEqual([]);
+      expect(offsetsOf(await readAll({ view: 'stays', limit: 10 }))).toEqual([1]);
     });
 
-    test('keys of the greatest length are kept apart', async () => {
+    test('distinguishes keys of the maximum length', async () => {
       const view = 'long';
       const keys = ['x', 'y'].map((last) => Buffer.concat([Buffer.alloc(4095, 7), Buffer.from(last)]));
       await archive.write(keys.map((key, index) => entry(index + 1, { view, key })));
       for (const [index, key] of keys.entries()) {
-        expect(offsetsOf(await all({ view, key, limit: 10 }))).toEqual([index + 1]);
+        expect(offsetsOf(await readAll({ view, key, limit: 10 }))).toEqual([index + 1]);
       }
     });
 
-    test('a query is bounded by the time of expiry, the end not included', async () => {
+    test('a query filters by expiry time, with an exclusive end', async () => {
       const view = 'bounded';
       await archive.write([1, 2, 3, 4].map((offset) => entry(offset, { view })));
       const offsets = async (from?: number, to?: number) =>
         offsetsOf(
-          await all({
+          await readAll({
             view,
             limit: 10,
             ...(from !== undefined && { from: asLogTime(from) }),
@@ -159,7 +159,7 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       expect(await offsets(2005)).toEqual([]);
     });
 
-    test('pages hold every entry once and in order, however they are cut', async () => {
+    test('pages hold every entry once and in order, whatever the page size', async () => {
       const view = 'paged';
       const position = fc.record({
         partition: fc.nat({ max: 2 }),
@@ -170,20 +170,20 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       let run = 0;
       await fc.assert(
         fc.asyncProperty(fc.array(position, { maxLength: 25 }), fc.integer({ min: 1, max: 7 }), async (rows, limit) => {
-          const mine = `${view}-${run++}`;
+          const runView = `${view}-${run++}`;
           const entries = rows.map((row) =>
             entry(row.offset, {
-              view: mine,
+              view: runView,
               partition: asPartitionId(row.partition),
               key: Buffer.from(row.key),
               expiresAt: asLogTime(row.expiresAt),
             }),
           );
           const written = await archive.write(entries);
-          const whole = (await archive.query({ view: mine, limit: ARCHIVE_QUERY_ENTRIES_MAX })).entries;
+          const whole = (await archive.query({ view: runView, limit: ARCHIVE_QUERY_ENTRIES_MAX })).entries;
           expect(whole).toHaveLength(written);
-          expect(await all({ view: mine, limit })).toEqual(whole);
-          expect(await all({ view: mine, limit, newestFirst: true })).toEqual(whole.toReversed());
+          expect(await readAll({ view: runView, limit })).toEqual(whole);
+          expect(await readAll({ view: runView, limit, newestFirst: true })).toEqual(whole.toReversed());
           const order = whole.map((e) => [e.expiresAt, e.partition, e.offset]);
           const sorted = [...order].sort((a, b) => a[0] - b[0] || a[1] - b[1] || a[2] - b[2]);
           expect(order).toEqual(sorted);
@@ -192,17 +192,19 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       );
     });
 
-    test('gives the entries of one partition alone, page after page', async () => {
+    test('pages through the entries of a single partition', async () => {
       const view = 'partitions';
       await archive.write(
         Array.from({ length: 30 }, (_, n) => entry(n + 1, { view, partition: asPartitionId(n % 3) })),
       );
-      const asked = { view, partition: asPartitionId(1), limit: 4 };
-      expect(offsetsOf(await all(asked))).toEqual([2, 5, 8, 11, 14, 17, 20, 23, 26, 29]);
-      expect(offsetsOf(await all({ ...asked, from: asLogTime(2008), to: asLogTime(2020) }))).toEqual([8, 11, 14, 17]);
+      const partitionQuery = { view, partition: asPartitionId(1), limit: 4 };
+      expect(offsetsOf(await readAll(partitionQuery))).toEqual([2, 5, 8, 11, 14, 17, 20, 23, 26, 29]);
+      expect(offsetsOf(await readAll({ ...partitionQuery, from: asLogTime(2008), to: asLogTime(2020) }))).toEqual([
+        8, 11, 14, 17,
+      ]);
     });
 
-    test('entries that are written meanwhile push none off the end of a page', async () => {
+    test('concurrent writes do not make paging skip entries', async () => {
       const late = [21, 22, 23, 24, 25];
       for (let round = 0; round < 20; round++) {
         const view = `meanwhile-${round}`;
@@ -211,19 +213,19 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
           for (let turn = 0; turn < offset; turn++) await Promise.resolve();
           await archive.write([entry(offset, { view })]);
         });
-        const read = offsetsOf(await all({ view, limit: 10 }));
+        const read = offsetsOf(await readAll({ view, limit: 10 }));
         await Promise.all(writes);
         expect(read.filter((offset) => offset > 20)).toEqual(late);
       }
     });
 
-    test('a page has as many bytes as are asked for, or one entry', async () => {
+    test('a page stays within bytesMax, but has at least one entry', async () => {
       const view = 'bytes';
       await archive.write([1, 2, 3].map((offset) => entry(offset, { view, value: Buffer.alloc(100) })));
       const page = await archive.query({ view, limit: 10, bytesMax: 250 });
       expect(offsetsOf(page.entries)).toEqual([1, 2]);
       expect(offsetsOf((await archive.query({ view, limit: 10, bytesMax: 1 })).entries)).toEqual([1]);
-      expect(offsetsOf(await all({ view, limit: 10, bytesMax: 1 }))).toEqual([1, 2, 3]);
+      expect(offsetsOf(await readAll({ view, limit: 10, bytesMax: 1 }))).toEqual([1, 2, 3]);
     });
 
     test('a page ends early when its values are large', async () => {
@@ -237,14 +239,14 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       expect(second.cursor).toBeUndefined();
     });
 
-    test('a batch of many entries is written whole, and found again', async () => {
+    test('a large batch is written and read back completely', async () => {
       const view = 'many';
       const batch = Array.from({ length: 2500 }, (_, index) => entry(index + 1, { view }));
       expect(await archive.write(batch)).toBe(2500);
-      expect(offsetsOf(await all({ view, limit: 1000 }))).toEqual(batch.map(({ offset }) => offset));
+      expect(offsetsOf(await readAll({ view, limit: 1000 }))).toEqual(batch.map(({ offset }) => offset));
     });
 
-    test('writes that overlap in time all take effect', async () => {
+    test('concurrent writes all take effect', async () => {
       const view = 'overlapping';
       const writes = Array.from({ length: 8 }, (_, writer) =>
         archive.write(Array.from({ length: 1500 }, (_, index) => entry(writer * 1000 + index + 1, { view }))),
@@ -260,7 +262,7 @@ export function archiveConformance(name: string, open: (clock: Clock) => Promise
       },
     );
 
-    test('refuses a limit that is none, and numbers that do not fit', async () => {
+    test('refuses an invalid limit, and numbers above 2^53 − 1', async () => {
       for (const limit of [0, -1, 1.5, Number.NaN, ARCHIVE_QUERY_ENTRIES_MAX + 1]) {
         const rejection: unknown = await archive.query({ view: 'v', limit }).catch((error: unknown) => error);
         expect(isTidelineError(rejection, 'bad-request')).toBe(true);

@@ -7,7 +7,7 @@ export interface OpenSnapshotCatalog {
   close(): Promise<void>;
 }
 
-const entry = (offset: number, changes: Partial<SnapshotEntry> = {}): SnapshotEntry => ({
+const entry = (offset: number, overrides: Partial<SnapshotEntry> = {}): SnapshotEntry => ({
   view: 'orders',
   partition: asPartitionId(0),
   slot: 7,
@@ -23,7 +23,7 @@ const entry = (offset: number, changes: Partial<SnapshotEntry> = {}): SnapshotEn
   slotTable: Buffer.from([0, 1, 0xff]),
   archivedUntil: null,
   archiveIncomplete: false,
-  ...changes,
+  ...overrides,
 });
 
 /** Every snapshot catalog must pass these tests. Each uses views of its own, so a shared database is fine. */
@@ -40,7 +40,7 @@ export function snapshotCatalogConformance(name: string, open: () => Promise<Ope
 
     const offsetsOf = (entries: readonly SnapshotEntry[]) => entries.map(({ offset }) => Number(offset));
 
-    test('gives back an entry as it was added, with numbers up to 2^53 − 1', async () => {
+    test('returns an entry as it was added, with numbers up to 2^53 − 1', async () => {
       const view = 'exact';
       const added = entry(Number.MAX_SAFE_INTEGER, {
         view,
@@ -56,7 +56,7 @@ export function snapshotCatalogConformance(name: string, open: () => Promise<Ope
       expect(await catalog.newest({ view, partition: added.partition, slot: ALL_SLOTS })).toEqual(added);
     });
 
-    test('the newest is the verified one of the highest offset of that slot', async () => {
+    test("newest returns the slot's verified snapshot with the highest offset", async () => {
       const view = 'newest';
       const slot = { view, partition: asPartitionId(0), slot: 7 };
       expect(await catalog.newest(slot)).toBeUndefined();
@@ -71,7 +71,7 @@ export function snapshotCatalogConformance(name: string, open: () => Promise<Ope
       expect(await catalog.newest({ ...slot, host: 'm3' })).toBeUndefined();
     });
 
-    test('a file found damaged is no longer the newest', async () => {
+    test('newest skips a snapshot that is marked as damaged', async () => {
       const view = 'marked';
       const slot = { view, partition: asPartitionId(0), slot: 7 };
       await catalog.add(entry(1, { view }));
@@ -90,7 +90,7 @@ export function snapshotCatalogConformance(name: string, open: () => Promise<Ope
       expect(await catalog.list({ view })).toEqual([entry(5, { view, bytes: 1 })]);
     });
 
-    test('lists in order, by any part of the place', async () => {
+    test('lists in order, filtered by view, partition, slot or host', async () => {
       const view = 'listed';
       await catalog.add(entry(1, { view, slot: 2 }));
       await catalog.add(entry(1, { view, slot: 1 }));
@@ -114,7 +114,7 @@ export function snapshotCatalogConformance(name: string, open: () => Promise<Ope
       expect(offsetsOf(await catalog.list({ view }))).toEqual([2]);
     });
 
-    test('keeping the newest returns what was taken out, and touches no other slot or host', async () => {
+    test('keepNewest returns the removed entries, and touches no other slot or host', async () => {
       const view = 'kept';
       const slot = { view, partition: asPartitionId(0), slot: 7, host: 'm1' };
       for (const offset of [1, 2, 3, 4]) await catalog.add(entry(offset, { view }));
@@ -126,7 +126,7 @@ export function snapshotCatalogConformance(name: string, open: () => Promise<Ope
       expect(await catalog.list({ view })).toHaveLength(4);
     });
 
-    test('unverified snapshots do not push out good ones, and go once a good one is newer', async () => {
+    test('unverified snapshots displace no verified one, and are removed once a newer one is verified', async () => {
       const view = 'unverified';
       const slot = { view, partition: asPartitionId(0), slot: 7, host: 'm1' };
       await catalog.add(entry(1, { view }));

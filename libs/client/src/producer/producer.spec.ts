@@ -9,7 +9,7 @@ import { VirtualTime } from '../../../kernel/src/testing/index.js';
 
 const TARGET = { topic: 'orders', partition: 0 };
 
-interface Held {
+interface HeldBatch {
   readonly batch: Buffer;
   readonly acks: string;
   readonly timeoutMs: number;
@@ -18,14 +18,14 @@ interface Held {
   readonly fail: (error: TidelineError) => void;
 }
 
-/** A log behind a port that answers when the test says so. */
+/** An append port that holds each batch until the test answers it. */
 class HeldPort implements AppendPort {
-  readonly held: Held[] = [];
+  readonly held: HeldBatch[] = [];
   readonly seen: Buffer[] = [];
   sessionsOpened = 0;
   openError: TidelineError | null = null;
   automatic = false;
-  /** Answers given automatically, by the number of the batch; appends anyway when it says so. */
+  /** Chooses an error for the batch with this index. With `appends` the batch is appended despite the error. */
   script: (index: number) => { readonly error: TidelineError; readonly appends: boolean } | null = () => null;
 
   constructor(readonly log: FakePartition) {}
@@ -70,10 +70,10 @@ const setUp = (options: ConstructorParameters<typeof BatchingProducer>[1] = {}) 
 };
 
 const record = (value: string): RecordInput => ({ key: Buffer.from('k'), value: Buffer.from(value) });
-const lost = (): TidelineError => new TidelineError('connection-lost', 'gone');
+const connectionLost = (): TidelineError => new TidelineError('connection-lost', 'gone');
 
-describe('gathering', () => {
-  test('records of one turn are one batch, and each caller hears its own offset', async () => {
+describe('batching', () => {
+  test('records of the same turn share a batch, and each caller gets its own offset', async () => {
     const { time, port, outcomes, send } = setUp();
     for (const value of ['a', 'b', 'c']) send(value);
     await time.settle();
@@ -84,7 +84,7 @@ describe('gathering', () => {
     expect(outcomes).toEqual(['a@3', 'b@4', 'c@5']);
   });
 
-  test('an idle producer sends without waiting for any clock', async () => {
+  test('an idle producer sends at once, without a timer', async () => {
     const { time, port, send } = setUp();
     send('a');
     await time.settle();
@@ -93,7 +93,7 @@ describe('gathering', () => {
     expect(time.pendingTimers).toBe(0);
   });
 
-  test('what comes while a batch is in flight joins the next one', async () => {
+  test('records sent while a batch is in flight join the next batch', async () => {
     const { time, port, outcomes, send } = setUp();
     send('a');
     await time.settle();
@@ -111,7 +111,7 @@ describe('gathering', () => {
     expect(outcomes.map((outcome) => outcome[0])).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  test('a batch waits for the callers of the last one, who write again when they are answered', async () => {
+  test("with awaitsCallers a batch waits briefly for the previous batch's callers to write again", async () => {
     const { time, port, send } = setUp({ awaitsCallers: true });
     send('a');
     await time.settle();
@@ -129,7 +129,7 @@ describe('gathering', () => {
     expect(port.held.map(({ batch }) => batchRecordCount(batch))).toEqual([1, 2, 1]);
   });
 
-  test('large batches go out beside each other, numbered in order and no more than allowed', async () => {
+  test('large batches are pipelined in sequence, up to the in-flight limit', async () => {
     const { time, port, send } = setUp({ pipelineBytesMin: 1_000, inflightBatchesMax: 3 });
     for (let i = 0; i < 10; i++) {
       send(`${i}`.repeat(2_000));
@@ -150,7 +150,7 @@ describe('gathering', () => {
     expect(port.held.length).toBeGreaterThanOrEqual(2);
   });
 
-  test('records given together stay together', async () => {
+  test('records of one sendAll stay in one batch', async () => {
     const { time, port, producer, outcomes } = setUp({ batchBytesMax: 2_000 });
     const many = Array.from({ length: 50 }, (_, i) => record(`${i}`.padStart(100, '.')));
     producer.sendAll(TARGET, [record('first')], 'quorum', () => undefined);
@@ -163,7 +163,7 @@ describe('gathering', () => {
     expect(outcomes).toEqual(['4']);
   });
 
-  test('acks leader means quorum, and with none nobody waits for the log', async () => {
+  test('acks leader is sent as quorum, and acks none is answered without waiting for the log', async () => {
     const { time, port, log, send, outcomes } = setUp();
     send('q');
     send('l', 'leader');
@@ -180,7 +180,7 @@ describe('gathering', () => {
 });
 
 describe('limits', () => {
-  test('a full queue says overloaded and takes records again when answers have come', async () => {
+  test('a full queue throws overloaded, and accepts records again once answers arrive', async () => {
     const { time, port, producer, send, outcomes } = setUp({ queuedRecordsMax: 3 });
     for (const value of ['a', 'b', 'c']) send(value);
     expect(() => send('d')).toThrow(expect.objectContaining({ code: 'overloaded', outcome: 'rejected' }));
@@ -195,13 +195,13 @@ describe('limits', () => {
     expect([producer.pendingRecords, producer.pendingBytes]).toEqual([0, 0]);
   });
 
-  test('bytes are limited too', () => {
+  test('queued bytes are limited too', () => {
     const { send } = setUp({ queuedBytesMax: 1_000 });
     send('x'.repeat(1_000));
     expect(() => send('y')).toThrow(expect.objectContaining({ code: 'overloaded' }));
   });
 
-  test('records that cannot be are refused before they are taken', () => {
+  test('invalid records are rejected before they are queued', () => {
     const { producer } = setUp();
     const refused = (input: RecordInput): unknown => {
       try {
@@ -221,7 +221,7 @@ describe('limits', () => {
     expect(producer.pendingRecords).toBe(0);
   });
 
-  test('what passes here passes the check of the server, at the limits too', async () => {
+  test("every record that the producer accepts passes the server's validation, also at the limits", async () => {
     const { time, port, producer } = setUp();
     port.automatic = true;
     const records = fc.record(
@@ -270,12 +270,12 @@ describe('limits', () => {
     await time.settle();
     send('b');
     await time.advance(1_500);
-    port.held[0].fail(lost());
+    port.held[0].fail(connectionLost());
     await time.settle();
     expect(outcomes).toEqual(['a: connection-lost/unknown', 'b: overloaded/rejected']);
   });
 
-  test('a batch is given what is left of its time', async () => {
+  test("a batch's timeout is the time that its records have left", async () => {
     const { time, port, send } = setUp({ timeoutMs: 1_000 });
     send('a');
     await time.settle();
@@ -299,7 +299,7 @@ describe('exactly once', () => {
     expect(port.sessionsOpened).toBe(1);
   });
 
-  test('an expired session is replaced and nobody notices', async () => {
+  test('an expired session is replaced without failing any record', async () => {
     const { time, port, log, send, outcomes } = setUp();
     port.automatic = true;
     send('a');
@@ -315,7 +315,7 @@ describe('exactly once', () => {
     expect(port.seen.map((batch) => batchSequence(batch))).toEqual([1, 2, 1, 2]);
   });
 
-  test('several batches of an expired session move to the next in their order', async () => {
+  test('in-flight batches of an expired session are resent in order in the new one', async () => {
     const { time, port, log, send, outcomes } = setUp({ pipelineBytesMin: 1 });
     send('a');
     await time.settle();
@@ -336,7 +336,7 @@ describe('exactly once', () => {
     expect(outcomes.map((outcome) => outcome[0])).toEqual(['a', 'b', 'c', 'd', 'e']);
   });
 
-  test('a batch in doubt is unknown, and the ones after it are not appended twice nor lost', async () => {
+  test('after a batch with an unknown outcome, later batches are neither duplicated nor lost', async () => {
     const { time, port, log, send, outcomes } = setUp({ pipelineBytesMin: 1 });
     send('a');
     await time.settle();
@@ -345,7 +345,7 @@ describe('exactly once', () => {
     send('c');
     await time.settle();
     // The outcome of a is unknown. b and c were rejected because of the gap.
-    port.held[0].fail(lost());
+    port.held[0].fail(connectionLost());
     await time.settle();
     port.held[1].fail(new TidelineError('sequence-gap', 'a is missing'));
     await time.settle();
@@ -361,7 +361,7 @@ describe('exactly once', () => {
     expect(port.sessionsOpened).toBe(2);
   });
 
-  test('a session that expires under a batch in doubt reports unknown', async () => {
+  test('session-expired with an unknown outcome is passed on to the caller', async () => {
     const { time, port, send, outcomes } = setUp();
     send('a');
     await time.settle();
@@ -370,7 +370,7 @@ describe('exactly once', () => {
     expect(outcomes).toEqual(['a: session-expired/unknown']);
   });
 
-  test('a number is not used again after its batch was rejected', async () => {
+  test("a rejected batch's sequence number is not reused in its session", async () => {
     const { time, port, send } = setUp();
     send('a');
     await time.settle();
@@ -383,7 +383,7 @@ describe('exactly once', () => {
     expect(batchSequence(second)).toBe(1);
   });
 
-  test('a session that cannot be opened rejects those whose time is over and is tried again for the others', async () => {
+  test('while no session can be opened, records time out as rejected and opening is retried', async () => {
     const { time, port, log, send, outcomes } = setUp({ timeoutMs: 1_000 });
     port.automatic = true;
     port.openError = new TidelineError('timeout', 'no answer');
@@ -415,7 +415,7 @@ describe('exactly once', () => {
     expect(outcomes).toEqual(['a: storage-full/rejected']);
   });
 
-  test('without sessions one batch is in flight, and none in doubt is repeated', async () => {
+  test('without sessions one batch is in flight, and one with an unknown outcome is not resent', async () => {
     const { time, port, log, send, outcomes } = setUp({ pipelineBytesMin: 1 });
     port.openError = new TidelineError('method-not-allowed', 'this log has no producer sessions');
     send('a');
@@ -432,46 +432,46 @@ describe('exactly once', () => {
     expect(log.values).toEqual(['b']);
   });
 
-  test('under random answers what is reported is what is in the log, once and in order', async () => {
+  test('under random failures the reported outcomes match the log, without duplicates or reordering', async () => {
     for (let seed = 1; seed <= 40; seed++) {
       const { time, port, log, producer } = setUp({ pipelineBytesMin: 1, timeoutMs: 5_000 });
       port.automatic = true;
       let state = seed;
-      const draw = (below: number): number => {
+      const randomBelow = (below: number): number => {
         state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
         return (state >>> 8) % below;
       };
       port.script = () => {
-        const lot = draw(10);
-        if (lot === 0) return { error: lost(), appends: false };
-        if (lot === 1) return { error: new TidelineError('no-leader', 'nobody'), appends: false };
-        if (lot === 2) log.expireSessions();
+        const roll = randomBelow(10);
+        if (roll === 0) return { error: connectionLost(), appends: false };
+        if (roll === 1) return { error: new TidelineError('no-leader', 'nobody'), appends: false };
+        if (roll === 2) log.expireSessions();
         return null;
       };
-      const fate = new Map<string, string>();
+      const outcomeByValue = new Map<string, string>();
       for (let i = 0; i < 60; i++) {
         const value = `v${i}`;
         producer.send(TARGET, record(value), 'quorum', (error) => {
-          expect(fate.has(value)).toBe(false);
-          fate.set(value, error?.outcome ?? 'committed');
+          expect(outcomeByValue.has(value)).toBe(false);
+          outcomeByValue.set(value, error?.outcome ?? 'committed');
         });
-        if (draw(3) === 0) await time.settle();
+        if (randomBelow(3) === 0) await time.settle();
       }
       await time.until(producer.flush());
       const { values } = log;
       expect(new Set(values).size).toBe(values.length);
       expect([...values].sort((a, b) => Number(a.slice(1)) - Number(b.slice(1)))).toEqual(values);
-      for (const [value, outcome] of fate) {
+      for (const [value, outcome] of outcomeByValue) {
         if (outcome === 'committed') expect(values).toContain(value);
         if (outcome === 'rejected') expect(values).not.toContain(value);
       }
-      expect(fate.size).toBe(60);
+      expect(outcomeByValue.size).toBe(60);
     }
   });
 });
 
-describe('the end', () => {
-  test('close takes no more and waits for what it has', async () => {
+describe('closing and callback errors', () => {
+  test('close rejects new records and waits for the queued ones', async () => {
     const { time, port, producer, send, outcomes } = setUp();
     send('a');
     const closing = producer.close();
@@ -481,7 +481,7 @@ describe('the end', () => {
     expect(outcomes).toEqual(['a@3']);
   });
 
-  test("one caller's defect is not the next one's", async () => {
+  test('a callback that throws does not affect the next caller', async () => {
     const { time, port, producer, send, outcomes } = setUp();
     port.automatic = true;
     const thrown: unknown[] = [];
@@ -504,7 +504,7 @@ describe('the end', () => {
   });
 });
 
-describe('memory of batches', () => {
+describe("a batch's memory", () => {
   const large = { value: Buffer.alloc(60_000, 7) };
 
   /** A port that answers on the test's command, and optionally reports the batch as released. */
@@ -543,7 +543,7 @@ describe('memory of batches', () => {
     return { port, time, batch };
   };
 
-  test('is used again once the port has released it, and not before', async () => {
+  test('is reused once the port has released it, and not before', async () => {
     const { port, time, batch } = releasing();
     // From the second batch on, a batch starts with twice the room that the previous one needed.
     await batch();
@@ -565,7 +565,7 @@ describe('memory of batches', () => {
     for (const { copy } of port.batches) validateRecords(copy);
   });
 
-  test('is left to a port that keeps its batches', async () => {
+  test('is never reused if the port does not release batches', async () => {
     const { time, port, producer } = setUp();
     port.automatic = true;
     const seen = new Set<unknown>();

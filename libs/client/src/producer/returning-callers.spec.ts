@@ -10,7 +10,7 @@ const setUp = () => {
 };
 
 describe('callers who write again as soon as they are answered', () => {
-  test('are awaited until all are there', () => {
+  test('are awaited until all have returned', () => {
     const { time, returning, waitsEnded } = setUp();
     returning.batchEnded(25, 25);
     expect(returning.shouldWait(26)).toBe(true);
@@ -20,7 +20,7 @@ describe('callers who write again as soon as they are answered', () => {
     expect(waitsEnded()).toBe(0);
   });
 
-  test('are awaited for a millisecond', () => {
+  test('are awaited for at most a millisecond', () => {
     const { time, returning, waitsEnded } = setUp();
     returning.batchEnded(10, 0);
     expect(returning.shouldWait(8)).toBe(true);
@@ -29,7 +29,7 @@ describe('callers who write again as soon as they are answered', () => {
     expect(returning.shouldWait(8)).toBe(false);
   });
 
-  test('are not awaited for a while when most did not come', () => {
+  test('are not awaited for the next 16 batches if most did not return', () => {
     const { time, returning } = setUp();
     returning.batchEnded(10, 0);
     expect(returning.shouldWait(1)).toBe(true);
@@ -42,7 +42,7 @@ describe('callers who write again as soon as they are answered', () => {
   });
 });
 
-test('a caller who is alone never waits', () => {
+test('a single caller never waits', () => {
   const { time, returning } = setUp();
   expect(returning.shouldWait(1)).toBe(false);
   returning.batchEnded(1, 0);

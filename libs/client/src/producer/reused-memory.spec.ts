@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { ReusedMemory } from './reused-memory.js';
 
 describe('reused memory', () => {
-  test('gives back what was given, the newest first, for as much or less', () => {
+  test('reuses returned buffers, newest first, for requests that fit', () => {
     const memory = new ReusedMemory();
     const first = memory.take(100_000);
     const second = memory.take(100_000);
@@ -24,7 +24,7 @@ describe('reused memory', () => {
     }
   });
 
-  test('keeps no more than its limit, the oldest go', () => {
+  test('drops the oldest buffers above its limit', () => {
     const memory = new ReusedMemory();
     const taken = Array.from({ length: 20 }, () => memory.take(1024 * 1024));
     for (const each of taken) memory.give(each);
@@ -34,7 +34,7 @@ describe('reused memory', () => {
     expect(again[0]).toBe(taken[19].buffer);
   });
 
-  test('hands out no memory that others have, too: all under a batch is kept when it is given back', () => {
+  test('hands out whole ArrayBuffers, never slices of a shared pool', () => {
     const memory = new ReusedMemory();
     for (const bytes of [1, 100, 5000, 40_000]) {
       const taken = memory.take(bytes);
@@ -42,7 +42,7 @@ describe('reused memory', () => {
     }
   });
 
-  test('does not keep what is small', () => {
+  test('does not keep small buffers', () => {
     const memory = new ReusedMemory();
     const small = memory.take(100);
     memory.give(small);

@@ -5,7 +5,7 @@ import type { TidelineClientOptions } from '../client-options.js';
 import { TidelineClient } from '../tideline-client.js';
 import { FakeGatewayCluster, VirtualTime } from './index.js';
 
-const stops: (() => Promise<void>)[] = [];
+const cleanups: (() => Promise<void>)[] = [];
 
 /** A client of three gateways that have the topics `orders` and `wide`, in virtual time. It is closed after the test. */
 export const setUp = async (options: Partial<TidelineClientOptions> & { readonly seeds?: number } = {}) => {
@@ -17,7 +17,7 @@ export const setUp = async (options: Partial<TidelineClientOptions> & { readonly
     topics: { orders: 1, wide: 4 },
   });
   const addresses = await cluster.start();
-  const { seeds = 1, ...given } = options;
+  const { seeds = 1, ...clientOptions } = options;
   const client = await time.until(
     TidelineClient.connect({
       addresses: addresses.slice(0, seeds),
@@ -25,10 +25,10 @@ export const setUp = async (options: Partial<TidelineClientOptions> & { readonly
       clock: time,
       scheduler: time,
       rng: new SeededRng(2),
-      ...given,
+      ...clientOptions,
     }),
   );
-  stops.push(async () => {
+  cleanups.push(async () => {
     await time.until(client.close());
     await time.until(cluster.stop());
   });
@@ -37,7 +37,7 @@ export const setUp = async (options: Partial<TidelineClientOptions> & { readonly
 };
 
 afterEach(async () => {
-  for (const stop of stops.splice(0)) await stop();
+  for (const cleanup of cleanups.splice(0)) await cleanup();
 });
 
 export const errorOf = (promise: Promise<unknown>): Promise<TidelineError> =>

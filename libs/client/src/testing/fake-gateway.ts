@@ -126,7 +126,7 @@ export class FakeGateway implements ConnectionHandler {
   address = '';
   region = '';
   /** Number of requests that this gateway has received, by method. */
-  readonly asked = new Map<number, number>();
+  readonly requestCounts = new Map<number, number>();
   /** Number of coming appends that take effect and then lose their connection before the answer. */
   answersToLose = 0;
   /** False simulates a log without sessions. */
@@ -149,7 +149,7 @@ export class FakeGateway implements ConnectionHandler {
   }
 
   get appends(): number {
-    return this.asked.get(gatewayServiceV1.append.method) ?? 0;
+    return this.requestCounts.get(gatewayServiceV1.append.method) ?? 0;
   }
 
   async start(): Promise<void> {
@@ -168,7 +168,7 @@ export class FakeGateway implements ConnectionHandler {
   }
 
   request(method: number, payload: Buffer, responder: Responder, connection: { close(): void }): void {
-    this.asked.set(method, (this.asked.get(method) ?? 0) + 1);
+    this.requestCounts.set(method, (this.requestCounts.get(method) ?? 0) + 1);
     const service = gatewayServiceV1;
     switch (method) {
       case service.describe.method:

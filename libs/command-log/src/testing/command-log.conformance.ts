@@ -131,7 +131,7 @@ export const commandLogConformance = (name: string, create: () => Promise<Comman
     /** One past all that is committed, which may end with offsets that have no record. */
     const end = async (): Promise<Offset> => asOffset((await log.barrier(TARGET)).offset + 1);
 
-    test('an append answers the offsets of its records, which rise by one a record', async () => {
+    test('an append returns consecutive offsets for its records', async () => {
       const first = await log.append(TARGET, batchOf(['a', 'b']));
       const second = await log.append(TARGET, batchOf(['c']));
       expect(first.lastOffset).toBe(first.firstOffset + 1);
@@ -140,14 +140,14 @@ export const commandLogConformance = (name: string, create: () => Promise<Comman
       expect(first.duplicate).toBe(false);
     });
 
-    test('partitions of a topic are logs of their own', async () => {
+    test('partitions of a topic are separate logs', async () => {
       await log.append(TARGET, batchOf(['here']));
       await log.append(OTHER, batchOf(['there']));
       const fetched = await log.fetch(OTHER, asOffset(1), { maxBytes: 65_536, maxWaitMs: 0 });
       expect(valuesOf(fetched.batches)).toEqual(['there']);
     });
 
-    test('fetch gives whole batches from the one that contains the offset, and says where to go on', async () => {
+    test('fetch returns whole batches from the one that contains the offset, and the next offset', async () => {
       const { firstOffset } = await log.append(TARGET, batchOf(['a', 'b', 'c']));
       const { lastOffset } = await log.append(TARGET, batchOf(['d']));
       let from = asOffset(firstOffset + 1);
@@ -175,7 +175,7 @@ export const commandLogConformance = (name: string, create: () => Promise<Comman
       expect(valuesOf((await waiting).batches)).toEqual(['b']);
     });
 
-    test('fetch at the end gives nothing when its time is over, and the same place to go on', async () => {
+    test('fetch at the end returns no batches and the same offset after maxWaitMs', async () => {
       await log.append(TARGET, batchOf(['a']));
       const from = await end();
       const fetched = await log.fetch(TARGET, from, { maxBytes: 65_536, maxWaitMs: 1 });
@@ -183,7 +183,7 @@ export const commandLogConformance = (name: string, create: () => Promise<Comman
       expect(fetched.nextOffset).toBe(from);
     });
 
-    test('tail gives what is there and then what comes, in order and once', async () => {
+    test('tail delivers existing and then new records, in order and once', async () => {
       for (const value of ['a', 'b']) await log.append(TARGET, batchOf([value]));
       const reader = read(TARGET, asOffset(1));
       await reader.until(() => reader.records.length >= 2);
@@ -192,7 +192,7 @@ export const commandLogConformance = (name: string, create: () => Promise<Comman
       expect(reader.values).toEqual(['a', 'b', 'c', 'd']);
     });
 
-    test('tail from a position goes on exactly there', async () => {
+    test("tail resumes exactly at a chunk's nextOffset", async () => {
       for (const value of ['a', 'b', 'c']) await log.append(TARGET, batchOf([value]));
       const first = read(TARGET, asOffset(1));
       await first.until(() => first.values.includes('b'));
@@ -254,11 +254,11 @@ export const commandLogConformance = (name: string, create: () => Promise<Comman
       expect(log.topics).toContainEqual(topic);
     });
 
-    test('topicChanges begins with the topics as they are', async () => {
+    test('topicChanges first emits the current topics', async () => {
       await log.topic('orders');
-      let heard: readonly string[] = [];
-      log.topicChanges.subscribe((topics) => (heard = topics.map(({ name }) => name))).unsubscribe();
-      expect(heard).toContain('orders');
+      let topicNames: readonly string[] = [];
+      log.topicChanges.subscribe((topics) => (topicNames = topics.map(({ name }) => name))).unsubscribe();
+      expect(topicNames).toContain('orders');
     });
 
     test('the extent goes from the first record to the last', async () => {
@@ -272,7 +272,7 @@ export const commandLogConformance = (name: string, create: () => Promise<Comman
       expect((await log.extent(TARGET)).firstOffset).toBe(lastOffset);
     });
 
-    test('an unknown topic and an unknown partition are errors of every call', async () => {
+    test('calls for an unknown topic or partition fail with unknown-topic or unknown-partition', async () => {
       const nowhere = { topic: 'nowhere', partition: 0 };
       const beyond = { topic: 'orders', partition: 7 };
       expect((await errorOf(log.append(nowhere, batchOf(['a'])))).code).toBe('unknown-topic');
@@ -306,7 +306,7 @@ export const commandLogConformance = (name: string, create: () => Promise<Comman
       expect(error).toMatchObject({ code: 'malformed-batch', outcome: 'rejected' });
     });
 
-    test('the offset at a time is that of the first batch not before it', async () => {
+    test('offsetAtTime returns the first batch at or after the time', async () => {
       const first = await log.append(TARGET, batchOf(['a']));
       expect(await log.offsetAtTime(TARGET, asLogTime(0))).toBeLessThanOrEqual(first.firstOffset);
       expect(await log.offsetAtTime(TARGET, asLogTime(first.logTime + 3_600_000))).toBeGreaterThan(first.lastOffset);
@@ -338,7 +338,7 @@ export const producerSessionsConformance = (name: string, create: () => Promise<
 
     afterEach(() => harness.close());
 
-    test('a batch of a session that comes again takes effect once and gets its first answer', async () => {
+    test('a resent batch is appended once, and gets its original offsets', async () => {
       const session = await sessions.openSession(TARGET);
       const batch = (): Buffer => batchOf(['once'], { low: session, high: 0, sequence: 1 });
       const first = await log.append(TARGET, batch());
@@ -355,7 +355,7 @@ export const producerSessionsConformance = (name: string, create: () => Promise<
       expect((await second).firstOffset).toBeGreaterThan((await first).lastOffset);
     });
 
-    test('a gap that is not filled in time is a rejection, or unknown if an attempt was under way then', async () => {
+    test('an unfilled sequence gap fails with sequence-gap, or with timeout if an attempt was in flight', async () => {
       const session = await sessions.openSession(TARGET);
       const batch = batchOf(['2'], { low: session, high: 0, sequence: 2 });
       const error = await errorOf(log.append(TARGET, batch, { timeoutMs: 100 }));
@@ -368,19 +368,19 @@ export const producerSessionsConformance = (name: string, create: () => Promise<
       expect(first.duplicate).toBe(false);
     });
 
-    test('a sequence number used for another batch is a rejection', async () => {
+    test('a sequence number reused for another batch is rejected', async () => {
       const session = await sessions.openSession(TARGET);
       await log.append(TARGET, batchOf(['a'], { low: session, high: 0, sequence: 1 }));
       const error = await errorOf(log.append(TARGET, batchOf(['other'], { low: session, high: 0, sequence: 1 })));
       expect(error).toMatchObject({ code: 'sequence-reused', outcome: 'rejected' });
     });
 
-    test('a session nobody opened is a rejection', async () => {
+    test('a session that was never opened is rejected', async () => {
       const error = await errorOf(log.append(TARGET, batchOf(['a'], { low: 987_654_321, high: 0, sequence: 1 })));
       expect(error).toMatchObject({ code: 'session-expired', outcome: 'rejected' });
     });
 
-    test('an expired session is a rejection', async () => {
+    test('an expired session is rejected', async () => {
       if (!harness.expireSessions) return;
       const session = await sessions.openSession(TARGET);
       await harness.expireSessions(TARGET);
@@ -388,7 +388,7 @@ export const producerSessionsConformance = (name: string, create: () => Promise<
       expect(error).toMatchObject({ code: 'session-expired', outcome: 'rejected' });
     });
 
-    test('an idempotency key makes a batch take effect once, and another batch under it a conflict', async () => {
+    test('an idempotency key deduplicates a batch, and conflicts for a different batch', async () => {
       const session = idempotencySession('order 42');
       const first = await log.append(TARGET, batchOf(['a'], session));
       const again = await log.append(TARGET, batchOf(['a'], session));

@@ -120,7 +120,7 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
   private answersToLose = 0;
   /** Number of offsets by which this node's commit offset lags. */
   private lag = 0;
-  private readonly breakOff = new Set<(error: TidelineError) => void>();
+  private readonly pendingAborts = new Set<(error: TidelineError) => void>();
   /** Number of calls to this node, by method. */
   readonly calls = { append: 0, fetch: 0, tail: 0, barrier: 0, describe: 0 };
   openTails = 0;
@@ -160,7 +160,7 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
 
   stop(): void {
     this.down = true;
-    for (const breakOff of this.breakOff) breakOff(lost());
+    for (const abort of this.pendingAborts) abort(connectionLost());
   }
 
   start(): void {
@@ -182,7 +182,7 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
     const result = log.append(batch);
     if (this.answersToLose > 0) {
       this.answersToLose--;
-      throw lost();
+      throw connectionLost();
     }
     await this.committed(log, result.lastOffset);
     return result;
@@ -227,7 +227,7 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
     this.calls.fetch++;
     const log = this.hosting(group);
     assertInLog(log, from);
-    if (from > this.visible(log) && options.maxWaitMs > 0) await this.moreThan(log, from, options.maxWaitMs);
+    if (from > this.visible(log) && options.maxWaitMs > 0) await this.waitForRecords(log, from, options.maxWaitMs);
     const batches = log.read({ from, to: this.visible(log), bytesMax: options.maxBytes });
     return {
       batches,
@@ -278,14 +278,14 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
           });
         }
       };
-      const breakOff = (error: TidelineError): void => subscriber.error(error);
-      this.breakOff.add(breakOff);
+      const abort = (error: TidelineError): void => subscriber.error(error);
+      this.pendingAborts.add(abort);
       const forget = log.onChange(wake);
       this.openTails++;
       wake();
       return () => {
         this.openTails--;
-        this.breakOff.delete(breakOff);
+        this.pendingAborts.delete(abort);
         forget();
       };
     });
@@ -298,7 +298,7 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
 
   async describe(): Promise<ClusterDescription> {
     this.calls.describe++;
-    if (this.down) throw lost();
+    if (this.down) throw connectionLost();
     const { nodes, topics, logs } = this.cluster;
     const replicas = nodes.map((node) => node.id);
     return {
@@ -360,9 +360,9 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
     return new Promise((resolve, reject) => {
       const finish = (): void => {
         forget();
-        this.breakOff.delete(breakOff);
+        this.pendingAborts.delete(abort);
       };
-      const breakOff = (error: TidelineError): void => {
+      const abort = (error: TidelineError): void => {
         finish();
         reject(error);
       };
@@ -371,16 +371,16 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
         finish();
         resolve();
       });
-      this.breakOff.add(breakOff);
+      this.pendingAborts.add(abort);
     });
   }
 
-  private moreThan(log: MemoryLog, from: Offset, maxWaitMs: number): Promise<void> {
+  private waitForRecords(log: MemoryLog, from: Offset, maxWaitMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const finish = (error?: TidelineError): void => {
         forget();
         cancel();
-        this.breakOff.delete(finish);
+        this.pendingAborts.delete(finish);
         if (error) reject(error);
         else resolve();
       };
@@ -388,12 +388,12 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
         if (from <= this.visible(log)) finish();
       });
       const cancel = this.cluster.scheduler.after(maxWaitMs, finish);
-      this.breakOff.add(finish);
+      this.pendingAborts.add(finish);
     });
   }
 }
 
-const lost = (): TidelineError => new TidelineError('connection-lost', 'the node went away');
+const connectionLost = (): TidelineError => new TidelineError('connection-lost', 'the node went away');
 
 const assertInLog = (log: MemoryLog, from: Offset): void => {
   if (from >= log.logStartOffset) return;

@@ -14,17 +14,17 @@ const until = async (condition: () => boolean): Promise<void> => {
 };
 
 /** Records the calls of the handlers. */
-class Log {
+class HandlerCounts {
   pulled = 0;
   returned = 0;
   echoed = 0;
 }
-let log = new Log();
+let counts = new HandlerCounts();
 
 /** The handlers of a server, by the `cmd` of their pattern. */
 const HANDLERS: Readonly<Record<string, (data: never) => unknown>> = {
   echo: (data: unknown) => {
-    log.echoed++;
+    counts.echoed++;
     return data;
   },
   later: async (data: unknown) => {
@@ -35,11 +35,11 @@ const HANDLERS: Readonly<Record<string, (data: never) => unknown>> = {
   async *pull({ size, count }: { size: number; count: number }) {
     try {
       for (let i = 0; i < count; i++) {
-        log.pulled++;
+        counts.pulled++;
         yield 'x'.repeat(size);
       }
     } finally {
-      log.returned++;
+      counts.returned++;
     }
   },
   never: () => new Promise(() => undefined),
@@ -62,10 +62,10 @@ const HANDLERS: Readonly<Record<string, (data: never) => unknown>> = {
   },
 };
 
-const ends: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
-  log = new Log();
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+  counts = new HandlerCounts();
 });
 
 const start = async (server: TidelineJsonTcpServer): Promise<void> => {
@@ -73,7 +73,7 @@ const start = async (server: TidelineJsonTcpServer): Promise<void> => {
     server.addHandler({ cmd }, async (data) => (await handle(data as never)) as never);
   }
   await new Promise<void>((resolve, reject) => server.listen((error) => (error ? reject(error) : resolve())));
-  ends.push(() => server.close());
+  cleanups.push(() => server.close());
 };
 
 /** The part of Nest's ClientProxy that the tests use. Its event types differ from client to client. */
@@ -94,7 +94,7 @@ const json = async (options: Partial<TidelineJsonTcpOptions> = {}, Client: typeo
   await start(server);
   const { port } = server.unwrap<NetServer>().address() as AddressInfo;
   const client = new Client({ host: '127.0.0.1', port });
-  ends.push(() => client.close());
+  cleanups.push(() => client.close());
   return { server, client, port, cut: () => client.unwrap<Socket>().destroy() };
 };
 
@@ -114,7 +114,7 @@ const strategies: [string, () => Promise<World>][] = [
 describe.each(strategies)('%s', (_name, makeWorld) => {
   const ask = (client: Client, cmd: string, data: unknown = {}): Observable<unknown> => client.send({ cmd }, data);
 
-  test('answers values, promises and nothing', async () => {
+  test('answers with values, promises and undefined', async () => {
     const { client, server } = await makeWorld();
     expect(await lastValueFrom(ask(client, 'echo', { a: [1, 'ä', null] }))).toEqual({ a: [1, 'ä', null] });
     expect(await lastValueFrom(ask(client, 'later', 5))).toEqual({ got: 5 });
@@ -122,20 +122,20 @@ describe.each(strategies)('%s', (_name, makeWorld) => {
     await until(() => server.callCount === 0);
   });
 
-  test('answers streams, to the end', async () => {
+  test('streams all items of a generator', async () => {
     const { client } = await makeWorld();
     expect(await lastValueFrom(ask(client, 'pull', { size: 3, count: 0 }).pipe(toArray()))).toEqual([]);
     const pulled = await lastValueFrom(ask(client, 'pull', { size: 3, count: 4 }).pipe(toArray()));
     expect(pulled).toEqual(['xxx', 'xxx', 'xxx', 'xxx']);
   });
 
-  test('answers many at once, each its own', async () => {
+  test('matches concurrent calls with their own responses', async () => {
     const { client } = await makeWorld();
     const all = await Promise.all(Array.from({ length: 200 }, (_, i) => lastValueFrom(ask(client, 'later', i))));
     expect(all).toEqual(Array.from({ length: 200 }, (_, i) => ({ got: i })));
   });
 
-  test('errors arrive with code, outcome and details; defects keep their message to themselves', async () => {
+  test('errors arrive with code, outcome and details, and internal errors hide their message', async () => {
     const { client } = await makeWorld();
     expect(await failure(ask(client, 'tideline-error'))).toEqual({
       status: 'error',
@@ -151,7 +151,7 @@ describe.each(strategies)('%s', (_name, makeWorld) => {
     expect(await failure(ask(client, 'no-such-thing'))).toMatchObject({ code: 'not-found', outcome: 'rejected' });
   });
 
-  test('a response that cannot be written is an error, not silence', async () => {
+  test('a response that cannot be serialized becomes an error', async () => {
     const { client } = await makeWorld();
     expect(await failure(ask(client, 'circular'))).toMatchObject({ code: 'internal', outcome: 'unknown' });
     expect(await lastValueFrom(ask(client, 'echo', 'still here'))).toBe('still here');
@@ -168,9 +168,9 @@ describe.each(strategies)('%s', (_name, makeWorld) => {
       });
     }
     ask(client, 'never').subscribe({ error: (error) => errors.push(error) });
-    await until(() => seen.length > 0 && log.pulled > 3 && server.callCount === 4);
+    await until(() => seen.length > 0 && counts.pulled > 3 && server.callCount === 4);
     cut();
-    await until(() => log.returned === 3 && server.callCount === 0);
+    await until(() => counts.returned === 3 && server.callCount === 0);
     await until(() => errors.length === 4);
   });
 
@@ -178,22 +178,22 @@ describe.each(strategies)('%s', (_name, makeWorld) => {
     const { client, server } = await makeWorld();
     await lastValueFrom(ask(client, 'pull', { size: 1, count: 2 }));
     await until(() => server.callCount === 0);
-    expect(log.returned).toBe(1);
+    expect(counts.returned).toBe(1);
   });
 });
 
 describe.each(strategies.slice(1))('%s', (_name, makeWorld) => {
-  test('unsubscribing tears the producer down while the connection goes on', async () => {
+  test('unsubscribing tears the producer down and leaves the connection open', async () => {
     const { client, server } = await makeWorld();
     await firstValueFrom(client.send({ cmd: 'pull' }, { size: 1, count: 1e9 }));
-    await until(() => log.returned === 1 && server.callCount === 0);
+    await until(() => counts.returned === 1 && server.callCount === 0);
     const items = client.send({ cmd: 'pull' }, { size: 1, count: 5 }).pipe(take(2), toArray());
     expect(await lastValueFrom(items)).toEqual(['x', 'x']);
     await until(() => server.callCount === 0);
   });
 });
 
-test('bytes and bigints go as JSON has them', async () => {
+test('bigints are sent as strings, and Buffers in their JSON form', async () => {
   const { client } = await json();
   expect(await lastValueFrom(client.send({ cmd: 'bigint' }, {}))).toEqual({
     big: '12345678901234567890',
@@ -201,7 +201,7 @@ test('bytes and bigints go as JSON has them', async () => {
   });
 });
 
-test('an address in use is said', async () => {
+test('listening on a port in use fails with address-in-use', async () => {
   const { port } = await json();
   const second = start(new TidelineJsonTcpServer({ host: '127.0.0.1', port }));
   await expect(second).rejects.toMatchObject({ code: 'address-in-use' });
@@ -228,7 +228,7 @@ const rawJson = async (port: number) => {
   });
   socket.on('error', () => undefined);
   socket.on('close', () => (closed = true));
-  ends.push(() => socket.destroy());
+  cleanups.push(() => socket.destroy());
   const send = (packet: unknown): void => {
     const body = JSON.stringify(packet);
     socket.write(`${body.length}#${body}`);
@@ -236,7 +236,7 @@ const rawJson = async (port: number) => {
   return { socket, send, text: () => last, items: () => items, answers: () => answers, closed: () => closed };
 };
 
-const still = async (value: () => number): Promise<void> => {
+const untilStable = async (value: () => number): Promise<void> => {
   for (let quiet = 0, before = -1; quiet < 10; quiet = before === value() ? quiet + 1 : 0) {
     before = value();
     for (let i = 0; i < 20; i++) await new Promise((resolve) => setImmediate(resolve));
@@ -261,44 +261,44 @@ test('the JSON server writes the answers of one turn of the event loop at once',
 });
 
 describe('a reader of the JSON server that does not read', () => {
-  test('is pulled for no more than its buffers hold, and gets the rest when it reads again', async () => {
+  test('pauses the stream when the buffers are full, and gets the rest when it reads again', async () => {
     const { port, server } = await json({ sendBufferBytesMax: 64 * 1024 });
     const raw = await rawJson(port);
     raw.socket.pause();
     raw.send({ id: '1', pattern: { cmd: 'pull' }, data: { size: 10_000, count: 5000 } });
-    await until(() => log.pulled > 10);
-    await still(() => log.pulled);
-    expect(log.pulled).toBeLessThan(5000);
+    await until(() => counts.pulled > 10);
+    await untilStable(() => counts.pulled);
+    expect(counts.pulled).toBeLessThan(5000);
     raw.socket.resume();
-    await until(() => log.returned === 1 && server.callCount === 0);
+    await until(() => counts.returned === 1 && server.callCount === 0);
     await until(() => raw.answers() === 1);
     expect(raw.items()).toBe(5000);
   });
 
-  test('is disconnected when nothing moves for long', async () => {
+  test('is disconnected after stallMs', async () => {
     const { port, server } = await json({ sendBufferBytesMax: 64 * 1024, stallMs: 50 });
     const raw = await rawJson(port);
     raw.socket.pause();
     raw.send({ id: '1', pattern: { cmd: 'pull' }, data: { size: 10_000, count: 1_000_000 } });
-    await until(() => log.returned === 1 && server.callCount === 0);
+    await until(() => counts.returned === 1 && server.callCount === 0);
   });
 
-  test('asks no more while its answers wait', async () => {
+  test('has no further requests handled while its responses are backed up', async () => {
     const { port } = await json({ sendBufferBytesMax: 64 * 1024 });
     const raw = await rawJson(port);
     raw.socket.pause();
     const text = 'x'.repeat(50_000);
     const count = 1000;
     for (let i = 0; i < count; i++) raw.send({ id: `${i}`, pattern: { cmd: 'echo' }, data: text });
-    await still(() => log.echoed);
-    expect(log.echoed).toBeLessThan(count);
+    await untilStable(() => counts.echoed);
+    expect(counts.echoed).toBeLessThan(count);
     raw.socket.resume();
     await until(() => raw.answers() === count);
   });
 });
 
-describe('a stranger at the JSON server', () => {
-  const works = async (client: Client): Promise<void> => {
+describe('a raw client of the JSON server', () => {
+  const expectEcho = async (client: Client): Promise<void> => {
     expect(await lastValueFrom(client.send({ cmd: 'echo' }, 'works'))).toBe('works');
   };
 
@@ -310,28 +310,28 @@ describe('a stranger at the JSON server', () => {
     ['a huge length', '9999999999#{', 'request-too-large'],
     ['no JSON', '3#{a}', 'malformed-json'],
     ['deep JSON', `200#${'['.repeat(200)}`, 'too-deep'],
-  ])('that sends %s is told why and closed, and others go on', async (_name, text, code) => {
+  ])('that sends %s gets an error and is closed, and others are served', async (_name, text, code) => {
     const { port, client } = await json();
     const raw = await rawJson(port);
     raw.socket.write(text);
     await until(() => raw.closed());
     expect(raw.text()).toContain(`"code":"${code}"`);
-    await works(client);
+    await expectEcho(client);
   });
 
   test.each(['null', '5', '"x"', '[]', '{}', '{"id":null}', '{"pattern":null,"id":{}}', '{"isDisposed":true}'])(
-    'that sends %s harms nobody',
+    'that sends %s is still served, and so are others',
     async (text) => {
       const { port, client } = await json();
       const raw = await rawJson(port);
       raw.socket.write(`${text.length}#${text}`);
       raw.send({ id: 'a', pattern: { cmd: 'echo' }, data: 1 });
       await until(() => raw.text().includes('"id":"a","response":1'));
-      await works(client);
+      await expectEcho(client);
     },
   );
 
-  test('gets characters beyond the first plane and messages cut anywhere right', async () => {
+  test('can send astral characters one byte at a time', async () => {
     const { port } = await json();
     const raw = await rawJson(port);
     const body = JSON.stringify({ id: '😀', pattern: { cmd: 'echo' }, data: 'ß😀'.repeat(50) });
@@ -340,7 +340,7 @@ describe('a stranger at the JSON server', () => {
     expect(raw.text()).toContain('ß😀ß😀');
   });
 
-  test('may not use an id twice, nor call without end', async () => {
+  test('may neither reuse a call id nor exceed callsMax', async () => {
     const { port } = await json({ callsMax: 2 });
     const raw = await rawJson(port);
     raw.send({ id: '1', pattern: { cmd: 'never' }, data: 1 });

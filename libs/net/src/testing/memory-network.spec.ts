@@ -97,7 +97,7 @@ describe('memory network', () => {
     expect(ends).toEqual([]);
   });
 
-  test('a partition that lasts breaks the connection at both ends by silence', async () => {
+  test('a lasting partition closes both ends by the idle timeout', async () => {
     const { time, network, listener, ends } = await pair();
     network.partition(['a'], ['b']);
     time.pass(11_000);
@@ -106,7 +106,7 @@ describe('memory network', () => {
     expect(network.linkCount).toBe(0);
   });
 
-  test('a one-way cut stops one way', async () => {
+  test('a one-way cut blocks only that direction', async () => {
     const { time, network, connection, posts } = await pair();
     network.cut('b', 'a');
     connection.post(1, Buffer.from('arrives'));
@@ -120,7 +120,7 @@ describe('memory network', () => {
     expect(answered).toBe(true);
   });
 
-  test('a clog holds up and lets go', async () => {
+  test('a clog delays traffic for its duration', async () => {
     const { time, network, connection, posts } = await pair();
     network.clog('a', 'b', 500);
     connection.post(1, Buffer.from('late'));
@@ -130,7 +130,7 @@ describe('memory network', () => {
     expect(posts).toEqual(['late']);
   });
 
-  test('a reset loses what is under way and both ends hear of it', async () => {
+  test('a reset loses the bytes in flight, and closes both ends', async () => {
     const { time, network, connection, posts, ends, listener } = await pair();
     network.weather.delayMsMin = network.weather.delayMsMax = 50;
     connection.post(1, Buffer.from('lost'));
@@ -142,7 +142,7 @@ describe('memory network', () => {
     expect(listener.connections).toBe(0);
   });
 
-  test('resets by chance happen', async () => {
+  test('resetChance resets connections at random', async () => {
     const { time, network, connection, ends } = await pair();
     network.weather.resetChance = 0.5;
     for (let i = 0; i < 20; i++) {
@@ -167,7 +167,7 @@ describe('memory network', () => {
     expect(errors[1]).toBeNull();
   });
 
-  test('dialling across a cut ends by its timeout', async () => {
+  test('dialling across a cut times out', async () => {
     const { time, network } = await pair();
     network.cut('a', 'b');
     const errors: (TidelineError | null)[] = [];

@@ -22,13 +22,13 @@ export interface TransportWorld {
   passTime(ms: number): Promise<void>;
 }
 
-const helloOf = (changes: Partial<Hello> = {}): Hello => ({
+const helloOf = (overrides: Partial<Hello> = {}): Hello => ({
   nodeId: 0,
   clusterId: '',
   service: 'log',
   software: 'spec',
   addresses: {},
-  ...changes,
+  ...overrides,
 });
 
 class Handler implements ConnectionHandler {
@@ -36,7 +36,7 @@ class Handler implements ConnectionHandler {
   readonly producers: StreamProducer[] = [];
   readonly posts: string[] = [];
   readonly connections: Connection[] = [];
-  readonly closings: (TidelineError | null)[] = [];
+  readonly closeErrors: (TidelineError | null)[] = [];
   answer: ((payload: Buffer, responder: Responder) => void) | null = (payload, responder) => responder.ok(payload);
 
   request(method: number, payload: Buffer, responder: Responder): void {
@@ -53,11 +53,11 @@ class Handler implements ConnectionHandler {
     this.connections.push(connection);
   }
   closed(_connection: Connection, error: TidelineError | null): void {
-    this.closings.push(error);
+    this.closeErrors.push(error);
   }
 }
 
-/** The consumer's end of a stream, with everything that came. */
+/** The consumer's end of a stream. It records the items and the end. */
 class Stream {
   readonly items: Buffer[] = [];
   readonly ends: (TidelineError | null)[] = [];
@@ -100,10 +100,10 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
           options.limits,
         ),
       );
-      const connect = async (changes: { hello?: Partial<Hello>; limits?: Partial<NetLimits> } = {}) => {
+      const connect = async (overrides: { hello?: Partial<Hello>; limits?: Partial<NetLimits> } = {}) => {
         const connection = await world.run(
-          world.client.connect(listener.address, helloOf(changes.hello), options.clientHandler ?? null, {
-            limits: changes.limits ?? {},
+          world.client.connect(listener.address, helloOf(overrides.hello), options.clientHandler ?? null, {
+            limits: overrides.limits ?? {},
           }),
         );
         ends.push(() => connection.close());
@@ -148,7 +148,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(got.map(({ payload }) => payload.toString())).toEqual(Array.from({ length: 100 }, (_, i) => `q${i}!`));
     });
 
-    test('pieces arrive joined, small and large', async () => {
+    test('a payload of small and large pieces arrives joined', async () => {
       const { world, handler, connect } = await open();
       const connection = await connect();
       const pieces = [Buffer.from('head'), Buffer.alloc(3_000_000, 7), Buffer.alloc(0), Buffer.from('tail')];
@@ -165,7 +165,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(error).toMatchObject({ code: 'not-leader', outcome: 'unknown', message: 'ask 3', details: { leader: 3 } });
     });
 
-    test('an error thrown by the handler is the answer, and the connection goes on', async () => {
+    test('an error thrown by the handler is the response, and the connection stays open', async () => {
       const { world, handler, connect } = await open();
       handler.answer = () => {
         throw new TidelineError('malformed-batch', 'no batch');
@@ -180,7 +180,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect((await world.run(ask(connection, Buffer.from('q')))).error).toBeNull();
     });
 
-    test('a request without an answer in time ends as unknown, is cancelled at the other side, and a late answer is nothing', async () => {
+    test('a request times out as unknown, is cancelled remotely, and its late answer is ignored', async () => {
       const { world, handler, connect } = await open();
       handler.answer = null;
       const connection = await connect();
@@ -192,7 +192,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect((await world.run(ask(connection, Buffer.from('next')))).payload.toString()).toBe('next');
     });
 
-    test('what is flushed arrives once, before what is sent after it in the same turn', async () => {
+    test('flushed frames arrive once, before those sent later in the same turn', async () => {
       const { world, handler, connect } = await open();
       const connection = await connect();
       connection.flush();
@@ -225,7 +225,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(handler.posts).toEqual(order);
     });
 
-    test('the accepting side may ask too', async () => {
+    test('the accepting side can send requests too', async () => {
       const clientHandler = new Handler();
       const { world, handler, connect } = await open({ clientHandler });
       await connect();
@@ -275,7 +275,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(() => handler.producers[0].item(Buffer.from('x'))).toThrow(/credit/);
     });
 
-    test('a stream that breaks off says why', async () => {
+    test('a stream that fails delivers its items and then its error', async () => {
       const { world, handler, connect } = await open();
       const stream = new Stream(await connect(), 1000);
       await world.until(() => handler.producers.length === 1);
@@ -286,7 +286,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(stream.ends[0]).toMatchObject({ code: 'offset-out-of-range', details: { logStartOffset: 9 } });
     });
 
-    test('cancelling a stream stops its producer and nothing more is heard of it', async () => {
+    test('cancelling a stream stops its producer, and delivers nothing more', async () => {
       const { world, handler, connect } = await open();
       const connection = await connect();
       const stream = new Stream(connection, 1000);
@@ -319,26 +319,26 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(stuck.bytes).toBe(10);
     });
 
-    test('the end of the connection ends everything on it, once, as unknown', async () => {
+    test('closing a connection ends its requests and streams once, with an unknown outcome', async () => {
       const { world, handler, connect } = await open();
       handler.answer = null;
       const connection = await connect();
       const answer = ask(connection, Buffer.from('q'));
       const stream = new Stream(connection, 100);
       let cancelled = 0;
-      const closings: (TidelineError | null)[] = [];
-      connection.onClose((error) => closings.push(error));
+      const closeErrors: (TidelineError | null)[] = [];
+      connection.onClose((error) => closeErrors.push(error));
       await world.until(() => handler.requests.length === 1 && handler.producers.length === 1);
       handler.producers[0].onCancel(() => cancelled++);
       connection.close();
       expect(connection.isOpen).toBe(false);
       expect(stream.ends.length).toBe(0); // never nested inside the call
       expect((await world.run(answer)).error).toMatchObject({ code: 'connection-lost', outcome: 'unknown' });
-      await world.until(() => handler.closings.length === 1 && cancelled === 1);
+      await world.until(() => handler.closeErrors.length === 1 && cancelled === 1);
       expect(handler.requests[0].responder.cancelled).toBe(true);
       expect(stream.ends.map((end) => end?.code)).toEqual(['connection-lost']);
-      expect(closings).toEqual([null]);
-      expect(handler.closings[0]?.code).toBe('connection-lost');
+      expect(closeErrors).toEqual([null]);
+      expect(handler.closeErrors[0]?.code).toBe('connection-lost');
       handler.requests[0].responder.ok(Buffer.alloc(1)); // safe
       let late: TidelineError | null | undefined;
       connection.onClose((error) => (late = error));
@@ -350,10 +350,10 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       const connection = await connect();
       for (let i = 0; i < 50; i++) connection.post(1, Buffer.alloc(20_000, 97));
       connection.close();
-      await world.until(() => handler.posts.length === 50 && handler.closings.length === 1);
+      await world.until(() => handler.posts.length === 50 && handler.closeErrors.length === 1);
     });
 
-    test('on a closed connection nothing is sent and everything says so', async () => {
+    test('requests, posts and streams on a closed connection fail without being sent', async () => {
       const { world, connect } = await open();
       const connection = await connect();
       connection.close();
@@ -365,7 +365,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(stream.ends[0]?.code).toBe('connection-lost');
     });
 
-    test('more requests than may be in flight are refused, and only those', async () => {
+    test('only the requests beyond the in-flight limit are refused', async () => {
       const { world, handler, connect } = await open();
       handler.answer = null;
       const connection = await connect({ limits: { inflightRequestsMax: 3 } });
@@ -377,7 +377,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(got.map(({ error }) => error)).toEqual([null, null, null]);
     });
 
-    test('the accepting side keeps its own limits on requests and streams', async () => {
+    test('the accepting side enforces its own limits on requests and streams', async () => {
       const { world, handler, connect } = await open({ limits: { inflightRequestsMax: 2, streamsMax: 1 } });
       handler.answer = null;
       const connection = await connect();
@@ -389,7 +389,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(streams[0].ends.length).toBe(0);
     });
 
-    test('what does not fit in a frame is refused before it is sent', async () => {
+    test('a payload that does not fit in a frame is refused before it is sent', async () => {
       const { world, connect } = await open();
       const connection = await connect({ limits: { frameBytesMax: 1000 } });
       const { error } = await world.run(ask(connection, Buffer.alloc(1000)));
@@ -398,7 +398,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect((await world.run(ask(connection, Buffer.alloc(900)))).error).toBeNull();
     });
 
-    test('a frame larger than the receiver takes ends the connection', async () => {
+    test("a frame above the receiver's limit closes the connection", async () => {
       const { world, connect } = await open({ limits: { frameBytesMax: 1000 } });
       const connection = await connect();
       const { error } = await world.run(ask(connection, Buffer.alloc(5000)));
@@ -413,7 +413,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(error).toMatchObject({ code: 'request-too-large', outcome: 'unknown' });
     });
 
-    test('posts are dropped and requests refused while too much waits to be sent', async () => {
+    test('posts are dropped and requests refused while the send buffer is full', async () => {
       const { world, handler, connect } = await open();
       const connection = await connect({ limits: { bufferedBytesMax: 100_000 } });
       let sent = 0;
@@ -434,7 +434,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       await world.until(() => listener.connections === 0);
     });
 
-    test('nobody there is a rejection', async () => {
+    test('connecting to a closed port or a malformed address is rejected', async () => {
       const { world, listener } = await open();
       const { address } = listener;
       await world.run(listener.close());
@@ -444,7 +444,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect((await world.run(rejection(nonsense))).code).toBe('bad-option');
     });
 
-    test('an attempt that is given up is not heard of again', async () => {
+    test('a cancelled dial never calls back', async () => {
       const { world, handler, listener } = await open();
       let called = 0;
       world.client.dial(listener.address, helloOf(), null, {}, () => called++)();
@@ -455,7 +455,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       connection.close();
     });
 
-    test('an address is listened on once', async () => {
+    test('listening twice on an address fails with address-in-use', async () => {
       const { world, listener } = await open();
       expect(listener.port).toBeGreaterThan(0);
       expect(listener.address).toBe(`127.0.0.1:${listener.port}`);
@@ -463,7 +463,7 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect((await world.run(rejection(second))).code).toBe('address-in-use');
     });
 
-    test('more connections than allowed are refused, and there is room again when one goes', async () => {
+    test('connections beyond the limit are refused until one closes', async () => {
       const { world, listener, connect } = await open({ limits: { connectionsMax: 2 } });
       const first = await connect();
       await connect();
@@ -475,18 +475,18 @@ export const transportConformance = (name: string, makeWorld: () => TransportWor
       expect(listener.connections).toBe(2);
     });
 
-    test('closing a listener ends its connections and says why', async () => {
+    test('closing a listener ends its connections with shutting-down', async () => {
       const { world, listener, connect } = await open();
       const connection = await connect();
-      const closings: (TidelineError | null)[] = [];
-      connection.onClose((error) => closings.push(error));
+      const closeErrors: (TidelineError | null)[] = [];
+      connection.onClose((error) => closeErrors.push(error));
       await world.run(listener.close());
-      await world.until(() => closings.length === 1);
-      expect(closings[0]?.code).toBe('shutting-down');
+      await world.until(() => closeErrors.length === 1);
+      expect(closeErrors[0]?.code).toBe('shutting-down');
       expect(listener.connections).toBe(0);
     });
 
-    test('an idle connection stays open: each side hears the other', async () => {
+    test('pings keep an idle connection open', async () => {
       const limits = { idlePingMs: 100 };
       const { world, connect } = await open({ limits });
       const connection = await connect({ limits });

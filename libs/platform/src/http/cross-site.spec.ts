@@ -14,7 +14,7 @@ beforeAll(async () => {
   const argv = ['--base-port=0', '--allowed-hosts=log.example', `--cors-origins=${PAGE}`];
   const { adapter, filter } = createHttpEdge(loadOptions({ app: 'standalone', argv, env: {}, readFile: () => '' }));
   fastify = adapter.getInstance() as unknown as FastifyInstance;
-  fastify.setErrorHandler((error, asked, reply) => filter.answer(error, asked, reply));
+  fastify.setErrorHandler((error, incoming, reply) => filter.answer(error, incoming, reply));
   fastify.all('/', () => 'done');
   await fastify.listen({ port: 0, host: '127.0.0.1' });
   ({ port } = fastify.server.address() as AddressInfo);
@@ -45,12 +45,12 @@ describe('the Host of a request', () => {
     'node.internal.',
     hostname(),
     'Log.example:443',
-  ])('%s is one of this node', async (host) => {
+  ])('%s is accepted', async (host) => {
     expect(await call('GET', { host })).toMatchObject({ status: 200, text: 'done' });
   });
 
   test.each(['evil.example', 'log.example.evil.example:7400', 'localhost.evil.example', '127.0.0.1.evil.example'])(
-    '%s is foreign',
+    '%s is rejected as foreign',
     async (host) => {
       const answer = await call('GET', { host });
       expect(answer.status).toBe(421);
@@ -58,14 +58,14 @@ describe('the Host of a request', () => {
     },
   );
 
-  test('counts in an absolute request line, too', async () => {
+  test('is also checked in an absolute request target', async () => {
     expect(await call('GET', { host: 'localhost' }, 'http://evil.example/')).toMatchObject({ status: 421 });
     expect(await call('GET', { host: 'evil.example' }, 'http://localhost/')).toMatchObject({ status: 421 });
     expect(await call('GET', { host: 'localhost' }, 'http://localhost@evil.example/')).toMatchObject({ status: 400 });
     expect(await call('GET', { host: 'localhost' }, 'http://localhost/')).toMatchObject({ status: 200 });
   });
 
-  test('is there once and is a host', async () => {
+  test('is rejected if it is malformed or repeated', async () => {
     expect(await call('GET', { host: 'a b' })).toMatchObject({ status: 400 });
     const answer = await new Promise<string>((resolve) => {
       const socket = connect(port, '127.0.0.1', () =>
@@ -107,7 +107,7 @@ describe('a web page', () => {
     expect(await call('POST', { host, 'sec-fetch-site': 'none' })).toMatchObject({ status: 200 });
   });
 
-  test('of a site that cors-origins names may read and write, and is told so when it asks', async () => {
+  test('of an origin in cors-origins passes the preflight and may write', async () => {
     const page = { host, origin: PAGE, 'sec-fetch-site': 'cross-site' };
     const preflight = await call('OPTIONS', {
       ...page,

@@ -26,20 +26,20 @@ import { OPTIONS, PlatformModule } from '../platform-module.js';
 import { createHttpEdge, type HttpEdge } from './http-adapter.js';
 import { toProblem } from './problem-details.js';
 
-/** Requests that are answered when a test says so. */
+/** Holds requests until a test answers them. */
 class HeldRequests {
-  readonly begun: string[] = [];
+  readonly started: string[] = [];
   readonly #replies = new Map<string, FastifyReply>();
   #changed: () => void = () => undefined;
 
   add(key: string, reply: FastifyReply): void {
-    this.begun.push(key);
+    this.started.push(key);
     this.#replies.set(key, reply);
     this.#changed();
   }
 
   async has(count: number): Promise<void> {
-    while (this.begun.length < count) await new Promise<void>((resolve) => (this.#changed = resolve));
+    while (this.started.length < count) await new Promise<void>((resolve) => (this.#changed = resolve));
   }
 
   end(key: string): void {
@@ -52,7 +52,7 @@ class HeldRequests {
   }
 }
 
-let turns = new HeldRequests();
+let held = new HeldRequests();
 
 @Injectable()
 @Controller('v1')
@@ -78,7 +78,7 @@ class Routes {
 
   @Get('turns/:key')
   turn(@Param('key') key: string, @Res() reply: FastifyReply): void {
-    turns.add(key, reply);
+    held.add(key, reply);
   }
 
   @Get('stream')
@@ -120,7 +120,7 @@ describe('the HTTP edge', () => {
 
   afterEach(() => {
     log.length = 0;
-    turns = new HeldRequests();
+    held = new HeldRequests();
   });
   afterAll(() => app.close());
 
@@ -137,12 +137,12 @@ describe('the HTTP edge', () => {
     };
   };
 
-  test('good requests pass', async () => {
+  test('valid requests reach their routes', async () => {
     expect(await call('GET', '/v1/things/a%2Fb')).toMatchObject({ statusCode: 200, body: { key: 'a/b' } });
     expect((await call('POST', '/v1/things', '{"a":[1]}')).body).toEqual({ body: { a: [1] } });
   });
 
-  test('an error of ours becomes a problem with its code, and its outcome on a write', async () => {
+  test('a TidelineError becomes a problem with its code, and its outcome on a write', async () => {
     const answer = await call('PUT', '/v1/things/busy');
     expect(answer).toMatchObject({ statusCode: 429, isProblem: true });
     expect(answer.headers.get('retry-after')).toBe('3');
@@ -158,7 +158,7 @@ describe('the HTTP edge', () => {
     expect((await call('PUT', '/v1/things/late')).body).toMatchObject({ status: 504, outcome: 'unknown' });
   });
 
-  test('a defect is logged with its stack and says nothing of itself to the client', async () => {
+  test('an unexpected error is logged with its stack, and hidden from the client', async () => {
     const answer = await call('PUT', '/v1/things/x');
     expect(answer).toMatchObject({ statusCode: 500, isProblem: true, body: { code: 'internal', outcome: 'unknown' } });
     expect(JSON.stringify(answer.body)).not.toContain('secret');
@@ -174,7 +174,7 @@ describe('the HTTP edge', () => {
     expect((await call('PUT', '/v1/things/teapot')).body).toMatchObject({ status: 400, detail: 'short and stout' });
   });
 
-  test('a path nobody has is 404, a method it does not have is 405 with Allow', async () => {
+  test('an unknown path is 404, and an unsupported method is 405 with Allow', async () => {
     expect(await call('GET', '/v1/nowhere')).toMatchObject({
       statusCode: 404,
       isProblem: true,
@@ -201,7 +201,7 @@ describe('the HTTP edge', () => {
     expect(answer).toMatchObject({ statusCode: status, isProblem: true, body: { code, outcome: 'rejected' } });
   });
 
-  test('a content type no route takes is 415', async () => {
+  test('an unsupported content type is 415', async () => {
     expect(await call('POST', '/v1/things', 'a', 'text/csv')).toMatchObject({
       statusCode: 415,
       isProblem: true,
@@ -219,7 +219,7 @@ describe('the HTTP edge', () => {
     expect((await fetch(`${base}/v1/things`, { method: 'POST', headers, body: '{"a":1}' })).status).toBe(201);
   });
 
-  test('every header counts, up to 16 KiB of them', async () => {
+  test('no header is dropped, and more than 16 KiB of headers is 431', async () => {
     const status = (headers: number): Promise<string> =>
       new Promise((resolve, reject) => {
         const socket = connect(port, '127.0.0.1', () =>
@@ -247,7 +247,7 @@ describe('the HTTP edge', () => {
     });
   });
 
-  test('bytes that are no HTTP are answered and the connection closed', async () => {
+  test('bytes that are not HTTP get a 400, and the connection is closed', async () => {
     const answer = await new Promise<string>((resolve, reject) => {
       let text = '';
       const socket = connect(port, '127.0.0.1', () => socket.write('\u0016\u0003\u0001 hello\r\n\r\n'));
@@ -259,22 +259,22 @@ describe('the HTTP edge', () => {
     expect(JSON.parse(answer.split('\r\n\r\n')[1])).toMatchObject({ code: 'bad-request', status: 400 });
   });
 
-  describe('requests sent without waiting for answers', () => {
+  describe('pipelined requests', () => {
     const get = (path: string): string => `GET /v1/${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`;
     const connected = (): Socket => connect(port, '127.0.0.1').on('error', () => undefined);
 
-    test('are worked on one after the other', async () => {
+    test('are handled one at a time, in order', async () => {
       const socket = connected();
       let answers = '';
       socket.on('data', (data) => (answers += data.toString()));
       socket.write(get('turns/a') + get('turns/b') + get('things/c'));
-      await turns.has(1);
-      // A request on another connection does not wait, and by its answer the two behind the first would have been seen.
+      await held.has(1);
+      // A request on another connection does not wait. By its answer, the two queued requests would have started if they could.
       expect((await call('GET', '/v1/things/d')).statusCode).toBe(200);
-      expect(turns.begun).toEqual(['a']);
-      turns.end('a');
-      await turns.has(2);
-      turns.end('b');
+      expect(held.started).toEqual(['a']);
+      held.end('a');
+      await held.has(2);
+      held.end('b');
       while (!answers.includes('"c"')) await new Promise((resolve) => socket.once('data', resolve));
       expect(answers.match(/"[abc]"/g)).toEqual(['"a"', '"b"', '"c"']);
       socket.destroy();
@@ -283,14 +283,14 @@ describe('the HTTP edge', () => {
     test('are dropped when the connection closes', async () => {
       const socket = connected();
       socket.write(get('turns/a') + get('turns/b'));
-      await turns.has(1);
+      await held.has(1);
       socket.destroy();
-      await turns.closed('a');
+      await held.closed('a');
       expect((await call('GET', '/v1/things/d')).statusCode).toBe(200);
-      expect(turns.begun).toEqual(['a']);
+      expect(held.started).toEqual(['a']);
     });
 
-    test('are read no further when many wait', async () => {
+    test('pause the socket when many are queued', async () => {
       const accepted = once(app.getHttpServer(), 'connection') as Promise<[Socket]>;
       const socket = connected();
       const [serverSide] = await accepted;
@@ -306,13 +306,13 @@ describe('the HTTP edge', () => {
           if (left <= 0) resolve();
         });
       });
-      turns.end('a');
+      held.end('a');
       await done;
       socket.destroy();
     });
   });
 
-  test('a stream that has begun is cut short', async () => {
+  test('an error after the response has started aborts the response', async () => {
     const response = await fetch(`${base}/v1/stream`);
     await expect(response.text()).rejects.toThrow();
   });
@@ -360,7 +360,7 @@ describe('toProblem', () => {
     }
   });
 
-  test('on a write 504 means unknown and nothing else means it, except a defect', () => {
+  test('gives a write 504 exactly if its outcome is unknown, except for internal errors', () => {
     for (const code of Object.keys(ERROR_CODES) as ErrorCode[]) {
       for (const outcome of ['rejected', 'unknown'] as const) {
         const { status } = toProblem(new TidelineError(code, 'x', { outcome }), { write: true });
@@ -369,7 +369,7 @@ describe('toProblem', () => {
     }
   });
 
-  test('tells when to come back where that may help', () => {
+  test('sets Retry-After for retriable errors, and WWW-Authenticate for unauthorized', () => {
     const headersOf = (code: ErrorCode) => toProblem(new TidelineError(code, 'x'), { write: true }).headers;
     expect(headersOf('no-leader')['retry-after']).toBe('1');
     expect(headersOf('overloaded')['retry-after']).toBe('1');
@@ -380,8 +380,8 @@ describe('toProblem', () => {
 
 test.each([
   ['the address of the connection', false, '127.0.0.1'],
-  ['behind a proxy that ends TLS, whom that proxy saw, not whom the client names', true, '203.0.113.7'],
-])('a client is known by %s', async (_what, tlsElsewhere, expected) => {
+  ['the address that a TLS proxy reports, not one that the client claims', true, '203.0.113.7'],
+])('a client is identified by %s', async (_what, tlsElsewhere, expected) => {
   const fastify = createHttpEdge({
     ...LIMITS,
     ...SITE,
@@ -397,13 +397,13 @@ test.each([
   await fastify.close();
 });
 
-test('a connection whose request does not come is ended', async () => {
+test('a connection that sends no complete request is closed', async () => {
   const fastify = createHttpEdge({ ...LIMITS, ...SITE }, null, 200).adapter.getInstance() as unknown as FastifyInstance;
   await fastify.listen({ host: '127.0.0.1', port: 0 });
   const { port } = fastify.server.address() as AddressInfo;
-  for (const begun of ['', 'GET / HTTP/1.1\r\nhost: localhost\r\nx-slow: ']) {
+  for (const partialRequest of ['', 'GET / HTTP/1.1\r\nhost: localhost\r\nx-slow: ']) {
     const socket = connect(port, '127.0.0.1');
-    socket.write(begun);
+    socket.write(partialRequest);
     socket.resume();
     await once(socket, 'close');
   }

@@ -29,7 +29,7 @@ interface ComposeFile {
 
 describe('docker-compose.yml', () => {
   const compose = parse(read('docker-compose.yml'), { merge: true }) as ComposeFile;
-  const ours = Object.entries(compose.services).filter(([, service]) => service.image === 'tideline');
+  const tidelineServices = Object.entries(compose.services).filter(([, service]) => service.image === 'tideline');
 
   /** Replaces `${NAME:-default}` as docker compose does when NAME is not set. */
   const environmentOf = (service: Service): Record<string, string> =>
@@ -46,30 +46,30 @@ describe('docker-compose.yml', () => {
     return loadOptions({ app: app as AppName, argv: [], env: environmentOf(service), cwd: '/app', hostname: name });
   };
 
-  const options = new Map(ours.map(([name, service]) => [name, optionsOf(name, service)]));
-  const named = (app: AppName) => [...options].filter(([, value]) => value.app === app);
+  const options = new Map(tidelineServices.map(([name, service]) => [name, optionsOf(name, service)]));
+  const servicesOf = (app: AppName) => [...options].filter(([, value]) => value.app === app);
 
-  test('is the production shape', () => {
-    expect(named('raft-log')).toHaveLength(3);
-    expect(named('materializer')).toHaveLength(2);
-    expect(named('gateway')).toHaveLength(1);
+  test('has three log nodes, two materializers, a gateway and Postgres', () => {
+    expect(servicesOf('raft-log')).toHaveLength(3);
+    expect(servicesOf('materializer')).toHaveLength(2);
+    expect(servicesOf('gateway')).toHaveLength(1);
     expect(compose.services.catalog.image).toMatch(/^postgres:/);
   });
 
   test('uses options that exist', () => {
     const known = new Set(OPTION_NAMES.map((name) => envOf(name)));
-    for (const [, service] of ours) {
+    for (const [, service] of tidelineServices) {
       const used = Object.keys(service.environment ?? {});
       expect(used.filter((name) => !known.has(name))).toEqual([]);
     }
   });
 
-  test('names services where they are', () => {
-    const logs = named('raft-log').map(([name, { logPort }]) => formatAddress({ host: name, port: logPort }));
+  test('has join lists, advertised hosts and catalog URLs that match its services', () => {
+    const logs = servicesOf('raft-log').map(([name, { logPort }]) => formatAddress({ host: name, port: logPort }));
     for (const value of options.values()) expect(value.join.map(formatAddress)).toEqual(logs);
-    for (const [name, value] of [...named('raft-log'), ...named('materializer')])
+    for (const [name, value] of [...servicesOf('raft-log'), ...servicesOf('materializer')])
       expect(value.advertiseHost).toBe(name);
-    for (const [, value] of named('materializer')) {
+    for (const [, value] of servicesOf('materializer')) {
       const url = new URL(value.catalogUrl);
       const { POSTGRES_USER, POSTGRES_DB, POSTGRES_PASSWORD } = environmentOf(compose.services.catalog);
       expect([url.hostname, url.username, url.password, url.pathname.slice(1)]).toEqual([
@@ -81,7 +81,7 @@ describe('docker-compose.yml', () => {
     }
   });
 
-  test('depends on services and uses volumes that are there, and publishes the gateway to this machine only', () => {
+  test('refers only to defined services and volumes, and publishes only the gateway, on loopback', () => {
     for (const [name, service] of Object.entries(compose.services)) {
       for (const other of Object.keys(service.depends_on ?? {})) expect(compose.services).toHaveProperty([other]);
       for (const volume of service.volumes ?? []) expect(compose.volumes).toHaveProperty([volume.split(':')[0]]);

@@ -40,7 +40,7 @@ function problemsOf(sources: Partial<OptionSources> & { yaml?: string }): readon
   throw new Error('the options were accepted');
 }
 
-const only = (sources: Partial<OptionSources> & { yaml?: string }): OptionProblem => {
+const onlyProblem = (sources: Partial<OptionSources> & { yaml?: string }): OptionProblem => {
   const problems = problemsOf(sources);
   expect(problems).toHaveLength(1);
   return problems[0];
@@ -87,7 +87,7 @@ describe('defaults', () => {
     expect(load({ argv: ['--base-port=0'] })).toMatchObject({ httpPort: 0, peerPort: 0, viewPort: 0 });
   });
 
-  test('each passes the check a given value must pass', () => {
+  test('each default is also accepted as an explicit value', () => {
     for (const name of OPTION_NAMES) {
       const { fallback, fallbackText: words } = OPTION_TABLE[name] as { fallback: unknown; fallbackText?: string };
       if (typeof fallback === 'function' || words !== undefined) continue;
@@ -95,7 +95,7 @@ describe('defaults', () => {
     }
   });
 
-  test('the host others are told is the bind address, or that of this machine if that is every address', () => {
+  test("the advertised host is the bind address, or the machine's address for a wildcard bind", () => {
     expect(load({ argv: ['--bind=10.0.0.7', '--insecure'] }).advertiseHost).toBe('10.0.0.7');
     expect(load({ argv: ['--bind=0.0.0.0', '--insecure'] }).advertiseHost).toBe('10.0.0.9');
   });
@@ -110,7 +110,7 @@ describe('spellings and precedence', () => {
     expect(options.configFile).toBe('/srv/tideline.yaml');
   });
 
-  test('every option has the same meaning in its three spellings', () => {
+  test('options mean the same as a flag, an environment variable and a YAML key', () => {
     const samples: Partial<Record<string, string>> = {
       'log-level': 'debug',
       'heartbeat-ms': '50ms',
@@ -127,7 +127,7 @@ describe('spellings and precedence', () => {
     }
   });
 
-  test('a topic says whether its view has an archive', () => {
+  test("a topic can enable its view's archive", () => {
     const { topics } = load({ argv: ['--topics=default+archive,sessions:4+archive,orders:2'] });
     expect(topics).toEqual([
       { name: 'default', partitions: 1, view: { ...VIEW_DEFAULTS, archive: true } },
@@ -136,7 +136,7 @@ describe('spellings and precedence', () => {
     ]);
   });
 
-  test('a topic says how long its entries live and how many its view holds', () => {
+  test("a topic can set its view's lifetimes and size limits", () => {
     const { topics } = load({
       argv: ['--topics=default+ttl=30s+maxIdle=10m,sessions:4+maxEntries=1000000+maxBytes=1gb'],
     });
@@ -160,7 +160,7 @@ describe('spellings and precedence', () => {
     ]);
   });
 
-  test('--config names the file, and it must be there', () => {
+  test('--config names the file, which must exist', () => {
     const read: string[] = [];
     const readFile = (path: string) => {
       read.push(path);
@@ -169,10 +169,13 @@ describe('spellings and precedence', () => {
     expect(load({ argv: ['--config', 'conf/a.yaml'], readFile }).region).toBe('north');
     expect(load({ env: { TIDELINE_CONFIG: '/etc/t.yaml' }, readFile }).region).toBe('north');
     expect(read).toEqual(['/srv/conf/a.yaml', '/etc/t.yaml']);
-    expect(only({ argv: ['--config=gone.yaml'] })).toMatchObject({ option: '--config', value: '/srv/gone.yaml' });
+    expect(onlyProblem({ argv: ['--config=gone.yaml'] })).toMatchObject({
+      option: '--config',
+      value: '/srv/gone.yaml',
+    });
   });
 
-  test('an empty file, and one with comments only, say nothing', () => {
+  test('an empty file, or one with only comments, sets nothing', () => {
     expect({ ...load({ yaml: '' }), configFile: undefined }).toEqual(load());
     expect({ ...load({ yaml: '# nothing\n' }), configFile: undefined }).toEqual(load());
   });
@@ -182,8 +185,8 @@ describe('spellings and precedence', () => {
     expect(load({ argv })).toMatchObject({ region: '-eu', dataDir: '/srv/-data=1', jwtClaim: '--x=y' });
     expect(load({ argv }).topics[1]).toMatchObject({ name: '-a', partitions: 2 });
     expect(load({ argv: ['--config', '-t.yaml'], yaml: 'region: north' }).configFile).toBe('/srv/-t.yaml');
-    expect(only({ argv: ['--base-port', '-1'] })).toMatchObject({ option: '--base-port', value: '-1' });
-    expect(only({ argv: ['--frobnicate', '-1'] }).option).toBe('--frobnicate');
+    expect(onlyProblem({ argv: ['--base-port', '-1'] })).toMatchObject({ option: '--base-port', value: '-1' });
+    expect(onlyProblem({ argv: ['--frobnicate', '-1'] }).option).toBe('--frobnicate');
   });
 
   test('flags without a value switch on, --no- switches off', () => {
@@ -192,7 +195,7 @@ describe('spellings and precedence', () => {
     expect(load({ argv: ['--insecure=off'] }).insecure).toBe(false);
   });
 
-  test('an empty variable is an unset one, and variables of Kubernetes and of the tests are not ours', () => {
+  test('empty variables, and those of Kubernetes and of the tests, are ignored', () => {
     const env = {
       TIDELINE_REGION: '',
       TIDELINE_SERVICE_HOST: '10.0.0.1',
@@ -210,33 +213,33 @@ describe('spellings and precedence', () => {
   });
 });
 
-describe('refusals', () => {
+describe('option errors', () => {
   test('name the option as it was spelled, the value and what is allowed', () => {
-    expect(only({ argv: ['--base-port=99999'] })).toEqual({
+    expect(onlyProblem({ argv: ['--base-port=99999'] })).toEqual({
       option: '--base-port',
       value: '99999',
       message: 'must be a whole number from 0 to 65515',
     });
-    expect(only({ env: { TIDELINE_DURABILITY: 'maybe' } })).toEqual({
+    expect(onlyProblem({ env: { TIDELINE_DURABILITY: 'maybe' } })).toEqual({
       option: 'TIDELINE_DURABILITY',
       value: 'maybe',
       message: 'must be one of sync, os',
     });
-    expect(only({ yaml: 'snapshotsKept: zero\n' })).toMatchObject({
+    expect(onlyProblem({ yaml: 'snapshotsKept: zero\n' })).toMatchObject({
       option: 'snapshotsKept in tideline.yaml',
       value: 'zero',
     });
   });
 
   test('suggest the nearest name, in the spelling that was used', () => {
-    expect(only({ argv: ['--bse-port', '7400'] }).message).toBe('no such option; did you mean --base-port?');
-    expect(only({ argv: ['--basePort=7400'] }).message).toContain('--base-port');
-    expect(only({ env: { TIDELINE_BASEPORT: '1' } }).message).toContain('TIDELINE_BASE_PORT');
-    expect(only({ yaml: 'base-port: 1\n' }).message).toContain('basePort');
-    expect(only({ argv: ['--frobnicate'] }).message).toBe('no such option');
+    expect(onlyProblem({ argv: ['--bse-port', '7400'] }).message).toBe('no such option; did you mean --base-port?');
+    expect(onlyProblem({ argv: ['--basePort=7400'] }).message).toContain('--base-port');
+    expect(onlyProblem({ env: { TIDELINE_BASEPORT: '1' } }).message).toContain('TIDELINE_BASE_PORT');
+    expect(onlyProblem({ yaml: 'base-port: 1\n' }).message).toContain('basePort');
+    expect(onlyProblem({ argv: ['--frobnicate'] }).message).toBe('no such option');
   });
 
-  test('come all at once, in one message', () => {
+  test('are all reported in one message', () => {
     const argv = ['--snapshots-kept=0', '--topics=a,a', '--nope-nope', '--heartbeat-ms=900'];
     const problems = problemsOf({ argv, env: { TIDELINE_DURABILITY: 'x' } });
     expect(problems.map((problem) => problem.option).sort()).toEqual(
@@ -246,7 +249,7 @@ describe('refusals', () => {
   });
 
   test.each([
-    ['a word that is no option', ['start'], 'unexpected'],
+    ['an argument that is not an option', ['start'], 'unexpected'],
     ['a missing value', ['--base-port', '--snapshots-kept=1'], 'needs a value'],
     ['a value that is missing at the end', ['--base-port'], 'needs a value'],
     ['a flag given twice', ['--snapshots-kept=1', '--snapshots-kept=2'], 'given twice'],
@@ -257,24 +260,24 @@ describe('refusals', () => {
     ['a segment that cannot hold a request', ['--segment-bytes=8MiB'], 'largest request'],
     ['a record that exceeds the request', ['--request-bytes-max=64KiB'], 'more than request-bytes-max'],
     ['a host with a port', ['--bind=127.0.0.1:80'], 'without a port'],
-    ['an address that is none', ['--bind=300.1.1.1'], 'host name or an IP address'],
+    ['an invalid address', ['--bind=300.1.1.1'], 'host name or an IP address'],
     ['two services on one port', ['--nest-port=7401'], '7401 is the native-port as well'],
     ['a heartbeat of a third of the election timeout', ['--heartbeat-ms=334'], 'less than a third'],
-    ['a database that is none we know', ['--catalog-url=mysql://x/y'], 'sqlite:PATH'],
+    ['an unsupported database', ['--catalog-url=mysql://x/y'], 'sqlite:PATH'],
     ['a Postgres address without a database', ['--catalog-url=postgres://x'], 'name a database'],
-    ['a node to join that is none', ['--join=1@a:7411'], 'HOST or HOST:PORT'],
+    ['a malformed join address', ['--join=1@a:7411'], 'HOST or HOST:PORT'],
     ['a node to join named twice', ['--join=a,a:7410'], 'a:7410 twice'],
-    ['a node elsewhere that could not reach this one', ['--join=10.0.0.1'], 'pass --bind ADDRESS'],
+    ['a remote join address with a loopback bind', ['--join=10.0.0.1'], 'pass --bind ADDRESS'],
     ['a trailing comma', ['--topics=a,'], 'NAME or NAME:PARTITIONS'],
     ['a topic of too many partitions', ['--topics=a:1025'], '1 to 1024'],
     ['a topic of no partition', ['--topics=a:0'], '1 to 1024'],
-    ['a topic of the system', ['--topics=__meta'], 'kept for the system'],
-    ['a topic with something else', ['--topics=a+archived'], 'may have +archive +ttl=…'],
+    ['a reserved topic name', ['--topics=__meta'], 'kept for the system'],
+    ['an unknown topic setting', ['--topics=a+archived'], 'may have +archive +ttl=…'],
     ['a TTL that is no duration', ['--topics=a+ttl=soon'], '"a+ttl=soon" has +ttl=soon; ttl may be 1ms to 36500d'],
-    ['a TTL of nothing', ['--topics=a+ttl=0s'], 'ttl may be 1ms'],
+    ['a TTL of zero', ['--topics=a+ttl=0s'], 'ttl may be 1ms'],
     ['an idle time without a unit', ['--topics=a+maxIdle=10'], 'maxIdle may be 1ms'],
-    ['a view of no entry', ['--topics=a+maxEntries=0'], 'maxEntries may be 1 to 4294967295'],
-    ['a view of hardly a byte', ['--topics=a+maxBytes=10'], 'maxBytes may be 1KiB to 1024TiB'],
+    ['a maxEntries of zero', ['--topics=a+maxEntries=0'], 'maxEntries may be 1 to 4294967295'],
+    ['a maxBytes that is too small', ['--topics=a+maxBytes=10'], 'maxBytes may be 1KiB to 1024TiB'],
     ['a setting given twice', ['--topics=a+ttl=1s+ttl=2s'], 'has +ttl twice'],
     ['a topic that is a path', ['--topics=..'], 'NAME or NAME:PARTITIONS'],
     ['an empty value', ['--data-dir='], 'a path'],
@@ -289,15 +292,15 @@ describe('refusals', () => {
     ['a database address with the line end of a Windows file', ['--catalog-url=postgres://h/db\r'], 'postgres://'],
     ['an issuer with the line end of a Windows file', ['--jwt-issuer=https://id.example.org/\r'], 'https://HOST'],
     ['a value for a --no- flag', ['--no-insecure=1'], 'takes no value'],
-    ['a word behind a switch', ['--insecure', 'off'], 'unexpected'],
-    ['a word behind a switch that is off', ['--no-insecure', 'false'], 'unexpected'],
+    ['an argument after a switch', ['--insecure', 'off'], 'unexpected'],
+    ['an argument after a --no- switch', ['--no-insecure', 'false'], 'unexpected'],
     ['a flag in place of a value', ['--region', '--insecure'], 'needs a value'],
     ['a flag of one dash', ['-p'], 'unexpected'],
-    ['an end of the options', ['--'], 'no such option'],
+    ['a bare --', ['--'], 'no such option'],
     ['an option without its value', ['--region'], 'needs a value'],
     ['a configuration file that is not named', ['--config'], 'needs a value'],
-  ])('%s', (_, argv, message) => {
-    expect(only({ argv }).message).toContain(message);
+  ])('are reported for %s', (_, argv, message) => {
+    expect(onlyProblem({ argv }).message).toContain(message);
   });
 
   test('listening beyond this machine needs TLS, here or in front, or trust in the network', () => {
@@ -312,33 +315,33 @@ describe('refusals', () => {
   });
 
   test('a path is checked wherever it is given', () => {
-    expect(only({ env: { TIDELINE_DATA_DIR: '"/srv/tideline"' } }).message).toContain('quotes');
-    expect(only({ yaml: 'dataDir: ~/tideline\n' }).message).toContain('write the whole path');
+    expect(onlyProblem({ env: { TIDELINE_DATA_DIR: '"/srv/tideline"' } }).message).toContain('quotes');
+    expect(onlyProblem({ yaml: 'dataDir: ~/tideline\n' }).message).toContain('write the whole path');
     expect(load({ yaml: 'dataDir: "/srv/my tideline"\n' }).dataDir).toBe('/srv/my tideline');
     expect(load({ argv: ['--data-dir=./~/"x"/'], cwd: '/app' }).dataDir).toBe('/app/~/"x"');
   });
 
-  test('gateway and materializer need to know the log', () => {
-    expect(only({ app: 'gateway' }).option).toBe('--join');
-    expect(only({ app: 'materializer' }).option).toBe('--join');
+  test('gateway and materializer require --join', () => {
+    expect(onlyProblem({ app: 'gateway' }).option).toBe('--join');
+    expect(onlyProblem({ app: 'materializer' }).option).toBe('--join');
     expect(load({ app: 'gateway', argv: ['--join=a'] }).join).toEqual([{ host: 'a', port: 7410 }]);
   });
 
-  test('a file that is no mapping, no YAML, or names a thing twice', () => {
-    expect(only({ yaml: '- a\n' }).message).toContain('basePort: 7400');
-    expect(only({ yaml: 'region: *nowhere\n' }).message).toContain('not valid YAML');
-    expect(only({ yaml: 'a: [\n' }).message).toContain('not valid YAML');
-    expect(only({ yaml: 'region: a\nregion: b\n' }).message).toContain('not valid YAML');
-    expect(only({ yaml: 'snapshotsKept: {a: 1}\n' }).option).toBe('snapshotsKept in tideline.yaml');
+  test('are reported for invalid YAML, a file that is not a mapping, and a duplicate key', () => {
+    expect(onlyProblem({ yaml: '- a\n' }).message).toContain('basePort: 7400');
+    expect(onlyProblem({ yaml: 'region: *nowhere\n' }).message).toContain('not valid YAML');
+    expect(onlyProblem({ yaml: 'a: [\n' }).message).toContain('not valid YAML');
+    expect(onlyProblem({ yaml: 'region: a\nregion: b\n' }).message).toContain('not valid YAML');
+    expect(onlyProblem({ yaml: 'snapshotsKept: {a: 1}\n' }).option).toBe('snapshotsKept in tideline.yaml');
   });
 
-  test('a password is not repeated', () => {
+  test('do not reveal a password', () => {
     const argv = ['--catalog-url=postgres://u:hunter2@'];
-    expect(JSON.stringify(only({ argv }))).not.toContain('hunter2');
+    expect(JSON.stringify(onlyProblem({ argv }))).not.toContain('hunter2');
     expect(() => load({ argv })).toThrow(expect.not.stringContaining('hunter2') as unknown as string);
   });
 
-  test('no input makes the reader fail in another way', () => {
+  test('are the only errors that any input causes', () => {
     const word = fc.oneof(
       fc.string(),
       fc.constantFrom(...OPTION_NAMES).map((name) => flagOf(name)),
