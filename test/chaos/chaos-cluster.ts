@@ -120,7 +120,7 @@ export class ChaosCluster {
   static async create(options: ChaosClusterOptions): Promise<ChaosCluster> {
     const cluster = new ChaosCluster(options);
     try {
-      await cluster.lay();
+      await cluster.setUp();
     } catch (error) {
       await cluster.stop();
       cluster.unmount({ keep: false });
@@ -129,7 +129,7 @@ export class ChaosCluster {
     return cluster;
   }
 
-  private async lay(): Promise<void> {
+  private async setUp(): Promise<void> {
     const { nodes, directory, topics } = this.options;
     const basePort = await freeBasePort(nodes + 1);
     const portOf = (id: number, service: number): number => basePort + 100 * (id - 1) + service;

@@ -8,7 +8,7 @@ const RUN_MS_MAX = 280_000;
 
 let child: ReturnType<typeof spawn> | null = null;
 
-// Asked to stop it stops its nodes, too.
+// On SIGTERM the chaos program stops its nodes, too.
 afterAll(async () => {
   if (child === null || child.exitCode !== null || child.signalCode !== null) return;
   const ended = new Promise((resolve) => child!.once('exit', resolve));
@@ -32,20 +32,21 @@ const VERDICTS = [
 ];
 
 test(
-  'a minute of kills, cuts, stops and flipped bytes under load: nobody was told anything that is not so',
+  'a minute of kills, partitions, pauses and flipped bytes under load passes every check',
   async () => {
     child = spawn(process.execPath, [join(root, 'dist', 'test', 'chaos', 'main.js'), '--quick', '--rate', '200'], {
       cwd: root,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
-    let said = '';
-    for (const stream of [child.stdout!, child.stderr!]) stream.on('data', (chunk: Buffer) => (said += String(chunk)));
+    let output = '';
+    for (const stream of [child.stdout!, child.stderr!])
+      stream.on('data', (chunk: Buffer) => (output += String(chunk)));
     const code = await new Promise((resolve) => child!.once('exit', resolve));
-    expect(said).toMatch(/chaos passed/);
+    expect(output).toMatch(/chaos passed/);
     expect(code).toBe(0);
-    for (const verdict of VERDICTS) expect(said).toMatch(verdict);
-    expect(said).toMatch(/^faults .*kill -9 of a leader [1-9]/m);
-    expect(said).toMatch(/^operations .*append done [1-9]\d\d/m);
+    for (const verdict of VERDICTS) expect(output).toMatch(verdict);
+    expect(output).toMatch(/^faults .*kill -9 of a leader [1-9]/m);
+    expect(output).toMatch(/^operations .*append done [1-9]\d\d/m);
   },
   RUN_MS_MAX,
 );

@@ -9,9 +9,9 @@ const COUNTERS = 3;
 /** Every push encodes the whole list, so a new list is begun after this many pushes. */
 const PUSHES_PER_LIST = 200;
 /** The share of commands by REST that are sent once more, under the same key, after their answers. */
-const AGAIN_SHARE = 0.1;
+const RESENT_SHARE = 0.1;
 
-type Fate = CallResult<CommandResult>;
+type Outcome = CallResult<CommandResult>;
 
 /** One command with its times and its outcome. */
 interface CommandRecord {
@@ -19,7 +19,7 @@ interface CommandRecord {
   readonly value: string;
   readonly invokedAt: number;
   readonly returnedAt: number;
-  readonly fate: Fate;
+  readonly outcome: Outcome;
 }
 
 /**
@@ -71,29 +71,33 @@ export class CommandLoad {
 
   private async operate(
     client: ChaosClient,
-    into: CommandRecord[],
+    records: CommandRecord[],
     command: { readonly key: string; readonly op: string; readonly args: readonly string[] },
     value: string,
   ): Promise<void> {
     const { statistics, rng } = this.parts;
     const invokedAt = performance.now();
     const idempotencyKey = client instanceof RestChaosClient ? client.nextIdempotencyKey() : null;
-    const send = (): Promise<Fate> =>
+    const send = (): Promise<Outcome> =>
       client instanceof RestChaosClient && idempotencyKey !== null
         ? client.commandUnder(idempotencyKey, command)
         : client.command(command);
-    const fate = await send();
-    into.push({ key: command.key, value, invokedAt, returnedAt: performance.now(), fate });
-    statistics.count(command.op, fate.kind === 'ok' ? 'done' : fate.kind, fate.kind === 'ok' ? '' : fate.code);
-    if (fate.kind !== 'ok') return;
+    const outcome = await send();
+    records.push({ key: command.key, value, invokedAt, returnedAt: performance.now(), outcome });
+    statistics.count(
+      command.op,
+      outcome.kind === 'ok' ? 'done' : outcome.kind,
+      outcome.kind === 'ok' ? '' : outcome.code,
+    );
+    if (outcome.kind !== 'ok') return;
     statistics.acknowledged();
-    if (idempotencyKey === null || !randomChance(rng, AGAIN_SHARE)) return;
+    if (idempotencyKey === null || !randomChance(rng, RESENT_SHARE)) return;
     const again = await send();
     if (again.kind !== 'ok') return;
     this.repeated++;
-    if (again.value.offset !== fate.value.offset || again.value.result !== fate.value.result)
+    if (again.value.offset !== outcome.value.offset || again.value.result !== outcome.value.result)
       this.changed.push(
-        `${command.op} on ${command.key} by ${client.name} was answered with ${JSON.stringify(fate.value)}, and sent again with ${JSON.stringify(again.value)}`,
+        `${command.op} on ${command.key} by ${client.name} was answered with ${JSON.stringify(outcome.value)}, and sent again with ${JSON.stringify(again.value)}`,
       );
   }
 
@@ -132,10 +136,10 @@ const byKey = (commands: readonly CommandRecord[]): Map<string, CommandRecord[]>
 /** Checks that acknowledged increments returned distinct numbers in real-time order, and that the final value fits their count. */
 export const checkCounter = (key: string, commands: readonly CommandRecord[], end: number): Findings => {
   const findings: string[] = [];
-  const acknowledged = commands.flatMap(({ fate, invokedAt, returnedAt }) =>
-    fate.kind === 'ok' ? [{ number: fate.value.result as number, invokedAt, returnedAt }] : [],
+  const acknowledged = commands.flatMap(({ outcome, invokedAt, returnedAt }) =>
+    outcome.kind === 'ok' ? [{ number: outcome.value.result as number, invokedAt, returnedAt }] : [],
   );
-  const unknown = commands.filter(({ fate }) => fate.kind === 'unknown').length;
+  const unknown = commands.filter(({ outcome }) => outcome.kind === 'unknown').length;
   if (end < acknowledged.length || end > acknowledged.length + unknown)
     findings.push(
       `${key} is ${end} after ${acknowledged.length} acknowledged increments and ${unknown} of unknown outcome`,
@@ -148,12 +152,12 @@ export const checkCounter = (key: string, commands: readonly CommandRecord[], en
   }
   // An increment with a larger number must not have been answered before one with a smaller number began.
   acknowledged.sort((a, b) => a.number - b.number);
-  let begun = Number.NEGATIVE_INFINITY;
-  let latest = 0;
+  let latestInvokedAt = Number.NEGATIVE_INFINITY;
+  let latestNumber = 0;
   for (const { number, invokedAt, returnedAt } of acknowledged) {
-    if (returnedAt < begun)
-      findings.push(`${key}: the increment to ${number} was answered before the one to ${latest} began`);
-    if (invokedAt > begun) [begun, latest] = [invokedAt, number];
+    if (returnedAt < latestInvokedAt)
+      findings.push(`${key}: the increment to ${number} was answered before the one to ${latestNumber} began`);
+    if (invokedAt > latestInvokedAt) [latestInvokedAt, latestNumber] = [invokedAt, number];
   }
   return findings;
 };
@@ -162,20 +166,22 @@ export const checkCounter = (key: string, commands: readonly CommandRecord[], en
 export const checkList = (key: string, commands: readonly CommandRecord[], end: readonly string[] | null): Findings => {
   const findings: string[] = [];
   const list = end ?? [];
-  const places = new Map<string, number>();
-  for (const [place, value] of list.entries()) {
-    if (places.has(value)) findings.push(`${key}: ${value} is there twice, at ${places.get(value)} and ${place}`);
-    places.set(value, place);
+  const positions = new Map<string, number>();
+  for (const [position, value] of list.entries()) {
+    if (positions.has(value))
+      findings.push(`${key}: ${value} is there twice, at ${positions.get(value)} and ${position}`);
+    positions.set(value, position);
   }
-  for (const { value, fate } of commands) {
-    const place = places.get(value);
-    if (fate.kind === 'rejected' && place !== undefined) findings.push(`${key}: ${value} was refused and is there`);
-    if (fate.kind === 'ok' && place !== (fate.value.result as number) - 1)
+  for (const { value, outcome } of commands) {
+    const position = positions.get(value);
+    if (outcome.kind === 'rejected' && position !== undefined)
+      findings.push(`${key}: ${value} was refused and is there`);
+    if (outcome.kind === 'ok' && position !== (outcome.value.result as number) - 1)
       findings.push(
-        `${key}: ${value} was acknowledged as number ${String(fate.value.result)} and is ${place === undefined ? 'missing' : `number ${place + 1}`}`,
+        `${key}: ${value} was acknowledged as number ${String(outcome.value.result)} and is ${position === undefined ? 'missing' : `number ${position + 1}`}`,
       );
-    places.delete(value);
+    positions.delete(value);
   }
-  for (const value of places.keys()) findings.push(`${key}: ${value} was never pushed and is there`);
+  for (const value of positions.keys()) findings.push(`${key}: ${value} was never pushed and is there`);
   return findings;
 };

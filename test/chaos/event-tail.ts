@@ -10,8 +10,8 @@ import {
 } from './record-load.js';
 
 /** A stream is closed after a random time within these bounds, even if it works. */
-const STAY_MS_MIN = 500;
-const STAY_MS_MAX = 8_000;
+const LIFETIME_MS_MIN = 500;
+const LIFETIME_MS_MAX = 8_000;
 /** A stream that is silent for this long is closed, since another gateway may have more records. */
 const SILENCE_MS_MAX = 3_000;
 const PAUSE_MS = 100;
@@ -24,7 +24,7 @@ export class EventTail implements TopicReader {
   private streams = 0;
   private lastEventId: string | null = null;
   private running = true;
-  private leave: () => void = () => undefined;
+  private disconnect: () => void = () => undefined;
   private readonly done: Promise<void>;
 
   constructor(
@@ -49,7 +49,7 @@ export class EventTail implements TopicReader {
   private stream(address: string): Promise<void> {
     return new Promise((resolve) => {
       let response: IncomingMessage | null = null;
-      let left = false;
+      let isDisconnected = false;
       const headers = this.lastEventId === null ? {} : { 'last-event-id': this.lastEventId };
       const request = get(
         `http://${address}/v1/topics/${RECORD_TOPIC}/tail?from=earliest`,
@@ -57,7 +57,7 @@ export class EventTail implements TopicReader {
         (answer) => {
           response = answer;
           if (answer.statusCode !== 200) {
-            leave();
+            disconnect();
             return;
           }
           let text = '';
@@ -66,7 +66,7 @@ export class EventTail implements TopicReader {
           answer.on('data', (chunk: string) => {
             silence.refresh();
             // Data that arrive after the disconnect are ignored: the next stream delivers them again.
-            if (left) return;
+            if (isDisconnected) return;
             text += chunk;
             let end: number;
             while ((end = text.indexOf('\n\n')) >= 0) {
@@ -77,23 +77,26 @@ export class EventTail implements TopicReader {
             counted = true;
           });
           answer.on('error', () => undefined);
-          answer.on('close', () => leave());
+          answer.on('close', () => disconnect());
         },
       );
-      const leave = (): void => {
-        if (left) return;
-        left = true;
+      const disconnect = (): void => {
+        if (isDisconnected) return;
+        isDisconnected = true;
         clearTimeout(silence);
-        clearTimeout(stay);
+        clearTimeout(lifetime);
         response?.destroy();
         request.destroy();
         resolve();
       };
-      const silence = setTimeout(leave, SILENCE_MS_MAX);
-      const stay = setTimeout(leave, STAY_MS_MIN + randomBelow(this.rng, STAY_MS_MAX - STAY_MS_MIN));
-      this.leave = leave;
-      request.on('error', leave);
-      request.on('close', leave);
+      const silence = setTimeout(disconnect, SILENCE_MS_MAX);
+      const lifetime = setTimeout(
+        disconnect,
+        LIFETIME_MS_MIN + randomBelow(this.rng, LIFETIME_MS_MAX - LIFETIME_MS_MIN),
+      );
+      this.disconnect = disconnect;
+      request.on('error', disconnect);
+      request.on('close', disconnect);
     });
   }
 
@@ -119,7 +122,7 @@ export class EventTail implements TopicReader {
 
   async close(): Promise<void> {
     this.running = false;
-    this.leave();
+    this.disconnect();
     await this.done;
   }
 }

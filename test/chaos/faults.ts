@@ -13,11 +13,11 @@ export const READY_MS_MAX = 90_000;
 const randomMs = ({ rng, quick }: FaultContext, min: number, max: number): number =>
   Math.round((min + randomBelow(rng, max - min)) / (quick ? 3 : 1));
 
-const free = (cluster: ChaosCluster): ChaosNode[] =>
+const availableNodes = (cluster: ChaosCluster): ChaosNode[] =>
   cluster.nodes.filter((node) => !node.taken && node.process.running);
 
 const anyNode = ({ cluster, rng }: FaultContext): ChaosNode | null => {
-  const nodes = free(cluster);
+  const nodes = availableNodes(cluster);
   return nodes.length > 0 ? nodes[randomBelow(rng, nodes.length)] : null;
 };
 
@@ -64,7 +64,7 @@ const wakeCutOff = async (context: FaultContext, node: ChaosNode): Promise<void>
   const asleepMs = 3000 + randomBelow(rng, 3000);
   const awakeMs = 1000 + randomBelow(rng, 2000);
   say(`${node.name} (pid ${node.process.pid}) stands still for ${asleepMs} ms and is cut off for ${awakeMs} ms more`);
-  const links = [...cutOut(context, node), ...cutIn(context, node)];
+  const links = [...outgoingLinks(context, node), ...incomingLinks(context, node)];
   for (const [from, to] of links) cluster.network.link(from, to).blocked = true;
   node.process.kill('SIGSTOP');
   try {
@@ -96,22 +96,24 @@ const cut = async (context: FaultContext, links: readonly Link[], resets: readon
   }
 };
 
-const others = ({ cluster }: FaultContext, node: ChaosNode): number[] =>
+const otherIds = ({ cluster }: FaultContext, node: ChaosNode): number[] =>
   cluster.nodes.filter((other) => other !== node).map(({ id }) => id);
 
-const cutOut = (context: FaultContext, node: ChaosNode): Link[] => others(context, node).map((id) => [node.id, id]);
-const cutIn = (context: FaultContext, node: ChaosNode): Link[] => others(context, node).map((id) => [id, node.id]);
+const outgoingLinks = (context: FaultContext, node: ChaosNode): Link[] =>
+  otherIds(context, node).map((id) => [node.id, id]);
+const incomingLinks = (context: FaultContext, node: ChaosNode): Link[] =>
+  otherIds(context, node).map((id) => [id, node.id]);
 
 const cutPair =
   (bothWays: boolean) =>
   async (context: FaultContext): Promise<boolean> =>
     withVictim(await leaderOrAnyNode(context), async (node) => {
-      const rest = others(context, node);
+      const rest = otherIds(context, node);
       const other = rest[randomBelow(context.rng, rest.length)];
-      const there: Link = [node.id, other];
-      const back: Link = [other, node.id];
-      const one = randomChance(context.rng, 0.5) ? there : back;
-      await cut(context, bothWays ? [there, back] : [one], [node.id]);
+      const outgoing: Link = [node.id, other];
+      const incoming: Link = [other, node.id];
+      const one = randomChance(context.rng, 0.5) ? outgoing : incoming;
+      await cut(context, bothWays ? [outgoing, incoming] : [one], [node.id]);
     });
 
 /** Free bytes, apart from the reserve, of a nearly full disk. A node takes its disk for full below 32 MiB. */
@@ -126,15 +128,19 @@ const transferLeadership = async (node: ChaosNode, from: ChaosNode): Promise<voi
   }).then((response) => response.arrayBuffer());
 };
 
-const storageFull = ({ statistics }: FaultContext): number => statistics.codes.get('storage-full') ?? 0;
+const storageFullCount = ({ statistics }: FaultContext): number => statistics.codes.get('storage-full') ?? 0;
 
 const LEADS_MS_MAX = 15_000;
 const FULL_NOTICED_MS_MAX = 20_000;
 
 /** Waits until a write is rejected with `storage-full`, or the node no longer leads. Resolves with false on timeout. */
-const refuses = async (context: FaultContext, before: number, leads: () => Promise<boolean>): Promise<boolean> => {
+const untilRejectsWrites = async (
+  context: FaultContext,
+  before: number,
+  leads: () => Promise<boolean>,
+): Promise<boolean> => {
   for (const countdown = new Countdown(FULL_NOTICED_MS_MAX); !countdown.isOver;) {
-    if (storageFull(context) > before || !(await leads())) return true;
+    if (storageFullCount(context) > before || !(await leads())) return true;
     await context.sleep(100);
   }
   return false;
@@ -150,11 +156,11 @@ const fillNearly = async (context: FaultContext, node: ChaosNode): Promise<void>
   }
   const leads = async (): Promise<boolean> => (await cluster.leader(RECORD_TOPIC, 0)) === node;
   const led = await leads();
-  const before = storageFull(context);
+  const before = storageFullCount(context);
   say(`${node.name}, ${led ? 'leader' : 'not leader'} of ${RECORD_TOPIC}/0, has a nearly full disk`);
   node.disk!.fill(NEARLY_FULL_FREE_BYTES);
   try {
-    if (led && !(await refuses(context, before, leads)))
+    if (led && !(await untilRejectsWrites(context, before, leads)))
       problem(`${node.name} leads with a nearly full disk and refused no write for ${FULL_NOTICED_MS_MAX} ms`);
     await sleep(randomMs(context, 1000, 5000));
   } finally {
@@ -193,7 +199,7 @@ const onSmallDisk =
 const flip = async (context: FaultContext): Promise<boolean> => {
   const { cluster, rng, say, problem } = context;
   const led = await cluster.leader(RECORD_TOPIC, 0);
-  const followers = free(cluster).filter((node) => node !== led);
+  const followers = availableNodes(cluster).filter((node) => node !== led);
   if (followers.length === 0) return false;
   let done = false;
   await withVictim(followers[randomBelow(rng, followers.length)], async (node) => {
@@ -209,8 +215,8 @@ const flip = async (context: FaultContext): Promise<boolean> => {
     const logBefore = cluster.logOf(node).length;
     node.process.start();
     await untilRepaired(context, node);
-    const said = cluster.logOf(node).slice(logBefore);
-    if (done && !(said.includes('is damaged') && said.includes('has been repaired')))
+    const newLog = cluster.logOf(node).slice(logBefore);
+    if (done && !(newLog.includes('is damaged') && newLog.includes('has been repaired')))
       problem(`${node.name} did not say that its log was damaged and has been repaired`);
   });
   return done;
@@ -279,17 +285,19 @@ const untilStatus = async (
 };
 
 /** Returns the condition that the cluster consists of exactly these nodes, and that each has every partition and view. */
-const isWhole =
+const isFullyReplicated =
   (nodes: readonly ChaosNode[]) =>
   ({ nodes: members, topics, moves }: ClusterStatus): boolean => {
     const ids = nodes.map(({ memberId }) => memberId);
-    const areAll = (some: readonly number[]): boolean =>
+    const areAllNodes = (some: readonly number[]): boolean =>
       some.length === ids.length && ids.every((id) => some.includes(id));
     return (
       moves.length === 0 &&
-      areAll(members.map(({ id }) => id)) &&
+      areAllNodes(members.map(({ id }) => id)) &&
       members.every(({ state }) => state === 'up') &&
-      topics.every(({ partitions }) => partitions.every(({ replicas, hosts }) => areAll(replicas) && areAll(hosts)))
+      topics.every(({ partitions }) =>
+        partitions.every(({ replicas, hosts }) => areAllNodes(replicas) && areAllNodes(hosts)),
+      )
     );
   };
 
@@ -327,7 +335,7 @@ const loseDisk = async (context: FaultContext, node: ChaosNode): Promise<void> =
   await cluster.joins(node, READY_MS_MAX);
   say(`${node.name} is node ${node.memberId} now; node ${lost} is replaced`);
   await changeMember(context, 'POST', `${lost}/replace`);
-  await untilStatus(context, `replacing node ${lost}`, isWhole(cluster.nodes));
+  await untilStatus(context, `replacing node ${lost}`, isFullyReplicated(cluster.nodes));
   say(`${node.name} has a copy of everything`);
 };
 
@@ -345,7 +353,7 @@ const drain = async (context: FaultContext, node: ChaosNode): Promise<void> => {
   say(`${node.name} is empty; ${spare.name} is removed`);
   await changeMember(context, 'PUT', String(node.memberId), { state: 'up' });
   await changeMember(context, 'DELETE', String(spare.memberId));
-  await untilStatus(context, `removing ${spare.name}`, isWhole(cluster.nodes));
+  await untilStatus(context, `removing ${spare.name}`, isFullyReplicated(cluster.nodes));
   await spare.process.stop();
   say(`${node.name} has a copy of everything again`);
 };
@@ -367,7 +375,7 @@ export const FAULTS: readonly Fault[] = [
   fault('kill -9 of a leader', async (context) => withVictim(await leader(context), (node) => kill(context, node))),
   fault('partition', async (context) =>
     withVictim(await leaderOrAnyNode(context), (node) =>
-      cut(context, [...cutOut(context, node), ...cutIn(context, node)], [node.id]),
+      cut(context, [...outgoingLinks(context, node), ...incomingLinks(context, node)], [node.id]),
     ),
   ),
   fault('flipped bytes', flip, { alone: true }),
@@ -379,7 +387,7 @@ export const FAULTS: readonly Fault[] = [
   ),
   fault('nearly full disk', onSmallDisk(fillNearly), { alone: true, needsSmallDisk: true }),
   fault('one-way partition, outgoing', async (context) =>
-    withVictim(await leaderOrAnyNode(context), (node) => cut(context, cutOut(context, node), [node.id])),
+    withVictim(await leaderOrAnyNode(context), (node) => cut(context, outgoingLinks(context, node), [node.id])),
   ),
   fault(
     'kill -9 of all',
@@ -394,7 +402,7 @@ export const FAULTS: readonly Fault[] = [
     { alone: true },
   ),
   fault('one-way partition, incoming', async (context) =>
-    withVictim(await leaderOrAnyNode(context), (node) => cut(context, cutIn(context, node), [node.id])),
+    withVictim(await leaderOrAnyNode(context), (node) => cut(context, incomingLinks(context, node), [node.id])),
   ),
   fault('full disk', onSmallDisk(fillUp), { alone: true, needsSmallDisk: true }),
   fault('slow network', async (context) =>
@@ -403,7 +411,7 @@ export const FAULTS: readonly Fault[] = [
       const delayMs = 20 + randomBelow(rng, 400);
       const slowMs = randomMs(context, 2000, 8000);
       say(`everything from and to ${node.name} takes ${delayMs} ms longer, for ${slowMs} ms`);
-      const links = others(context, node).flatMap((id) => [
+      const links = otherIds(context, node).flatMap((id) => [
         cluster.network.link(node.id, id),
         cluster.network.link(id, node.id),
       ]);

@@ -166,10 +166,10 @@ export const checkRecords = async (
     const digest = digestOf(records);
     partitions.push(records);
     for (const node of rest) {
-      const theirs = await recordsOf(node, partition, end);
-      if (digestOf(theirs) !== digest)
+      const nodeRecords = await recordsOf(node, partition, end);
+      if (digestOf(nodeRecords) !== digest)
         logs.push(
-          `${RECORD_TOPIC}/${partition}: ${theirs.length} records on ${node.name} differ from ${records.length} on ${first.name}`,
+          `${RECORD_TOPIC}/${partition}: ${nodeRecords.length} records on ${node.name} differ from ${records.length} on ${first.name}`,
         );
     }
     for (const [i, reader] of readers.entries()) tails[i].push(...(await checkTail(reader, partition, records)));
@@ -200,7 +200,7 @@ const checkProducer = (producer: Producer, partitions: readonly (readonly SeenRe
   const findings: string[] = [];
   const found = new Map<number, { readonly partition: number; readonly offset: number }>();
   const prefix = `{"producer":${producer.id},`;
-  const say = (n: number, what: string): void => {
+  const report = (n: number, what: string): void => {
     findings.push(`record ${n} of producer ${producer.id} (${producer.client.name}) ${what}`);
   };
   for (const [partition, records] of partitions.entries()) {
@@ -208,24 +208,25 @@ const checkProducer = (producer: Producer, partitions: readonly (readonly SeenRe
       if (!value.startsWith(prefix)) continue;
       const { n } = JSON.parse(value) as { n: number };
       const before = found.get(n);
-      if (before) say(n, `is there twice: ${before.partition}:${before.offset} and ${partition}:${offset}`);
+      if (before) report(n, `is there twice: ${before.partition}:${before.offset} and ${partition}:${offset}`);
       found.set(n, { partition, offset });
     }
   }
   const last = partitions.map(() => 0);
-  for (const [n, fate] of producer.fates.entries()) {
-    const place = found.get(n);
-    if (fate.kind === 'rejected' && place) say(n, `was refused and is there at ${place.partition}:${place.offset}`);
-    if (fate.kind !== 'acknowledged') continue;
-    const { partition, offset } = fate;
-    if (!place) say(n, `was acknowledged at ${partition}:${offset} and is missing`);
-    else if (place.partition !== partition || place.offset !== offset)
-      say(n, `was acknowledged at ${partition}:${offset} and is at ${place.partition}:${place.offset}`);
+  for (const [n, outcome] of producer.fates.entries()) {
+    const position = found.get(n);
+    if (outcome.kind === 'rejected' && position)
+      report(n, `was refused and is there at ${position.partition}:${position.offset}`);
+    if (outcome.kind !== 'acknowledged') continue;
+    const { partition, offset } = outcome;
+    if (!position) report(n, `was acknowledged at ${partition}:${offset} and is missing`);
+    else if (position.partition !== partition || position.offset !== offset)
+      report(n, `was acknowledged at ${partition}:${offset} and is at ${position.partition}:${position.offset}`);
     if (offset <= last[partition])
-      say(n, `is at ${partition}:${offset}, behind a later one of its producer at ${last[partition]}`);
+      report(n, `is at ${partition}:${offset}, behind a later one of its producer at ${last[partition]}`);
     last[partition] = offset;
   }
-  for (const n of found.keys()) if (!(n in producer.fates)) say(n, 'was never sent and is there');
+  for (const n of found.keys()) if (!(n in producer.fates)) report(n, 'was never sent and is there');
   return findings;
 };
 

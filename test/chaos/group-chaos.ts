@@ -18,7 +18,7 @@ const TOPIC = 'orders';
 const PARTITIONS = 6;
 const MIXED = 'mixed';
 const COOPERATIVE = 'cooperative';
-const KAFKA_PORT = 5;
+const KAFKA_PORT_OFFSET = 5;
 const APPEND_EVERY_MS = 20;
 const RECORDS = 5;
 const POLL_MS = 100;
@@ -26,7 +26,7 @@ const CALM_MS = 4_000;
 const FROZEN_MS_MAX = 12_000;
 /** Time in which the members must have read all records. */
 const CATCH_UP_MS = 90_000;
-const SHOWN = 10;
+const FINDINGS_SHOWN = 10;
 
 const isInstalled = (program: string, ...args: readonly string[]): boolean =>
   spawnSync(program, args).error === undefined;
@@ -68,7 +68,7 @@ class GroupRun {
     let problems = 0;
     const verdict = (what: string, found: readonly string[]): void => {
       console.log(`${found.length === 0 ? 'ok  ' : 'FAIL'} ${what}`);
-      for (const each of found.slice(0, SHOWN)) console.log(`       ${each}`);
+      for (const each of found.slice(0, FINDINGS_SHOWN)) console.log(`       ${each}`);
       problems += found.length === 0 ? 0 : 1;
     };
     console.log(`\n${appended.size} records appended`);
@@ -91,7 +91,7 @@ class GroupRun {
   }
 
   private get brokers(): string {
-    return this.cluster.launcher.gateways.map(({ basePort }) => `127.0.0.1:${basePort + KAFKA_PORT}`).join(',');
+    return this.cluster.launcher.gateways.map(({ basePort }) => `127.0.0.1:${basePort + KAFKA_PORT_OFFSET}`).join(',');
   }
 
   private startKcat(): void {
@@ -119,9 +119,9 @@ class GroupRun {
     start(this.ledgers[1], 'java-2', 'CooperativeStickyAssignor', 'static');
   }
 
-  private readLines(child: ChildProcess, take: (line: string) => void): void {
+  private readLines(child: ChildProcess, onLine: (line: string) => void): void {
     this.children.push(child);
-    createInterface({ input: child.stdout! }).on('line', take);
+    createInterface({ input: child.stdout! }).on('line', onLine);
     child.stderr!.resume();
   }
 
@@ -149,7 +149,7 @@ class GroupRun {
     while (!this.stopped.signal.aborted) {
       for (const ledger of this.ledgers) {
         const group = await this.group(ledger.group).catch(() => null);
-        if (group) ledger.look(group);
+        if (group) ledger.observe(group);
       }
       await pause(POLL_MS);
     }
@@ -157,7 +157,7 @@ class GroupRun {
 
   private async coordinator(): Promise<LaunchedProcess | null> {
     for (const { basePort } of this.cluster.launcher.gateways) {
-      const kafka = await RawKafka.connect(basePort + KAFKA_PORT).catch(() => null);
+      const kafka = await RawKafka.connect(basePort + KAFKA_PORT_OFFSET).catch(() => null);
       if (kafka === null) continue;
       const silent = pause(2_000).then(() => null);
       const answer = await Promise.race([kafka.ask(findCoordinator, { coordinatorKeys: [MIXED] }), silent]);

@@ -29,7 +29,7 @@ export class GroupLedger {
     this.byConsumer.set(consumer, (this.byConsumer.get(consumer) ?? 0) + 1);
   }
 
-  look({ generation, members, partitions: progress }: GroupJson): void {
+  observe({ generation, members, partitions: progress }: GroupJson): void {
     for (const { partition, committedOffset: offset } of progress) {
       if (offset === null) continue;
       const last = this.committed.get(partition);

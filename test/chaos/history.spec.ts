@@ -18,7 +18,7 @@ const unknownPut = (value: string, invokedAt: number): Operation =>
   operation({ kind: 'put', value }, { kind: 'unknown' }, [invokedAt, FOREVER]);
 
 describe('a sharpened history', () => {
-  test('takes a write of unknown outcome for done when its value was read', () => {
+  test('treats a write of unknown outcome as done when its value was read', () => {
     const history = [unknownPut('a', 0), get('a', [5, 6]), get('a', [3, 4])];
     expect(sharpened(history)[0]).toMatchObject({ output: { kind: 'done' }, returnedAt: 4 });
   });
@@ -28,13 +28,13 @@ describe('a sharpened history', () => {
     expect(checkKey(sharpened(history), STEPS)).toBe('illegal');
   });
 
-  test('still finds a value that came back', () => {
+  test('still finds a read of an overwritten value', () => {
     const put = operation({ kind: 'put', value: 'b' }, { kind: 'done' }, [3, 4]);
     const history = [unknownPut('a', 0), get('a', [1, 2]), put, get('b', [5, 6]), get('a', [7, 8])];
     expect(checkKey(sharpened(history), STEPS)).toBe('illegal');
   });
 
-  test('leaves out a write nobody saw, but not one that made a condition fail', () => {
+  test('drops an unread write of unknown outcome, unless it may have failed a condition', () => {
     expect(sharpened([unknownPut('a', 0), get(null, [1, 2])])).toHaveLength(1);
     const failed = operation({ kind: 'put-if-absent', value: 'b' }, { kind: 'condition-failed' }, [3, 4]);
     const history = [unknownPut('a', 0), get(null, [1, 2]), failed];
@@ -42,13 +42,13 @@ describe('a sharpened history', () => {
     expect(checkKey([history[1], history[2]], STEPS)).toBe('illegal');
   });
 
-  test('keeps a delete of unknown outcome: a missing value shows nobody which delete it was', () => {
+  test('keeps a delete of unknown outcome, since a read cannot tell which delete it saw', () => {
     const put = operation({ kind: 'put', value: 'a' }, { kind: 'done' }, [0, 1]);
     const unknownDelete = operation({ kind: 'delete' }, { kind: 'unknown' }, [2, FOREVER]);
     expect(checkKey(sharpened([put, unknownDelete, get(null, [3, 4])]), STEPS)).toBe('linearizable');
   });
 
-  test('needs few steps with many unknown writes, where the plain one needs very many', () => {
+  test('is decided despite many unknown writes, where the original exceeds the step limit', () => {
     const unknown = Array.from({ length: 40 }, (_, i) => unknownPut(`u${i}`, i));
     const history = [...unknown, ...Array.from({ length: 40 }, (_, i) => get(null, [100 + 2 * i, 101 + 2 * i]))];
     expect(checkKey(history, STEPS)).toBe('undecided');
@@ -56,7 +56,7 @@ describe('a sharpened history', () => {
   });
 });
 
-test('a value that was refused and read is named', () => {
+test('a read that returns the value of a rejected write is reported', () => {
   const history = new History();
   history.refused.set('ghost', 'k');
   history.add(get('ghost', [0, 1]));

@@ -59,11 +59,11 @@ export class KeyLoad {
   }
 
   private pickInput(client: number): OperationInput {
-    const lot = randomBelow(this.parts.rng, 100);
-    if (lot < 45) return { kind: 'get' };
-    if (lot < 55) return { kind: 'delete' };
+    const roll = randomBelow(this.parts.rng, 100);
+    if (roll < 45) return { kind: 'get' };
+    if (roll < 55) return { kind: 'delete' };
     const value = `v${this.value++} of client ${client}`;
-    return lot < 80 ? { kind: 'put', value } : { kind: 'put-if-absent', value };
+    return roll < 80 ? { kind: 'put', value } : { kind: 'put-if-absent', value };
   }
 
   private async work(client: ChaosClient, index: number, pace: Pace): Promise<void> {

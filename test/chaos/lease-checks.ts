@@ -23,14 +23,14 @@ const expiresAt = ({ logTime, ttlMs }: LoggedLease): number => logTime + ttlMs;
 export const checkLeaseReads = (
   log: readonly LoggedLease[],
   writes: readonly LeaseWrite[],
-  looks: readonly LeaseRead[],
+  reads: readonly LeaseRead[],
 ): Findings => {
   const findings: string[] = [];
-  const ofKey = new Map<string, LoggedLease[]>();
+  const byKey = new Map<string, LoggedLease[]>();
   for (const lease of log) {
-    const list = ofKey.get(lease.key);
+    const list = byKey.get(lease.key);
     if (list) list.push(lease);
-    else ofKey.set(lease.key, [lease]);
+    else byKey.set(lease.key, [lease]);
   }
   const timeOf = new Map(log.map(({ offset, logTime }) => [offset, logTime]));
   const acknowledged = writes
@@ -38,37 +38,47 @@ export const checkLeaseReads = (
     .toSorted((a, b) => a.returnedAt - b.returnedAt)
     .map(({ offset, returnedAt }) => ({ returnedAt, offset, logTime: timeOf.get(offset)! }));
   // The highest log time and offset acknowledged before the current read began.
-  let known = 0;
-  let behindTime = 0;
-  let behindOffset = 0;
+  let acknowledgedCount = 0;
+  let acknowledgedTime = 0;
+  let acknowledgedOffset = 0;
   /** The earliest return time of a read that found each record expired, by the record's offset. */
-  const goneSince = new Map<number, number>();
-  for (const look of looks.toSorted((a, b) => a.invokedAt - b.invokedAt)) {
-    for (; known < acknowledged.length && acknowledged[known].returnedAt < look.invokedAt; known++) {
-      behindTime = Math.max(behindTime, acknowledged[known].logTime);
-      behindOffset = Math.max(behindOffset, acknowledged[known].offset);
+  const expiredSince = new Map<number, number>();
+  for (const read of reads.toSorted((a, b) => a.invokedAt - b.invokedAt)) {
+    for (
+      ;
+      acknowledgedCount < acknowledged.length && acknowledged[acknowledgedCount].returnedAt < read.invokedAt;
+      acknowledgedCount++
+    ) {
+      acknowledgedTime = Math.max(acknowledgedTime, acknowledged[acknowledgedCount].logTime);
+      acknowledgedOffset = Math.max(acknowledgedOffset, acknowledged[acknowledgedCount].offset);
     }
-    const said = `${look.key} was read as ${String(look.value)} at offset ${look.offset}`;
-    if (look.offset < behindOffset) findings.push(`${said}, when ${behindOffset} had been acknowledged`);
-    const lease = ofKey.get(look.key)?.findLast(({ offset }) => offset <= look.offset);
-    if (look.value === null) {
+    const description = `${read.key} was read as ${String(read.value)} at offset ${read.offset}`;
+    if (read.offset < acknowledgedOffset)
+      findings.push(`${description}, when ${acknowledgedOffset} had been acknowledged`);
+    const lease = byKey.get(read.key)?.findLast(({ offset }) => offset <= read.offset);
+    if (read.value === null) {
       if (lease === undefined) continue;
-      const next = firstFrom(log, look.offset);
+      const next = firstFrom(log, read.offset);
       if (next !== undefined && expiresAt(lease) > next.logTime + LEAD_MS)
         findings.push(
-          `${said}; record ${lease.offset} lived until ${expiresAt(lease)}, the log was at ${next.logTime} at most`,
+          `${description}; record ${lease.offset} lived until ${expiresAt(lease)}, the log was at ${next.logTime} at most`,
         );
-      goneSince.set(lease.offset, Math.min(look.returnedAt, goneSince.get(lease.offset) ?? Number.POSITIVE_INFINITY));
+      expiredSince.set(
+        lease.offset,
+        Math.min(read.returnedAt, expiredSince.get(lease.offset) ?? Number.POSITIVE_INFINITY),
+      );
       continue;
     }
-    if (lease?.value !== look.value) {
-      findings.push(`${said}; the record there is ${lease === undefined ? 'none' : lease.value}`);
+    if (lease?.value !== read.value) {
+      findings.push(`${description}; the record there is ${lease === undefined ? 'none' : lease.value}`);
       continue;
     }
-    if (expiresAt(lease) <= behindTime)
-      findings.push(`${said}; it expired at ${expiresAt(lease)}, log time ${behindTime} had been acknowledged`);
-    if ((goneSince.get(lease.offset) ?? Number.POSITIVE_INFINITY) < look.invokedAt)
-      findings.push(`${said}; it had been gone before`);
+    if (expiresAt(lease) <= acknowledgedTime)
+      findings.push(
+        `${description}; it expired at ${expiresAt(lease)}, log time ${acknowledgedTime} had been acknowledged`,
+      );
+    if ((expiredSince.get(lease.offset) ?? Number.POSITIVE_INFINITY) < read.invokedAt)
+      findings.push(`${description}; it had been gone before`);
   }
   return findings;
 };
@@ -87,16 +97,19 @@ const firstFrom = (log: readonly LoggedLease[], offset: number): LoggedLease | u
 
 export const checkLeaseWrites = (log: readonly LoggedLease[], writes: readonly LeaseWrite[]): Findings => {
   const findings: string[] = [];
-  const places = new Map<string, number>();
+  const offsets = new Map<string, number>();
   for (const { value, offset } of log) {
-    if (places.has(value)) findings.push(`${value} is there twice: ${places.get(value)} and ${offset}`);
-    places.set(value, offset);
+    if (offsets.has(value)) findings.push(`${value} is there twice: ${offsets.get(value)} and ${offset}`);
+    offsets.set(value, offset);
   }
   for (const { value, outcome, offset } of writes) {
-    const place = places.get(value);
-    if (outcome === 'ok' && place !== offset)
-      findings.push(`${value} was acknowledged at ${offset} and is ${place === undefined ? 'missing' : `at ${place}`}`);
-    if (outcome === 'rejected' && place !== undefined) findings.push(`${value} was refused and is there at ${place}`);
+    const loggedOffset = offsets.get(value);
+    if (outcome === 'ok' && loggedOffset !== offset)
+      findings.push(
+        `${value} was acknowledged at ${offset} and is ${loggedOffset === undefined ? 'missing' : `at ${loggedOffset}`}`,
+      );
+    if (outcome === 'rejected' && loggedOffset !== undefined)
+      findings.push(`${value} was refused and is there at ${loggedOffset}`);
   }
   return findings;
 };

@@ -36,7 +36,7 @@ export interface LeaseRead {
 /** Writes keys with a short time to live, and reads them through random gateways until after they have expired. */
 export class LeaseLoad {
   readonly writes: LeaseWrite[] = [];
-  readonly looks: LeaseRead[] = [];
+  readonly reads: LeaseRead[] = [];
   private next = 0;
   private running = true;
   private readonly workers: Promise<void>[];
@@ -66,7 +66,7 @@ export class LeaseLoad {
         await this.write(client, key, 2);
       }
       let missing = 0;
-      for (let reads = 0; reads < READS_MAX && missing <= READS_AFTER_MAX && this.running; reads++) {
+      for (let n = 0; n < READS_MAX && missing <= READS_AFTER_MAX && this.running; n++) {
         await this.pause(PAUSE_MS_MAX);
         if (await this.readLease(key)) missing++;
       }
@@ -98,7 +98,7 @@ export class LeaseLoad {
     const ok = result.kind === 'ok';
     statistics.count('get of a lease', ok ? 'done' : 'unknown', ok ? '' : result.code);
     if (!ok) return false;
-    this.looks.push({ key, ...result.value, invokedAt, returnedAt: performance.now() });
+    this.reads.push({ key, ...result.value, invokedAt, returnedAt: performance.now() });
     return result.value.value === null;
   }
 

@@ -406,9 +406,9 @@ by faults   ${durations(statistics.pauses)}
       `${commandLoad.counted.length} increments and ${commandLoad.pushed.length} pushes took effect once, ${commandLoad.repeated} were sent again and had the same result`,
       commands,
     );
-    verdicts.report(`${leases.length} leases: ${leaseLoad.looks.length} looks at them agree with log and log time`, [
+    verdicts.report(`${leases.length} leases: ${leaseLoad.reads.length} looks at them agree with log and log time`, [
       ...checkLeaseWrites(leases, leaseLoad.writes),
-      ...checkLeaseReads(leases, leaseLoad.writes, leaseLoad.looks),
+      ...checkLeaseReads(leases, leaseLoad.writes, leaseLoad.reads),
     ]);
     verdicts.report('the archive of every node holds what expired, once', archives);
     verdicts.report('all nodes run this version, and the cluster has its level', programs);

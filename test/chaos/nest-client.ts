@@ -12,19 +12,19 @@ Logger.overrideLogger(false);
 export class NestChaosClient implements ChaosClient {
   private sequence = 0;
   private readonly proxies: readonly ClientProxy[];
-  private readonly persistence: Retries<ClientProxy>;
+  private readonly retries: Retries<ClientProxy>;
 
   constructor(
     readonly name: string,
     /** The ports of all gateways; the first one is asked first. */
     ports: readonly number[],
     rng: Rng,
-    private readonly patience: Timeouts = PATIENT,
+    private readonly timeouts: Timeouts = PATIENT,
   ) {
     this.proxies = ports.map((port) =>
       ClientProxyFactory.create({ transport: Transport.TCP, options: { host: '127.0.0.1', port } }),
     );
-    this.persistence = new Retries(this.proxies, rng, patience);
+    this.retries = new Retries(this.proxies, rng, timeouts);
   }
 
   get(key: string): Promise<CallResult<string | null>> {
@@ -68,9 +68,9 @@ export class NestChaosClient implements ChaosClient {
   }
 
   private call<A, T>(cmd: string, payload: object, read: (answer: A) => T): Promise<CallResult<T>> {
-    return this.persistence.call(async (proxy) => {
+    return this.retries.call(async (proxy) => {
       try {
-        const answer = proxy.send<A>({ cmd }, payload).pipe(timeout(this.patience.attemptMs));
+        const answer = proxy.send<A>({ cmd }, payload).pipe(timeout(this.timeouts.attemptMs));
         return { value: read(await firstValueFrom(answer)) };
       } catch (thrown) {
         return rejectionOf(thrown);

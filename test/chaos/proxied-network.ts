@@ -25,12 +25,12 @@ export class Link {
     if (blocked) return;
     const waiting = [...this.waiting];
     this.waiting.clear();
-    for (const go of waiting) go();
+    for (const callback of waiting) callback();
   }
 
   /** Calls back once when the link opens. */
-  whenOpen(go: () => void): void {
-    this.waiting.add(go);
+  whenOpen(callback: () => void): void {
+    this.waiting.add(callback);
   }
 }
 
@@ -77,7 +77,7 @@ class Pipe {
     this.pump();
   }
 
-  private readonly goOn = (): void => {
+  private readonly continuePumping = (): void => {
     this.waiting = false;
     this.pump();
   };
@@ -88,7 +88,7 @@ class Pipe {
     while (!this.waiting && (this.held.length > 0 || this.ended)) {
       if (link.blocked) {
         this.waiting = true;
-        link.whenOpen(this.goOn);
+        link.whenOpen(this.continuePumping);
         return;
       }
       if (this.held.length === 0) {
@@ -99,7 +99,7 @@ class Pipe {
       const waitMs = due - performance.now();
       if (waitMs > 0) {
         this.waiting = true;
-        setTimeout(this.goOn, waitMs);
+        setTimeout(this.continuePumping, waitMs);
         return;
       }
       const sink = this.sink();
@@ -117,7 +117,7 @@ class Pipe {
         const drained = (): void => {
           sink.off('drain', drained);
           sink.off('close', drained);
-          this.goOn();
+          this.continuePumping();
         };
         sink.on('drain', drained);
         sink.on('close', drained);
@@ -131,7 +131,7 @@ const HELLO_NODE_ID_AT = 16;
 
 class ProxiedConnection {
   private target: Socket | null = null;
-  private greeting = Buffer.alloc(0);
+  private helloBytes = Buffer.alloc(0);
   private readonly up: Pipe;
   private readonly down: Pipe;
   /** null until its hello tells. */
@@ -141,7 +141,7 @@ class ProxiedConnection {
     private readonly socket: Socket,
     private readonly route: { readonly to: number; readonly port: number },
     private readonly linkOf: (from: number, to: number) => Link,
-    private readonly placeOf: (member: number) => number,
+    private readonly nodeOfMember: (member: number) => number,
     private readonly closed: () => void,
   ) {
     this.up = new Pipe(
@@ -164,10 +164,10 @@ class ProxiedConnection {
   }
 
   private received(chunk: Buffer): void {
-    if (this.from === null && this.greeting.length < HELLO_NODE_ID_AT + 4) {
-      this.greeting = Buffer.concat([this.greeting, chunk]);
-      if (this.greeting.length >= HELLO_NODE_ID_AT + 4) {
-        this.from = this.placeOf(this.greeting.readUInt32LE(HELLO_NODE_ID_AT));
+    if (this.from === null && this.helloBytes.length < HELLO_NODE_ID_AT + 4) {
+      this.helloBytes = Buffer.concat([this.helloBytes, chunk]);
+      if (this.helloBytes.length >= HELLO_NODE_ID_AT + 4) {
+        this.from = this.nodeOfMember(this.helloBytes.readUInt32LE(HELLO_NODE_ID_AT));
         this.up.assign(this.linkOf(this.from, this.route.to));
         this.down.assign(this.linkOf(this.route.to, this.from));
       }

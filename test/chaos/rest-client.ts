@@ -18,16 +18,16 @@ export interface LeaseRead {
 /** A REST client. Every write has an Idempotency-Key. */
 export class RestChaosClient implements ChaosClient {
   private sequence = 0;
-  private readonly persistence: Retries<string>;
+  private readonly retries: Retries<string>;
 
   constructor(
     readonly name: string,
     /** The addresses of all gateways; the first one is asked first. */
     addresses: readonly string[],
     rng: Rng,
-    private readonly patience: Timeouts = PATIENT,
+    private readonly timeouts: Timeouts = PATIENT,
   ) {
-    this.persistence = new Retries(addresses, rng, patience);
+    this.retries = new Retries(addresses, rng, timeouts);
   }
 
   get(key: string): Promise<CallResult<string | null>> {
@@ -36,12 +36,12 @@ export class RestChaosClient implements ChaosClient {
 
   /** Reads an entry of any view, with the offset that the answer reflects. */
   read(view: string, key: string): Promise<CallResult<LeaseRead>> {
-    return this.persistence.call(async (address) => {
+    return this.retries.call(async (address) => {
       const answer = await this.request(address, `/v1/views/${view}/entries/${key}`, { method: 'GET' });
       if ('certain' in answer) return answer;
-      const isThere = answer.status < 300;
-      if (!isThere && !isMissing(answer)) return rejectionOf(answer);
-      return { value: { value: isThere ? answer.text : null, offset: answer.offset } };
+      const exists = answer.status < 300;
+      if (!exists && !isMissing(answer)) return rejectionOf(answer);
+      return { value: { value: exists ? answer.text : null, offset: answer.offset } };
     });
   }
 
@@ -115,7 +115,7 @@ export class RestChaosClient implements ChaosClient {
 
   /** `missing` is the result if there is no such entry. */
   private call<T>(path: string, init: RequestInit, read: (answer: Answer) => T, missing?: T): Promise<CallResult<T>> {
-    return this.persistence.call(async (address) => {
+    return this.retries.call(async (address) => {
       const answer = await this.request(address, path, init);
       if ('certain' in answer) return answer;
       if (missing !== undefined && isMissing(answer)) return { value: missing };
@@ -127,7 +127,7 @@ export class RestChaosClient implements ChaosClient {
     try {
       const response = await fetch(`http://${address}${path}`, {
         ...init,
-        signal: AbortSignal.timeout(this.patience.attemptMs),
+        signal: AbortSignal.timeout(this.timeouts.attemptMs),
       });
       const offset = Number(response.headers.get('tideline-offset') ?? Number.NaN);
       return { status: response.status, text: await response.text(), offset };

@@ -47,12 +47,12 @@ export class Retries<Gateway> {
     /** The gateways, in the order in which they are tried. */
     private readonly gateways: readonly Gateway[],
     private readonly rng: Rng,
-    private readonly patience: Timeouts,
+    private readonly timeouts: Timeouts,
   ) {}
 
   /** `attempt` resolves with a value or a `Rejection`, and never throws. */
   async call<T>(attempt: (gateway: Gateway) => Promise<{ readonly value: T } | Rejection>): Promise<CallResult<T>> {
-    const deadline = performance.now() + this.patience.callMs;
+    const deadline = performance.now() + this.timeouts.callMs;
     let inDoubt = false;
     for (let i = 0; ; i++) {
       const answer = await attempt(this.gateways[i % this.gateways.length]);

@@ -23,7 +23,7 @@ class Deck {
   }
 
   /** Puts back a fault that was not possible, to be dealt again after some other faults. */
-  later(fault: Fault): void {
+  putBack(fault: Fault): void {
     this.left.splice(Math.max(0, this.left.length - PUT_BACK_BEHIND), 0, fault);
   }
 
@@ -43,7 +43,7 @@ class Deck {
   }
 }
 
-const SECOND_CHANCE = 0.25;
+const SECOND_FAULT_CHANCE = 0.25;
 /** The longest time between faults. The cluster may or may not recover within it. */
 const QUIET_MS_MAX = 3000;
 
@@ -62,10 +62,10 @@ export class Schedule {
     const deck = new Deck(this.faults, rng, quick);
     while (shouldContinue()) {
       const first = deck.deal();
-      const second = !first.alone && randomChance(rng, SECOND_CHANCE) ? deck.dealSecond() : null;
+      const second = !first.alone && randomChance(rng, SECOND_FAULT_CHANCE) ? deck.dealSecond() : null;
       const running = [
         this.runFault(first).then((done) => {
-          if (!done) deck.later(first);
+          if (!done) deck.putBack(first);
         }),
       ];
       if (second) {

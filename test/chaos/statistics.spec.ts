@@ -2,29 +2,29 @@ import { expect, test } from '@jest/globals';
 import { AwakeClock } from './awake-clock.js';
 import { Statistics } from './statistics.js';
 
-test('a pause is counted for every fault that was there during it, and not for the start or for a standstill of everything', () => {
+test('a pause counts for every fault active during it, but startup and a stall of this process do not count', () => {
   let now = 0;
-  const said: string[] = [];
+  const logged: string[] = [];
   const clock = new AwakeClock({ now: () => now });
-  const statistics = new Statistics(clock, (text) => said.push(text));
-  const pass = (ms: number): void => {
+  const statistics = new Statistics(clock, (text) => logged.push(text));
+  const advance = (ms: number): void => {
     for (const end = now + ms; now < end;) {
       now = Math.min(end, now + 100);
       void clock.ms;
     }
   };
-  pass(10_000);
+  advance(10_000);
   statistics.acknowledged();
   statistics.faultBegins('kill');
-  pass(1000);
+  advance(1000);
   statistics.faultEnds('kill');
-  pass(500);
+  advance(500);
   statistics.acknowledged();
   statistics.faultBegins('cut');
-  pass(4000);
+  advance(4000);
   statistics.acknowledged();
   statistics.faultEnds('cut');
-  // Suspended: nobody looks.
+  // The process is suspended, so the clock is not read.
   now += 60_000;
   statistics.acknowledged();
   expect([...statistics.pauses]).toEqual([
@@ -32,5 +32,5 @@ test('a pause is counted for every fault that was there during it, and not for t
     ['cut', 4000],
   ]);
   expect(statistics.longestPauseMs).toBe(4000);
-  expect(said).toEqual(['no write was acknowledged for 4000 ms: cut']);
+  expect(logged).toEqual(['no write was acknowledged for 4000 ms: cut']);
 });
