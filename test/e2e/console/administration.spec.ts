@@ -40,14 +40,14 @@ withBrowser('the console for operators', () => {
     expect(console.complaints()).toEqual([]);
   });
 
-  test('says what will happen to a node before it does it, how far it is, and what is wrong', async () => {
+  test('asks before it drains, removes or replaces a node, and shows progress and problems', async () => {
     let cluster: object = CLUSTER;
-    const asked: string[] = [];
+    const requests: string[] = [];
     const page = await console.open('');
     await page.route('**/v1/cluster', (route) => route.fulfill({ json: cluster }));
     await page.route('**/v1/cluster/members/**', (route) => {
       const request = route.request();
-      asked.push(`${request.method()} ${new URL(request.url()).pathname} ${request.postData()}`);
+      requests.push(`${request.method()} ${new URL(request.url()).pathname} ${request.postData()}`);
       if (request.method() === 'DELETE')
         return route.fulfill({ status: 409, json: { code: 'no-room', outcome: 'rejected', detail: 'start another' } });
       cluster = { ...CLUSTER, moves: [{ topic: 'orders', partition: 3, from: 2, to: 1, percent: 40 }] };
@@ -61,10 +61,10 @@ withBrowser('the console for operators', () => {
     const second = page.getByRole('row', { name: /^2 up/ });
     await second.getByRole('button', { name: 'Drain' }).click();
     await page.getByRole('dialog').getByText('Its 7 copies move to other nodes').waitFor();
-    expect(asked).toEqual([]);
+    expect(requests).toEqual([]);
     await page.getByRole('button', { name: 'Drain node 2' }).click();
     await page.getByText('Moving a copy of orders/3 from node 2 to node 1, 40 %').waitFor();
-    expect(asked).toEqual(['PUT /v1/cluster/members/2 {"state":"draining"}']);
+    expect(requests).toEqual(['PUT /v1/cluster/members/2 {"state":"draining"}']);
     await second.getByRole('button', { name: 'Remove' }).click();
     await page.getByRole('button', { name: 'Remove node 2' }).click();
     await page.getByText('start another').waitFor();
@@ -75,10 +75,10 @@ withBrowser('the console for operators', () => {
       .click();
     await page.getByText('Only if the disk of node 3 is lost').waitFor();
     await page.getByRole('button', { name: 'Cancel' }).click();
-    expect(asked).toHaveLength(2);
+    expect(requests).toHaveLength(2);
   });
 
-  test('adds users and a token, and shows each of them what it may see until its login ends', async () => {
+  test('adds users and a token, and shows a user only what is allowed until the login ends', async () => {
     const page = await console.open('#/users');
     const add = async (name: string, rules: string): Promise<void> => {
       await page.getByRole('button', { name: 'Add a user' }).click();

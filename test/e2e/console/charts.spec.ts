@@ -7,7 +7,7 @@ jest.setTimeout(TEST_TIMEOUT_MS);
 const LAST = Date.parse('2026-03-01T09:30:04.000Z');
 const iso = (ms: number): string => new Date(ms).toISOString();
 
-/** Each node has the same hour, in which the figures are multiples of its number. */
+/** Returns a node's history. All nodes have the same curves, multiplied by the node's id. */
 const historyOf = (node: number): object => {
   const series = { 'recordsIn orders': 10, 'recordsIn sessions': 1, 'viewLag orders': 3, 'groupLag billing': 7 };
   const values = (times: number): number[] =>
@@ -59,7 +59,7 @@ withBrowser('the charts of the last hour', () => {
   };
   const legends = (page: Page): Promise<string[]> => page.locator('figcaption').allTextContents();
 
-  test('bring together what the nodes say, and tell whose part is missing', async () => {
+  test('combine the histories of all nodes, and name the node that does not answer', async () => {
     const page = await open('#/cluster');
     const incomplete = page.getByRole('status').filter({ hasText: 'Node 3 does not answer' });
     await incomplete.waitFor();
@@ -74,7 +74,7 @@ withBrowser('the charts of the last hour', () => {
     expect(await incomplete.count()).toBe(0);
   });
 
-  test('have one pointer line, which names the moment and its events', async () => {
+  test('share one cursor line, which shows the time and its events', async () => {
     const page = await open('#/');
     const plots = page.locator('.u-over');
     const { x, y, width } = (await plots.first().boundingBox())!;
@@ -86,7 +86,7 @@ withBrowser('the charts of the last hour', () => {
     expect(new Set(lines).size).toBe(1);
   });
 
-  test('are a table for those who do not see them', async () => {
+  test('are available as a table for screen readers', async () => {
     const page = await open('#/');
     await page.getByRole('button', { name: 'As a table' }).click();
     const table = page.getByRole('region', { name: 'The last hour as a table' });
@@ -96,7 +96,7 @@ withBrowser('the charts of the last hour', () => {
     expect(await table.getByRole('row').count()).toBe(1 + 13);
   });
 
-  test('show a topic and a group by themselves, and lead to the log as it was', async () => {
+  test('show a single topic or group, and a click opens the log at that time', async () => {
     const page = await open('#/groups/billing');
     await expectSoon(() => legends(page), ['Laggroup 14']);
     await page.evaluate("location.hash = '#/topics/orders'");
@@ -106,7 +106,7 @@ withBrowser('the charts of the last hour', () => {
     expect(await page.getByLabel('to', { exact: true }).inputValue()).toMatch(/^2026-03-01T0[89]:/);
   });
 
-  test('are drawn again in the colours of another theme', async () => {
+  test('are redrawn when the colour scheme changes', async () => {
     const page = await open('#/');
     const picture = (): Promise<string> =>
       page

@@ -21,16 +21,16 @@ interface Violation {
   readonly nodes: readonly { readonly html: string }[];
 }
 
-interface Found {
+interface SearchResult {
   readonly records: readonly { readonly partition: number; readonly offset: number }[];
 }
 
-const ROOM = { free: 2 ** 30, size: 2 ** 34 };
-/** From anywhere on a page to anything that matters. */
+const CAPACITY = { free: 2 ** 30, size: 2 ** 34 };
+/** The most Tab presses that any important control may need. */
 const TABS_MAX = 20;
 const FIRST_LOAD_MAX = { js: 80_000, css: 10_000 };
 
-test('what browsers load at first stays small', () => {
+test('the gzipped JavaScript and CSS of the console stay within their size limits', () => {
   const folder = new URL('../../../dist/console/assets/', import.meta.url);
   const bytes = { js: 0, css: 0 };
   for (const name of readdirSync(folder)) {
@@ -44,8 +44,8 @@ test('what browsers load at first stays small', () => {
 
 withBrowser('the console', () => {
   let console: Console;
-  const open = (...given: Parameters<Console['open']>) => console.open(...given);
-  const call = (...given: Parameters<Console['call']>) => console.call(...given);
+  const open = (...args: Parameters<Console['open']>) => console.open(...args);
+  const call = (...args: Parameters<Console['call']>) => console.call(...args);
   const append = (topic: string, records: readonly object[]) =>
     call('POST', `/v1/topics/${topic}/records`, { records });
 
@@ -89,12 +89,12 @@ withBrowser('the console', () => {
     users: '#/users',
   };
 
-  // First, before other tests change what there is.
-  test('says on each page what it is to say to a screen reader, has no barrier that axe finds, and fits', async () => {
+  // This test runs first, before other tests change the data.
+  test('has the expected accessibility tree on each page, no axe violations and no overflow', async () => {
     const page = await open('');
     await page.route('**/v1/cluster', async (route) => {
       const cluster = (await (await route.fetch()).json()) as { nodes: object[]; events: { detail: string }[] };
-      const machine = { zone: 'a', memory: ROOM, disk: ROOM, fullInDays: null };
+      const machine = { zone: 'a', memory: CAPACITY, disk: CAPACITY, fullInDays: null };
       const nodes = cluster.nodes.map((node) => ({ ...node, ...machine }));
       // Whether the node or its topics are recorded first differs from run to run.
       const events = cluster.events.toSorted((a, b) => (a.detail < b.detail ? -1 : 1));
@@ -104,11 +104,11 @@ withBrowser('the console', () => {
       route.fulfill({ json: { node: 1, stepMs: 10_000, at: '2026-03-01T09:30:00.000Z', series: [] } }),
     );
     await lookAgain(page);
-    // As a debugger does it: a script of the page would be one that its policy does not allow.
+    // Axe is injected through the debugger, since the page's Content Security Policy forbids foreign scripts.
     await page.evaluate(`${axe};0`);
-    const found = (await (await call('GET', '/v1/topics/orders/search?key=order-77')).json()) as Found;
+    const found = (await (await call('GET', '/v1/topics/orders/search?key=order-77')).json()) as SearchResult;
     const [{ partition, offset }] = found.records;
-    const barriers = async (runOnly?: readonly string[]): Promise<string[]> => {
+    const axeViolations = async (runOnly?: readonly string[]): Promise<string[]> => {
       const run = `axe.run(${JSON.stringify({ resultTypes: ['violations'], runOnly })})`;
       const { violations } = await page.evaluate<{ violations: readonly Violation[] }>(run);
       return violations.map(({ id, nodes }) => `${id}: ${nodes[0].html.slice(0, 160)}`);
@@ -121,9 +121,9 @@ withBrowser('the console', () => {
         .first()
         .waitFor();
       await expectAccessibleTree(page, name, name === 'overview' ? 'body' : 'main');
-      expect([hash, ...(await barriers())]).toEqual([hash]);
+      expect([hash, ...(await axeViolations())]).toEqual([hash]);
       await page.emulateMedia({ colorScheme: 'dark' });
-      expect([hash, ...(await barriers(['color-contrast']))]).toEqual([hash]);
+      expect([hash, ...(await axeViolations(['color-contrast']))]).toEqual([hash]);
       await page.emulateMedia({ colorScheme: 'light' });
       for (const width of [400, 1280]) {
         await page.setViewportSize({ width, height: 800 });
@@ -148,10 +148,10 @@ withBrowser('the console', () => {
       .waitFor();
   });
 
-  test('writes an entry that expires as a first step, and keeps it, by the keyboard alone', async () => {
+  test('writes the first entry with a TTL and then removes the TTL, by keyboard alone', async () => {
     const page = await open('');
     await page.getByRole('link', { name: 'sessions' }).waitFor();
-    /** Presses Tab until what has the focus says so. */
+    /** Presses Tab until the focused element has this text, and then Enter. */
     const tabTo = async (text: string): Promise<void> => {
       const passed: string[] = [];
       while (passed.at(-1) !== text && passed.length < TABS_MAX) {
@@ -169,7 +169,7 @@ withBrowser('the console', () => {
     await panel.getByText('lives until it is deleted').waitFor();
   });
 
-  test('shows an entry as it was, and puts it back', async () => {
+  test('shows an earlier version of an entry, and restores it', async () => {
     for (const value of ['one', 'two']) await call('PUT', '/v1/views/default/entries/then', value);
     await call('DELETE', '/v1/views/default/entries/then');
     const key = Buffer.from('then').toString('base64url');
@@ -183,7 +183,7 @@ withBrowser('the console', () => {
     expect(await (await call('GET', '/v1/views/default/entries/then')).text()).toBe('one');
   });
 
-  test('shows what an edit changes before it is saved, and does not save over what others wrote', async () => {
+  test('shows the diff of an edit before saving, and does not overwrite a concurrent write', async () => {
     const path = '/v1/views/default/entries/edited';
     const json = { 'content-type': 'application/json' };
     await call('PUT', path, '{"id":12345678901234567890,"n":1}', json);
@@ -207,14 +207,14 @@ withBrowser('the console', () => {
     expect(await (await call('GET', path)).text()).toBe('{"n":9}');
   });
 
-  test('says when it does not know what became of a write, and tries again so that it counts once', async () => {
+  test('reports a write of unknown outcome, and retries it without a duplicate', async () => {
     const page = await open('#/topics/default');
     await page.getByRole('button', { name: 'Append', exact: true }).click();
     await page.getByLabel('Key', { exact: true }).fill('unsure');
     let lost = 0;
     await page.route('**/v1/topics/default/records', async (route) => {
       if (lost++ > 0) return route.continue();
-      // It arrives, and its answer does not.
+      // The request reaches the node, but its response is lost.
       await route.fetch();
       return route.abort();
     });
@@ -228,7 +228,7 @@ withBrowser('the console', () => {
     expect(records).toHaveLength(1);
   });
 
-  test('pauses a log without losing anything, and finds what a filter says', async () => {
+  test('pauses a tail without losing records, and filters it', async () => {
     const page = await open('#/topics/orders?q=type:live');
     await page.getByText('Live', { exact: true }).waitFor();
     const rows = page.getByRole('table', { name: 'Records' }).getByRole('row');
@@ -258,12 +258,12 @@ withBrowser('the console', () => {
     expect(keys).toHaveLength(20);
     await page.getByLabel('Filter').fill('type:live qty>17');
     const [search] = await Promise.all([page.waitForRequest('**/search?**'), page.keyboard.press('Enter')]);
-    // From where the tail begins on.
+    // The search starts at the position where the tail begins.
     expect(new URL(search.url()).searchParams.get('cursor')).toMatch(/^0:\d+,/);
     await expectSoon(() => rows.count(), 1 + 2);
   });
 
-  test('keeps few of many records, and says how far behind it is', async () => {
+  test('renders only a few rows of many records, and shows its lag', async () => {
     await call('POST', '/v1/topics', { name: 'many', view: { kind: 'none' } });
     const page = await open('#/topics/many');
     await page.getByText('Live', { exact: true }).waitFor();
@@ -284,7 +284,7 @@ withBrowser('the console', () => {
     await page.getByRole('button', { name: 'Jump to now' }).waitFor();
   });
 
-  test('shows odd keys and values as they are, harmlessly', async () => {
+  test('shows unusual keys and values literally, without running their markup', async () => {
     const keys = ['..', 'a/b?c#d', '"quoted" \\', 'line\nbreak', '😀 <img src=x onerror=alert(1)>'];
     await call('POST', '/v1/topics', { name: 'odd' });
     await append('odd', [
@@ -330,14 +330,14 @@ withBrowser('the console', () => {
     expect(await (await call('GET', '/v1/topics')).text()).not.toContain('"brief"');
   });
 
-  test('lists the events that a projection could not apply, and tries them again', async () => {
+  test('lists the dead letters of a projection, and replays them', async () => {
     const page = await open('#/projections');
     await page.getByText('many is no quantity').waitFor();
     await page.getByRole('button', { name: 'Try again' }).click();
     await page.getByText('was tried again').waitFor();
   });
 
-  test('keeps what it shows when the node does not answer or the login has ended, and says so', async () => {
+  test('keeps its data and shows a notice when the node does not answer or the login has ended', async () => {
     const page = await open('#/topics');
     const row = page.getByRole('link', { name: 'orders' });
     await row.waitFor();
@@ -353,7 +353,7 @@ withBrowser('the console', () => {
     expect(await row.isVisible()).toBe(true);
   });
 
-  test('says when records were removed from the log before they were seen', async () => {
+  test('reports records that retention removed before they were shown', async () => {
     const page = await open('#/topics/default');
     await page.getByText('Live', { exact: true }).waitFor();
     await page.locator('main').press(' ');
@@ -367,7 +367,7 @@ withBrowser('the console', () => {
     await page.getByText('Live', { exact: true }).waitFor();
   });
 
-  test('is used by the keyboard alone', async () => {
+  test('can be navigated by keyboard alone', async () => {
     const page = await open('');
     await page.getByRole('link', { name: 'orders' }).waitFor();
     await page.keyboard.press('Control+k');

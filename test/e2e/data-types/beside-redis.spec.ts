@@ -10,14 +10,14 @@ import type { Result } from '#wire';
 import { TypedEntry } from '../../../libs/views/src/testing/index.js';
 import { RespClient, type Reply } from '../../support/resp-client.js';
 
-const isThere = spawnSync('redis-server', ['--version']).status === 0;
-if (!isThere) process.stderr.write('redis-server is not installed: data types are not compared with it\n');
+const hasRedisServer = spawnSync('redis-server', ['--version']).status === 0;
+if (!hasRedisServer) process.stderr.write('redis-server is not installed: data types are not compared with it\n');
 
 let directory: string;
 let server: ChildProcess;
 let redis: RespClient;
 beforeAll(async () => {
-  if (!isThere) return;
+  if (!hasRedisServer) return;
   directory = mkdtempSync(join(tmpdir(), 'tideline-redis-'));
   const path = join(directory, 'socket');
   server = spawn('redis-server', ['--port', '0', '--unixsocket', path, '--save', '', '--dir', directory]);
@@ -30,7 +30,7 @@ beforeAll(async () => {
   redis = await RespClient.connect(path);
 });
 afterAll(async () => {
-  if (!isThere) return;
+  if (!hasRedisServer) return;
   redis.close();
   const ended = new Promise((resolve) => server.once('exit', resolve));
   server.kill();
@@ -38,7 +38,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** As RESP2 has it. */
+/** Converts a result to its RESP2 reply. */
 const replyOf = (result: Result): Reply => {
   switch (result.tag) {
     case 'none':
@@ -61,7 +61,7 @@ const replyOf = (result: Result): Reply => {
   }
 };
 
-/** Redis keeps these in no order. */
+/** Redis returns the elements of these commands in no defined order. */
 const UNORDERED = new Set(['smembers', 'hkeys', 'hvals', 'hgetall', 'sunion', 'sinter', 'sdiff']);
 
 const word = fc.constantFrom('', 'a', 'b', 'c', 'aa', 'ab', 'Ä', '5', '-3', '10', '1.5');
@@ -91,7 +91,10 @@ const fieldStep = fc
     fc.constantFrom('0', '1', '-1', '100', '-100', '255', '3'),
     fc.constantFrom('', '', 'overflow sat ', 'overflow fail ', 'overflow wrap ', 'overflow huh '),
   )
-  .map(([does, type, at, value, overflow]) => `${overflow}${does} ${type} ${at}${does === 'get' ? '' : ` ${value}`}`);
+  .map(
+    ([operation, type, at, value, overflow]) =>
+      `${overflow}${operation} ${type} ${at}${operation === 'get' ? '' : ` ${value}`}`,
+  );
 
 const FAMILIES: Readonly<Record<string, fc.Arbitrary<string[]>>> = {
   strings: fc.oneof(
@@ -211,14 +214,14 @@ const FAMILIES: Readonly<Record<string, fc.Arbitrary<string[]>>> = {
 };
 
 const key = fc.constantFrom('k', 'l', 'm');
-const counted = (name: string, before: fc.Arbitrary<string>[], after: fc.Arbitrary<string[]>) =>
+const withKeyCount = (name: string, before: fc.Arbitrary<string>[], after: fc.Arbitrary<string[]>) =>
   command(
     name,
     ...before,
     some(key).map((keys) => [String(keys.length), ...keys]),
     after,
   );
-const onKeys = fc.oneof(
+const multiKeyCommand = fc.oneof(
   { weight: 3, arbitrary: command('sadd', key, some(word)) },
   { weight: 2, arbitrary: command('rpush', key, some(word)) },
   command('append', key, word),
@@ -231,13 +234,13 @@ const onKeys = fc.oneof(
   command('rpoplpush', key, key),
   command('smove', key, key, word),
   { weight: 2, arbitrary: command('zadd', key, some(score, word)) },
-  counted('sintercard', [], maybe(['limit', '1'], ['limit'])),
-  counted('zintercard', [], maybe(['limit', '1'], ['limit'])),
-  counted('lmpop', [], fc.constantFrom(['left'], ['right', 'count', '2'], ['up'])),
-  counted('zmpop', [], fc.constantFrom(['min'], ['max', 'count', '2'], ['min', 'count', '0'])),
+  withKeyCount('sintercard', [], maybe(['limit', '1'], ['limit'])),
+  withKeyCount('zintercard', [], maybe(['limit', '1'], ['limit'])),
+  withKeyCount('lmpop', [], fc.constantFrom(['left'], ['right', 'count', '2'], ['up'])),
+  withKeyCount('zmpop', [], fc.constantFrom(['min'], ['max', 'count', '2'], ['min', 'count', '0'])),
   ...['zunion', 'zinter', 'zdiff'].flatMap((name) => [
-    counted(name, [], maybe(['withscores'], ['aggregate', 'max', 'withscores'], ['weights', '2'])),
-    counted(`${name}store`, [key], maybe(['aggregate', 'min'], ['aggregate', 'huh'], ['withscores'])),
+    withKeyCount(name, [], maybe(['withscores'], ['aggregate', 'max', 'withscores'], ['weights', '2'])),
+    withKeyCount(`${name}store`, [key], maybe(['aggregate', 'min'], ['aggregate', 'huh'], ['withscores'])),
   ]),
   command('zrangestore', key, key, index, index, maybe(['rev'], ['withscores'])),
   command('zrangestore', key, key, scoreBound, scoreBound, fc.constant('byscore'), maybe(['limit', '0', '1'])),
@@ -254,47 +257,47 @@ const onKeys = fc.oneof(
   ]),
 );
 
-(isThere ? test : test.skip)('commands on several keys answer and leave what those of Redis do', async () => {
-  const look = ['type', 'get', 'lrange', 'smembers', 'zrange'];
+(hasRedisServer ? test : test.skip)('multi-key commands give the same replies and state as Redis', async () => {
+  const readCommands = ['type', 'get', 'lrange', 'smembers', 'zrange'];
   await fc.assert(
-    fc.asyncProperty(fc.array(onKeys, { minLength: 1, maxLength: 25 }), async (commands) => {
+    fc.asyncProperty(fc.array(multiKeyCommand, { minLength: 1, maxLength: 25 }), async (commands) => {
       const entry = new TypedEntry(BUILT_IN_TYPES);
       await redis.ask(['flushall']);
       const all = commands.flatMap((one) => [
         one,
         ...['k', 'l', 'm'].flatMap((of) =>
-          look.map((name) => [name, of, ...(name.endsWith('range') ? ['0', '-1'] : [])]),
+          readCommands.map((name) => [name, of, ...(name.endsWith('range') ? ['0', '-1'] : [])]),
         ),
       ]);
-      for (const given of all) {
-        const reply = await redis.ask(given);
-        // The record's key is the first one; some commands say something before it.
-        const isSecond = given[0] === 'bitop' || /^([sz]intercard|[lz]mpop|z(union|inter|diff))$/.test(given[0]);
-        const [name, first, ...args] = isSecond ? [given[0], given[2], given[1], ...given.slice(3)] : given;
+      for (const words of all) {
+        const reply = await redis.ask(words);
+        // The record's key is the command's first key. Some commands have another argument before it.
+        const isKeySecond = words[0] === 'bitop' || /^([sz]intercard|[lz]mpop|z(union|inter|diff))$/.test(words[0]);
+        const [name, first, ...args] = isKeySecond ? [words[0], words[2], words[1], ...words.slice(3)] : words;
         const { ok, value } = entry.applyTo(first, name, args);
-        const shown = (one: Reply): Reply => (UNORDERED.has(name) && Array.isArray(one) ? one.toSorted() : one);
-        const theirs = reply instanceof Error ? 'rejected' : shown(reply);
-        deepStrictEqual([given, ok ? shown(replyOf(value!)) : 'rejected'], [given, theirs]);
+        const normalized = (one: Reply): Reply => (UNORDERED.has(name) && Array.isArray(one) ? one.toSorted() : one);
+        const expected = reply instanceof Error ? 'rejected' : normalized(reply);
+        deepStrictEqual([words, ok ? normalized(replyOf(value!)) : 'rejected'], [words, expected]);
       }
     }),
     { numRuns: 40 },
   );
 });
 
-(isThere ? test : test.skip).each(Object.keys(FAMILIES))('%s answer as those of Redis do', async (family) => {
+(hasRedisServer ? test : test.skip).each(Object.keys(FAMILIES))('%s give the same replies as Redis', async (family) => {
   await fc.assert(
     fc.asyncProperty(fc.array(FAMILIES[family], { minLength: 1, maxLength: 25 }), async (commands) => {
       const entry = new TypedEntry(BUILT_IN_TYPES);
       await redis.ask(['flushall']);
       for (const [name, ...args] of commands) {
         const reply = await redis.ask([name, 'k', ...args]);
-        // Some commands of Redis do not look at their arguments where there is no entry; ours do.
+        // Some Redis commands skip the validation of their arguments if the key does not exist; ours always validate.
         if (entry.entry === null && entry.problem(name, ...args) !== null) continue;
         const { ok, value } = entry.apply(name, args);
-        const theirs = reply instanceof Error ? 'rejected' : reply;
-        const ours = ok ? replyOf(value!) : 'rejected';
-        const shown = (one: Reply): Reply => (UNORDERED.has(name) && Array.isArray(one) ? one.toSorted() : one);
-        deepStrictEqual([name, ...args, shown(ours)], [name, ...args, shown(theirs)]);
+        const expected = reply instanceof Error ? 'rejected' : reply;
+        const actual = ok ? replyOf(value!) : 'rejected';
+        const normalized = (one: Reply): Reply => (UNORDERED.has(name) && Array.isArray(one) ? one.toSorted() : one);
+        deepStrictEqual([name, ...args, normalized(actual)], [name, ...args, normalized(expected)]);
       }
     }),
     { numRuns: 60 },

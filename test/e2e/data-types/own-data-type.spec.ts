@@ -4,7 +4,7 @@ import { result } from '#wire';
 import { TypedEntry } from '../../../libs/views/src/testing/index.js';
 import { dataTypeConformance } from '../../../libs/views/src/testing/data-type.conformance.js';
 
-/** The largest number seen, and how many were: the example of docs/data-types.md. */
+/** The example of docs/data-types.md: keeps the largest number seen and the count of numbers. */
 const observe: Write = {
   usage: 'key number',
   validate: ([number]) => (/^\d{1,9}$/.test(number.toString('latin1')) ? null : 'a number has 1 to 9 digits'),
@@ -28,18 +28,22 @@ const maximum: DataType = {
 describe('a data type from outside the library', () => {
   dataTypeConformance(maximum, ['12', '999999999']);
 
-  test('works beside those that are built in', () => {
-    const e = new TypedEntry([...BUILT_IN_TYPES, maximum]);
-    expect([e.run('max.observe', 5), e.run('max.observe', 3), e.run('incr')]).toEqual([5, 5, 'wrong-type']);
-    expect([e.problem('max.observe', 'x'), e.run('max.observe', 'x'), e.problem('incr')]).toEqual([
-      'bad-request',
-      'bad-request',
-      null,
+  test('works alongside the built-in types', () => {
+    const typedEntry = new TypedEntry([...BUILT_IN_TYPES, maximum]);
+    expect([typedEntry.run('max.observe', 5), typedEntry.run('max.observe', 3), typedEntry.run('incr')]).toEqual([
+      5,
+      5,
+      'wrong-type',
     ]);
-    expect(e.entry?.contentType).toBe('application/vnd.example.maximum');
+    expect([
+      typedEntry.problem('max.observe', 'x'),
+      typedEntry.run('max.observe', 'x'),
+      typedEntry.problem('incr'),
+    ]).toEqual(['bad-request', 'bad-request', null]);
+    expect(typedEntry.entry?.contentType).toBe('application/vnd.example.maximum');
   });
 
-  test('cannot take the name of a command that is there', () => {
+  test('cannot reuse the name of an existing command', () => {
     expect(
       () => new MapView({ dataTypes: [...BUILT_IN_TYPES, { name: 'mine', commands: { incr: observe } }] }),
     ).toThrow('incr');
@@ -74,29 +78,29 @@ describe('a data type with defects', () => {
   };
   const names = Object.keys(defective.commands).filter((name) => name !== 'works');
 
-  test.each(names)('is contained: %s has no effect and the view goes on', (name) => {
-    const e = new TypedEntry([defective]);
-    e.run('works');
-    const { offset } = e.entry!;
-    expect(['internal', 'record-too-large']).toContain(e.run(name));
-    expect(e.entry).toMatchObject({ offset, value: Buffer.from('fine') });
-    expect(e.run('works')).toBe(1);
+  test.each(names)('is contained: command %s has no effect and the view keeps working', (name) => {
+    const typedEntry = new TypedEntry([defective]);
+    typedEntry.run('works');
+    const { offset } = typedEntry.entry!;
+    expect(['internal', 'record-too-large']).toContain(typedEntry.run(name));
+    expect(typedEntry.entry).toMatchObject({ offset, value: Buffer.from('fine') });
+    expect(typedEntry.run('works')).toBe(1);
   });
 
   test('is reported, and replicas agree on the results', () => {
     const reported: string[] = [];
-    const e = new TypedEntry([defective]);
+    const typedEntry = new TypedEntry([defective]);
     const replica = new MapView({ dataTypes: [defective], onDefect: (_error, { name }) => reported.push(name) });
-    const apply = e.view.applyBatches.bind(e.view);
-    e.view.applyBatches = (batches) => {
+    const apply = typedEntry.view.applyBatches.bind(typedEntry.view);
+    typedEntry.view.applyBatches = (batches) => {
       apply(batches);
       replica.applyBatches(batches);
     };
-    const results = names.map((name) => [e.apply('works'), e.apply(name)]);
+    const results = names.map((name) => [typedEntry.apply('works'), typedEntry.apply(name)]);
     expect(reported).toEqual(names.slice(0, 7));
-    expect([e.view.defectCount, replica.defectCount]).toEqual([7, 7]);
-    expect(replica.digest).toBe(e.view.digest);
-    const range = { firstOffset: 1 as never, lastOffset: e.view.offset };
+    expect([typedEntry.view.defectCount, replica.defectCount]).toEqual([7, 7]);
+    expect(replica.digest).toBe(typedEntry.view.digest);
+    const range = { firstOffset: 1 as never, lastOffset: typedEntry.view.offset };
     expect(replica.results(range)).toEqual(results.flat());
   });
 });

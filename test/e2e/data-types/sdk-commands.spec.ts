@@ -19,7 +19,7 @@ afterAll(async () => {
   host.close();
 });
 
-test('a command that only asks takes no place in the log and may be as old as the caller allows', async () => {
+test('a read-only command appends no record and accepts a consistency level', async () => {
   const { offset, partition } = await client.command('wide', 'h', 'hset', ['f', 'v']);
   const end = await client.endOffset('wide', partition);
   expect(await client.command('wide', 'h', 'hget', ['f'])).toEqual({ result: 'v', partition, offset });
@@ -33,7 +33,7 @@ test('a command that only asks takes no place in the log and may be as old as th
   });
 });
 
-test('a transaction is applied whole, or not at all when a condition does not hold', async () => {
+test('a transaction is applied in full, or not at all when a condition fails', async () => {
   const { offset } = await client.set('default', 'stock', '3');
   const order = { key: 'order', value: 'one' };
   const take = { key: 'stock', op: { name: 'decrby', args: [Buffer.from('1')] } };
@@ -59,7 +59,7 @@ test('a transaction is applied whole, or not at all when a condition does not ho
   expect((await client.get('default', 'stock'))?.text()).toBe('1');
 });
 
-test('keys of several partitions make no transaction', async () => {
+test('a transaction with keys of several partitions is rejected', async () => {
   const commands = ['a', 'b', 'c', 'd', 'e'].map((key) => ({ key, value: '1' }));
   await expect(client.transaction('wide', { commands })).rejects.toMatchObject({ code: 'cross-partition' });
   const conditions = commands.map(({ key }) => ({ key, ifAbsent: true }));

@@ -12,31 +12,31 @@ import { serveOverTcp, type ViewHostOverTcp } from '../support/view-host-over-tc
 
 const VIEW = 'sessions';
 
-/** An archive whose database can be away. */
-class AbsentArchive extends InMemoryArchive {
-  away = true;
+/** An archive whose database can be down. */
+class UnreliableArchive extends InMemoryArchive {
+  isDown = true;
 
   override async write(entries: readonly ArchiveEntry[]): Promise<number> {
-    this.mustBeThere();
+    this.throwIfDown();
     return super.write(entries);
   }
 
   override async latest(view: string, key: Uint8Array): ReturnType<InMemoryArchive['latest']> {
-    this.mustBeThere();
+    this.throwIfDown();
     return super.latest(view, key);
   }
 
-  private mustBeThere(): void {
-    if (this.away) throw new TidelineError('not-ready', 'the archive is away');
+  private throwIfDown(): void {
+    if (this.isDown) throw new TidelineError('not-ready', 'the archive is away');
   }
 }
 
-let archive: AbsentArchive;
+let archive: UnreliableArchive;
 let gateway: TestGateway;
 let served: ViewHostOverTcp;
 let nest: ClientTCP;
 beforeAll(async () => {
-  archive = new AbsentArchive();
+  archive = new UnreliableArchive();
   gateway = await startTestGateway({
     topics: [{ name: 'default' }, { name: VIEW, partitions: 2, view: { archive: true } }],
     limits: { readTimeoutMs: 2000 },
@@ -54,22 +54,22 @@ afterAll(async () => {
   await served.close();
 });
 beforeEach(() => {
-  archive.away = true;
+  archive.isDown = true;
 });
 
 const path = (key: string): string => `/v1/views/${VIEW}/entries/${key}`;
 const put = (key: string, value: string, query: object = {}) =>
   request(gateway.server).put(path(key)).query(query).set('content-type', 'text/plain').send(value).expect(200);
 const get = (key: string, query: object = { archived: true }) => request(gateway.server).get(path(key)).query(query);
-/** Written, and not live any more. */
-const expired = async (key: string, value: string): Promise<void> => {
+/** Writes an entry and waits until it has expired. */
+const putExpired = async (key: string, value: string): Promise<void> => {
   await put(key, value, { ttl: '1ms' });
   await untilTrue(`${key} to expire`, async () => (await get(key, {})).status === 404);
 };
 
-describe('an entry that has expired while the archive is away', () => {
-  test('is answered from memory, and later from the archive', async () => {
-    await expired('a', 'one');
+describe('an entry that expired while the archive is down', () => {
+  test('is served from memory, and later from the archive', async () => {
+    await putExpired('a', 'one');
     const waiting = await get('a').expect(200);
     expect(waiting.text).toBe('one');
     expect(waiting.headers).toMatchObject({
@@ -79,7 +79,7 @@ describe('an entry that has expired while the archive is away', () => {
     });
     expect(waiting.headers['tideline-archived-at']).toBeUndefined();
     await get('a', {}).expect(404);
-    archive.away = false;
+    archive.isDown = false;
     await untilTrue(
       'the archive',
       async () => (await get('a').expect(200)).headers['tideline-archived-at'] !== undefined,
@@ -89,18 +89,22 @@ describe('an entry that has expired while the archive is away', () => {
     expect(archived.headers).toMatchObject({ 'tideline-removed': 'expired', etag: waiting.headers['etag'] });
   });
 
-  test('is answered at every consistency, and to HEAD', async () => {
-    await expired('b', 'one');
-    for (const asked of [{ consistency: 'stale' }, { consistency: 'session' }, { consistency: 'bounded', maxLagMs: 1 }])
-      expect((await get('b', { ...asked, archived: true }).expect(200)).text).toBe('one');
+  test('is served at every consistency level, and for HEAD', async () => {
+    await putExpired('b', 'one');
+    for (const params of [
+      { consistency: 'stale' },
+      { consistency: 'session' },
+      { consistency: 'bounded', maxLagMs: 1 },
+    ])
+      expect((await get('b', { ...params, archived: true }).expect(200)).text).toBe('one');
     await request(gateway.server).head(path('b')).query({ archived: true }).expect(200);
   });
 
-  test('is answered though it was deleted or overwritten since, and the one that expired last is', async () => {
-    await expired('c', 'one');
+  test('is served after a later delete or overwrite, in the version that expired last', async () => {
+    await putExpired('c', 'one');
     await request(gateway.server).delete(path('c')).expect(200);
     expect((await get('c').expect(200)).text).toBe('one');
-    await expired('c', 'two');
+    await putExpired('c', 'two');
     expect((await get('c').expect(200)).text).toBe('two');
     await put('c', 'three');
     const live = await get('c').expect(200);
@@ -109,31 +113,31 @@ describe('an entry that has expired while the archive is away', () => {
     expect((await get('c').expect(200)).text).toBe('two');
   });
 
-  test('is answered to Nest, told from a live one and from one that is archived', async () => {
-    const asked = { view: VIEW, key: 'd', archived: true };
-    const ask = () => firstValueFrom(nest.send<Record<string, unknown>>({ cmd: 'get' }, asked));
-    await expired('d', 'one');
+  test('is served over Nest TCP, where archivedAt tells it from a live or archived entry', async () => {
+    const params = { view: VIEW, key: 'd', archived: true };
+    const ask = () => firstValueFrom(nest.send<Record<string, unknown>>({ cmd: 'get' }, params));
+    await putExpired('d', 'one');
     expect(await ask()).toMatchObject({
       value: 'one',
       archivedAt: null,
       cause: 'expired',
       expiresAt: expect.anything(),
     });
-    archive.away = false;
+    archive.isDown = false;
     await untilTrue('the archive', async () => (await ask())['archivedAt'] !== null);
     await put('d', 'two');
     expect(Object.keys(await ask())).not.toContain('archivedAt');
   });
 
-  test('is not in the list of what is archived', async () => {
-    await expired('e', 'one');
+  test('is not in the archive’s listing', async () => {
+    await putExpired('e', 'one');
     const { body } = await request(gateway.server).get(`/v1/views/${VIEW}/archive`).query({ key: 'e' }).expect(200);
     expect(body).toEqual({ entries: [], cursor: null });
   });
 });
 
-test('a key of which memory has nothing is not known to be in the archive or not while that is away', async () => {
+test('an archive read of a key that is not in memory is 503 while the archive is down', async () => {
   expect((await get('never', { archived: true }).expect(503)).body.code).toBe('not-ready');
-  archive.away = false;
+  archive.isDown = false;
   await get('never').expect(404);
 });

@@ -36,7 +36,7 @@ const keys = (body: { entries: { key?: string; keyBase64?: string }[] }): unknow
   body.entries.map(({ key, keyBase64 }) => key ?? keyBase64);
 
 describe('the archive of a view', () => {
-  test('gives entries as they were, with when they expired and were archived', async () => {
+  test('returns entries unchanged, with the times of their expiry and archiving', async () => {
     const { body, text } = await archive().expect(200);
     expect(body.entries[0]).toEqual({
       key: 'a',
@@ -54,14 +54,14 @@ describe('the archive of a view', () => {
     expect(body.cursor).toBeNull();
   });
 
-  test('is asked by key and by time', async () => {
+  test('can be filtered by key and by time', async () => {
     expect(keys((await archive({ key: 'b' }).expect(200)).body)).toEqual(['b']);
     expect(keys((await archive({ key: '_w', keyEncoding: 'base64url' }).expect(200)).body)).toEqual(['/w==']);
     expect(keys((await archive({ from: '2026-03-01T09:30:00Z' }).expect(200)).body)).toEqual(['b', '/w==']);
     expect(keys((await archive({ to: Date.parse('2026-03-01T09:30:00Z') }).expect(200)).body)).toEqual(['a']);
   });
 
-  test('comes page by page', async () => {
+  test('is paginated', async () => {
     const first = await archive({ limit: 2 }).expect(200);
     expect(keys(first.body)).toEqual(['a', 'b']);
     const second = await archive({ limit: 2, cursor: first.body.cursor }).expect(200);
@@ -70,12 +70,12 @@ describe('the archive of a view', () => {
     expect(keys((await archive({ newestFirst: 'true', limit: 2 }).expect(200)).body)).toEqual(['/w==', 'b']);
   });
 
-  test('is empty when nothing was archived, and not there for a view that is not there', async () => {
+  test('is empty when nothing was archived, and 404 for an unknown view', async () => {
     expect((await archive({}, 'default').expect(200)).body).toEqual({ entries: [], cursor: null });
     expect((await archive({}, 'nowhere').expect(404)).body.code).toBe('unknown-view');
   });
 
-  test('stands in for an entry that is not there, when asked to', async () => {
+  test('serves a GET of a missing entry with archived=true', async () => {
     const get = (key: string, query: object = {}) =>
       request(gateway.server).get(`/v1/views/wide/entries/${key}`).query(query);
     await get('a').expect(404);
@@ -98,7 +98,7 @@ describe('the archive of a view', () => {
     expect((await get('a', { archived: 'maybe' }).expect(400)).body.details.parameter).toBe('archived');
   });
 
-  test('refuses what it does not understand and names it', async () => {
+  test('rejects an invalid or unknown parameter and names it', async () => {
     const cases = {
       limit: 1001,
       from: 'yesterday',

@@ -8,7 +8,7 @@ import { createHttpEdge, loadOptions } from '#platform';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { MemoryCommandLog } from '../../../libs/command-log/src/testing/index.js';
 
-/** A gateway over the views as a materializer hosts them. */
+/** Starts a gateway over a materializer's view host. */
 const start = async () => {
   const options = loadOptions({
     app: 'gateway',
@@ -52,8 +52,8 @@ const send = (key: string, op: string, args: readonly unknown[] = []) =>
 const run = async (key: string, op: string, ...args: readonly unknown[]): Promise<unknown> =>
   (await send(key, op, args).expect(200)).body.result;
 
-describe('over the views of a materializer', () => {
-  test('every data type answers', async () => {
+describe('REST commands on the views of a materializer', () => {
+  test('work for every data type', async () => {
     expect(await run('counter', 'incrby', 5)).toBe(5);
     expect(await run('counter', 'incrby', 5)).toBe(10);
     expect(await run('string', 'append', 'abc')).toBe(3);
@@ -76,7 +76,7 @@ describe('over the views of a materializer', () => {
     expect(await run('document', 'json.arrappend', '/tags', '"red"', { n: 1 })).toBe(2);
   });
 
-  test('a document and a counter are what GET gives and PUT wrote', async () => {
+  test('operate on the same values as PUT and GET', async () => {
     await request(gateway.server).put(path('doc')).set('content-type', 'application/json').send('{"a":1}').expect(200);
     expect(await run('doc', 'json.merge', '', { b: [2], a: null })).toBe(true);
     const got = await request(gateway.server).get(path('doc')).expect(200);
@@ -86,7 +86,7 @@ describe('over the views of a materializer', () => {
     expect((await request(gateway.server).get(path('n')).expect(200)).text).toBe('42');
   });
 
-  test('a retry with the same Idempotency-Key gets the first result', async () => {
+  test('return the first result to a retry with the same Idempotency-Key', async () => {
     const once = () => send('once', 'incrby', [3]).set('idempotency-key', 'once').expect(200);
     const first = await once();
     expect(first.body).toEqual({ result: 3, partition: 0, offset: expect.any(Number) });
@@ -94,14 +94,14 @@ describe('over the views of a materializer', () => {
     expect(await run('once', 'incrby', 1)).toBe(4);
   });
 
-  test('an entry of another type is refused when it is applied', async () => {
+  test('are rejected with wrong-type on an entry of another type', async () => {
     await run('typed', 'sadd', 'a');
     const answer = await send('typed', 'hset', ['f', 'v']);
     expect(answer.body).toMatchObject({ code: 'wrong-type', outcome: 'rejected' });
     expect((await send('typed', 'incr')).body).toMatchObject({ code: 'wrong-type' });
   });
 
-  test('a command that only asks is no record, sees what was written before it, and takes a consistency', async () => {
+  test('append no record if read-only, see earlier writes, and accept a consistency level', async () => {
     const { offset } = (await send('asked', 'hset', ['f', 'v']).expect(200)).body as { offset: number };
     expect((await send('asked', 'hget', ['f']).expect(200)).body).toEqual({ result: 'v', partition: 0, offset });
     const stale = await send('asked', 'hlen').query({ consistency: 'stale' }).expect(200);
@@ -112,7 +112,7 @@ describe('over the views of a materializer', () => {
     expect(refused.body).toMatchObject({ code: 'bad-request', details: { parameter: 'consistency' } });
   });
 
-  test('a transaction has conditions and commands, and is there whole or not at all', async () => {
+  test('are applied in a conditional transaction either all or not at all', async () => {
     const transact = (body: object) => request(gateway.server).post('/v1/views/default/transactions').send(body);
     const commands = [
       { key: 'from', op: { name: 'decrby', args: [5] } },
@@ -134,7 +134,7 @@ describe('over the views of a materializer', () => {
       expect((await transact(body)).body).toMatchObject({ code: 'bad-request' });
   });
 
-  test('a command on several keys changes all of them, also among others', async () => {
+  test('may change several keys, also inside a transaction', async () => {
     await run('one', 'sadd', 'a', 'b');
     await run('two', 'sadd', 'b', 'c');
     expect(await run('both', 'sinterstore', 'one', 'two')).toBe(1);
@@ -153,7 +153,7 @@ describe('over the views of a materializer', () => {
     ]);
   });
 
-  test('what is wrong whatever the entry is never gets into the log', async () => {
+  test('never reach the log if their name or arguments are invalid', async () => {
     const { offset } = (await send('last', 'incr').expect(200)).body as { offset: number };
     const refused = [
       await send('last', 'fly'),

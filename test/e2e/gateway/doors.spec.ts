@@ -16,11 +16,11 @@ import { RawRedis, encodeCommand } from '../redis/support/raw-redis.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 /**
- * Every door with everything that it offers, tried by nobody, with a wrong password, by a user who may do anything but this, and by one who may do nothing
- * but this. What is offered comes from the code's own tables: a route, call or pattern that is missing here fails.
+ * Tries every operation of every door without credentials, with a wrong password, as a user who lacks only the needed right, and as one who has only
+ * that right. A route, call or pattern of the code that is missing here fails a test.
  */
 
-/** What lets a user through: rules that are needed together. open: everybody may. anybody: every user. */
+/** The rules that an operation needs, all together. `open` needs no login; `anybody` needs a login but no rule. */
 type Needed = string | readonly string[];
 interface Request {
   readonly needs: Needed;
@@ -30,8 +30,8 @@ interface Request {
 const READ = 'read default';
 const WRITE = 'write default';
 const ADMIN = 'admin default';
-/** Any rule about a topic lets its user know of it. */
-const KNOW = 'monitor default';
+/** Any rule about a topic lets its user see that the topic exists. */
+const DESCRIBE = 'monitor default';
 const MANAGE = 'admin';
 
 const ROUTES: Readonly<Record<string, Needed | Request>> = {
@@ -53,7 +53,7 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'DELETE /v1/users/:user/tokens/:token': MANAGE,
   'GET /v1/topics': 'anybody',
   'POST /v1/topics': { needs: ADMIN, body: { name: 'default' } },
-  'GET /v1/topics/:topic': KNOW,
+  'GET /v1/topics/:topic': DESCRIBE,
   'PATCH /v1/topics/:topic': { needs: ADMIN, body: {} },
   'DELETE /v1/topics/:topic': { needs: 'admin absent', path: '/v1/topics/absent' },
   'GET /v1/topics/:topic/records': READ,
@@ -78,7 +78,7 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'POST /v1/cluster/recover': { needs: MANAGE, body: { lost: 'mars' } },
   'POST /v1/cluster/partitions/:topic/:partition/leader': { needs: MANAGE, body: { node: 1 } },
   'GET /v1/views': 'anybody',
-  'GET /v1/views/:view': KNOW,
+  'GET /v1/views/:view': DESCRIBE,
   'GET /v1/views/:view/archive': READ,
   'GET /v1/views/:view/watch': READ,
   'GET /v1/views/:view/export': READ,
@@ -156,7 +156,7 @@ const PATTERNS: Readonly<Record<string, readonly [Needed, object]>> = {
   watch: [READ, {}],
 };
 
-/** Of Redis, beside those that need `read` or `write` for entries. */
+/** The Redis commands other than those that read or write entries. */
 const OTHER_COMMANDS: Readonly<Record<string, Needed>> = {
   post: 'open',
   'host:': 'open',
@@ -234,23 +234,23 @@ const OTHER_COMMANDS: Readonly<Record<string, Needed>> = {
   'pubsub shardnumsub c': READ,
 };
 
-const namesOf = (needed: Needed): readonly string[] => [needed].flat();
+const rulesOf = (needed: Needed): readonly string[] => [needed].flat();
 const userFor = (needed: Needed): string =>
-  namesOf(needed)
+  rulesOf(needed)
     .join('-')
     .replaceAll(/[^a-z-]/g, '.');
-/** Everything but what is in the way, so that a check of the wrong action is found. */
+/** For each needed rule, broad rules that do not include it, so that a check of the wrong action is detected. */
 const ALL_BUT: Readonly<Record<string, readonly string[]>> = {
   [READ]: ['write *', 'monitor', 'read defaul', 'read other*'],
   [WRITE]: ['read *', 'monitor', 'write other*'],
-  [KNOW]: ['read,write other*', 'admin other*'],
+  [DESCRIBE]: ['read,write other*', 'admin other*'],
   [ADMIN]: ['read,write *', 'monitor', 'admin other*'],
   'admin absent': ['read,write *', 'monitor', 'admin default'],
   monitor: ['read,write *', 'admin default'],
   [MANAGE]: ['read,write *', 'monitor', 'admin default'],
 };
-/** One of the needed rules is missing. */
-const withoutOf = (needed: Needed): string => `no.${userFor(namesOf(needed)[0])}`;
+/** Returns the name of a user who lacks one of the needed rules. */
+const userWithout = (needed: Needed): string => `no.${userFor(rulesOf(needed)[0])}`;
 
 type Outcome = 'unauthorized' | 'forbidden' | 'let in';
 const outcomeOf = (code: unknown): Outcome => (code === 'unauthorized' || code === 'forbidden' ? code : 'let in');
@@ -279,8 +279,8 @@ beforeAll(async () => {
   );
   for (const [name, rules] of needed) {
     if (rules === 'open' || rules === 'anybody') continue;
-    await add(name, namesOf(rules), root);
-    await add(withoutOf(rules), ALL_BUT[namesOf(rules)[0]], root);
+    await add(name, rulesOf(rules), root);
+    await add(userWithout(rules), ALL_BUT[rulesOf(rules)[0]], root);
   }
 });
 afterAll(async () => {
@@ -290,16 +290,16 @@ afterAll(async () => {
 const basic = (name: string, password: string): string =>
   `Basic ${Buffer.from(`${name}:${password}`).toString('base64')}`;
 
-/** Another name each time: wrong passwords for one slow down. */
+/** Each attempt uses a new name, since wrong passwords for one name are throttled. */
 let strangers = 0;
 const stranger = (): string => `stranger-${strangers++}`;
 
-/** Nobody, a wrong password, the right one without permission, the right one with it: what each comes to. */
-const tried = async (
+/** Returns the outcomes without credentials, with a wrong password, without the permission, and with it. */
+const outcomesOf = async (
   needed: Needed,
   attempt: (user: { readonly name: string; readonly password: string } | null) => Promise<Outcome>,
 ): Promise<readonly Outcome[]> => {
-  const without = needed === 'anybody' || needed === 'open' ? 'anybody' : withoutOf(needed);
+  const without = needed === 'anybody' || needed === 'open' ? 'anybody' : userWithout(needed);
   const allowed = needed === 'anybody' || needed === 'open' ? 'anybody' : userFor(needed);
   return [
     await attempt(null),
@@ -314,8 +314,8 @@ const expected = (needed: Needed): readonly Outcome[] => {
   return ['unauthorized', 'unauthorized', needed === 'anybody' ? 'let in' : 'forbidden', 'let in'];
 };
 
-describe('REST', () => {
-  test('has no route that is not tried here', () => {
+describe('access control of REST', () => {
+  test('is tested for every route', () => {
     const registered = gateway.routes.filter((route) => /^(GET|POST|PUT|DELETE|PATCH) /.test(route));
     const known = new Set(Object.keys(ROUTES));
     expect(registered.filter((route) => !known.has(route))).toEqual([]);
@@ -327,7 +327,7 @@ describe('REST', () => {
     const [method, url] = route.split(' ');
     const values: Record<string, string> = { topic: 'default', view: 'default', partition: '0', position: '0:1' };
     const filled = path ?? url.replaceAll(/:(\w+)/g, (_all, name: string) => values[name] ?? 'absent');
-    const outcomes = await tried(needs, async (user) => {
+    const outcomes = await outcomesOf(needs, async (user) => {
       const response = await fetch(`${gateway.url}${filled}`, {
         method,
         headers: {
@@ -343,8 +343,8 @@ describe('REST', () => {
   });
 });
 
-test('a tail as WebSocket', async () => {
-  const outcomes = await tried(READ, (user) => {
+test('a tail over WebSocket needs the right to read', async () => {
+  const outcomes = await outcomesOf(READ, (user) => {
     const upgrade = {
       connection: 'Upgrade',
       upgrade: 'websocket',
@@ -353,21 +353,25 @@ test('a tail as WebSocket', async () => {
     };
     const headers = { ...upgrade, ...(user && { authorization: basic(user.name, user.password) }) };
     return new Promise((resolve, reject) => {
-      const asked = get(`${gateway.url}/v1/topics/default/tail`, { headers, agent: false }, ({ statusCode }) => {
-        asked.destroy();
-        resolve(statusCode === 401 ? 'unauthorized' : statusCode === 403 ? 'forbidden' : 'let in');
-      });
-      asked.on('upgrade', (_response, socket) => {
+      const upgradeRequest = get(
+        `${gateway.url}/v1/topics/default/tail`,
+        { headers, agent: false },
+        ({ statusCode }) => {
+          upgradeRequest.destroy();
+          resolve(statusCode === 401 ? 'unauthorized' : statusCode === 403 ? 'forbidden' : 'let in');
+        },
+      );
+      upgradeRequest.on('upgrade', (_response, socket) => {
         socket.destroy();
         resolve('let in');
       });
-      asked.on('error', reject);
+      upgradeRequest.on('error', reject);
     });
   });
   expect(outcomes).toEqual(expected(READ));
 });
 
-describe('native', () => {
+describe('access control of the native protocol', () => {
   const hello = { nodeId: 0, clusterId: '', service: 'gateway', software: 'test', addresses: {} };
   const codeOf = (error: unknown): unknown => (error as { code: unknown }).code;
   const call = async (connection: Connection, name: keyof typeof CALLS, request: unknown): Promise<unknown> => {
@@ -386,7 +390,7 @@ describe('native', () => {
   };
 
   test.each(Object.entries(CALLS))('%s', async (name, [needs, request]) => {
-    const outcomes = await tried(needs, async (user) => {
+    const outcomes = await outcomesOf(needs, async (user) => {
       const connection = await tcpTransport.connect(`127.0.0.1:${gateway.nativePort}`, hello, null);
       try {
         if (user !== null) {
@@ -421,8 +425,8 @@ describe('native', () => {
   });
 });
 
-describe('Nest TCP', () => {
-  test('has no pattern that is not tried here', () => {
+describe('access control of Nest TCP', () => {
+  test('is tested for every pattern', () => {
     const [services, access, users] = [GatewayServices, Access, UserAdministration].map((part) =>
       gateway.app.get(part as never, { strict: false }),
     ) as [GatewayServices, Access, UserAdministration];
@@ -431,7 +435,7 @@ describe('Nest TCP', () => {
   });
 
   test.each(Object.entries(PATTERNS))('%s', async (cmd, [needs, payload]) => {
-    const outcomes = await tried(needs, async (user) => {
+    const outcomes = await outcomesOf(needs, async (user) => {
       const client = new ClientTCP({ host: '127.0.0.1', port: gateway.nestPort });
       try {
         const login = { user: user?.name, password: user?.password };
@@ -450,19 +454,21 @@ describe('Nest TCP', () => {
   });
 });
 
-describe('Redis', () => {
+describe('access control of the Redis protocol', () => {
   const outcomeOfReply = (reply: string): Outcome => {
     if (reply.startsWith('-NOPERM ')) return 'forbidden';
     return reply.startsWith('-NOAUTH ') || reply.startsWith('-WRONGPASS ') ? 'unauthorized' : 'let in';
   };
-  const ofEntries = [...COMMAND_TABLE.values()].flatMap(({ name, kind, shape: { argsMin } }): [string, Needed][] => {
-    if (name in OTHER_COMMANDS || (kind !== 'read' && kind !== 'write' && kind !== 'blocking')) return [];
-    const args = ['k', ...Array.from({ length: argsMin }, () => '1')].slice(0, argsMin);
-    if (kind === 'blocking') args.splice(-1, 1, '0.01');
-    return [[[name, ...args].join(' '), kind === 'read' ? READ : [WRITE, READ]]];
-  });
+  const entryCommands = [...COMMAND_TABLE.values()].flatMap(
+    ({ name, kind, shape: { argsMin } }): [string, Needed][] => {
+      if (name in OTHER_COMMANDS || (kind !== 'read' && kind !== 'write' && kind !== 'blocking')) return [];
+      const args = ['k', ...Array.from({ length: argsMin }, () => '1')].slice(0, argsMin);
+      if (kind === 'blocking') args.splice(-1, 1, '0.01');
+      return [[[name, ...args].join(' '), kind === 'read' ? READ : [WRITE, READ]]];
+    },
+  );
 
-  test('has no command that is not tried here', () => {
+  test('is tested for every command', () => {
     const others = [...COMMAND_TABLE.values()].flatMap(({ name, kind, subcommands }) => {
       if (kind === 'read' || kind === 'write' || kind === 'blocking') return [];
       return subcommands?.map((usage) => `${name} ${usage.split(' ')[0].toLowerCase()}`) ?? [name];
@@ -471,8 +477,8 @@ describe('Redis', () => {
     expect(others.filter((command) => !known.some((row) => `${row} `.startsWith(`${command} `)))).toEqual([]);
   });
 
-  test.each([...ofEntries, ...Object.entries(OTHER_COMMANDS)])('%s', async (line, needs) => {
-    const outcomes = await tried(needs, async (user) => {
+  test.each([...entryCommands, ...Object.entries(OTHER_COMMANDS)])('%s', async (line, needs) => {
+    const outcomes = await outcomesOf(needs, async (user) => {
       const client = await RawRedis.connect(gateway.respPort);
       try {
         if (user !== null) {

@@ -37,7 +37,7 @@ describe('an entry', () => {
     expect(Number(got.headers['tideline-offset'])).toBeGreaterThanOrEqual(put.body.offset);
   });
 
-  test('may be any bytes, none included', async () => {
+  test('may have any bytes as its value, or an empty one', async () => {
     for (const bytes of [Buffer.alloc(0), Buffer.from([0, 255, 254, 0x0a]), Buffer.alloc(100_000, 7)]) {
       const key = freshKey();
       await request(gateway.server)
@@ -72,7 +72,7 @@ describe('an entry', () => {
     await request(gateway.server).get(url).expect(200);
   });
 
-  test('that is not there is 404 and says which offset that is known for', async () => {
+  test('that does not exist is 404, with the offset that the response reflects', async () => {
     const got = await request(gateway.server).get(entry('nobody')).expect(404);
     expect(got.headers['content-type']).toContain('application/problem+json');
     expect(got.body).toMatchObject({ code: 'unknown-entry', status: 404 });
@@ -89,7 +89,7 @@ describe('an entry', () => {
     expect(head.text ?? '').toBe('');
   });
 
-  test('goes with DELETE, which may be repeated', async () => {
+  test('is removed by DELETE, which is idempotent', async () => {
     const key = freshKey();
     await request(gateway.server).put(entry(key)).send('x').expect(200);
     const first = await request(gateway.server).delete(entry(key)).expect(200);
@@ -98,7 +98,7 @@ describe('an entry', () => {
     await request(gateway.server).delete(entry(key)).expect(200);
   });
 
-  test('with a time to live says when it goes, and goes', async () => {
+  test('with a TTL reports its expiry time, and expires', async () => {
     const key = freshKey();
     const before = Date.now();
     await request(gateway.server)
@@ -121,8 +121,8 @@ describe('an entry', () => {
   });
 });
 
-describe('conditions', () => {
-  test('If-None-Match: * puts only what is not there', async () => {
+describe('conditional requests', () => {
+  test('If-None-Match: * puts only if the entry does not exist', async () => {
     const key = freshKey();
     const first = await request(gateway.server).put(entry(key)).set('if-none-match', '*').send('1').expect(200);
     const second = await request(gateway.server).put(entry(key)).set('if-none-match', '*').send('2').expect(412);
@@ -134,7 +134,7 @@ describe('conditions', () => {
     expect(await valueOf(key)).toBe('1');
   });
 
-  test('If-Match puts and deletes only what the caller has seen', async () => {
+  test('If-Match puts and deletes only if the ETag is current', async () => {
     const key = freshKey();
     const first = await request(gateway.server).put(entry(key)).send('1').expect(200);
     const second = await request(gateway.server)
@@ -149,7 +149,7 @@ describe('conditions', () => {
     await request(gateway.server).put(entry(key)).set('if-match', '*').send('4').expect(412);
   });
 
-  test('If-None-Match of a read answers 304 to a caller who has it', async () => {
+  test('a GET whose If-None-Match matches is 304', async () => {
     const key = freshKey();
     const put = await request(gateway.server).put(entry(key)).send('1').expect(200);
     await request(gateway.server).get(entry(key)).set('if-none-match', put.headers['etag']).expect(304);
@@ -170,8 +170,8 @@ describe('conditions', () => {
   });
 });
 
-describe('the headers of a write', () => {
-  test('hold as RFC 9110 has them: lists, weak tags and dates', async () => {
+describe('the precondition headers of a write', () => {
+  test('follow RFC 9110 for lists, weak tags and dates', async () => {
     const key = freshKey();
     const put = (headers: Record<string, string>, body = 'new') =>
       request(gateway.server).put(entry(key)).set(headers).send(body);
@@ -225,7 +225,7 @@ describe('idempotency', () => {
     expect(await valueOf(key)).toBe('2');
   });
 
-  test('a retried condition gets its first result', async () => {
+  test('a retried conditional PUT gets its first result', async () => {
     const key = freshKey();
     const put = () =>
       request(gateway.server).put(entry(key)).set('idempotency-key', `c-${key}`).set('if-none-match', '*').send('1');
@@ -264,12 +264,12 @@ describe('idempotency', () => {
     expect((await remove().expect(200)).body).toEqual(removed.body);
   });
 
-  test('an empty or overlong key is refused', async () => {
+  test('an overlong key is refused', async () => {
     await request(gateway.server).put(entry('k')).set('idempotency-key', 'x'.repeat(256)).send('1').expect(400);
   });
 });
 
-test('nothing is stored under an empty key; what an earlier version stored there is read and removed', async () => {
+test('an empty key is rejected, but one stored by an earlier version can be read and deleted', async () => {
   const client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
   const rejection = { code: 'bad-request', message: expect.stringContaining('the key is empty') };
   await expect(client.set('default', '', 'x')).rejects.toMatchObject(rejection);
@@ -300,7 +300,7 @@ describe('commands', () => {
     expect((await command().expect(200)).body.result).toBe(10);
   });
 
-  test('that the type does not have are refused', async () => {
+  test('with an unknown name are refused', async () => {
     const answer = await request(gateway.server)
       .post(`${entry('k')}/commands`)
       .send({ op: 'fly' })
@@ -315,12 +315,12 @@ describe('commands', () => {
     [{ op: 5, args: [] }, 'unknown-command'],
     [{ op: 'incrby', args: 5 }, 'args'],
     [{ op: 'incrby', argz: [] }, 'argz'],
-  ])('%j is refused', async (body, says) => {
+  ])('with the body %j are refused', async (body, expectedText) => {
     const answer = await request(gateway.server)
       .post(`${entry('k')}/commands`)
       .send(body)
       .expect(400);
-    expect(JSON.stringify(answer.body)).toContain(says);
+    expect(JSON.stringify(answer.body)).toContain(expectedText);
   });
 });
 
@@ -340,7 +340,7 @@ describe('consistency', () => {
     expect(late.body.code).toBe('timeout');
   });
 
-  test('bounded reads share a barrier that is young enough', async () => {
+  test('bounded reads reuse a barrier that is newer than maxLagMs', async () => {
     const key = freshKey();
     await request(gateway.server).put(entry(key)).send('1').expect(200);
     await request(gateway.server).get(entry(key)).expect(200);
@@ -351,7 +351,7 @@ describe('consistency', () => {
     expect(gateway.log.node.calls.barrier).toBe(barrier + 1);
   });
 
-  test('stale reads ask nobody', async () => {
+  test('stale reads request no barrier', async () => {
     const { barrier } = gateway.log.node.calls;
     await request(gateway.server).get(entry('k')).query({ consistency: 'stale' });
     expect(gateway.log.node.calls.barrier).toBe(barrier);
@@ -431,7 +431,7 @@ describe('bad input', () => {
     expect(((await answer.json()) as { code: string }).code).toBe('bad-request');
   });
 
-  test('another method is 405 with Allow', async () => {
+  test('an unsupported method is 405 with Allow', async () => {
     const answer = await request(gateway.server).patch(entry('k')).send('x').expect(405);
     expect(answer.body.code).toBe('method-not-allowed');
     expect(answer.headers['allow'].split(', ').sort()).toEqual(['DELETE', 'GET', 'HEAD', 'PUT']);
@@ -466,7 +466,7 @@ describe('a scan', () => {
     expect(keys).toEqual(Array.from({ length: 30 }, (_, n) => `scan/${String(n).padStart(2, '0')}`));
   });
 
-  test('gives values when asked, JSON as JSON', async () => {
+  test('returns values only on request, and JSON values as JSON', async () => {
     const page = await scan({ prefix: 'scan/0', values: true, limit: 2 }).expect(200);
     expect(page.body.entries).toMatchObject([
       { key: 'scan/00', value: { n: 0 }, contentType: 'application/json', offset: expect.any(Number) },
@@ -476,7 +476,7 @@ describe('a scan', () => {
     expect((await scan({ prefix: 'scan/0', limit: 1 }).expect(200)).body.entries[0]).not.toHaveProperty('value');
   });
 
-  test('of one partition gives that one', async () => {
+  test('can be limited to one partition', async () => {
     let found = 0;
     for (let partition = 0; partition < 4; partition++) {
       found += (await scan({ prefix: 'scan/', partition }).expect(200)).body.entries.length;

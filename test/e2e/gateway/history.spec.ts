@@ -49,7 +49,7 @@ const append = (topic: string, records: readonly object[]) =>
   request(gateway.server).post(`/v1/topics/${topic}/records`).send({ records }).expect(200);
 
 describe('the history of an entry', () => {
-  test('says what each record did to it, newest first', async () => {
+  test('lists the change that each record made, newest first', async () => {
     await put('other', 'x');
     const first = await put('seen', '1');
     await command('seen', 'incrby', 5).expect(200);
@@ -70,7 +70,7 @@ describe('the history of an entry', () => {
     expect({ cursor, logStartOffset }).toEqual({ cursor: null, logStartOffset: 1 });
   });
 
-  test('says of a command on several keys only that it was there, and goes on from the next write', async () => {
+  test('has unknown changes from a multi-key command until the next put', async () => {
     await put('from', '1');
     const { offset } = (await command('from', 'rename', 'to').expect(200)).body;
     await command('to', 'incr').expect(200);
@@ -80,7 +80,7 @@ describe('the history of an entry', () => {
     await request(gateway.server).get(entry('to')).query({ at: offset }).expect(400);
   });
 
-  test('ends an entry where the view was cleared', async () => {
+  test('shows a delete where the view was cleared', async () => {
     const before = await put('cleared', '1', {}, 'large');
     const op = encodeOp(CLEAR, []);
     await gateway.log.append({ topic: 'large', partition: 0 }, encodeBatch([{ key: null, op }], { createTime: 1 }));
@@ -93,7 +93,7 @@ describe('the history of an entry', () => {
     await at(before + 1).expect(404);
   });
 
-  test('does not say that a write under the conditions of a transaction had an effect', async () => {
+  test('marks a write inside a conditional transaction as unknown', async () => {
     await put('guarded', '1');
     const conditions = [{ key: 'guarded', ifNoneMatch: '*' }];
     const commands = [{ key: 'guarded', value: '2' }];
@@ -102,7 +102,7 @@ describe('the history of an entry', () => {
     expect(versions.map(({ change }: Version) => change)).toEqual(['unknown', 'none', 'put']);
   });
 
-  test('comes page by page', async () => {
+  test('is paginated', async () => {
     for (let i = 0; i < 5; i++) await put('paged', String(i));
     const seen: unknown[] = [];
     let cursor: string | null = '';
@@ -115,7 +115,7 @@ describe('the history of an entry', () => {
     expect(seen).toEqual(['4', '3', '2', '1', '0']);
   });
 
-  test('of a key that is no text is asked for as Base64', async () => {
+  test('with a binary key is requested in base64url', async () => {
     const key = Buffer.from([0xff, 0]);
     await append('default', [{ keyBase64: key.toString('base64'), value: 'bytes' }]);
     const { versions } = await history(key.toString('base64url'), { keyEncoding: 'base64url' });
@@ -123,11 +123,11 @@ describe('the history of an entry', () => {
   });
 });
 
-describe('an entry as it was', () => {
+describe('a read of an entry with ?at', () => {
   const at = (key: string, moment: string | number, view = 'default') =>
     request(gateway.server).get(entry(key, view)).query({ at: moment });
 
-  test('after the record at an offset', async () => {
+  test('returns the value after the record at an offset', async () => {
     const first = await put('then', '1');
     await command('then', 'incrby', 5).expect(200);
     const deleted = (await request(gateway.server).delete(entry('then')).expect(200)).body.offset;
@@ -139,7 +139,7 @@ describe('an entry as it was', () => {
     await at('then', first - 1).expect(404);
   });
 
-  test('at a time, expired entries included', async () => {
+  test('returns the value at a time, even if it has expired since', async () => {
     const offset = await put('brief', 'was here', { ttl: '1ms' });
     const { body } = await request(gateway.server).get('/v1/topics/default/records').query({ from: offset, limit: 1 });
     const { logTime } = body.records[0];
@@ -148,7 +148,7 @@ describe('an entry as it was', () => {
     await at('brief', new Date(logTime - 1).toISOString()).expect(404);
   });
 
-  test('is not known when its records are no longer in the log', async () => {
+  test('is offset-out-of-range when the records were trimmed from the log', async () => {
     const old = await put('old', 'x', {}, 'trimmed');
     await request(gateway.server).delete(entry('old', 'trimmed')).expect(200);
     const kept = await put('kept', 'y', {}, 'trimmed');
@@ -160,7 +160,7 @@ describe('an entry as it was', () => {
     expect(await history('old', {}, 'trimmed')).toMatchObject({ versions: [], cursor: null, logStartOffset: kept });
   });
 
-  test('has to be a moment that has been', async () => {
+  test('rejects a future or invalid position, and archived=true', async () => {
     await at('then', 1e9).expect(400);
     await at('then', '2999-01-01').expect(400);
     expect((await at('then', 'soon').expect(400)).body.details).toEqual({ parameter: 'at' });
@@ -169,7 +169,7 @@ describe('an entry as it was', () => {
 });
 
 describe('a search', () => {
-  test('finds records by what they hold, newest first over all partitions', async () => {
+  test('finds records by key, type and content, newest first over all partitions', async () => {
     for (let i = 0; i < 40; i++)
       await append('order', [
         { key: `order-${i}`, value: { item: i % 2 ? 'tea' : 'rice' }, type: i % 3 ? 'placed' : 'paid' },
@@ -217,12 +217,12 @@ describe('a search', () => {
     expect((await search('members', { where, limit: 1 })).records).toHaveLength(isFound ? 1 : 0);
   });
 
-  test('says what a condition is like when it understands none', async () => {
+  test('rejects a malformed where condition', async () => {
     const { body } = await request(gateway.server).get('/v1/topics/members/search').query({ where: 'qty' }).expect(400);
     expect(body).toMatchObject({ code: 'bad-request', details: { parameter: 'where' } });
   });
 
-  test('comes page by page, with nothing left out or given twice', async () => {
+  test('is paginated without gaps or duplicates', async () => {
     const seen: string[] = [];
     let cursor: string | null = '';
     do {
@@ -258,7 +258,7 @@ describe('a search', () => {
   });
 });
 
-test('answers about entries say by which time they judge expiry', async () => {
+test('responses about entries carry the log time that decides expiry', async () => {
   await put('timed', 'x', { ttl: '1h' });
   const { headers } = await request(gateway.server).get(entry('timed')).expect(200);
   const leftMs = Date.parse(headers['tideline-expires-at']) - Date.parse(headers['tideline-log-time']);

@@ -15,7 +15,7 @@ afterAll(async () => {
 
 const get = (path: string) => request(gateway.server).get(path);
 
-describe('the description', () => {
+describe('the OpenAPI document', () => {
   interface Operation {
     readonly operationId?: string;
     readonly summary: string;
@@ -37,7 +37,7 @@ describe('the description', () => {
     );
   });
 
-  test('has every route there is and no other, each with its parameters, answers and errors', () => {
+  test('lists exactly the registered routes, each with its parameters, responses and errors', () => {
     const registered = new Set(gateway.routes.filter((route) => /^(GET|POST|PUT|DELETE|PATCH) /.test(route)));
     expect([...described.keys()].toSorted()).toEqual([...registered].toSorted());
     for (const [route, { summary, parameters = [], responses }] of described) {
@@ -49,7 +49,7 @@ describe('the description', () => {
     }
   });
 
-  test('is served as JSON and as a page that loads nothing', async () => {
+  test('is served as JSON and as an HTML page without external resources', async () => {
     expect(JSON.parse(text)).toMatchObject({ openapi: '3.1.0', info: { title: 'Tideline' } });
     const page = await get('/docs').expect(200);
     expect(page.headers['content-type']).toContain('text/html');
@@ -58,7 +58,7 @@ describe('the description', () => {
     expect(page.headers['content-security-policy']).toContain("default-src 'none'");
   });
 
-  test('is what the front page leads to, as text and for a browser', async () => {
+  test('is linked from the front page, which is plain text or HTML', async () => {
     const text = await get('/').expect(200);
     expect(text.headers['content-type']).toContain('text/plain');
     const paths = text.text.match(/^\/\S+/gm)!;
@@ -66,7 +66,7 @@ describe('the description', () => {
     for (const path of paths) await get(path).expect(200);
     const page = await get('/').set('accept', 'text/html,*/*;q=0.8').expect(200);
     expect(page.headers['content-type']).toContain('text/html');
-    // The console where it is built, else the same with links.
+    // The page is the console if that is built, and a list of links otherwise.
     expect(page.text).toMatch(/<div id="console">|<a href="\/docs">\/docs<\/a>/);
     expect(page.headers['content-security-policy']).toContain("default-src 'none'");
   });
@@ -82,7 +82,7 @@ describe('the description', () => {
     ['/v1/views/:view/dead-letters', '/v1/views/default/dead-letters'],
     ['/v1/cluster', '/v1/cluster'],
     ['/v1/views/:view/entries/:key', '/v1/views/default/entries/nobody'],
-  ])('is what GET %s answers', async (route, path) => {
+  ])('matches the response of GET %s', async (route, path) => {
     await request(gateway.server).put('/v1/views/default/entries/described').send({ n: 1 }).expect(200);
     const { status, body } = await get(path);
     const { responses } = described.get(`GET ${route}`)!;
@@ -94,7 +94,7 @@ describe('the description', () => {
     expect(Compile({ ...schema, components }).Errors(body)).toEqual([true, []]);
   });
 
-  test('says how to log in', () => {
+  test('declares the Basic and Bearer security schemes', () => {
     const { security, components } = JSON.parse(text) as {
       security: object[];
       components: { securitySchemes: object };
@@ -103,7 +103,7 @@ describe('the description', () => {
     expect(security).toEqual([{}, { password: [] }, { token: [] }]);
   });
 
-  test('refers to nothing that is not there', () => {
+  test('has no dangling schema references and no duplicate operation ids', () => {
     const { components } = JSON.parse(text) as { components: { schemas: object } };
     for (const [, name] of text.matchAll(/#\/components\/schemas\/(\w+)/g)) {
       expect(components.schemas).toHaveProperty(name);
@@ -129,7 +129,7 @@ describe('topics, views and the cluster', () => {
     expect((await get('/v1/views/nowhere').expect(404)).body.code).toBe('unknown-view');
   });
 
-  test('tell of the nodes, and keep what is set', async () => {
+  test('GET /v1/cluster lists the nodes, and PATCH changes a setting', async () => {
     const cluster = await get('/v1/cluster').expect(200);
     expect(cluster.body).toMatchObject({ node: 1, nodes: [{ id: 1, state: 'up' }], moves: [], problems: [] });
     expect(cluster.body.topics[0]).toMatchObject({ name: 'default', partitions: [{ leader: 1, replicas: [1] }] });
@@ -140,7 +140,7 @@ describe('topics, views and the cluster', () => {
     }
   });
 
-  test('take what is asked of a node, and answer before it is done', async () => {
+  test('requests to drain, remove or replace a node are accepted with 202', async () => {
     const path = '/v1/cluster/members/1';
     const stateAfter = async (answer: request.Test): Promise<string> => (await answer.expect(202)).body.nodes[0].state;
     expect(await stateAfter(request(gateway.server).put(path).send({ state: 'draining' }))).toBe('draining');
@@ -156,7 +156,7 @@ describe('topics, views and the cluster', () => {
       );
   });
 
-  test('leadership is handed over to a member and to nobody else', async () => {
+  test('leadership can be transferred to members only', async () => {
     const path = '/v1/cluster/partitions/wide/2/leader';
     const moved = await request(gateway.server).post(path).send({ node: 1 }).expect(200);
     expect(moved.body).toEqual({ topic: 'wide', partition: 2, leader: 1 });
@@ -171,7 +171,7 @@ describe('topics, views and the cluster', () => {
 });
 
 describe('probes', () => {
-  test('say whether the process lives, is ready, and how it does', async () => {
+  test('report liveness, readiness and metrics', async () => {
     await get('/livez').expect(200);
     const ready = await get('/readyz?verbose').expect(200);
     expect(ready.body.checks.map((check: { name: string }) => check.name)).toContain('routing');
@@ -184,7 +184,7 @@ describe('probes', () => {
     expect(metrics.text).toMatch(/outcome="rejected"/);
   });
 
-  test('a partition without a leader makes it not ready', async () => {
+  test('report not ready while a partition has no leader', async () => {
     const own = await startTestGateway();
     try {
       own.log.cluster.elect(0 as never);
@@ -201,7 +201,7 @@ describe('probes', () => {
   });
 });
 
-describe('requests that fit no route', () => {
+describe('malformed and unroutable requests', () => {
   test('an unknown path is 404', async () => {
     for (const path of ['/v1', '/v2/topics', '/v1/views/default/entries/a/b', '/v1/topics/default/records/1']) {
       const answer = await get(path).expect(404);
@@ -218,7 +218,7 @@ describe('requests that fit no route', () => {
     ['get', '/v1/views/default/entries/k/commands', 'POST'],
     ['get', '/v1/cluster/partitions/default/0/leader', 'POST'],
     ['post', '/livez', 'GET, HEAD'],
-  ] as const)('%s %s is 405, allowed are %s', async (method, path, allow) => {
+  ] as const)('%s %s is 405 with Allow: %s', async (method, path, allow) => {
     const answer = await request(gateway.server)[method](path).expect(405);
     expect(answer.body.code).toBe('method-not-allowed');
     expect(answer.headers['allow'].split(', ').sort().join(', ')).toBe(allow);
@@ -230,8 +230,8 @@ describe('requests that fit no route', () => {
     expect(answer.body.code).toBe('request-too-large');
   });
 
-  test('bytes that are no HTTP are 400 and end that connection only', async () => {
-    const said = await new Promise<string>((resolve) => {
+  test('bytes that are not HTTP are 400 and close only that connection', async () => {
+    const rawResponse = await new Promise<string>((resolve) => {
       const socket = connect(Number(new URL(gateway.url).port), '127.0.0.1', () =>
         socket.write('\x00\x01garbage\r\n\r\n'),
       );
@@ -242,12 +242,12 @@ describe('requests that fit no route', () => {
       socket.on('error', () => undefined);
       socket.on('close', () => resolve(text));
     });
-    expect(said).toMatch(/^HTTP\/1.1 400 /);
-    expect(said).toContain('"bad-request"');
+    expect(rawResponse).toMatch(/^HTTP\/1.1 400 /);
+    expect(rawResponse).toContain('"bad-request"');
     await get('/livez').expect(200);
   });
 
-  test('a body that is not JSON where JSON is asked for is refused', async () => {
+  test('a body that is not valid JSON is refused where JSON is expected', async () => {
     const path = '/v1/cluster/partitions/default/0/leader';
     const post = (type: string, text: string) =>
       request(gateway.server).post(path).set('content-type', type).send(text);
@@ -257,11 +257,11 @@ describe('requests that fit no route', () => {
   });
 });
 
-describe('a plain path, which is answered past the router, and the same path escaped', () => {
+describe('a plain path, which bypasses the router, and its percent-encoded form', () => {
   const entry = (key: string): string => `/v1/views/default/entries/${key}`;
   let next = 0;
   const freshKey = (): string => `key-${next++}`;
-  /** `key` as it is, and with its first letter escaped. */
+  /** Returns the plain path of `key`, and the path with its first letter percent-encoded. */
   const paths = (key: string): string[] =>
     [key, `%${key.charCodeAt(0).toString(16)}${key.slice(1)}`].map((k) => entry(k));
 
@@ -279,14 +279,14 @@ describe('a plain path, which is answered past the router, and the same path esc
     return { status: response.status, headers, body: await response.text() };
   };
 
-  test('read the same', async () => {
+  test('give the same responses to reads', async () => {
     const key = freshKey();
     const absent = freshKey();
     await fetch(gateway.url + entry(key), { method: 'PUT', body: 'value', headers: { 'content-type': 'text/x' } });
     const { offset } = (await (
       await fetch(`${gateway.url + entry(key)}?ttl=1h`, { method: 'PUT', body: Buffer.from([0, 200, 255]) })
     ).json()) as { offset: number };
-    const asked: [key: string, query: string, init?: RequestInit][] = [
+    const reads: [key: string, query: string, init?: RequestInit][] = [
       [key, ''],
       [key, '?consistency=stale'],
       [key, `?consistency=session&minOffset=${offset}`],
@@ -303,7 +303,7 @@ describe('a plain path, which is answered past the router, and the same path esc
       [absent, '?consistency=stale'],
       [key, '', { method: 'HEAD' }],
     ];
-    for (const [name, query, init] of asked) {
+    for (const [name, query, init] of reads) {
       const [plain, escaped] = await Promise.all(paths(name).map((path) => answerOf(path + query, init)));
       expect({ query, ...plain }).toEqual({ query, ...escaped });
     }
@@ -313,7 +313,7 @@ describe('a plain path, which is answered past the router, and the same path esc
     );
   });
 
-  test('write the same, but for the offset', async () => {
+  test('give the same responses to writes, except for the offset', async () => {
     const puts: [query: string, init: RequestInit][] = [
       ['', { body: 'value' }],
       ['', { body: Buffer.alloc(300_000, 9), headers: { 'content-type': 'image/x' } }],
@@ -329,7 +329,7 @@ describe('a plain path, which is answered past the router, and the same path esc
       ['', { body: 'value', headers: { 'content-type': 'x'.repeat(300) } }],
       ['', { body: Buffer.alloc(1024 * 1024 + 1) }],
     ];
-    const offsetless = ({ status, headers, body }: Answer): Answer => {
+    const withoutOffset = ({ status, headers, body }: Answer): Answer => {
       const { etag, ['tideline-offset']: offset, ['content-length']: _length, ...rest } = headers;
       expect(etag === undefined).toBe(offset === undefined);
       return { status, headers: rest, body: body.replace(/"offset":\d+|offset \d+/g, '"offset"') };
@@ -337,14 +337,14 @@ describe('a plain path, which is answered past the router, and the same path esc
     for (const [query, init] of puts) {
       const answers: Answer[] = [];
       for (const path of paths(freshKey())) {
-        answers.push(offsetless(await answerOf(path + query, { ...init, method: 'PUT' })));
+        answers.push(withoutOffset(await answerOf(path + query, { ...init, method: 'PUT' })));
         await fetch(gateway.url + path, { method: 'DELETE' });
       }
       expect({ query, ...answers[0] }).toEqual({ query, ...answers[1] });
     }
   });
 
-  test('keep what was put, whichever way it came', async () => {
+  test('address the same entry', async () => {
     const key = freshKey();
     const [plain, escaped] = paths(key);
     const bytes = Buffer.from(Array.from({ length: 20_000 }, (_, i) => (i * 7) & 255));

@@ -36,12 +36,12 @@ const batchOf = (...values: string[]): Buffer =>
     { createTime: 1 },
   );
 const target = { topic: 'default', partition: 0 };
-const ANY = asGroupId(0);
+const ANY_GROUP = asGroupId(0);
 const tailRequest = (request: {
   readonly topic?: string;
   readonly partition?: number;
   readonly topicGroup?: GroupId;
-}) => v1.tail.encodeRequest({ ...target, topicGroup: ANY, from: asOffset(1), ...request });
+}) => v1.tail.encodeRequest({ ...target, topicGroup: ANY_GROUP, from: asOffset(1), ...request });
 const append = (batch: Buffer, acks: 'quorum' | 'applied' | 'leader' | 'none' = 'quorum') =>
   ask(v1.append, { ...target, acks, timeoutMs: 5_000, batch });
 const read = { consistency: 'linearizable', minOffset: 0, maxLagMs: 0, timeoutMs: 0 } as const;
@@ -52,7 +52,7 @@ describe('a native client', () => {
     const outOfRange = { code: 'offset-out-of-range' };
     await expect(ask(v1.fetch, { ...target, from, maxBytes: 1, maxWaitMs: 0 })).rejects.toMatchObject(outOfRange);
     const ended = new Promise((resolve) => {
-      const request = v1.tail.encodeRequest({ ...target, topicGroup: ANY, from });
+      const request = v1.tail.encodeRequest({ ...target, topicGroup: ANY_GROUP, from });
       connection.openStream(v1.tail.method, request, { creditBytes: 1 }, { item: () => undefined, end: resolve });
     });
     expect(await ended).toMatchObject(outOfRange);
@@ -63,7 +63,7 @@ describe('a native client', () => {
     }
   });
 
-  test('appends batches it has encoded, in a session if it likes', async () => {
+  test('appends encoded batches, and a session deduplicates a retry', async () => {
     const first = await append(batchOf('a', 'b'));
     expect(first.lastOffset - first.firstOffset).toBe(1);
     const session = await ask(v1.openSession, target);
@@ -74,7 +74,7 @@ describe('a native client', () => {
     expect(again).toMatchObject({ firstOffset: once.firstOffset, duplicate: true });
   });
 
-  test('gets what the view made of its records with acks applied', async () => {
+  test('gets the result of each record with acks=applied', async () => {
     const batch = encodeBatch(
       [
         { key: Buffer.from('x'), value: Buffer.from('1') },
@@ -89,7 +89,7 @@ describe('a native client', () => {
     ]);
   });
 
-  test('reads: get, scan, fetch, results, barrier, describe, offsetAtTime', async () => {
+  test('reads with get, getMany, scan, fetch, results, barrier, describe and offsetAtTime', async () => {
     const { firstOffset } = await append(batchOf('r1', 'r2'));
     const got = await ask(v1.get, { view: 'default', partition: null, key: Buffer.from('r1'), ...read });
     expect(got.entry?.value.toString()).toBe('r1');
@@ -143,11 +143,11 @@ describe('a native client', () => {
       () => ask(v1.get, { view: 'no', partition: null, key: Buffer.from('k'), ...read }),
       'unknown-view',
     ],
-  ])('%s is refused', async (_what, run, code) => {
+  ])('gets a rejection for %s', async (_what, run, code) => {
     await expect(run()).rejects.toMatchObject({ code, outcome: 'rejected' });
   });
 
-  test('a request that does not parse and a method that is not there are refused, the connection stays', async () => {
+  test('gets errors for a malformed request and an unknown method, and stays connected', async () => {
     const raw = (method: number, payload: Buffer): Promise<TidelineError | null> =>
       new Promise((resolve) => connection.request(method, payload, { timeoutMs: 5000 }, (error) => resolve(error)));
     expect((await raw(v1.get.method, Buffer.from([1, 2, 3])))?.code).toBe('malformed-frame');
@@ -157,13 +157,13 @@ describe('a native client', () => {
 });
 
 describe('a native stream', () => {
-  test('tails batches as they are, no further than its credit', async () => {
+  test('tails raw batches, no further than its credit allows', async () => {
     const { firstOffset } = await append(batchOf('t1', 't2'));
     const keys: string[] = [];
     let wake: () => void = () => undefined;
     const stream = connection.openStream(
       v1.tail.method,
-      v1.tail.encodeRequest({ ...target, topicGroup: ANY, from: firstOffset }),
+      v1.tail.encodeRequest({ ...target, topicGroup: ANY_GROUP, from: firstOffset }),
       { creditBytes: 1 },
       {
         item: (item) => {
@@ -187,7 +187,7 @@ describe('a native stream', () => {
     await until(3);
     expect(keys).toEqual(['t1', 't2', 't3']);
     stream.cancel();
-    while (gateway.log.node.calls.tail > 0 && (await metric()) > 0);
+    while (gateway.log.node.calls.tail > 0 && (await subscriberCount()) > 0);
   });
 
   test('watches a view', async () => {
@@ -219,13 +219,13 @@ describe('a native stream', () => {
 
   test.each([
     [v1.tail.method, tailRequest({ topic: 'no' }), 'unknown-topic'],
-    // A topic that had this name before.
+    // This is the group of an earlier topic with the same name.
     [v1.tail.method, tailRequest({ topicGroup: asGroupId(999) }), 'unknown-topic'],
     [v1.tail.method, tailRequest({ topic: 'wide', partition: 9 }), 'unknown-partition'],
     [v1.tail.method, Buffer.from([9]), 'malformed-frame'],
     [v1.watch.method, v1.watch.encodeRequest({ view: 'no', partition: null, prefix: Buffer.alloc(0) }), 'unknown-view'],
     [0x04fe, Buffer.alloc(0), 'unsupported-version'],
-  ])('of method %i that cannot be served ends with why', async (method, payload, code) => {
+  ])('of method %i that cannot be served ends with an error code', async (method, payload, code) => {
     const error = await new Promise<TidelineError | null>((resolve) => {
       connection.openStream(method, payload as Buffer, { creditBytes: 1000 }, { item: () => undefined, end: resolve });
     });
@@ -238,7 +238,7 @@ const flipped = (batch: Buffer): Buffer => {
   return batch;
 };
 
-const metric = async (): Promise<number> => {
+const subscriberCount = async (): Promise<number> => {
   const text = await (await fetch(`${gateway.url}/metrics`)).text();
   return Number(/tideline_tail_subscribers\{[^}]*kind="gateway"[^}]*\} (\d+)/.exec(text)![1]);
 };

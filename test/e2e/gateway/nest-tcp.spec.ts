@@ -5,24 +5,24 @@ import { TidelineJsonClient } from '#net/nest';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 let gateway: TestGateway;
-let stock: ClientTCP;
-let ours: TidelineJsonClient;
+let stockClient: ClientTCP;
+let tidelineClient: TidelineJsonClient;
 beforeAll(async () => {
   gateway = await startTestGateway();
   const options = { host: '127.0.0.1', port: gateway.nestPort };
-  stock = new ClientTCP(options);
-  ours = new TidelineJsonClient(options);
-  await Promise.all([stock.connect(), ours.connect()]);
+  stockClient = new ClientTCP(options);
+  tidelineClient = new TidelineJsonClient(options);
+  await Promise.all([stockClient.connect(), tidelineClient.connect()]);
 });
 afterAll(async () => {
-  stock.close();
-  ours.close();
+  stockClient.close();
+  tidelineClient.close();
   await gateway.stop();
 });
 
 const send = <T = Record<string, unknown>>(cmd: string, payload: unknown): Promise<T> =>
-  firstValueFrom(stock.send<T>({ cmd }, payload));
-const failing = async (cmd: string, payload: unknown): Promise<Record<string, unknown>> => {
+  firstValueFrom(stockClient.send<T>({ cmd }, payload));
+const errorOf = async (cmd: string, payload: unknown): Promise<Record<string, unknown>> => {
   try {
     await send(cmd, payload);
   } catch (error) {
@@ -47,7 +47,7 @@ describe('a stock Nest TCP client', () => {
     ]);
   });
 
-  test('sets, gets, scans and deletes, at another view too', async () => {
+  test('sets, gets, scans and deletes entries of a named view', async () => {
     const written = await send<{ offset: number }>('set', { view: 'wide', key: 'k', value: { a: [1] }, ttl: '1h' });
     expect(written.offset).toBeGreaterThan(0);
     const got = await send('get', { view: 'wide', key: 'k' });
@@ -60,7 +60,7 @@ describe('a stock Nest TCP client', () => {
     expect(await send('get', { view: 'wide', key: 'k' })).toBeNull();
   });
 
-  test('writes under conditions and once', async () => {
+  test('writes with conditions and idempotency keys', async () => {
     const first = await send<{ offset: number }>('set', {
       key: 'c',
       value: '1',
@@ -68,17 +68,17 @@ describe('a stock Nest TCP client', () => {
       idempotencyKey: 'once',
     });
     expect(await send('set', { key: 'c', value: '1', ifNoneMatch: '*', idempotencyKey: 'once' })).toEqual(first);
-    expect(await failing('set', { key: 'c', value: '2', ifNoneMatch: '*' })).toMatchObject({
+    expect(await errorOf('set', { key: 'c', value: '2', ifNoneMatch: '*' })).toMatchObject({
       code: 'condition-failed',
       outcome: 'rejected',
     });
     await send('set', { key: 'c', value: '2', ifMatch: first.offset });
-    expect(await failing('del', { key: 'c', ifMatch: first.offset })).toMatchObject({ code: 'condition-failed' });
+    expect(await errorOf('del', { key: 'c', ifMatch: first.offset })).toMatchObject({ code: 'condition-failed' });
   });
 
   test('runs commands', async () => {
     expect(await send('command', { key: 'n', op: 'incrby', args: [5] })).toMatchObject({ result: 5 });
-    expect(await failing('command', { key: 'n', op: 'fly' })).toMatchObject({ code: 'unknown-command' });
+    expect(await errorOf('command', { key: 'n', op: 'fly' })).toMatchObject({ code: 'unknown-command' });
   });
 
   test.each([
@@ -107,7 +107,7 @@ describe('a stock Nest TCP client', () => {
     ['tail', { topic: 'nowhere' }, 'unknown-topic'],
     ['watch', { view: 'nowhere' }, 'unknown-view'],
   ])('gets an error with its code: %s %j', async (cmd, payload, code) => {
-    expect(await failing(cmd, payload)).toMatchObject({ code, outcome: 'rejected', message: expect.any(String) });
+    expect(await errorOf(cmd, payload)).toMatchObject({ code, outcome: 'rejected', message: expect.any(String) });
   });
 });
 
@@ -122,11 +122,11 @@ describe('a stream', () => {
       records: [1, 2, 3, 4].map((n) => ({ value: `s${n}` })),
     });
     const two = await firstValueFrom(
-      ours.send<Item>({ cmd: 'tail' }, { from: String(firstOffset) }).pipe(take(2), toArray()),
+      tidelineClient.send<Item>({ cmd: 'tail' }, { from: String(firstOffset) }).pipe(take(2), toArray()),
     );
     expect(two.map((item) => item.record.value)).toEqual(['s1', 's2']);
     const rest = await firstValueFrom(
-      ours.send<Item>({ cmd: 'tail' }, { lastEventId: two[1].position }).pipe(take(2), toArray()),
+      tidelineClient.send<Item>({ cmd: 'tail' }, { lastEventId: two[1].position }).pipe(take(2), toArray()),
     );
     expect(rest.map((item) => item.record.value)).toEqual(['s3', 's4']);
     const subscribers = async (): Promise<string> => {
@@ -136,14 +136,14 @@ describe('a stream', () => {
     while ((await subscribers()) !== '0');
   });
 
-  test('watches', async () => {
+  test('watches a view: current entries, then live, then changes', async () => {
     await send('set', { key: 'w.1', value: 'one' });
     await send('get', { key: 'w.1' });
     const got: { event: string; entry?: { key: string } }[] = [];
     let live: () => void = () => undefined;
     const isLive = new Promise<void>((resolve) => (live = resolve));
     const changes = lastValueFrom(
-      ours.send<{ event: string; entry?: { key: string } }>({ cmd: 'watch' }, { prefix: 'w.' }).pipe(
+      tidelineClient.send<{ event: string; entry?: { key: string } }>({ cmd: 'watch' }, { prefix: 'w.' }).pipe(
         tap((event) => {
           got.push(event);
           if (event.event === 'live') live();

@@ -9,7 +9,7 @@ import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { PlainLog } from '../../../libs/command-log/src/testing/index.js';
 import { EventReader } from '../support/event-source.js';
 
-/** Gateway and views over a log that is not ours: without sessions, leaders and nodes, with holes in its offsets. */
+/** Starts a gateway and views over an external log, which has gaps in its offsets and no sessions, leaders or nodes. */
 const start = async () => {
   const options = loadOptions({
     app: 'gateway',
@@ -46,7 +46,7 @@ beforeAll(async () => {
 });
 afterAll(() => gateway.stop());
 
-test('entries are written and read at once, and no leader is named', async () => {
+test('entries are readable right after a write, and responses name no leader or term', async () => {
   const { server } = gateway;
   for (let n = 0; n < 20; n++)
     await request(server).put(`/v1/views/wide/entries/k${n}`).type('text').send(`value ${n}`).expect(200);
@@ -63,7 +63,7 @@ test('entries are written and read at once, and no leader is named', async () =>
   expect(body.entries).toHaveLength(19);
 });
 
-test('records are read and tailed across the holes, also when the log has been trimmed', async () => {
+test('records are fetched and tailed across offset gaps, also after the log was trimmed', async () => {
   const { server, url, log } = gateway;
   const append = async (...values: string[]): Promise<number> => {
     const records = values.map((value) => ({ value }));
@@ -87,7 +87,7 @@ test('records are read and tailed across the holes, also when the log has been t
   expect(topic.partitions).toEqual([expect.objectContaining({ partition: 0, logStartOffset: kept, leader: 0 })]);
 });
 
-test('what needs sessions or a cluster is rejected with the reason', async () => {
+test('requests that need sessions or a cluster are rejected with the reason', async () => {
   const { server } = gateway;
   const keyed = request(server).put('/v1/views/default/entries/k').set('Idempotency-Key', 'once').send('v');
   expect((await keyed.expect(400)).body.detail).toContain('Idempotency-Key');

@@ -25,7 +25,7 @@ const appendLines = (lines: string, topic = 'lines') =>
   request(gateway.server).post(url(topic)).set('content-type', 'application/x-ndjson').send(lines);
 
 describe('append and fetch', () => {
-  test('give back what was given, in order, each with its offset', async () => {
+  test('return records unchanged and in order, each with its offset', async () => {
     const records = [
       { key: 'a', value: 'text' },
       { key: 'b', value: { n: 1, list: [true, null] } },
@@ -65,7 +65,7 @@ describe('append and fetch', () => {
     expect(got.text).toContain(`"value":${text}`);
   });
 
-  test('records of several partitions go where their keys belong, and the answer says where', async () => {
+  test('records are partitioned by key, and the response has the offsets of each partition', async () => {
     const records = Array.from({ length: 20 }, (_, n) => ({ key: `k${n}`, value: String(n) }));
     const answer = await append({ records }, 'wide').expect(200);
     expect(answer.body.partitions.length).toBeGreaterThan(1);
@@ -83,7 +83,7 @@ describe('append and fetch', () => {
     expect(keys.size).toBe(20);
   });
 
-  test('acks: none is sent, applied brings what the view made of each record', async () => {
+  test('acks=leader and acks=none are accepted, and acks=applied returns each record’s result', async () => {
     await request(gateway.server)
       .post(`${url()}?acks=leader`)
       .send({ records: [{ key: 'a', value: '1' }] })
@@ -124,11 +124,11 @@ describe('append and fetch', () => {
       .set('idempotency-key', 'order-1')
       .send({ records: [...records.slice(1), { key: 'i0', value: 'other' }] })
       .expect(504);
-    // Some partitions got the same records as before and have them: the request as a whole is in doubt.
+    // Some partitions got the same records as before and have them, so the outcome of the whole request is unknown.
     expect(conflict.body).toMatchObject({ code: 'idempotency-conflict', outcome: 'unknown' });
   });
 
-  test('limit and maxBytes end a page, nextOffset goes on', async () => {
+  test('limit and maxBytes end a page, and nextOffset starts the next one', async () => {
     const records = Array.from({ length: 25 }, (_, n) => ({ value: `v${n}` }));
     const { body } = await append({ records }).expect(200);
     const seen: string[] = [];
@@ -141,14 +141,14 @@ describe('append and fetch', () => {
     expect(seen).toEqual(records.map((record) => record.value));
   });
 
-  test('a fetch waits for the first record when asked to', async () => {
+  test('a fetch with waitMs waits for the first record', async () => {
     const empty = await read({ from: 'latest' }, 'waits').expect(200);
     expect(empty.body.records).toEqual([]);
     const waiting = read({ from: empty.body.nextOffset, waitMs: 20_000 }, 'waits').then((got) => got);
     await append({ records: [{ value: 'late' }] }, 'waits').expect(200);
     expect((await waiting).body.records).toMatchObject([{ value: 'late' }]);
-    const gone = await read({ from: 'latest', waitMs: 10 }, 'waits').expect(200);
-    expect(gone.body.records).toEqual([]);
+    const timedOut = await read({ from: 'latest', waitMs: 10 }, 'waits').expect(200);
+    expect(timedOut.body.records).toEqual([]);
   });
 
   test('from takes earliest, an offset, 0 and a time', async () => {
@@ -164,7 +164,7 @@ describe('append and fetch', () => {
   });
 });
 
-test('a node that takes small requests only gives records to whoever does not say how many bytes', async () => {
+test('a fetch without maxBytes works on a node with a small fetch limit', async () => {
   const small = await startTestGateway({ limits: { fetchBytesMax: 1000 } });
   try {
     await request(small.server).get('/v1/topics/default/records').expect(200);
@@ -173,7 +173,7 @@ test('a node that takes small requests only gives records to whoever does not sa
   }
 });
 
-test('below the start of a trimmed log there is nothing to read; earliest is where it begins now', async () => {
+test('a fetch below the start of a trimmed log is out of range, and earliest is the new start', async () => {
   const { body } = await append({ records: Array.from({ length: 5 }, (_, n) => ({ value: `t${n}` })) }, 'times').expect(
     200,
   );
@@ -188,13 +188,13 @@ test('below the start of a trimmed log there is nothing to read; earliest is whe
   }
 });
 
-describe('lines', () => {
-  test('are records, whatever ends them; empty lines are not', async () => {
+describe('an NDJSON append', () => {
+  test('accepts any line ending, and skips empty lines', async () => {
     const answer = await appendLines('{"value":"a"}\n\n{"value":"b"}\r\n  \n{"value":"c"}').expect(200);
     expect(answer.body.lastOffset - answer.body.firstOffset).toBe(2);
   });
 
-  test('a bad line is named and nothing of the request is appended', async () => {
+  test('names a malformed line, and appends nothing', async () => {
     const before = gateway.log.cluster.log('lines').lastOffset;
     const answer = await appendLines('{"value":"a"}\n\n{"value":\n{"value":"b"}\n').expect(400);
     expect(answer.body).toMatchObject({ code: 'malformed-json', outcome: 'rejected', details: { line: 3 } });
@@ -228,14 +228,14 @@ describe('lines', () => {
     ['{"value":{"__proto__":{"a":1}}}', 'unsafe-key', '__proto__'],
     ['{"value":{"constructor":1}}', 'unsafe-key', 'constructor'],
     ['{"value":NaN}', 'malformed-json', 'line 2'],
-  ])('%.60s is refused with %s, naming %s', async (line, code, says) => {
+  ])('refuses the line %.60s with %s, naming %s', async (line, code, expectedText) => {
     const answer = await appendLines(`{"value":"good"}\n${line}\n`);
     expect(answer.status).toBe(code.endsWith('too-large') ? 413 : 400);
     expect(answer.body).toMatchObject({ code, outcome: 'rejected', details: { line: 2 } });
-    expect(JSON.stringify(answer.body)).toContain(says);
+    expect(JSON.stringify(answer.body)).toContain(expectedText);
   });
 
-  test('bytes that are not UTF-8 are refused', async () => {
+  test('refuses bytes that are not UTF-8', async () => {
     const answer = await request(gateway.server)
       .post(url('lines'))
       .set('content-type', 'application/x-ndjson')
@@ -253,14 +253,14 @@ describe('bad requests', () => {
     [{ records: [] }, 'no records'],
     [{ records: [{ value: 'x' }], ack: 'none' }, 'ack'],
     [{ records: [{ value: 'x' }, { value: 'y', key: 1 }] }, 'record 1'],
-  ])('%j is refused', async (body, says) => {
+  ])('%j is refused', async (body, expectedText) => {
     const answer = await append(body, 'empty').expect(400);
     expect(answer.body).toMatchObject({ code: 'bad-request', outcome: 'rejected' });
-    expect(answer.body.detail).toContain(says);
+    expect(answer.body.detail).toContain(expectedText);
     expect(gateway.log.cluster.log('empty').lastOffset).toBe(1);
   });
 
-  test('JSON that is none, too deep or unsafe is refused', async () => {
+  test('malformed, too deep or unsafe JSON is refused', async () => {
     const post = (text: string) =>
       request(gateway.server).post(url('empty')).set('content-type', 'application/json').send(text);
     expect((await post('{"records":').expect(400)).body.code).toBe('malformed-json');
@@ -284,7 +284,7 @@ describe('bad requests', () => {
     }
   });
 
-  test('a content type that is none of ours is 415', async () => {
+  test('an unsupported content type is 415', async () => {
     for (const type of ['text/plain', 'application/x-www-form-urlencoded', 'application/xml']) {
       const answer = await request(gateway.server).post(url()).set('content-type', type).send('a=b').expect(415);
       expect(answer.body).toMatchObject({
@@ -339,7 +339,7 @@ describe('bad requests', () => {
     expect((await read({ partition: 1 }).expect(404)).body.code).toBe('unknown-partition');
   });
 
-  test('another method is 405 with Allow', async () => {
+  test('an unsupported method is 405 with Allow', async () => {
     const answer = await request(gateway.server).put(url()).send({}).expect(405);
     expect(answer.headers['allow'].split(', ').sort()).toEqual(['GET', 'HEAD', 'POST']);
   });

@@ -3,7 +3,7 @@ import request from 'supertest';
 import { TidelineClient, json, type RecordToAppend } from '#client';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
-/** Of a topic of several partitions, so that a retry could go to another one. */
+/** The topic has several partitions, so that a retry could go to another one. */
 const TOPIC = 'wide';
 
 let gateway: TestGateway;
@@ -35,7 +35,7 @@ const recordsInLog = async (): Promise<number> => {
 };
 
 describe('records without a key, appended again under the same idempotency key', () => {
-  test('are there once, and the answer is the first one, whoever repeats it', async () => {
+  test('are stored once and get the first response, through the SDK or REST', async () => {
     for (const key of ['a', 'b', 'c', 'd', 'ключ'].map((name) => `order-${encodeURIComponent(name)}`)) {
       const before = await recordsInLog();
       const first = await bySdk(key, [{ value: json({ total: 3 }) }, { value: 'text' }]);
@@ -52,7 +52,7 @@ describe('records without a key, appended again under the same idempotency key',
     }
   });
 
-  test('are a conflict when they are others', async () => {
+  test('are a conflict if their content differs', async () => {
     const conflict = { code: 'idempotency-conflict', outcome: 'rejected' };
     await bySdk('sdk first', [{ value: 'one' }]);
     await byRest('rest first', [{ value: 'one' }]);
@@ -63,7 +63,7 @@ describe('records without a key, appended again under the same idempotency key',
   });
 });
 
-test('records of several partitions under one idempotency key are there once', async () => {
+test('records of several partitions under one idempotency key are stored once', async () => {
   const keys = Array.from({ length: 12 }, (_, n) => `key-${n}`);
   const before = await recordsInLog();
   const first = await bySdk('many', [{ value: 'none' }, ...keys.map((key) => ({ key, value: key }))]);
@@ -74,7 +74,7 @@ test('records of several partitions under one idempotency key are there once', a
   expect(await recordsInLog()).toBe(before + 13);
 });
 
-test('records are read from offset 0 as through REST', async () => {
+test('the SDK and REST fetch the same offsets from offset 0', async () => {
   const { records, nextOffset } = await client.fetch(TOPIC, { from: 0, partition: 1 });
   expect(records.length).toBeGreaterThan(0);
   const answer = await request(gateway.server).get(`/v1/topics/${TOPIC}/records?partition=1&from=0`).expect(200);

@@ -21,22 +21,26 @@ afterAll(async () => {
   await gateway.stop();
 });
 
-const open = (path: string, headers: Record<string, string> = {}, on = gateway): EventReader => {
-  const reader = new EventReader(on.url + path, headers);
+const open = (path: string, headers: Record<string, string> = {}, target = gateway): EventReader => {
+  const reader = new EventReader(target.url + path, headers);
   readers.push(reader);
   return reader;
 };
-const append = async (topic: string, records: object[], on = gateway): Promise<{ firstOffset: number }> => {
-  const answer = await request(on.server).post(`/v1/topics/${topic}/records`).send({ records }).expect(200);
+const append = async (topic: string, records: object[], target = gateway): Promise<{ firstOffset: number }> => {
+  const answer = await request(target.server).post(`/v1/topics/${topic}/records`).send({ records }).expect(200);
   return answer.body as { firstOffset: number };
 };
 const values = (reader: EventReader): unknown[] =>
   reader.events.filter((event) => event.event === 'record').map((event) => JSON.parse(event.data).value as unknown);
-const put = (key: string, body: string, view = 'default', on = gateway) =>
-  request(on.server).put(`/v1/views/${view}/entries/${key}`).set('content-type', 'text/plain').send(body).expect(200);
+const put = (key: string, body: string, view = 'default', target = gateway) =>
+  request(target.server)
+    .put(`/v1/views/${view}/entries/${key}`)
+    .set('content-type', 'text/plain')
+    .send(body)
+    .expect(200);
 
 describe('a tail', () => {
-  test('gives records with their position as id, and says how to retry', async () => {
+  test('sends records with their position as event id, and a retry interval', async () => {
     const tail = open('/v1/topics/default/tail');
     await tail.opened();
     expect(tail.headers['content-type']).toContain('text/event-stream');
@@ -56,7 +60,7 @@ describe('a tail', () => {
     expect(JSON.parse(second.data).value).toEqual({ two: '2\n' });
   });
 
-  test('resumes after Last-Event-ID without loss or repetition, whatever from says', async () => {
+  test('resumes after Last-Event-ID without gaps or duplicates, ignoring from', async () => {
     const { firstOffset } = await append(
       'default',
       [1, 2, 3, 4, 5].map((n) => ({ value: `r${n}` })),
@@ -72,7 +76,7 @@ describe('a tail', () => {
     expect(values(third)).toEqual(['r5']);
   });
 
-  test('says first where it is, so that a reader that is cut off at once loses nothing', async () => {
+  test('sends its position first, so that a reader that disconnects at once loses nothing', async () => {
     const cut = open('/v1/topics/default/tail');
     await cut.until(() => cut.lastEventId !== null);
     expect(cut.lastEventId).toBe(cut.headers['tideline-offset']);
@@ -83,7 +87,7 @@ describe('a tail', () => {
     expect(values(again)).toEqual(['while away']);
   });
 
-  test('ends with a problem when it is to begin beyond the end of the log', async () => {
+  test('ends with offset-out-of-range when it starts beyond the end of the log', async () => {
     const { firstOffset } = await append('default', [{ value: 'last' }]);
     const code = 'offset-out-of-range';
     for (const [path, id] of [
@@ -102,13 +106,13 @@ describe('a tail', () => {
       .get(`/v1/topics/default/search?cursor=0:${firstOffset + 2}`)
       .expect(400);
     expect(search.body.code).toBe(code);
-    // Where the next record will be is not beyond the end.
+    // The offset of the next record is not beyond the end.
     await request(gateway.server)
       .get(`/v1/topics/default/records?from=${firstOffset + 1}`)
       .expect(200);
   });
 
-  test('of a node that is behind waits for a position that another node has given out', async () => {
+  test('on a lagging node waits for a position that another node has sent', async () => {
     const own = await startTestGateway();
     try {
       const { firstOffset } = await append('default', [{ value: 'one' }, { value: 'two' }], own);
@@ -139,7 +143,7 @@ describe('a tail', () => {
     expect(values(latest)).toEqual(['future']);
   });
 
-  test('lets through what the filters want', async () => {
+  test('sends only the records that match its filters', async () => {
     const byKey = open('/v1/topics/default/tail?keyPrefix=user/');
     const byType = open('/v1/topics/default/tail?type=b');
     const byMember = open(`/v1/topics/default/tail?contains=use&where=${encodeURIComponent('n>1')}`);
@@ -189,13 +193,13 @@ describe('a tail', () => {
     ['/v1/topics/default/tail?lastEventId=5', 400, 'Last-Event-ID'],
     ['/v1/topics/default/tail?lastEventId=7:5', 404, 'unknown-partition'],
     ['/v1/topics/default/tail?filter=x', 400, 'filter'],
-  ])('%s is %i', async (path, status, says) => {
+  ])('%s is %i', async (path, status, expectedText) => {
     const answer = await request(gateway.server).get(path).expect(status);
     expect(answer.headers['content-type']).toContain('application/problem+json');
-    expect(JSON.stringify(answer.body)).toContain(says);
+    expect(JSON.stringify(answer.body)).toContain(expectedText);
   });
 
-  test('below the start of the log ends with a problem', async () => {
+  test('ends with offset-out-of-range when it starts below the start of the log', async () => {
     const own = await startTestGateway();
     try {
       await append(
@@ -215,7 +219,7 @@ describe('a tail', () => {
     }
   });
 
-  test('says something when it is quiet, and where it is when a filter leaves everything out', async () => {
+  test('sends heartbeats when idle, and its position when a filter drops all records', async () => {
     const own = await startTestGateway({ limits: { heartbeatMs: 20 } });
     try {
       const tail = open('/v1/topics/default/tail?type=none', {}, own);
@@ -228,7 +232,7 @@ describe('a tail', () => {
     }
   });
 
-  test('of a reader that does not read stops reading the log, and is dropped with a word and a position to resume from', async () => {
+  test('drops a reader that does not read, with too-slow and a position to resume from', async () => {
     const time = new SteppedTime();
     const own = await startTestGateway({
       time,
@@ -241,7 +245,7 @@ describe('a tail', () => {
       tail.pause();
       for (let n = 0; n < 200; n++) await append('default', [{ key: String(n), value }], own);
       await request(own.server).get('/metrics').expect(200);
-      // What the system's socket buffers hold still arrives; then the last word.
+      // The data in the socket buffers still arrive, followed by the end event.
       await time.passUntil(async () => {
         const { text } = await request(own.server).get('/metrics');
         return /tideline_tail_subscribers\{[^}]*kind="gateway"[^}]*\} 0/.test(text);
@@ -263,7 +267,7 @@ describe('a tail', () => {
     }
   });
 
-  test('stops its work on the server when the reader goes', async () => {
+  test('unsubscribes on the server when the reader disconnects', async () => {
     const tail = open('/v1/topics/default/tail');
     await tail.opened();
     const subscribers = async (): Promise<number> => {
@@ -276,7 +280,7 @@ describe('a tail', () => {
     while ((await subscribers()) > 0);
   });
 
-  test('beyond the limit is refused', async () => {
+  test('is refused with 429 beyond the limit of streams', async () => {
     const own = await startTestGateway({ limits: { streamsMax: 1 } });
     try {
       await open('/v1/topics/default/tail', {}, own).opened();
@@ -288,7 +292,7 @@ describe('a tail', () => {
     }
   });
 
-  test('ends with a word when the gateway stops', async () => {
+  test('ends with shutting-down when the gateway stops', async () => {
     const own = await startTestGateway();
     const tail = open('/v1/topics/default/tail', {}, own);
     await tail.opened();
@@ -315,15 +319,15 @@ describe('a watch', () => {
     const count = watch.events.length;
     await put('other', 'y');
     const third = await put('watch.3', 'three');
-    const gone = await request(gateway.server).delete('/v1/views/default/entries/watch.1').expect(200);
+    const deletion = await request(gateway.server).delete('/v1/views/default/entries/watch.1').expect(200);
     await watch.first(count + 2);
     const [added, removed] = watch.events.slice(count);
     expect(added).toMatchObject({ event: 'put', id: `0:${third.body.offset}` });
-    expect(removed).toMatchObject({ event: 'delete', id: `0:${gone.body.offset}` });
-    expect(JSON.parse(removed.data)).toEqual({ key: 'watch.1', offset: gone.body.offset });
+    expect(removed).toMatchObject({ event: 'delete', id: `0:${deletion.body.offset}` });
+    expect(JSON.parse(removed.data)).toEqual({ key: 'watch.1', offset: deletion.body.offset });
   });
 
-  test('begins with what changes when the current entries are not wanted', async () => {
+  test('sends only changes with current=false', async () => {
     await put('later.1', 'one');
     const watch = open('/v1/views/default/watch?prefix=later.&current=false');
     await watch.first(1);
@@ -333,7 +337,7 @@ describe('a watch', () => {
     expect(JSON.parse(watch.events[1].data).key).toBe('later.2');
   });
 
-  test('of several partitions is live once', async () => {
+  test('of several partitions sends a single live event', async () => {
     for (let n = 0; n < 10; n++) await put(`all.${n}`, 'x', 'wide');
     await request(gateway.server).get('/v1/views/wide/entries').expect(200);
     const watch = open('/v1/views/wide/watch?prefix=all.');
@@ -343,7 +347,7 @@ describe('a watch', () => {
     expect(JSON.parse(watch.events[10].data).position).toMatch(/^0:\d+,1:\d+,2:\d+,3:\d+$/);
   });
 
-  test('that cannot begin for a moment waits for it, since an EventSource gives up at any other status', async () => {
+  test('waits for a view that is not ready, since an EventSource gives up on an error status', async () => {
     let rejections = 2;
     class StartingViews extends FoldingViews {
       override watch(request: Parameters<FoldingViews['watch']>[0]): ReturnType<FoldingViews['watch']> {
@@ -361,7 +365,7 @@ describe('a watch', () => {
     }
   });
 
-  test('of a view or partition that is not there is 404', async () => {
+  test('of an unknown view or partition is 404', async () => {
     expect((await request(gateway.server).get('/v1/views/nowhere/watch').expect(404)).body.code).toBe('unknown-view');
     expect((await request(gateway.server).get('/v1/views/default/watch?partition=9').expect(404)).body.code).toBe(
       'unknown-partition',

@@ -15,14 +15,14 @@ const folder = mkdtempSync(join(tmpdir(), 'tideline-tls-'));
 const cert = join(folder, 'cert.pem');
 const key = join(folder, 'key.pem');
 
-const use = (name: 'first' | 'second'): void => {
+const installCertificate = (name: 'first' | 'second'): void => {
   copyFileSync(join(CERTIFICATES, `${name}.key`), key);
   copyFileSync(join(CERTIFICATES, `${name}.pem`), cert);
 };
 
 let gateway: TestGateway;
 beforeAll(async () => {
-  use('first');
+  installCertificate('first');
   gateway = await startTestGateway({ argv: ['--tls-cert', cert, '--tls-key', key] });
 });
 afterAll(async () => {
@@ -30,17 +30,17 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** The name in the certificate that a new connection gets. */
+/** Returns the common name of the certificate that a new connection gets. */
 const certificateName = (): Promise<string> =>
   new Promise((done, fail) => {
-    const asked = request(gateway.url.replace('http:', 'https:'), { ca, agent: false }, (response) => {
+    const outgoing = request(gateway.url.replace('http:', 'https:'), { ca, agent: false }, (response) => {
       const { subject } = (response.socket as TLSSocket).getPeerCertificate();
       response.resume().on('end', () => done(String(subject.CN)));
     });
-    asked.on('error', fail).end();
+    outgoing.on('error', fail).end();
   });
 
-test('REST, the SDK and Nest clients come over TLS, and nobody without', async () => {
+test('REST, SDK and Nest clients connect over TLS, and a plaintext SDK client is refused', async () => {
   expect(await certificateName()).toBe('first');
   const addresses = [`127.0.0.1:${gateway.nativePort}`];
   const client = await TidelineClient.connect({ addresses, tls: { ca } });
@@ -55,9 +55,9 @@ test('REST, the SDK and Nest clients come over TLS, and nobody without', async (
   nest.close();
 });
 
-test('a certificate that changes is used from then on, and open connections stay', async () => {
+test('a replaced certificate is used for new connections, and connected clients keep working', async () => {
   const client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`], tls: { ca } });
-  use('second');
+  installCertificate('second');
   while ((await certificateName()) !== 'second') await new Promise((next) => setTimeout(next, 50));
   await client.set('default', 'still', 'here');
   await client.close();

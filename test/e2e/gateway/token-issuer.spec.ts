@@ -70,9 +70,10 @@ const token = (changes: object = {}, { kid, alg, privateKey }: Signer = rsa, hea
   const signature = sign(hash, Buffer.from(signed), { key: privateKey, dsaEncoding: 'ieee-p1363', ...padding });
   return `${signed}.${signature.toString('base64url')}`;
 };
-const whoIs = (shown: string) => request(gateway.server).get('/v1/login').set('authorization', `Bearer ${shown}`);
+const whoIs = (credential: string) =>
+  request(gateway.server).get('/v1/login').set('authorization', `Bearer ${credential}`);
 
-test.each(SIGNERS)('a user of the provider comes with a token signed by $alg', async (signer) => {
+test.each(SIGNERS)('a token signed with $alg authenticates the provider’s user', async (signer) => {
   expect((await whoIs(token({}, signer)).expect(200)).body).toEqual({ user: 'jwt:ada' });
   const path = '/v1/views/default/entries/a';
   const ada = { authorization: `Bearer ${token({ aud: ['other', 'tideline'] }, signer)}` };
@@ -99,19 +100,19 @@ test.each([
     () => token().replace(/\.[\w-]+\./, `.${encoded({ ...claims, sub: 'eve' })}.`),
     'has a wrong signature',
   ],
-])('a token that %s lets nobody in, and is told why', async (_what, make, why) => {
+])('a token that %s is rejected with the reason', async (_what, make, why) => {
   const { body } = await whoIs(make()).expect(401);
   expect(body).toMatchObject({ code: 'unauthorized', detail: expect.stringContaining(`the token ${why}`) });
 });
 
-test('audience and claim are those of the options; of a claim that others share the rules count', async () => {
+test('--jwt-audience and --jwt-claim are applied, and claim values that are not rules are ignored', async () => {
   const client = '6f1c2a8e-0b7d-4f6e-9a53-0c7f3d1e2b4a';
   const other = await startTestGateway({
     argv: ['--jwt-issuer', issuer, '--jwt-audience', `${client},api`, '--jwt-claim', 'roles', '--tls-elsewhere'],
   });
   try {
-    const read = (shown: string) =>
-      request(other.server).get('/v1/views/default/entries/a').set('authorization', `Bearer ${shown}`);
+    const read = (credential: string) =>
+      request(other.server).get('/v1/views/default/entries/a').set('authorization', `Bearer ${credential}`);
     const roles = ['offline_access', 'read,write:default'];
     await read(token({ aud: client, roles })).expect(404);
     await read(token({ aud: 'api', roles: 'read default' })).expect(404);
@@ -119,7 +120,7 @@ test('audience and claim are those of the options; of a claim that others share 
     const { body } = await read(token({ aud: 'api', roles: ['offline_access'] })).expect(403);
     expect(body.detail).toContain('the claim roles of the token: offline_access is none of');
     await read(token({ roles })).expect(401);
-    // A proxy ends TLS.
+    // A proxy terminates TLS, so the cookie is Secure.
     const login = await request(other.server)
       .post('/v1/login')
       .send({ password: token({ aud: 'api', roles }) });
@@ -163,8 +164,8 @@ describe('a token whose claim names a user of the cluster', () => {
   afterAll(() => rmSync(directory, { recursive: true }));
   const setUser = (name: string, allow: readonly string[]) =>
     request(other.server).put(`/v1/users/${name}`).auth('admin', 'of the admin').send({ allow }).expect(204);
-  const read = (shown: string, view = 'default') =>
-    request(other.server).get(`/v1/views/${view}/entries/a`).set('authorization', `Bearer ${shown}`);
+  const read = (credential: string, view = 'default') =>
+    request(other.server).get(`/v1/views/${view}/entries/a`).set('authorization', `Bearer ${credential}`);
 
   test('has the rules of that user, also when they change', async () => {
     await start('email');
@@ -184,14 +185,14 @@ describe('a token whose claim names a user of the cluster', () => {
     ['false', { email_verified: false }, 'an address that its issuer has not verified'],
     ['not there', { email_verified: undefined }, 'an address that its issuer has not verified'],
     ['true, but the address is missing', { email: undefined }, 'has no claim email'],
-  ])('lets nobody in by an address whose email_verified is %s', async (_what, changes, why) => {
+  ])('is rejected if email_verified is %s', async (_what, changes, why) => {
     await start('email');
     await setUser('ada@example.org', ['read default']);
     const { body } = await read(token({ ...google, ...changes })).expect(401);
     expect(body.detail).toContain(why);
   });
 
-  test('may name it by another claim', async () => {
+  test('may name the user by another claim', async () => {
     await start('sub');
     await setUser('110169', ['read default']);
     await read(token({ ...google, email_verified: false })).expect(404);
@@ -199,7 +200,7 @@ describe('a token whose claim names a user of the cluster', () => {
 });
 
 describe('a browser', () => {
-  const logIn = (shown: object) => request(gateway.server).post('/v1/login').send(shown);
+  const logIn = (credential: object) => request(gateway.server).post('/v1/login').send(credential);
   const cookieOf = ({ headers }: { readonly headers: Record<string, unknown> }): string =>
     (headers['set-cookie'] as readonly string[])[0];
 
@@ -219,16 +220,16 @@ describe('a browser', () => {
     expect(cookieOf(login)).toContain('; Max-Age=43200;');
   });
 
-  test('gets nothing for a cookie whose token is over, or for one that is too long for browsers', async () => {
-    const over = token({ exp: Math.floor(Date.now() / 1000) - 60 });
-    await logIn({ password: over }).expect(401);
-    await request(gateway.server).get('/v1/login').set('cookie', `tideline-login=${over}`).expect(401);
+  test('cannot log in with an expired token, or with one too long for a cookie', async () => {
+    const expired = token({ exp: Math.floor(Date.now() / 1000) - 60 });
+    await logIn({ password: expired }).expect(401);
+    await request(gateway.server).get('/v1/login').set('cookie', `tideline-login=${expired}`).expect(401);
     const long = await logIn({ password: token({ photo: 'x'.repeat(4000) }) }).expect(400);
     expect(long.body.detail).toMatch(/browsers keep/);
   });
 });
 
-test('a stream ends with its token', async () => {
+test('a stream ends when its token expires', async () => {
   const exp = Math.ceil(Date.now() / 1000) + 1;
   const events = new EventReader(`${gateway.url}/v1/topics/default/tail?from=latest`, {
     authorization: `Bearer ${token({ exp })}`,

@@ -16,13 +16,13 @@ afterEach(async () => {
 type Method = 'get' | 'put' | 'post' | 'delete';
 const as = (name: string, password: string) => (method: Method, path: string) =>
   request(gateway.server)[method](path).auth(name, password);
-const nobody = (method: Method, path: string): Test => request(gateway.server)[method](path);
+const anonymous = (method: Method, path: string): Test => request(gateway.server)[method](path);
 const admin = as('root', 'of all evil');
 const ada = as('ada', 'lovelace');
 const ORDER = '/v1/views/default/entries/order:1';
 
 const addUsers = async (): Promise<void> => {
-  await nobody('put', '/v1/users/root')
+  await anonymous('put', '/v1/users/root')
     .send({ password: 'of all evil', allow: ['admin'] })
     .expect(204);
   await admin('put', '/v1/users/ada')
@@ -31,10 +31,10 @@ const addUsers = async (): Promise<void> => {
 };
 
 describe('users', () => {
-  test('need no credentials until there is one, and from then on always', async () => {
-    await nobody('put', ORDER).send('1').expect(200);
+  test('need no credentials until the first user exists, and always afterwards', async () => {
+    await anonymous('put', ORDER).send('1').expect(200);
     await addUsers();
-    const refused = await nobody('get', ORDER).expect(401);
+    const refused = await anonymous('get', ORDER).expect(401);
     expect(refused.body).toMatchObject({ code: 'unauthorized' });
     expect(refused.headers['www-authenticate']).toContain('Basic');
     const token = await request(gateway.server).get(ORDER).set('authorization', 'Bearer wrong').expect(401);
@@ -44,7 +44,7 @@ describe('users', () => {
     await as('eve', 'lovelace')('get', ORDER).expect(401);
   });
 
-  test('touch what their rules allow, and learn nothing of the rest', async () => {
+  test('access what their rules allow, and cannot tell whether other views exist', async () => {
     await addUsers();
     await ada('put', ORDER).send('1').expect(200);
     const forbidden = await ada('get', '/v1/views/wide/entries/1').expect(403);
@@ -56,37 +56,37 @@ describe('users', () => {
     await admin('get', '/metrics').expect(200);
   });
 
-  test('are listed without a secret; tokens are exchanged one by one', async () => {
+  test('are listed without secrets, and rotate their tokens one at a time', async () => {
     await addUsers();
-    const [old, young] = [
+    const [older, newer] = [
       (await admin('post', '/v1/users/ada/tokens').expect(201)).body,
       (await admin('post', '/v1/users/ada/tokens').expect(201)).body,
     ];
     await admin('post', '/v1/users/ada/tokens').expect(400);
-    const bearer = (token: string): Test => nobody('get', '/v1/login').set('authorization', `Bearer ${token}`);
-    expect((await bearer(old.token).expect(200)).body).toEqual({ user: 'ada' });
-    await ada('get', '/v1/login').auth('ada', young.token).expect(200);
-    await admin('delete', `/v1/users/ada/tokens/${old.id}`).expect(204);
-    await bearer(old.token).expect(401);
-    await bearer(young.token).expect(200);
+    const bearer = (token: string): Test => anonymous('get', '/v1/login').set('authorization', `Bearer ${token}`);
+    expect((await bearer(older.token).expect(200)).body).toEqual({ user: 'ada' });
+    await ada('get', '/v1/login').auth('ada', newer.token).expect(200);
+    await admin('delete', `/v1/users/ada/tokens/${older.id}`).expect(204);
+    await bearer(older.token).expect(401);
+    await bearer(newer.token).expect(200);
     const { text } = await admin('get', '/v1/users').expect(200);
     expect(JSON.parse(text).users.map(({ name }: { name: string }) => name)).toEqual(['root', 'ada']);
-    for (const secret of ['storedKey', 'hash', 'salt', young.token]) expect(text).not.toContain(secret);
+    for (const secret of ['storedKey', 'hash', 'salt', newer.token]) expect(text).not.toContain(secret);
   });
 
-  test('have tokens of which it is known on which day they were last used', async () => {
+  test('have tokens that record the day of their last use', async () => {
     await addUsers();
     const tokens = async (): Promise<unknown> => (await admin('get', '/v1/users').expect(200)).body.users[1].tokens;
     const { id, token } = (await admin('post', '/v1/users/ada/tokens').expect(201)).body;
     expect(await tokens()).toMatchObject([{ id, lastUsed: null }]);
     const today = new Date().toISOString().slice(0, 10);
-    await nobody('get', '/v1/login').set('authorization', `Bearer ${token}`).expect(200);
+    await anonymous('get', '/v1/login').set('authorization', `Bearer ${token}`).expect(200);
     await untilTrue('the use to be noted', async () => !JSON.stringify(await tokens()).includes('null'));
     const [{ lastUsed }] = (await tokens()) as { readonly lastUsed: string }[];
     expect([today, new Date().toISOString().slice(0, 10)]).toContain(lastUsed);
   });
 
-  test('change their password with or without a moment in which both are valid', async () => {
+  test('change their password, and may keep the old one valid for a while', async () => {
     await addUsers();
     await admin('put', '/v1/users/ada').send({ password: 'byron', keepPassword: true }).expect(204);
     await ada('get', '/v1/login').expect(200);
@@ -96,7 +96,7 @@ describe('users', () => {
     await as('ada', 'king')('get', ORDER).expect(404);
   });
 
-  test('lose their open streams with their permission', async () => {
+  test('lose their open streams when their token is revoked', async () => {
     await addUsers();
     const { id, token } = (await admin('post', '/v1/users/ada/tokens').expect(201)).body;
     const events = new EventReader(`${gateway.url}/v1/topics/default/tail`, { authorization: `Bearer ${token}` });
@@ -106,7 +106,7 @@ describe('users', () => {
     expect([event, JSON.parse(data).code]).toEqual(['end', 'unauthorized']);
   });
 
-  test('are named in what they write, whatever they say themselves', async () => {
+  test('are named in the tideline-user header of their records, which they cannot forge', async () => {
     await addUsers();
     const headers = { 'tideline-user': 'root', kept: 'yes' };
     await ada('post', '/v1/topics/default/records')
@@ -129,7 +129,7 @@ describe('users', () => {
     expect(versions).toMatchObject([{ change: 'put', user: 'ada' }]);
   });
 
-  test('hear which right they lack, in the SDK as in REST, and no word of whether a topic is there', async () => {
+  test('are told the missing right by the SDK and REST, but not whether the topic exists', async () => {
     await addUsers();
     const client = await TidelineClient.connect({
       addresses: [`127.0.0.1:${gateway.nativePort}`],
@@ -149,13 +149,13 @@ describe('users', () => {
     await admin('put', '/v1/users/Ada').send({ password: 'lovelace' }).expect(400);
   });
 
-  test('log in from a browser with a cookie that ends with the password', async () => {
+  test('log in from a browser with a cookie that a password change invalidates', async () => {
     await addUsers();
-    await nobody('post', '/v1/login').send({ user: 'ada', password: 'wrong' }).expect(401);
-    const login = await nobody('post', '/v1/login').send({ user: 'ada', password: 'lovelace' }).expect(200);
+    await anonymous('post', '/v1/login').send({ user: 'ada', password: 'wrong' }).expect(401);
+    const login = await anonymous('post', '/v1/login').send({ user: 'ada', password: 'lovelace' }).expect(200);
     const [cookie] = login.headers['set-cookie'] as unknown as string[];
     expect(cookie).toMatch(/; HttpOnly; SameSite=Strict$/);
-    const browser = (): Test => nobody('get', '/v1/login').set('cookie', `other=1; ${cookie.split(';')[0]}`);
+    const browser = (): Test => anonymous('get', '/v1/login').set('cookie', `other=1; ${cookie.split(';')[0]}`);
     expect((await browser().expect(200)).body).toEqual({ user: 'ada' });
     await admin('put', '/v1/users/ada').send({ password: 'king' }).expect(204);
     await browser().expect(401);

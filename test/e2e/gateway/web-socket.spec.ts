@@ -16,7 +16,7 @@ afterAll(async () => {
   await gateway.stop();
 });
 
-/** The client's end of a WebSocket, as far as these tests need one. */
+/** A minimal WebSocket client. */
 class TestSocket {
   head = '';
   readonly messages: string[] = [];
@@ -136,7 +136,7 @@ describe('a tail over WebSocket', () => {
     expect(JSON.parse(again.messages[0]).record.offset).toBe(body.lastOffset);
   });
 
-  test('goes on after Last-Event-ID as a header, and says first where it is when asked to', async () => {
+  test('resumes after a Last-Event-ID header, and sends its position first on request', async () => {
     const cut = await opened('/v1/topics/default/tail?positions=true');
     await cut.until(() => cut.messages.length >= 1);
     const { position, ...rest } = JSON.parse(cut.messages[0]) as { position: string };
@@ -148,7 +148,7 @@ describe('a tail over WebSocket', () => {
     expect(JSON.parse(again.messages[0]).record.value).toBe('while away');
   });
 
-  test('answers pings and closes when asked to, and its work ends', async () => {
+  test('answers pings and close frames, and unsubscribes on the server', async () => {
     const socket = await opened('/v1/topics/default/tail');
     socket.send(9, Buffer.from('hello'));
     await socket.until(() =>
@@ -165,7 +165,7 @@ describe('a tail over WebSocket', () => {
     }
   });
 
-  test('ends a client that breaks the protocol', async () => {
+  test('closes the connection of a client that violates the protocol', async () => {
     const plain = await opened('/v1/topics/default/tail');
     plain.send(1, Buffer.from('not masked'), false);
     await plain.untilEnded();
@@ -192,11 +192,11 @@ describe('a tail over WebSocket', () => {
     expect(socket.body).toContain(code);
   });
 
-  test('a page of the same origin may open one', async () => {
+  test('is allowed for a page of the same origin', async () => {
     await opened('/v1/topics/default/tail', { origin: gateway.url });
   });
 
-  test('says why it ends when the gateway stops', async () => {
+  test('ends with shutting-down and close code 1001 when the gateway stops', async () => {
     const own = await startTestGateway();
     const socket = new TestSocket('/v1/topics/default/tail', {}, own);
     await socket.until(() => socket.head !== '');
@@ -207,9 +207,9 @@ describe('a tail over WebSocket', () => {
   });
 });
 
-test('a request that asks for another protocol is answered as if it had not, body and all', async () => {
+test('a request to upgrade to h2c is handled as plain HTTP/1.1, with its body', async () => {
   const { hostname, port, host } = new URL(gateway.url);
-  const said = await new Promise<string>((resolve) => {
+  const rawResponse = await new Promise<string>((resolve) => {
     let text = '';
     const socket = connect(Number(port), hostname, () => {
       socket.write(
@@ -224,6 +224,6 @@ test('a request that asks for another protocol is answered as if it had not, bod
     });
     socket.on('close', () => resolve(text));
   });
-  expect(said).toMatch(/^HTTP\/1.1 200 /);
+  expect(rawResponse).toMatch(/^HTTP\/1.1 200 /);
   expect(await (await fetch(`${gateway.url}/v1/views/default/entries/h2c`)).text()).toBe('hello there');
 });

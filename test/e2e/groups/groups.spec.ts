@@ -63,12 +63,12 @@ const stateOf = async (group: string) => {
     readonly partitions?: readonly { readonly committedOffset: number | null }[];
   };
 };
-const sharesOf = async (group: string): Promise<number[]> => {
+const partitionCountsOf = async (group: string): Promise<number[]> => {
   const { members = [] } = await stateOf(group);
   return members.map(({ partitions }) => partitions.length).toSorted((a, b) => a - b);
 };
 
-/** A consumer that notes which records it was given. */
+/** Starts a consumer that records the positions it receives. */
 const consume = (group: string, handler: RecordHandler = () => undefined) => {
   const stop = new AbortController();
   const seen: string[] = [];
@@ -76,7 +76,7 @@ const consume = (group: string, handler: RecordHandler = () => undefined) => {
     seen.push(`${record.partition}:${record.offset}`);
     await handler(record, context);
   });
-  // A test that fails before it waits for this one says its own error.
+  // A test that fails before it awaits this promise reports its own error, not an unhandled rejection.
   ended.catch(() => undefined);
   return {
     seen,
@@ -88,13 +88,16 @@ const consume = (group: string, handler: RecordHandler = () => undefined) => {
   };
 };
 
-describe('consumers of the client', () => {
-  test('share the partitions, take over those of one that leaves, and go on where the group left off', async () => {
+describe('SDK consumers', () => {
+  test('share the partitions, take over from one that leaves, and resume at committed offsets', async () => {
     await append();
     const first = consume('billing');
     await untilTrue('all records to be read', async () => first.seen.length === RECORDS);
     const second = consume('billing');
-    await untilTrue('both consumers to have partitions', async () => (await sharesOf('billing')).join() === '2,2');
+    await untilTrue(
+      'both consumers to have partitions',
+      async () => (await partitionCountsOf('billing')).join() === '2,2',
+    );
     await append();
     await untilTrue('the new records to be read', async () => first.seen.length + second.seen.length === 2 * RECORDS);
     expect(second.seen.length).toBeGreaterThan(0);
@@ -122,7 +125,7 @@ describe('consumers of the client', () => {
     expect(failing.seen.length + next.seen.length).toBeGreaterThan(appended);
   });
 
-  test('that begin with the latest records leave out none that come between two of them', async () => {
+  test('that start at latest miss no records appended between two runs', async () => {
     const latest = async (handler: RecordHandler, until: () => Promise<boolean>): Promise<void> => {
       const stop = new AbortController();
       const options = { group: 'latest', from: 'latest', signal: stop.signal } as const;
@@ -144,21 +147,21 @@ describe('consumers of the client', () => {
     );
   });
 
-  test('are refused a topic that is not there', async () => {
+  test('get unknown-topic for a topic that does not exist', async () => {
     await expect(client.consume('absent', { group: 'g' }, () => undefined)).rejects.toMatchObject({
       code: 'unknown-topic',
     });
   });
 });
 
-describe('a member that speaks the protocol of Kafka', () => {
-  test('shares a group with a consumer of the client', async () => {
+describe('a member that uses the Kafka protocol', () => {
+  test('shares a group with an SDK consumer', async () => {
     const own = consume('mixed');
     await untilTrue('the consumer to have joined', async () => (await stateOf('mixed')).state === 'stable');
     const kafka = await RawKafka.connect(gateway.kafkaPort);
-    const asked = { ...TIMES, groupId: 'mixed', protocolType: 'consumer' };
+    const joinRequest = { ...TIMES, groupId: 'mixed', protocolType: 'consumer' };
     const protocols = [{ name: 'range', metadata: writeSubscription([TOPIC]) }];
-    const join = (memberId: string) => kafka.ask(joinGroup, { ...asked, memberId, protocols });
+    const join = (memberId: string) => kafka.ask(joinGroup, { ...joinRequest, memberId, protocols });
     const { errorCode, memberId } = await join('');
     expect(errorCode).toBe(79);
     const joined = await join(memberId);
@@ -197,24 +200,24 @@ describe('a member that speaks the protocol of Kafka', () => {
       { groupState: 'Dead', members: [] },
     ]);
     await kafka.ask(leaveGroup, { groupId: 'mixed', members: [{ memberId, groupInstanceId: null }] });
-    await untilTrue('all partitions to be taken over', async () => (await sharesOf('mixed')).join() === '4');
+    await untilTrue('all partitions to be taken over', async () => (await partitionCountsOf('mixed')).join() === '4');
     kafka.close();
     await own.stop();
   });
 });
 
-/** Everything that the methods of the application were given. */
+/** The positions of all records that the application's handler received. */
 const billed: string[] = [];
 @Injectable()
 class Billing {
   @OnRecord(TOPIC, { group: 'nest' })
   bill(record: TailRecord): void {
-    // The first one is given again.
+    // The first record fails, so it is delivered again.
     if (billed.push(`${record.partition}:${record.offset}`) === 1) throw new Error('not now');
   }
 }
 
-test('a method of a Nest application gets the records of its group, again when it throws', async () => {
+test('an @OnRecord method gets the records of its group, and gets one again when it throws', async () => {
   const tideline = TidelineModule.forRoot({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
   const app = await Test.createTestingModule({ imports: [tideline], providers: [Billing] }).compile();
   app.useLogger(false);
@@ -225,10 +228,10 @@ test('a method of a Nest application gets the records of its group, again when i
   expect(await stateOf('nest')).toMatchObject({ state: 'empty', lag: 0 });
 });
 
-describe('over REST', () => {
+describe('consumer groups over REST', () => {
   const put = (group: string, body: object) => request(gateway.server).put(`/v1/groups/${group}/offsets`).send(body);
 
-  test('a group without members goes on where it is told to', async () => {
+  test('a group without members can be reset, listed and deleted', async () => {
     const { body } = await put('new', { topic: TOPIC, to: 'latest' }).expect(200);
     expect(body).toMatchObject({ state: 'empty', lag: 0 });
     expect(body.partitions).toHaveLength(PARTITIONS);
@@ -240,7 +243,7 @@ describe('over REST', () => {
     await request(gateway.server).get('/v1/groups/new').expect(404);
   });
 
-  test('the offsets of a group with members stay as they are', async () => {
+  test('the offsets of a group with members cannot be reset', async () => {
     const consumer = consume('busy');
     await untilTrue('the consumer to have joined', async () => (await stateOf('busy')).state === 'stable');
     expect((await put('busy', { topic: TOPIC, to: 'latest' }).expect(409)).body.code).toBe('group-not-empty');

@@ -13,9 +13,9 @@ import { PROTO_FILE, type Answer } from './grpc-client.js';
 const PRINTED = ['hello', 'hello', 'again', 'greeting again'];
 
 const run = promisify(execFile);
-const has = (program: string, ...args: readonly string[]): boolean => spawnSync(program, args).status === 0;
+const succeeds = (program: string, ...args: readonly string[]): boolean => spawnSync(program, args).status === 0;
 const python = process.env['TIDELINE_TEST_PYTHON'] ?? 'python3';
-const hasPython = has(python, '-c', 'import grpc, grpc_tools');
+const hasPython = succeeds(python, '-c', 'import grpc, grpc_tools');
 const folder = mkdtempSync(join(tmpdir(), 'tideline-grpc-'));
 
 let gateway: TestGateway;
@@ -28,7 +28,7 @@ beforeEach(async () => {
 afterEach(() => gateway.stop());
 afterAll(() => rmSync(folder, { recursive: true }));
 
-test('a client of Nest', async () => {
+test('Nest’s gRPC client puts, gets, appends, tails and watches', async () => {
   const client = new ClientGrpcProxy({ package: 'tideline.v1', protoPath: PROTO_FILE, url: address });
   const tideline = client.getService<Record<string, (request: object) => Observable<Answer>>>('Tideline');
   const printed: string[] = [];
@@ -49,7 +49,7 @@ test('a client of Nest', async () => {
   client.close();
 });
 
-(has('grpcurl', '-version') ? test : test.skip)('grpcurl, which asks the node what there is', async () => {
+(succeeds('grpcurl', '-version') ? test : test.skip)('grpcurl puts and gets by server reflection', async () => {
   const call = async (method: string, request: object): Promise<Answer> => {
     const { stdout } = await run('grpcurl', [
       '-plaintext',
@@ -65,7 +65,7 @@ test('a client of Nest', async () => {
   expect(await call('Get', { key: 'greeting' })).toMatchObject({ key: 'greeting', value });
 });
 
-(hasPython ? test : test.skip)('a client of Python, generated from the file', async () => {
+(hasPython ? test : test.skip)('a Python client generated from the proto file works', async () => {
   copyFileSync(PROTO_FILE, join(folder, 'tideline.proto'));
   const generated = ['-I', folder, `--python_out=${folder}`, `--grpc_python_out=${folder}`, 'tideline.proto'];
   await run(python, ['-m', 'grpc_tools.protoc', ...generated]);
@@ -75,8 +75,8 @@ test('a client of Nest', async () => {
   expect(stdout.trim().split('\n')).toEqual(PRINTED);
 });
 
-const hasGo = hasPython && ['protoc-gen-go', 'protoc-gen-go-grpc', 'go'].every((name) => has('which', name));
-(hasGo ? test : test.skip)('a client of Go, generated from the file', async () => {
+const hasGo = hasPython && ['protoc-gen-go', 'protoc-gen-go-grpc', 'go'].every((name) => succeeds('which', name));
+(hasGo ? test : test.skip)('a Go client generated from the proto file works', async () => {
   const code = join(folder, 'tideline');
   mkdirSync(code);
   const out = ['--go_out', '--go-grpc_out'].map((flag) => `${flag}=${code}`);

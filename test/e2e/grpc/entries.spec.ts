@@ -22,7 +22,7 @@ afterAll(async () => {
   host.close();
 });
 
-test('a value comes back as it was put, here and over REST', async () => {
+test('a value put over gRPC is read unchanged over gRPC and REST', async () => {
   const value = Buffer.from([0, 255, 10]);
   const written = await client.call('Put', { key: 'a', value, contentType: 'image/x-dot', ttlMs: 60_000 });
   expect(written).toEqual({ partition: 0, offset: expect.any(Number) });
@@ -36,7 +36,7 @@ test('a value comes back as it was put, here and over REST', async () => {
   expect(await client.failure('Get', { key: 'a' })).toMatchObject({ status: status.NOT_FOUND, code: 'unknown-entry' });
 });
 
-test('a key that is not text is bytes', async () => {
+test('a binary key is sent and returned as keyBytes', async () => {
   const keyBytes = Buffer.from([0xff, 1]);
   await client.call('Put', { keyBytes, value: Buffer.from('x') });
   expect(await client.call('Get', { keyBytes })).toMatchObject({ keyBytes, value: Buffer.from('x') });
@@ -61,7 +61,7 @@ test('a write that is sent again with its idempotency key takes effect once', as
   expect(await client.failure('Put', other)).toMatchObject({ code: 'idempotency-conflict', outcome: 'rejected' });
 });
 
-test('mistakes are answered with what to do instead', async () => {
+test('invalid requests get a status, an error code and a helpful message', async () => {
   const cases: [string, object, number, string, string][] = [
     ['Get', {}, status.INVALID_ARGUMENT, 'bad-request', 'key is needed'],
     ['Put', { key: 'k', ttlMs: -1 }, status.INVALID_ARGUMENT, 'bad-request', 'ttlMs must be >= 0'],
@@ -73,7 +73,7 @@ test('mistakes are answered with what to do instead', async () => {
     expect(await client.failure(method, request)).toMatchObject({ status: code, code: name, message });
 });
 
-test('errors that no method has raised have a code, too', async () => {
+test('oversized messages, malformed messages and deadlines have error codes, too', async () => {
   const framed = (message: Buffer, length = message.length): Buffer => {
     const prefix = Buffer.alloc(5);
     prefix.writeUInt32BE(length, 1);
@@ -104,7 +104,7 @@ test('a scan goes through the entries page by page', async () => {
   expect(rest['cursor'] ?? '').toBe('');
 });
 
-test('commands answer with what their types are', async () => {
+test('commands return typed results', async () => {
   const command = async (key: string, op: string, ...args: string[]): Promise<unknown> =>
     (await client.call('Command', { key, op, args }))['result'];
   expect(await command('n', 'incrby', '5')).toEqual({ integer: 5 });

@@ -40,14 +40,14 @@ test('topics are created, described, altered and deleted as over REST', async ()
   expect(await client.failure('DescribeTopic', { name: 'orders' })).toMatchObject({ code: 'unknown-topic' });
 });
 
-test('the cluster says which nodes there are', async () => {
+test('DescribeCluster lists the nodes with their addresses', async () => {
   const { nodes, node } = await client.call('DescribeCluster');
   expect(node).toBe(1);
   expect(nodes).toMatchObject([{ id: 1, state: 'up' }]);
   expect(nodes[0].addresses).toContainEqual({ service: 'grpc', address: `127.0.0.1:${port}` });
 });
 
-test('calls are counted beside the requests of REST', async () => {
+test('calls are counted in the same metric as REST requests', async () => {
   await client.call('Put', { key: 'counted', value: Buffer.from('x') });
   await client.failure('Get', { key: 'nobody' });
   const metrics = await (await fetch(`http://127.0.0.1:${port - 4}/metrics`)).text();
@@ -76,7 +76,7 @@ test('the health service answers for the node and for the service', async () => 
   health.close();
 });
 
-test('users name themselves in the metadata, and do what they may', async () => {
+test('users authenticate in the call metadata, and their rules apply', async () => {
   const send = (name: string, body: object, authorization = {}): Promise<Response> =>
     fetch(`http://127.0.0.1:${port - 4}/v1/users/${name}`, {
       method: 'PUT',
@@ -99,15 +99,15 @@ test('users name themselves in the metadata, and do what they may', async () => 
     code: 'forbidden',
     outcome: 'rejected',
   });
-  for (const nobody of [stranger, client])
-    expect(await nobody.failure('Get', { key: 'secret' })).toMatchObject({
+  for (const unauthenticated of [stranger, client])
+    expect(await unauthenticated.failure('Get', { key: 'secret' })).toMatchObject({
       status: status.UNAUTHENTICATED,
       code: 'unauthorized',
     });
   for (const each of [root, ada, stranger]) each.close();
 });
 
-test('clients come over TLS, and nobody without; a stop ends their streams with a word of why', async () => {
+test('TLS clients are served, plaintext ones are not, and a stop ends streams with shutting-down', async () => {
   const file = (name: string): string => resolve('test/support/certificates', name);
   const gateway = await startTestGateway({ argv: ['--tls-cert', file('first.pem'), '--tls-key', file('first.key')] });
   const secure = new GrpcClient(

@@ -49,7 +49,7 @@ test('records are read as they were appended, headers, types, tombstones and com
   expect(page['nextOffset']).toBe(appended['lastOffset'] + 1);
 });
 
-test('one bad record of a request keeps all of it out, and is named', async () => {
+test('one invalid record rejects the whole append, and the error names it', async () => {
   const before = await client.call('Append', { records: [{ key: 'x' }] });
   const failure = await client.failure('Append', { records: [{ key: 'y' }, { key: 'y', op: { name: '' } }] });
   expect(failure).toMatchObject({ status: status.INVALID_ARGUMENT, code: 'bad-request', outcome: 'rejected' });
@@ -59,13 +59,13 @@ test('one bad record of a request keeps all of it out, and is named', async () =
   expect(await client.failure('Append')).toMatchObject({ message: 'there are no records' });
 });
 
-test('records of several partitions say where each part is', async () => {
+test('an append to several partitions reports each partition', async () => {
   const records = Array.from({ length: 20 }, (_, i) => ({ key: `k${i}` }));
   const { partitions } = await client.call('Append', { topic: 'wide', records });
   expect((partitions as Answer[]).map(({ partition }) => partition as number).toSorted()).toEqual([0, 1, 2, 3]);
 });
 
-test('a tail goes on after a position, without a loss and without a duplicate', async () => {
+test('a tail resumes after a position without gaps or duplicates', async () => {
   const records = Array.from({ length: 5 }, (_, i) => ({ key: 't', value: text(String(i)) }));
   await client.call('Append', { topic: 'wide', records });
   const request = { topic: 'wide', from: 'earliest', key: 't' };
@@ -75,7 +75,7 @@ test('a tail goes on after a position, without a loss and without a duplicate', 
   expect(values).toEqual(['0', '1', '2', '3', '4']);
 });
 
-test('a tail says where it begins, so that nothing is lost before its first record', async () => {
+test('a tail sends its start position, so that nothing is lost before its first record', async () => {
   const [{ position, record }] = await client.take(1, 'Tail', { positions: true });
   expect(record).toBeUndefined();
   await client.call('Append', { records: [{ key: 'later' }] });
@@ -83,7 +83,7 @@ test('a tail says where it begins, so that nothing is lost before its first reco
   expect(next['record']).toMatchObject({ key: 'later' });
 });
 
-test('a watch gives the entries that are there, then what changes', async () => {
+test('a watch sends the current entries, then changes', async () => {
   await client.call('Put', { key: 'w/1', value: text('1') });
   const stream = client.open('Watch', { prefix: 'w/' });
   const events: Answer[] = [];
@@ -98,13 +98,13 @@ test('a watch gives the entries that are there, then what changes', async () => 
   expect(events[2]['entry']).toMatchObject({ key: 'w/1' });
 });
 
-test('a stream that cannot begin says why', async () => {
+test('a tail of an unknown topic fails with NOT_FOUND', async () => {
   const stream = client.open('Tail', { topic: 'nothing' });
   const error = await new Promise<never>((resolve) => stream.on('error', resolve as never));
   expect(failureOf(error)).toMatchObject({ status: status.NOT_FOUND, code: 'unknown-topic' });
 });
 
-test('a stream whose client has gone is over', async () => {
+test('a stream is closed when its client disconnects', async () => {
   await untilTrue('the end of others', async () => streams().count === 0);
   const stream = client.open('Tail', { from: 'earliest' });
   await new Promise((resolve) => stream.once('data', resolve));
@@ -113,7 +113,7 @@ test('a stream whose client has gone is over', async () => {
   await untilTrue('the end of the stream', async () => streams().count === 0);
 });
 
-test('a client that takes nothing is dropped with the position where it can go on', async () => {
+test('a client that does not read is dropped with the position to resume from', async () => {
   const value = Buffer.alloc(500_000);
   for (let i = 0; i < 4; i++) await client.call('Append', { topic: 'log', records: [{ key: `big/${i}`, value }] });
   const request = { topic: 'log', from: 'earliest', keyPrefix: 'big/' };
@@ -134,10 +134,10 @@ test('a client that takes nothing is dropped with the position where it can go o
   await untilTrue('the end of the stream', async () => streams().count === 0);
   const trailers = once(call, 'trailers');
   call.resume();
-  const [said] = (await trailers) as [Record<string, string>];
+  const [trailerFields] = (await trailers) as [Record<string, string>];
   session.close();
-  expect(said).toMatchObject({ 'grpc-status': String(status.UNAVAILABLE), 'tideline-code': 'too-slow' });
-  const { position } = JSON.parse(said['tideline-details']) as { position: string };
+  expect(trailerFields).toMatchObject({ 'grpc-status': String(status.UNAVAILABLE), 'tideline-code': 'too-slow' });
+  const { position } = JSON.parse(trailerFields['tideline-details']) as { position: string };
   const [next] = await client.take(1, 'Tail', { ...request, after: position });
   expect(`0:${next['record'].offset - 1}`).toBe(position);
   expect(next['record'].key).toBe('big/1');

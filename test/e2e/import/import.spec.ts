@@ -27,7 +27,7 @@ afterAll(async () => {
   await gateway.stop();
 });
 
-/** What the command printed, errors included, and its exit code. */
+/** Runs the CLI, and returns its output, its errors and its exit code. */
 const cli = async (...args: string[]): Promise<string> => {
   const lines: string[] = [];
   const log = jest.spyOn(console, 'log').mockImplementation((line: unknown) => void lines.push(`${String(line)}\n`));
@@ -69,7 +69,7 @@ const recordsOf = async (topic: string, partition = 0): Promise<readonly TailRec
 };
 
 describe('an import', () => {
-  test('of more than a request may hold comes whole', async () => {
+  test('of a file larger than one request appends every record', async () => {
     const lines = Array.from({ length: 400 }, (_, id) => `{"id":${id},"text":"${'x'.repeat(50_000)}"}\n`);
     expect(await cli('import', file('large', lines.join('')), '-t', 'large', '-k', 'id')).toMatch(/^400 .*exit 0$/ms);
     const records = await recordsOf('large');
@@ -83,7 +83,7 @@ describe('an import', () => {
     expect(await recordsOf('half')).toHaveLength(0);
   });
 
-  test('that breaks off says how to go on, and then has every record once', async () => {
+  test('that is interrupted prints a --resume position, which appends the rest once', async () => {
     const path = file('broken', Array.from({ length: 90 }, (_, i) => `${i}\n`).join(''));
     const args = ['import', path, '-t', 'wide', '--batch', '10'];
     const append = TidelineClient.prototype.append;
@@ -107,7 +107,7 @@ describe('an import', () => {
     expect(values.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 90 }, (_, i) => i));
   });
 
-  test('of a gzip file of UTF-16 has its values, and one that is cut off is refused', async () => {
+  test('reads a gzipped UTF-16 file, and refuses a truncated one', async () => {
     const whole = gzipSync(Buffer.from('\ufeff{"t":"café"}\r\n{"t":2}\r\n', 'utf16le'));
     expect(await cli('import', file('a.gz', whole), '-t', 'gzip', '--type', 'seen')).toMatch(/exit 0$/);
     const records = await recordsOf('gzip');
@@ -120,7 +120,7 @@ describe('an import', () => {
   });
 });
 
-test('an export with an entry that no record can hold brings the others back, and names the one left out', async () => {
+test('importing an export skips and names an entry too large for a record, and imports the rest', async () => {
   const writer = new ViewExportWriter();
   const entry = { expiresAt: null, contentType: null, dataType: null };
   const whole = Buffer.concat([
@@ -134,7 +134,7 @@ test('an export with an entry that no record can hold brings the others back, an
   expect((await recordsOf('default')).map(({ key }) => String(key))).toEqual(['small']);
 });
 
-describe('the log of a topic', () => {
+describe('the exported log of a topic', () => {
   const given = [
     { key: 'a', value: json({ n: 1 }), type: 'placed', ttlMs: 3_600_000, timestamp: 1_700_000_000_000 },
     { key: '=1+1', value: '-5', headers: { h: ['1', '2'], bytes: Buffer.from([255]) } },
@@ -153,7 +153,7 @@ describe('the log of a topic', () => {
   test.each([
     ['a table for spreadsheets', 'log.csv', 'log', 'table', given],
     ['lines of JSON', 'lines.ndjson', 'lines', 'copy', given],
-  ])('comes back from %s, record by record', async (_, name, from, to, records) => {
+  ])('is imported from %s, record by record', async (_, name, from, to, records) => {
     await client.append(from, records);
     const expected = await contents(from);
     expect(expected).toHaveLength(records.length);

@@ -36,7 +36,7 @@ const open = (memoryBytes: number, clock: Clock = systemClock): ViewHost => {
   hosts.push(host);
   return host;
 };
-/** A read that takes what the view has. */
+/** Reads the view's current state without a barrier. */
 const getStale = (host: ViewHost, key: string) =>
   host.get({
     view: 'orders',
@@ -46,7 +46,7 @@ const getStale = (host: ViewHost, key: string) =>
     timeoutMs: 1_000,
   });
 
-test('nothing is answered before the view has what the topic had at its start, not even what may be stale', async () => {
+test('even stale reads are not served until the view has loaded the topic’s existing records', async () => {
   const host = open(Infinity);
   const answers: (string | null)[] = [];
   const last = `k${RECORDS - 1}`;
@@ -58,7 +58,7 @@ test('nothing is answered before the view has what the topic had at its start, n
   expect(answers).toEqual([last]);
 });
 
-test('loading stops where the memory ends, and health says so and what to do', async () => {
+test('loading stops at the memory limit, and the health check says what to do', async () => {
   // The memory is measured every tenth of a second, and a small topic may be loaded sooner.
   const fastClock = { wallMs: () => systemClock.wallMs(), monotonicMs: () => systemClock.monotonicMs() * 1000 };
   const host = open(1024 * 1024, fastClock);

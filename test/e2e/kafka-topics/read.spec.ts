@@ -38,7 +38,7 @@ test('a key of a Kafka topic is read by REST as soon as the node is ready', asyn
   expect(await (await get('o1', 'shop.orders')).text()).toBe('{"total":7}');
 });
 
-test('Redis clients have the topics as databases, and then the view default', async () => {
+test('Redis databases are the Kafka topics, followed by the view default', async () => {
   const redis = await RespClient.connect(node.redisPort);
   expect(await redis.ask(['GET', 'c42'])).toBe('customer 42');
   await redis.ask(['SELECT', '1']);
@@ -57,11 +57,11 @@ test('a read sees what was written before it', async () => {
   expect((await get('changing')).status).toBe(404);
 });
 
-test('the command line, clients and REST name the topics beside those of the cluster', async () => {
+test('the SDK lists Kafka topics beside the cluster’s own, and tails them', async () => {
   const { topics } = await node.client.describe();
   expect(topics.map(({ name }) => name)).toEqual(['default', 'customers', 'shop.orders']);
   expect(await node.client.extent('shop.orders')).toEqual({ firstOffset: 1, lastOffset: 1 });
-  const heard = await new Promise<string>((resolve, reject) => {
+  const firstKey = await new Promise<string>((resolve, reject) => {
     const tail = node.client.tail('shop.orders', { from: 'earliest' }).subscribe({
       next: ({ key }) => {
         queueMicrotask(() => tail.unsubscribe());
@@ -70,10 +70,10 @@ test('the command line, clients and REST name the topics beside those of the clu
       error: reject,
     });
   });
-  expect(heard).toBe('o1');
+  expect(firstKey).toBe('o1');
 });
 
-test('nothing is written, changed or deleted', async () => {
+test('a read-only Kafka topic rejects writes, deletion and creation', async () => {
   const before = customers.map(({ end }) => end);
   const refused = { code: 'method-not-allowed' };
   const url = `${node.url}/v1/views/customers/entries/c1`;
@@ -87,7 +87,7 @@ test('nothing is written, changed or deleted', async () => {
   expect(customers.map(({ end }) => end)).toEqual(before);
 });
 
-test('a key that another client placed elsewhere is found, and its latest value counts', async () => {
+test('a key that a producer put in another partition is found, and its latest value wins', async () => {
   const key = Buffer.from('misplaced');
   const usual = partitionOf(key, customers.length);
   const timestamp = Date.now();
@@ -103,7 +103,7 @@ test('a key that another client placed elsewhere is found, and its latest value 
   redis.close();
 });
 
-test('a topic that is deleted and made again has its new entries alone', async () => {
+test('a topic that is deleted and recreated has only its new entries', async () => {
   const value = async (): Promise<string> => (await get('o1', 'shop.orders')).text();
   expect(await value()).toBe('{"total":7}');
   broker.create('shop.orders', 1)[0].append({ key: Buffer.from('o2'), value: Buffer.from('new') });

@@ -24,11 +24,11 @@ if (hasKafkaBroker) {
     ports.release();
   });
 
-  /** The records of the suite are from 1970, and Kafka deletes by their own time. */
+  /** Retention is off, since the suite's records are from 1970 and Kafka deletes by record timestamp. */
   const create = (): Promise<void> => createAnew(address, 'orders', 2, { 'retention.ms': '-1' });
-  const open = (topics: readonly string[], more: object = {}): KafkaCommandLog =>
+  const open = (topics: readonly string[], overrides: object = {}): KafkaCommandLog =>
     new KafkaCommandLog({
-      access: { seeds: [address], tls: null, sasl: null, ...more },
+      access: { seeds: [address], tls: null, sasl: null, ...overrides },
       topics,
       isWritable: true,
       clock: systemClock,
@@ -42,10 +42,10 @@ if (hasKafkaBroker) {
       return { log, close: () => log.close() };
     });
 
-    test('gives what a consumer of Java makes of transactions, every second one aborted, in every codec', async () => {
+    test('yields the same state as a Java consumer for aborted transactions, in every codec', async () => {
       await create();
       const printed = await brokers.tool(['test/e2e/kafka-topics/FoldTransactions.java', brokers.addresses, 'orders']);
-      const wanted = printed
+      const expected = printed
         .split('\n')
         .filter((line) => line !== '')
         .map((line) => line.split('\t'));
@@ -66,11 +66,11 @@ if (hasKafkaBroker) {
         }
       }
       await log.close();
-      expect(wanted.length).toBeGreaterThan(100);
-      expect(Object.fromEntries(entries)).toEqual(Object.fromEntries(wanted));
+      expect(expected.length).toBeGreaterThan(100);
+      expect(Object.fromEntries(entries)).toEqual(Object.fromEntries(expected));
     });
 
-    test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('lets users in by %s', async (mechanism) => {
+    test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)('authenticates with %s', async (mechanism) => {
       const sasl = { mechanism, username: 'tide', password: 'line' };
       const seeds = [{ ...address, port: address.port + 20 }];
       const log = open(['orders'], { seeds, sasl });

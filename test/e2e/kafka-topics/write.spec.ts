@@ -18,7 +18,7 @@ afterAll(async () => {
   await broker.close();
 });
 
-test('Redis clients set entries of a Kafka topic, also beside a command that it does not take', async () => {
+test('Redis SET writes to a Kafka topic, even when pipelined with an unsupported command', async () => {
   const redis = await RespClient.connect(node.redisPort);
   const [first, refused, second] = await Promise.all([
     redis.ask(['SET', 'a', '1']),

@@ -44,11 +44,11 @@ const BODY_AT = 12;
 
 const damaged = fc.record({
   frame: fc.constantFrom(...frames),
-  /** Bytes of the body that are others. */
+  /** The positions in the body to overwrite, each with its new byte. */
   changes: fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 }),
 });
 
-test('whatever a client sends, answers come in the order of its requests, and others are served', async () => {
+test('a client that sends corrupted requests does not keep other clients from being served', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(damaged, { minLength: 1, maxLength: 8 }), async (sent) => {
       const client = await RawKafka.connect(gateway.kafkaPort);
@@ -58,7 +58,7 @@ test('whatever a client sends, answers come in the order of its requests, and ot
         for (const [at, byte] of changes) copy[BODY_AT + (at % (copy.length - BODY_AT))] = byte;
         return copy;
       });
-      // What cannot be read ends the connection; a request that waits is left alone when the next client is answered.
+      // An unreadable request ends the connection. The test does not wait for pending requests once the next client is answered.
       client.socket.write(Buffer.concat(bytes));
       const other = await RawKafka.connect(gateway.kafkaPort);
       expect((await other.ask(messages.apiVersions, {})).errorCode).toBe(0);

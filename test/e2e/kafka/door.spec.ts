@@ -29,13 +29,13 @@ afterAll(async () => {
   await gateway.stop();
 });
 
-const record = (value: string | null, more: Partial<KafkaRecord> = {}): KafkaRecord => ({
+const record = (value: string | null, overrides: Partial<KafkaRecord> = {}): KafkaRecord => ({
   offset: 0,
   timestamp: 1_700_000_000_000,
   key: Buffer.from('k'),
   value: value === null ? null : Buffer.from(value),
   headers: [],
-  ...more,
+  ...overrides,
 });
 
 const send = async (topic: string, ...records: KafkaRecord[]): Promise<{ errorCode: number; baseOffset: number }> => {
@@ -70,13 +70,13 @@ const offsetAt = async (topic: string, timestamp: number): Promise<number> => {
   return answer.topics[0].partitions[0].offset;
 };
 
-test('a version that is not known is answered in version 0, with those that are', async () => {
+test('ApiVersions in version 0 lists the supported versions', async () => {
   const answer = await kafka.ask({ ...apiVersions, versions: [0, 0], flexibleFrom: 99 }, {}, 0);
   expect(answer.errorCode).toBe(0);
   expect(answer.apiKeys).toContainEqual({ apiKey: produce.key, minVersion: 0, maxVersion: 9 });
 });
 
-test('a topic is made when it is asked for, and names the node as leader', async () => {
+test('Metadata creates a topic if auto-creation is allowed, and names the node as leader', async () => {
   const ask = (allowAutoTopicCreation: boolean) =>
     kafka.ask(metadata, { topics: [{ name: 'new' }], allowAutoTopicCreation });
   expect((await ask(false)).topics).toMatchObject([{ errorCode: 3, name: 'new' }]);
@@ -98,12 +98,12 @@ test('records are read as they were written, with their headers, timestamps and 
   expect(highWatermark).toBe(baseOffset + 3);
 });
 
-test('a producer that numbers its records may send them again, and several batches at once', async () => {
+test('an idempotent producer may retry batches, and send several at once', async () => {
   const { producerId, producerEpoch } = await kafka.ask(initProducerId, {
     transactionalId: null,
     transactionTimeoutMs: 0,
   });
-  const sendNumbered = async (baseSequence: number, epoch = producerEpoch) => {
+  const sendWithSequence = async (baseSequence: number, epoch = producerEpoch) => {
     const records = writeBatch({
       records: [record(`n${baseSequence}`)],
       producerId,
@@ -114,16 +114,16 @@ test('a producer that numbers its records may send them again, and several batch
     return (await kafka.ask(produce, { acks: -1, timeoutMs: 1000, topics })).topics[0].partitions[0];
   };
   await kafka.ask(metadata, { topics: [{ name: 'numbered' }] });
-  const [first, second, third] = await Promise.all([0, 1, 2].map((number) => sendNumbered(number)));
+  const [first, second, third] = await Promise.all([0, 1, 2].map((number) => sendWithSequence(number)));
   expect([second.baseOffset, third.baseOffset]).toEqual([first.baseOffset + 1, first.baseOffset + 2]);
-  expect(await sendNumbered(1)).toEqual(second);
-  expect(await sendNumbered(4)).toMatchObject({ errorCode: 45 });
-  expect(await sendNumbered(0, 1)).toMatchObject({ errorCode: 0, baseOffset: third.baseOffset + 1 });
+  expect(await sendWithSequence(1)).toEqual(second);
+  expect(await sendWithSequence(4)).toMatchObject({ errorCode: 45 });
+  expect(await sendWithSequence(0, 1)).toMatchObject({ errorCode: 0, baseOffset: third.baseOffset + 1 });
   const { records } = await read('numbered', 0);
   expect(records.map(({ value }) => value?.toString())).toEqual(['n0', 'n1', 'n2', 'n0']);
 });
 
-test('a fetch waits for records, and others are answered after it in their order', async () => {
+test('a fetch waits for records, and responses keep the order of the requests', async () => {
   const end = await offsetAt('wide', LATEST);
   const waiting = read('wide', end, 10_000);
   const sent = await send('wide', record('late'));
@@ -132,7 +132,7 @@ test('a fetch waits for records, and others are answered after it in their order
   expect(kafka.answered).toEqual([...kafka.answered].sort((a, b) => a - b));
 });
 
-test('offsets are those of records: entries of the log itself are no news', async () => {
+test('a fetch at the latest offset is empty, and one beyond it is out of range', async () => {
   await send('default', record('last'));
   const end = await offsetAt('default', LATEST);
   expect(await offsetAt('default', EARLIEST)).toBeLessThan(end);
@@ -140,7 +140,7 @@ test('offsets are those of records: entries of the log itself are no news', asyn
   expect(await read('default', end + 1000)).toMatchObject({ errorCode: 1 });
 });
 
-test('the node that leads the groups is their coordinator; there is none for transactions', async () => {
+test('FindCoordinator names the groups’ leader, and no coordinator for transactions', async () => {
   const { coordinators } = await kafka.ask(findCoordinator, { coordinatorKeys: ['g'] });
   expect(coordinators).toMatchObject([{ key: 'g', nodeId: 1, port: gateway.kafkaPort, errorCode: 0 }]);
   expect(await kafka.ask(findCoordinator, { key: 't', keyType: 1 }, 3)).toMatchObject({ errorCode: 35 });

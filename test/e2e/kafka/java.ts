@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path';
 
 const repository = join(homedir(), '.m2', 'repository');
 
-/** The newest release of a library in the local Maven repository; null: there is none. */
+/** Returns the jar of a library's newest release in the local Maven repository; null if there is none. */
 const jarOf = (group: string, name: string): string | null => {
   const folder = join(repository, group, name);
   const versions = existsSync(folder) ? readdirSync(folder) : [];
@@ -17,7 +17,7 @@ const jars = [jarOf('org/apache/kafka', 'kafka-clients'), jarOf('org/slf4j', 'sl
 
 export const hasJava = jars.every((jar) => jar !== null) && spawnSync('java', ['-version']).status === 0;
 
-/** Arguments of `java` that run a file of `clients` with Kafka's own library. */
+/** Returns the arguments of `java` that run a file of `clients` with Kafka's own library. */
 export const javaArguments = (file: string, ...args: readonly (string | number)[]): string[] => [
   '-cp',
   jars.join(delimiter),

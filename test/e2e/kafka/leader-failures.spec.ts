@@ -7,27 +7,27 @@ import { startRealCluster } from '../../support/real-cluster.js';
 import { hasJava, javaArguments } from './java.js';
 
 const TOPIC = 'numbers';
-const KAFKA_PORT_DISTANCE = 5;
+const KAFKA_PORT_OFFSET = 5;
 const NUMBERS = 6_000;
 const PER_SECOND = 1_000;
-/** Numbers at whose acknowledgement the leader is killed or frozen, in turn. */
+/** After each this many acknowledgements the leader is killed or frozen, in turn. */
 const FAILURES_EVERY = 2_000;
 const FROZEN_MS = 4_000;
 
 (hasJava ? test : test.skip)(
-  'what Java’s producer was told is in the log once and in order, though leaders are killed and frozen',
+  'records acknowledged to a Java producer are stored once and in order while leaders are killed and frozen',
   async () => {
     const cluster = await startRealCluster({ topics: TOPIC });
     const { launcher } = cluster;
     try {
-      const brokers = launcher.gateways.map(({ basePort }) => `127.0.0.1:${basePort + KAFKA_PORT_DISTANCE}`);
+      const brokers = launcher.gateways.map(({ basePort }) => `127.0.0.1:${basePort + KAFKA_PORT_OFFSET}`);
       const java = spawn('java', javaArguments('Numbers.java', brokers.join(','), TOPIC, NUMBERS, PER_SECOND), {
         stdio: ['ignore', 'pipe', 'ignore'],
       });
       const ended = once(java, 'close');
-      const told: string[] = [];
+      const acknowledged: string[] = [];
       let failures = Promise.resolve();
-      const fail = async (isFrozen: boolean): Promise<void> => {
+      const failLeader = async (isFrozen: boolean): Promise<void> => {
         const leader = await cluster.leader(TOPIC);
         if (isFrozen) {
           leader.kill('SIGSTOP');
@@ -40,16 +40,16 @@ const FROZEN_MS = 4_000;
         await launcher.ready();
       };
       for await (const line of createInterface(java.stdout)) {
-        told.push(line);
-        if (told.length % FAILURES_EVERY === 0 && told.length < NUMBERS) {
-          const isFrozen = (told.length / FAILURES_EVERY) % 2 === 0;
-          failures = failures.then(() => fail(isFrozen));
+        acknowledged.push(line);
+        if (acknowledged.length % FAILURES_EVERY === 0 && acknowledged.length < NUMBERS) {
+          const isFrozen = (acknowledged.length / FAILURES_EVERY) % 2 === 0;
+          failures = failures.then(() => failLeader(isFrozen));
         }
       }
       await Promise.all([ended, failures]);
       const numbers = Array.from({ length: NUMBERS }, (_, number) => String(number));
-      expect(told.filter((line) => line.startsWith('failed'))).toEqual([]);
-      expect(new Set(told)).toEqual(new Set(numbers));
+      expect(acknowledged.filter((line) => line.startsWith('failed'))).toEqual([]);
+      expect(new Set(acknowledged)).toEqual(new Set(numbers));
       expect(await valuesOf(cluster.addresses)).toEqual(numbers);
     } finally {
       await cluster.stop();

@@ -9,7 +9,7 @@ import { startRealCluster, type RealCluster } from '../../support/real-cluster.j
 
 const VALUES = ['one', 'two', 'three'];
 const PRINTED = ['key one', 'key two', 'key three'];
-const KAFKA_PORT_DISTANCE = 5;
+const KAFKA_PORT_OFFSET = 5;
 const TIMEOUT_MS = 60_000;
 
 let cluster: RealCluster;
@@ -17,12 +17,12 @@ let address: string;
 
 beforeAll(async () => {
   cluster = await startRealCluster({ nodes: 1 });
-  address = `127.0.0.1:${cluster.launcher.gateways[0].basePort + KAFKA_PORT_DISTANCE}`;
+  address = `127.0.0.1:${cluster.launcher.gateways[0].basePort + KAFKA_PORT_OFFSET}`;
 });
 afterAll(() => cluster.stop());
 
 test(
-  'kafkajs',
+  'kafkajs produces, and consumes in a group',
   async () => {
     const kafka = new Kafka({ brokers: [address], logLevel: logLevel.NOTHING });
     const producer = kafka.producer({ idempotent: true });
@@ -46,7 +46,7 @@ test(
 );
 
 test(
-  '@platformatic/kafka',
+  '@platformatic/kafka produces, and consumes in a group',
   async () => {
     const options = { clientId: 'test', bootstrapBrokers: [address], autocreateTopics: true };
     const producer = new Producer({ ...options, serializers: stringSerializers });
@@ -77,7 +77,7 @@ class Sums {
 class SumsModule {}
 
 test(
-  'Nest’s Transport.KAFKA',
+  'Nest’s Transport.KAFKA carries a request and its reply',
   async () => {
     const optionsOf = (groupId: string): KafkaOptions['options'] => ({
       client: { brokers: [address], logLevel: logLevel.NOTHING as never },

@@ -7,8 +7,8 @@ type WrittenRequestOf<A extends AnyApi> = Parameters<A['request']['write']>[1];
 export class RawKafka {
   private received = Buffer.alloc(0);
   private readonly waiting = new Map<number, (frame: Buffer) => void>();
-  /** Takes the next frame, which has no header. */
-  private takeBare: ((frame: Buffer) => void) | null = null;
+  /** Receives the next frame, which has no Kafka header. */
+  private onBareFrame: ((frame: Buffer) => void) | null = null;
   private correlationId = 0;
   /** Correlation ids in the order in which answers came. */
   readonly answered: number[] = [];
@@ -23,9 +23,9 @@ export class RawKafka {
         const end = 4 + this.received.readInt32BE();
         const frame = this.received.subarray(4, end);
         this.received = this.received.subarray(end);
-        if (this.takeBare !== null) {
-          this.takeBare(frame);
-          this.takeBare = null;
+        if (this.onBareFrame !== null) {
+          this.onBareFrame(frame);
+          this.onBareFrame = null;
           continue;
         }
         const id = frame.readInt32BE();
@@ -49,11 +49,11 @@ export class RawKafka {
     return readResponse(api, version, await answer).value as ResponseOf<A>;
   }
 
-  /** Sends bytes without Kafka's headers, and resolves with what comes next. */
+  /** Sends bytes without Kafka's headers, and resolves with the next frame. */
   askBare(bytes: Buffer): Promise<Buffer> {
     this.socket.write(frameOf(bytes));
     return new Promise((resolve) => {
-      this.takeBare = resolve;
+      this.onBareFrame = resolve;
     });
   }
 

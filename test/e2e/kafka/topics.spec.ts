@@ -25,13 +25,13 @@ afterAll(async () => {
   await gateway.stop();
 });
 
-const create = async (name: string, configs: Readonly<Record<string, string>> = {}, more = {}) => {
-  const topic = { name, partitions: -1, replicationFactor: -1, assignments: [], ...more };
-  const given = Object.entries(configs).map(([config, value]) => ({ name: config, value }));
-  return (await kafka.ask(createTopics, { topics: [{ ...topic, configs: given }], timeoutMs: 1000 })).topics[0];
+const create = async (name: string, configs: Readonly<Record<string, string>> = {}, overrides = {}) => {
+  const topic = { name, partitions: -1, replicationFactor: -1, assignments: [], ...overrides };
+  const configEntries = Object.entries(configs).map(([config, value]) => ({ name: config, value }));
+  return (await kafka.ask(createTopics, { topics: [{ ...topic, configs: configEntries }], timeoutMs: 1000 })).topics[0];
 };
 
-test('a topic has a view when it is compacted, and keeps records as long as it says', async () => {
+test('CreateTopics gives a compacted topic a view, and applies retention.ms', async () => {
   expect(await create('compacted', { 'cleanup.policy': 'compact', 'retention.ms': '60000' })).toMatchObject({
     errorCode: 0,
     partitions: 1,
@@ -62,7 +62,7 @@ test.each([
   [40, 'one', { 'no.such.config': '1' }],
   [40, 'one', { 'retention.ms': 'long' }],
   [40, 'one', { 'cleanup.policy': 'shred' }],
-])('error %i is the answer to topic %s with %j', async (errorCode, name, configs) => {
+])('CreateTopics returns error %i for topic %s with %j', async (errorCode, name, configs) => {
   expect(await create(name, configs)).toMatchObject({ errorCode });
 });
 
@@ -74,11 +74,11 @@ test('a topic is deleted by its name or its id', async () => {
     expect(await remove()).toMatchObject({ topics: [{ errorCode: 0, name: 'brief' }] });
     expect(await remove()).toMatchObject({ topics: [{ errorCode: by === 'name' ? 3 : 100 }] });
   }
-  const asked = { topics: [{ name: 'brief' }], allowAutoTopicCreation: false };
-  expect(await kafka.ask(metadata, asked)).toMatchObject({ topics: [{ errorCode: 3 }] });
+  const metadataRequest = { topics: [{ name: 'brief' }], allowAutoTopicCreation: false };
+  expect(await kafka.ask(metadata, metadataRequest)).toMatchObject({ topics: [{ errorCode: 3 }] });
 });
 
-test('the retention of a topic can be seen and changed; whether it has a view cannot change', async () => {
+test('a topic’s retention can be described and altered, but not its cleanup.policy', async () => {
   await create('kept', { 'retention.ms': '1000' });
   const resource = { resourceType: TOPIC_RESOURCE, resourceName: 'kept' };
   const retention = async (): Promise<unknown> => {
@@ -101,7 +101,7 @@ test('the retention of a topic can be seen and changed; whether it has a view ca
   expect(await retention()).toEqual({ 'retention.ms': '7000', 'retention.bytes': '-1' });
 });
 
-test('the cluster and its logs can be looked at', async () => {
+test('DescribeCluster and DescribeLogDirs succeed', async () => {
   expect(await kafka.ask(describeCluster, { includeClusterAuthorizedOperations: false })).toMatchObject({
     errorCode: 0,
     controllerId: 1,

@@ -76,13 +76,13 @@ const send = async (topic: string): Promise<number> => {
   return (await kafka.ask(produce, { acks: -1, timeoutMs: 1000, topics })).topics[0].partitions[0].errorCode;
 };
 
-test('somebody who has shown nothing is told so, and learns of no topic', async () => {
+test('an unauthenticated client gets errors and sees no topics', async () => {
   expect(await kafka.ask(metadata, { topics: null })).toMatchObject({ topics: [] });
   expect(await kafka.ask(metadata, { topics: [{ name: 'default' }] })).toMatchObject({ topics: [{ errorCode: 29 }] });
   expect(await send('default')).toBe(58);
 });
 
-test('a password opens what the rules of its user allow', async () => {
+test('SASL/PLAIN grants what the user’s rules allow', async () => {
   expect(await plain('ada', 'wrong')).toMatchObject({ errorCode: 58 });
   expect(await plain('root', 'secret')).toMatchObject({ errorCode: 0 });
   const create = await kafka.ask(createTopics, {
@@ -129,19 +129,19 @@ test.each([
   expect(await send('default')).toBe(58);
 });
 
-test('after the oldest handshake the messages of a login have no headers of Kafka', async () => {
+test('after SaslHandshake v0 the login messages have no Kafka headers', async () => {
   expect(await kafka.ask(saslHandshake, { mechanism: 'PLAIN' }, 0)).toMatchObject({ errorCode: 0 });
   expect(await kafka.askBare(Buffer.from('\0root\0secret'))).toEqual(Buffer.alloc(0));
   expect(await send('default')).toBe(0);
 });
 
-test('a wrong password after the oldest handshake ends the connection', async () => {
+test('a wrong password after SaslHandshake v0 closes the connection', async () => {
   await kafka.ask(saslHandshake, { mechanism: 'PLAIN' }, 0);
   void kafka.askBare(Buffer.from('\0root\0wrong'));
   await kafka.closed;
 });
 
-test('the connection ends with the credentials', async () => {
+test('the connection is closed when its user is deleted', async () => {
   await request(gateway.server)
     .put('/v1/users/eve')
     .auth('root', 'secret')

@@ -101,23 +101,23 @@ describe("a projection in a user's own app", () => {
     expect((await get('/v1/views/orders/entries?index=status&value=x').expect(400)).body.detail).toContain('has none');
   });
 
-  test('is watched by whoever is outside, and inside', async () => {
+  test('is watched over HTTP and in the process', async () => {
     await append(added('w1', 'wim', 1));
-    const outside = new EventReader(`${running.url}${view}/watch?prefix=w`);
+    const httpWatch = new EventReader(`${running.url}${view}/watch?prefix=w`);
     const { orders } = running.app.get(OrderDesk);
-    const inside: ViewStateChange<OrderTotal>[] = [];
-    const subscription = orders.changes('w').subscribe((change) => inside.push(change));
-    await outside.until(() => outside.events.some(({ event }) => event === 'live'));
+    const localChanges: ViewStateChange<OrderTotal>[] = [];
+    const subscription = orders.changes('w').subscribe((change) => localChanges.push(change));
+    await httpWatch.until(() => httpWatch.events.some(({ event }) => event === 'live'));
     await append(added('w1', 'wim', 2), { key: 'w1', type: 'cancelled', value: null });
-    await outside.until(() => outside.events.some(({ event }) => event === 'delete'));
-    expect(outside.events.map(({ event }) => event)).toEqual(['put', 'live', 'put', 'delete']);
-    await until(() => Promise.resolve(inside.some(({ type }) => type === 'delete')));
-    expect(inside.filter(({ type }) => type !== 'live')).toMatchObject([
+    await httpWatch.until(() => httpWatch.events.some(({ event }) => event === 'delete'));
+    expect(httpWatch.events.map(({ event }) => event)).toEqual(['put', 'live', 'put', 'delete']);
+    await until(() => Promise.resolve(localChanges.some(({ type }) => type === 'delete')));
+    expect(localChanges.filter(({ type }) => type !== 'live')).toMatchObject([
       { type: 'put', key: 'w1', state: { cents: 1 } },
       { type: 'put', key: 'w1', state: { cents: 3 } },
       { type: 'delete', key: 'w1' },
     ]);
-    outside.close();
+    httpWatch.close();
     subscription.unsubscribe();
   });
 
@@ -143,7 +143,7 @@ describe("a projection in a user's own app", () => {
     expect(seen.sort()).toEqual(keys);
   });
 
-  test('gives a state up when its time is over', async () => {
+  test('drops a state when it expires', async () => {
     const reserved = (forMs: number) => ({ key: 'e1', type: 'reserved', value: { forMs } });
     await append(added('e1', 'eve', 1), reserved(3_600_000));
     const answer = await get(`${view}/entries/e1`).expect(200);
@@ -153,14 +153,14 @@ describe("a projection in a user's own app", () => {
     expect(keysOf((await get(`${view}/entries?index=customer&value=eve`).expect(200)).body)).toEqual([]);
   });
 
-  test('cannot be written to but by events', async () => {
+  test('rejects direct writes and commands', async () => {
     const put = await request(running.server).put(`${view}/entries/x`).send('{}').expect(405);
     expect(put.body).toMatchObject({ code: 'method-not-allowed', detail: expect.stringContaining('topic orders') });
     const command = { op: 'incr', args: [] };
     await request(running.server).post(`${view}/entries/x/commands`).send(command).expect(405);
   });
 
-  test('keeps its name: a topic gets another one, and whoever appends to it hears where its events are', async () => {
+  test('reserves its name against topics, and an append to it names the source topic', async () => {
     for (const name of ['order-totals', 'Order-Totals']) {
       const refused = await request(running.server).post('/v1/topics').send({ name }).expect(400);
       expect(refused.body.detail).toContain('order-totals is a projection of topic orders');
@@ -172,7 +172,7 @@ describe("a projection in a user's own app", () => {
     await get(`${view}/entries?limit=1`).expect(200);
   });
 
-  test('sets aside what it cannot apply: counted, listed, tried again', async () => {
+  test('counts, lists and replays its dead letters', async () => {
     await append(added('p1', 'pia', 'a lot'), added('p2', 'pia', 'more'), added('p1', 'pia', 5));
     expect((await get(`${view}/entries/p1`).expect(200)).body).toMatchObject({ cents: 5 });
     const { body } = await get(`${view}/dead-letters?limit=1`).expect(200);
@@ -200,12 +200,12 @@ describe("a projection in a user's own app", () => {
     await request(running.server).get('/readyz').expect(200);
   });
 
-  test('lists and replays by the command what it has set aside', async () => {
+  test('has its dead letters listed and replayed by the CLI', async () => {
     const http = running.url.slice('http://'.length);
     const cli = async (...args: string[]): Promise<{ printed: string; exit: unknown }> => {
       const lines: string[] = [];
       const log = jest.spyOn(console, 'log').mockImplementation((line: unknown) => void lines.push(String(line)));
-      const complaint = jest.spyOn(process.stderr, 'write').mockReturnValue(true);
+      const stderr = jest.spyOn(process.stderr, 'write').mockReturnValue(true);
       const before = process.exitCode;
       process.exitCode = undefined;
       try {
@@ -214,7 +214,7 @@ describe("a projection in a user's own app", () => {
       } finally {
         process.exitCode = before;
         log.mockRestore();
-        complaint.mockRestore();
+        stderr.mockRestore();
       }
     };
     const listed = await cli('dead-letters', 'order-totals', '--json');
@@ -223,7 +223,7 @@ describe("a projection in a user's own app", () => {
     const table = await cli('dead-letters', 'order-totals', '--limit', '1');
     expect(table.printed).toMatch(/^position +type +key +attempts +error\n\d:\d+ +item-added +p\d +\d+ +.*is no price/);
     expect(table.printed.split('\n')).toHaveLength(2);
-    // What cannot be applied as yet stays, and the command says so to scripts as well.
+    // An event that still fails stays a dead letter, and the exit code is 1.
     const one = await cli('replay', 'order-totals', '--offset', events[0].position, '--json');
     expect([JSON.parse(one.printed), one.exit]).toEqual([
       expect.objectContaining({ applied: false, error: expect.stringContaining('is no price') }),
@@ -286,7 +286,7 @@ describe("a projection in a user's own app", () => {
     }
   });
 
-  test('is listed and described by the command', async () => {
+  test('is listed and described by the CLI', async () => {
     const printed: string[] = [];
     const log = jest.spyOn(console, 'log').mockImplementation((text) => void printed.push(String(text)));
     const address = `127.0.0.1:${running.app.get(Doors, { strict: false }).portOf('native')}`;
@@ -308,7 +308,7 @@ describe("a projection in a user's own app", () => {
     expect(printed.some((text) => /^indexes +customer, status$/m.test(text))).toBe(true);
   });
 
-  test('keeps what it has over a restart', async () => {
+  test('keeps its states, indexes and dead letters across a restart', async () => {
     await append(added('r1', 'rex', 9));
     await get(`${view}/entries/r1`).expect(200);
     await running.app.close();
@@ -319,7 +319,7 @@ describe("a projection in a user's own app", () => {
   });
 });
 
-test('a view that halts, and one that cannot be right, say so in /readyz; the others go on', async () => {
+test('/readyz reports a halted view and a wrongly keyed one, and other views keep working', async () => {
   @View<OrderTotal>({ topic: 'orders', name: 'strict-totals', version: 1, onError: 'halt' })
   class StrictTotals extends OrderTotals {}
   @View<OrderTotal>({

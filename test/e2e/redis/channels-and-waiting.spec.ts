@@ -34,7 +34,7 @@ describe('channels', () => {
     expect(await other.command('PUBSUB', 'NUMPAT')).toBe(':1\r\n');
   });
 
-  test('in version 2 a subscriber may do little else, in version 3 everything', async () => {
+  test('a subscriber may send few other commands in RESP2, and any in RESP3', async () => {
     expect(await one.exchange('SUBSCRIBE news\r\nGET k\r\nPING\r\nUNSUBSCRIBE news\r\nGET k\r\n')).toMatch(
       /-ERR Can't execute 'get': only .*\*2\r\n\$4\r\npong\r\n\$0\r\n\r\n.*unsubscribe\r\n\$4\r\nnews\r\n:0\r\n\$-1\r\n$/s,
     );
@@ -43,7 +43,7 @@ describe('channels', () => {
     );
   });
 
-  test('a subscriber that does not read is dropped, and the others go on', async () => {
+  test('a subscriber that does not read is dropped, and other clients are still served', async () => {
     one.write('SUBSCRIBE flood\r\n');
     await one.next('subscribe');
     one.pause();
@@ -55,8 +55,8 @@ describe('channels', () => {
   });
 });
 
-describe('waiting for elements', () => {
-  test('the client that waits longest gets the first', async () => {
+describe('a blocking pop', () => {
+  test('gives the first element to the client that has waited longest', async () => {
     const third = await RawRedis.connect(gateway.respPort);
     const blocked = async (count: number): Promise<boolean> =>
       (await third.command('INFO', 'clients')).includes(`blocked_clients:${count}\r\n`);
@@ -70,7 +70,7 @@ describe('waiting for elements', () => {
     third.close();
   });
 
-  test('takes nothing for a client that leaves while the element comes', async () => {
+  test('takes no element for a client that disconnects during the push', async () => {
     one.write('BLPOP left 0\r\n');
     await untilTrue('the client to wait', async () =>
       (await other.command('INFO', 'clients')).includes('blocked_clients:1\r\n'),
@@ -84,14 +84,14 @@ describe('waiting for elements', () => {
     expect(await other.command('LRANGE', 'left', 0, -1)).toBe('*1\r\n$1\r\na\r\n');
   });
 
-  test('ends with its time, and takes what is there at once', async () => {
+  test('times out on an empty key, and returns an existing element at once', async () => {
     expect(await one.command('BLMOVE', 'empty', 'empty', 'LEFT', 'LEFT', '0.01')).toBe('*-1\r\n');
     expect(await one.command('BLPOP', 'empty', '0.01')).toBe('*-1\r\n');
     await one.command('ZADD', 'scores', 2, 'b', 1, 'a');
     expect(await one.command('BZPOPMIN', 'scores', 0)).toBe('*3\r\n$6\r\nscores\r\n$1\r\na\r\n$1\r\n1\r\n');
   });
 
-  test('goes on while there is an entry of another type', async () => {
+  test('keeps waiting while its key has another type, but fails on a wrong type when it runs', async () => {
     await one.command('DEL', 'list');
     one.write('BLPOP list 0\r\n');
     await untilTrue('the client to wait', async () =>

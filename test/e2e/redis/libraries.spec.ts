@@ -26,7 +26,7 @@ const libraries = [
   cacheManager,
 ];
 
-const RESP_PORT_DISTANCE = 3;
+const RESP_PORT_OFFSET = 3;
 
 let cluster: RealCluster;
 let nodes: readonly number[];
@@ -35,7 +35,7 @@ const inUse = new Map<string, LibraryInUse>();
 
 beforeAll(async () => {
   cluster = await startRealCluster();
-  nodes = cluster.launcher.gateways.map(({ basePort }) => basePort + RESP_PORT_DISTANCE);
+  nodes = cluster.launcher.gateways.map(({ basePort }) => basePort + RESP_PORT_OFFSET);
   const [a, b, c] = nodes;
   // The first node is going to be killed.
   forwarders = await Promise.all([TcpForwarder.listen([a, b, c]), TcpForwarder.listen([c, b])]);
@@ -53,13 +53,13 @@ describe('over three nodes', () => {
   });
 });
 
-describe('when the node is killed that it speaks to', () => {
+describe('after the node that it is connected to is killed', () => {
   beforeAll(async () => {
     for (const library of inUse.values()) await library.beforeLoss?.();
     await cluster.launcher.gateways[0].kill('SIGKILL');
   });
 
-  test.each(libraries)('$name goes on, and nothing is lost', async ({ name }) => {
-    await inUse.get(name)!.goOn();
+  test.each(libraries)('$name keeps working, and nothing is lost', async ({ name }) => {
+    await inUse.get(name)!.afterLoss();
   });
 });

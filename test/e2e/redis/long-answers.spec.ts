@@ -18,23 +18,23 @@ beforeEach(async () => {
 });
 afterEach(() => redis.close());
 
-const each = (command: (key: string) => readonly (string | Buffer | number)[], count = COUNT): Buffer =>
+const pipelineOf = (command: (key: string) => readonly (string | Buffer | number)[], count = COUNT): Buffer =>
   Buffer.concat(Array.from({ length: count }, (_, i) => encodeCommand(command(`k${i}`))));
 const elementsIn = (answer: string): number => answer.split(`$${LENGTH}\r\n`).length - 1;
 
-test('what a pipeline takes is answered whole, however long it is together', async () => {
+test('pipelined LPOP and GETDEL return every value, even 40 MB in total', async () => {
   for (const [fill, take] of [
     ['RPUSH', 'LPOP'],
     ['SET', 'GETDEL'],
   ]) {
-    await redis.exchange(each((key) => [fill, key, ELEMENT]));
-    expect(elementsIn(await redis.exchange(each((key) => [take, key])))).toBe(COUNT);
+    await redis.exchange(pipelineOf((key) => [fill, key, ELEMENT]));
+    expect(elementsIn(await redis.exchange(pipelineOf((key) => [take, key])))).toBe(COUNT);
   }
 });
 
-test('what a pipeline or a transaction reads is answered whole, however long it is together', async () => {
+test('reads in a pipeline, a transaction or MGET return every value, even 40 MB in total', async () => {
   await redis.command('SET', 'page', ELEMENT);
-  const reads = each(() => ['GET', 'page']);
+  const reads = pipelineOf(() => ['GET', 'page']);
   expect(elementsIn(await redis.exchange(reads))).toBe(COUNT);
   expect(
     elementsIn(await redis.exchange(Buffer.concat([encodeCommand(['MULTI']), reads, encodeCommand(['EXEC'])]))),
@@ -42,11 +42,11 @@ test('what a pipeline or a transaction reads is answered whole, however long it 
   expect(elementsIn(await redis.command('MGET', ...Array.from({ length: COUNT }, () => 'page')))).toBe(COUNT);
 });
 
-test('a transaction whose answer could not be kept is refused, and takes nothing', async () => {
+test('a transaction whose reply would exceed the limit is refused, and deletes nothing', async () => {
   const count = 80;
-  await redis.exchange(each((key) => ['SET', key, ELEMENT], count));
-  const takes = each((key) => ['GETDEL', key], count);
+  await redis.exchange(pipelineOf((key) => ['SET', key, ELEMENT], count));
+  const takes = pipelineOf((key) => ['GETDEL', key], count);
   const answer = await redis.exchange(Buffer.concat([encodeCommand(['MULTI']), takes, encodeCommand(['EXEC'])]));
   expect(answer.split('\r\n').at(-2)).toBe('-ERR commands in one step answer with at most 67108864 bytes together');
-  expect(await redis.exchange(each((key) => ['EXISTS', key], count))).toBe(':1\r\n'.repeat(count));
+  expect(await redis.exchange(pipelineOf((key) => ['EXISTS', key], count))).toBe(':1\r\n'.repeat(count));
 });

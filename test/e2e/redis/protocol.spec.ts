@@ -21,13 +21,13 @@ afterEach(() => redis.close());
 const lines = (...commands: readonly string[]): string => commands.map((command) => `${command}\r\n`).join('');
 
 describe('a connection', () => {
-  test('speaks version 3 after HELLO 3, and version 2 before', async () => {
+  test('uses RESP3 after HELLO 3, and RESP2 before', async () => {
     expect(await redis.exchange(lines('GET none', 'HELLO 3', 'GET none'))).toMatch(
       /^\$-1\r\n%7\r\n\$6\r\nserver\r\n\$5\r\nredis\r\n.*proto\r\n:3\r\n.*_\r\n$/s,
     );
   });
 
-  test('gets an error for what is wrong, and goes on', async () => {
+  test('gets an error for each invalid command, and stays open', async () => {
     expect(await redis.exchange(lines('NOPE a b', 'GET', 'SET k v NX XX', 'INCRBY k x', 'SELECT 9', 'PING'))).toBe(
       "-ERR unknown command 'NOPE', with args beginning with: 'a' 'b' \r\n" +
         "-ERR wrong number of arguments for 'get' command\r\n" +
@@ -35,27 +35,27 @@ describe('a connection', () => {
     );
   });
 
-  test('hears that a key is empty, whatever it writes there', async () => {
+  test('gets an error for any write to an empty key', async () => {
     const writes = ["SET '' x", "MSET a 1 '' x", "HSET '' f v", "INCR ''", "RPUSH '' x"];
     const replies = (await redis.exchange(lines(...writes))).trimEnd().split('\r\n');
     expect(replies).toEqual(writes.map(() => '-ERR the key is empty: it needs at least one character'));
   });
 
-  test('goes on after a value that is too long', async () => {
+  test('stays open after a value that is too long', async () => {
     const large = encodeCommand(['SET', 'large', Buffer.alloc(1024 * 1024 + 1)]);
     expect(await redis.exchange(Buffer.concat([large, Buffer.from(lines('PING'))]))).toBe(
       '-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n+PONG\r\n',
     );
   });
 
-  test('ends after what is no command, and for a browser without a word', async () => {
+  test('is closed after a protocol error, and silently for an HTTP request', async () => {
     expect(await redis.exchange('*1\r\n!\r\n')).toBe("-ERR Protocol error: expected '$', got '!'\r\n");
     const browser = await RawRedis.connect(gateway.respPort);
     expect(await browser.exchange('POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSET k v\r\n')).toBe('');
     expect([redis.closed, browser.closed]).toEqual([true, true]);
   });
 
-  test('answers what came before the client closed its half, and before what is no command', async () => {
+  test('gets the replies to commands sent before a half-close or a protocol error', async () => {
     const half = await RawRedis.connect(gateway.respPort);
     half.end(lines('SET half 1', 'GET half', 'PING'));
     expect(await half.rest()).toBe('+OK\r\n$1\r\n1\r\n+PONG\r\n');
@@ -64,28 +64,28 @@ describe('a connection', () => {
     );
   });
 
-  test('takes commands of as many elements as clients send', async () => {
+  test('accepts commands with 70,000 arguments', async () => {
     const members = Array.from({ length: 70_000 }, (_, i) => `m${i}`);
     expect(await redis.command('SADD', 'members', ...members)).toBe(':70000\r\n');
     expect(await redis.command('DEL', ...members)).toBe(':0\r\n');
   });
 
-  test('reaches other views by their numbers', async () => {
+  test('switches to another view with SELECT', async () => {
     expect(await redis.exchange(lines('SELECT 1', 'SET here 1', 'SELECT 0', 'GET here'))).toBe(
       '+OK\r\n+OK\r\n+OK\r\n$-1\r\n',
     );
   });
 });
 
-describe('what comes together', () => {
-  test('is answered in order, and a read sees the writes before it and none behind', async () => {
+describe('a pipeline', () => {
+  test('is answered in order, and a read sees earlier writes but no later ones', async () => {
     const commands = ['SET a 1', 'GET a', 'INCR a', 'GET a', 'SET a 9', 'GET a', 'DEL a b', 'GET a', 'PING'];
     expect(await redis.exchange(lines(...commands))).toBe(
       '+OK\r\n$1\r\n1\r\n:2\r\n$1\r\n2\r\n+OK\r\n$1\r\n9\r\n:1\r\n$-1\r\n+PONG\r\n',
     );
   });
 
-  test('may be over several partitions', async () => {
+  test('may span several partitions', async () => {
     const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
     const commands = ['SELECT 1', `MSET ${keys.map((key) => `${key} ${key}`).join(' ')}`, `MGET ${keys.join(' ')}`];
     const values = keys.map((key) => `$${key.length}\r\n${key}\r\n`).join('');
@@ -94,7 +94,7 @@ describe('what comes together', () => {
     );
   });
 
-  test('is one append for many writes', async () => {
+  test('batches many writes into at most two appends', async () => {
     const before = gateway.log.node.calls.append;
     const answer = await redis.exchange(lines(...Array.from({ length: 500 }, (_, i) => `SET k${i} v`)));
     expect(answer).toBe('+OK\r\n'.repeat(500));
@@ -103,7 +103,7 @@ describe('what comes together', () => {
 });
 
 describe('an entry', () => {
-  test('is the same one in REST', async () => {
+  test('is shared with REST', async () => {
     await redis.exchange(lines('SET shared text EX 100'));
     const got = await request(gateway.server).get('/v1/views/default/entries/shared').expect(200);
     expect(got.body.toString()).toBe('text');
@@ -112,7 +112,7 @@ describe('an entry', () => {
     expect(await redis.exchange(lines('GET shared', 'TTL shared'))).toBe('$5\r\nother\r\n:-1\r\n');
   });
 
-  test('expires as it was told', async () => {
+  test('has the TTL that PX, EXPIRE and PERSIST give it', async () => {
     const commands = ['SET k v PX 100000', 'TTL k', 'PERSIST k', 'TTL k', 'EXPIRE k 50', 'EXPIRE k 60 NX', 'TTL k'];
     expect(await redis.exchange(lines(...commands, 'EXPIRE k 99999999999', 'EXPIRE k -1', 'GET k', 'TTL k'))).toBe(
       '+OK\r\n:100\r\n:1\r\n:-1\r\n:1\r\n:0\r\n:50\r\n:1\r\n:1\r\n$-1\r\n:-2\r\n',
@@ -129,7 +129,7 @@ describe('a transaction', () => {
     );
   });
 
-  test('is carried out when arguments were wrong, which only their own commands answer for', async () => {
+  test('is executed despite invalid arguments, which fail only their own commands', async () => {
     const commands = ['SET t 1 EX x', 'LRANGE t a b', 'EVALSHA none 0', 'SET t 2', 'GET t'];
     expect(await redis.exchange(lines('MULTI', ...commands, 'EXEC'))).toBe(
       `+OK\r\n${'+QUEUED\r\n'.repeat(5)}*5\r\n${'-ERR value is not an integer or out of range\r\n'.repeat(2)}` +
@@ -138,7 +138,7 @@ describe('a transaction', () => {
     expect(await redis.exchange(lines('MULTI', 'CLIENT NOPE', 'EXEC'))).toMatch(/^\+OK\r\n-ERR .*\r\n-EXECABORT /);
   });
 
-  test('is not begun when a command was wrong, or its keys are in several partitions', async () => {
+  test('is aborted after a malformed command, or for keys of several partitions', async () => {
     expect(await redis.exchange(lines('MULTI', 'SET t', 'EXEC', 'MULTI', 'DISCARD', 'EXEC'))).toBe(
       "+OK\r\n-ERR wrong number of arguments for 'set' command\r\n" +
         '-EXECABORT Transaction discarded because of previous errors.\r\n+OK\r\n+OK\r\n-ERR EXEC without MULTI\r\n',
@@ -149,7 +149,7 @@ describe('a transaction', () => {
     );
   });
 
-  test('belongs to one database, with the keys that are watched for it', async () => {
+  test('is limited to one database, including its watched keys', async () => {
     expect(await redis.exchange(lines('MULTI', 'SELECT 0', 'SET t 1', 'EXEC', 'MULTI', 'SELECT 1', 'DISCARD'))).toBe(
       '+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n+OK\r\n' +
         '-ERR SELECT of another database inside MULTI is not allowed\r\n+OK\r\n',
@@ -159,14 +159,14 @@ describe('a transaction', () => {
     );
   });
 
-  test('has the confirmation of a subscription in its answer', async () => {
+  test('has the confirmation of a SUBSCRIBE in the reply to EXEC', async () => {
     expect(await redis.exchange(lines('MULTI', 'SUBSCRIBE news', 'SET k v', 'EXEC', 'UNSUBSCRIBE', 'GET k'))).toBe(
       '+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n+OK\r\n' +
         '*3\r\n$11\r\nunsubscribe\r\n$4\r\nnews\r\n:0\r\n$1\r\nv\r\n',
     );
   });
 
-  test('with watched keys is carried out only if none has changed', async () => {
+  test('with watched keys is executed only if none has changed', async () => {
     const other = await RawRedis.connect(gateway.respPort);
     const counting = lines('MULTI', 'INCR watched', 'EXEC');
     await redis.exchange(lines('DEL watched', 'WATCH watched none'));
@@ -204,7 +204,7 @@ describe('all keys', () => {
   });
 });
 
-describe('places and counts', () => {
+describe('indexes and counts', () => {
   const last = '9223372036854775807';
   const first = '-9223372036854775808';
   test.each([
@@ -236,14 +236,14 @@ describe('places and counts', () => {
   });
 });
 
-test('SORT BY a pattern without * gives a list as it is, or from its end', async () => {
+test('SORT BY a pattern without * keeps the list’s order, or reverses it with DESC', async () => {
   expect(await redis.exchange(lines('DEL l', 'RPUSH l 2 3 1', 'SORT l BY none', 'SORT l BY none DESC'))).toMatch(
     /:3\r\n\*3\r\n\$1\r\n2\r\n\$1\r\n3\r\n\$1\r\n1\r\n\*3\r\n\$1\r\n1\r\n\$1\r\n3\r\n\$1\r\n2\r\n$/,
   );
 });
 
 describe('several sets', () => {
-  test('are united, cut and subtracted', async () => {
+  test('are combined by union, intersection and difference', async () => {
     await redis.exchange(lines('DEL s t z', 'SADD s a b c', 'SADD t b c d', 'ZADD z 2 b 5 e'));
     const numbers = lines('SINTERCARD 2 s t', 'ZINTERCARD 2 z s LIMIT 1');
     expect(await redis.exchange(lines('SINTER s t', 'SDIFF s t') + numbers)).toBe(
@@ -256,8 +256,8 @@ describe('several sets', () => {
   });
 });
 
-describe('commands that write under several keys', () => {
-  test('move entries as they are, with their time to live', async () => {
+describe('commands that write several keys', () => {
+  test('move and copy entries unchanged, with their TTL', async () => {
     await redis.exchange(lines('DEL list other', 'RPUSH list a b c', 'EXPIRE list 100'));
     expect(
       await redis.exchange(lines('RENAME list other', 'TTL other', 'LLEN other', 'EXISTS list', 'RENAME list x')),
@@ -267,7 +267,7 @@ describe('commands that write under several keys', () => {
     ).toBe('$1\r\na\r\n:0\r\n:1\r\n');
   });
 
-  test('lose nothing when many do it at once', async () => {
+  test('lose no element when many clients run them at once', async () => {
     await redis.exchange(lines('DEL from to', `RPUSH from ${Array.from({ length: 20 }, (_, i) => i).join(' ')}`));
     const movers = await Promise.all(Array.from({ length: 5 }, () => RawRedis.connect(gateway.respPort)));
     await Promise.all(
@@ -278,7 +278,7 @@ describe('commands that write under several keys', () => {
     expect(moved.map(Number)).toEqual(Array.from({ length: 20 }, (_, i) => i));
   });
 
-  test('keep what they make of sets and bits', async () => {
+  test('store the results of set and bit operations', async () => {
     await redis.exchange(lines('DEL s t u', 'SADD s a b', 'SADD t b c', 'SET x ab', 'SET y b'));
     const commands = ['SUNIONSTORE u s t', 'ZUNIONSTORE u 2 s t', 'ZSCORE u b', 'BITOP AND u x y', 'MSETNX u 1 v 2'];
     expect(await redis.exchange(lines(...commands))).toBe(':3\r\n:3\r\n$1\r\n2\r\n:2\r\n:0\r\n');

@@ -6,7 +6,7 @@ import { startRedisGateway } from './support/redis-gateway.js';
 
 const PYTHON = process.env['TIDELINE_TEST_PYTHON'] ?? 'python3';
 
-/** What each library prints: clients/libraries.py says how it is used. */
+/** The output of each library. clients/libraries.py shows how it is used. */
 const PRINTED: Readonly<Record<string, readonly string[]>> = {
   redis: ['True False None', '[4, 10]', "b'5'"],
   limits: Array(3).fill('[True, True, False]'),
@@ -19,7 +19,7 @@ const PRINTED: Readonly<Record<string, readonly string[]>> = {
   channels_redis: ["{'type': 'greeting'}"],
 };
 
-const isThere = (name: string): boolean => {
+const isInstalled = (name: string): boolean => {
   if (spawnSync(PYTHON, ['-c', `import redis, ${name}`]).status === 0) return true;
   console.log(`skipped: Python has no ${name} (pip install redis ${name})`);
   return false;
@@ -32,9 +32,9 @@ beforeAll(async () => {
 afterAll(() => gateway.stop());
 
 for (const [name, printed] of Object.entries(PRINTED)) {
-  (isThere(name) ? test : test.skip)(`${name} of Python works`, async () => {
+  (isInstalled(name) ? test : test.skip)(`${name} of Python works`, async () => {
     const program = ['test/e2e/redis/clients/libraries.py', name, String(gateway.respPort)];
-    // Dramatiq tries how much fits otherwise, which takes a busy machine longer than a script has.
+    // Without this Dramatiq probes the Lua stack size, which exceeds a script's time limit on a busy machine.
     const env = { ...process.env, dramatiq_lua_max_stack: '7000' };
     const { stdout } = await promisify(execFile)(PYTHON, program, { timeout: 60_000, env });
     expect(stdout.trim().split('\n')).toEqual(printed);

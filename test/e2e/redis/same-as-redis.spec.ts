@@ -10,7 +10,7 @@ import { hasProgram } from './support/redis-program.js';
 import { RawRedis, encodeCommand } from './support/raw-redis.js';
 import { startRedisGateway } from './support/redis-gateway.js';
 
-/** Arguments for each command, of which most make sense for the key that they meet. */
+/** Generators of command arguments. Most of the values are valid for their key. */
 const key = fc.constantFrom('a', 'b', 'c');
 const value = fc.constantFrom('', '0', '7', '-12', '3.5', 'text', '\0\xff', 'x'.repeat(40));
 const member = fc.constantFrom('m1', 'm2', 'm3', '5');
@@ -122,7 +122,7 @@ const sorting: Grammar = {
   LRANGE: [fc.constant('c'), fc.constant('0'), fc.constant('-1')],
 };
 
-/** Lua that makes sense often enough, in which numbers, texts and replies meet. */
+/** Generates Lua expressions that mix numbers, strings and replies, and are valid often enough. */
 const { lua } = fc.letrec<{ lua: string }>((tie) => ({
   lua: fc.oneof(
     { maxDepth: 3, withCrossShrink: true },
@@ -179,10 +179,10 @@ const scripts: Grammar = {
   DEL: [key],
 };
 
-/** Their fields come in no order that Redis promises; the bytes must be the same ones. */
+/** Redis promises no order for the fields of these replies, so they are compared sorted. */
 const ANY_ORDER = new Set(['HGETALL', 'HKEYS']);
 const comparable = ([name]: readonly string[], answer: string): string => {
-  // The words of an interpreter are its own.
+  // Error messages differ between Lua interpreters.
   if (name === 'EVAL') return answer.replaceAll(/-[^\r]*/g, 'an error');
   return ANY_ORDER.has(name) ? answer.split('\r\n').sort().join(' ') : answer;
 };
@@ -197,7 +197,7 @@ const commandsOf = (grammar: Grammar): fc.Arbitrary<string[][]> =>
     { minLength: 1, maxLength: 30 },
   );
 
-(hasProgram('redis-server') ? describe : describe.skip)('the answers are those of a Redis', () => {
+(hasProgram('redis-server') ? describe : describe.skip)('the replies equal those of a real Redis', () => {
   let gateway: TestGateway;
   let peer: ChildProcess;
   let directory: string;
@@ -228,25 +228,25 @@ const commandsOf = (grammar: Grammar): fc.Arbitrary<string[][]> =>
     ['streams', streams, 3],
     ['scripts', scripts, 2],
     ['sorted entries', sorting, 2],
-  ])('to commands on %s (row %#)', async (_what, grammar, version) => {
-    const [ours, theirs] = await Promise.all([RawRedis.connect(gateway.respPort), RawRedis.connect(socket)]);
-    for (const each of [ours, theirs]) await each.command('HELLO', version);
+  ])('for commands on %s (row %#)', async (_what, grammar, version) => {
+    const [tideline, redis] = await Promise.all([RawRedis.connect(gateway.respPort), RawRedis.connect(socket)]);
+    for (const each of [tideline, redis]) await each.command('HELLO', version);
     await fc.assert(
-      fc.asyncProperty(commandsOf(grammar), async (drawn) => {
-        for (const each of [ours, theirs]) await each.command('FLUSHALL');
-        for (const [i, command] of drawn.entries()) {
+      fc.asyncProperty(commandsOf(grammar), async (commands) => {
+        for (const each of [tideline, redis]) await each.command('FLUSHALL');
+        for (const [i, command] of commands.entries()) {
           const bytes = encodeCommand(command.map((argument) => Buffer.from(argument, 'latin1')));
-          const [our, their] = await Promise.all([ours.exchange(bytes), theirs.exchange(bytes)]);
-          expect({ after: drawn.slice(0, i), command, answer: comparable(command, our) }).toEqual({
-            after: drawn.slice(0, i),
+          const [actual, expected] = await Promise.all([tideline.exchange(bytes), redis.exchange(bytes)]);
+          expect({ after: commands.slice(0, i), command, answer: comparable(command, actual) }).toEqual({
+            after: commands.slice(0, i),
             command,
-            answer: comparable(command, their),
+            answer: comparable(command, expected),
           });
         }
       }),
       { numRuns: 60 },
     );
-    ours.close();
-    theirs.close();
+    tideline.close();
+    redis.close();
   });
 });

@@ -24,16 +24,16 @@ const run = (text: string, keys: readonly string[] = [], ...args: readonly strin
   redis.command('EVAL', text, keys.length, ...keys, ...args);
 
 describe('a script', () => {
-  test('reads what it has written, and leaves it', async () => {
+  test('reads its own writes, which are stored afterwards', async () => {
     const text = `redis.call('rpush', KEYS[1], 'a', 'b') redis.call('rpoplpush', KEYS[1], 'other')
       redis.call('set', 'text', 'x', 'px', ARGV[1]) return redis.call('lrange', 'other', 0, -1)`;
     expect(await run(text, ['list'], '100000')).toBe('*1\r\n$1\r\nb\r\n');
     expect(await redis.command('LRANGE', 'list', 0, -1)).toBe('*1\r\n$1\r\na\r\n');
-    // The machine may stand still for seconds.
+    // The machine may stall for seconds.
     expect(await redis.command('TTL', 'text')).toMatch(/^:(100|9\d)\r\n$/);
   });
 
-  test('is known by its digest from then on', async () => {
+  test('is run by EVALSHA after SCRIPT LOAD, until SCRIPT FLUSH', async () => {
     const digest = (await redis.command('SCRIPT', 'LOAD', 'return ARGV[1]')).split('\r\n')[1];
     expect(await redis.command('EVALSHA', digest, 0, 'x')).toBe('$1\r\nx\r\n');
     expect(await redis.command('SCRIPT', 'EXISTS', digest, 'none')).toBe('*2\r\n:1\r\n:0\r\n');
@@ -41,7 +41,7 @@ describe('a script', () => {
     expect(await redis.command('EVALSHA', digest, 0)).toBe('-NOSCRIPT No matching script. Please use EVAL.\r\n');
   });
 
-  test('may begin with a line that names its language and flags', async () => {
+  test('may begin with a shebang that names its engine and flags', async () => {
     expect(await run('#!lua\nreturn 7')).toBe(':7\r\n');
     expect(await run("#!lua flags=no-writes,allow-stale\nreturn redis.call('set', 'k', 1)")).toMatch(
       /^-ERR Write commands are not allowed from read-only scripts\. .*user_script:2\.\r\n$/,
@@ -50,20 +50,20 @@ describe('a script', () => {
     expect(await run('#!lua flags=fast\nreturn 7')).toBe('-ERR Unexpected flag in script shebang: fast\r\n');
   });
 
-  test('that only reads may ask for all but entries, too', async () => {
+  test('run by EVAL_RO may call PING, but not PUBLISH', async () => {
     expect(await redis.command('EVAL_RO', "return redis.call('ping')", 0)).toBe('+PONG\r\n');
     expect(await redis.command('EVAL_RO', "return redis.call('publish', 'a', 'b')", 0)).toMatch(
       /^-ERR Write commands /,
     );
   });
 
-  test('returns decimal numbers, maps and sets under their names', async () => {
+  test('returns doubles, maps and sets as tables with those field names', async () => {
     expect(await run('return {{double = 3.5}, {map = {a = 1}}, {set = {b = true}}}')).toBe(
       '*3\r\n$3\r\n3.5\r\n*2\r\n$1\r\na\r\n:1\r\n*1\r\n$1\r\nb\r\n',
     );
   });
 
-  test('keeps what it did before an error, as in a Redis', async () => {
+  test('keeps the writes made before an error, as in Redis', async () => {
     expect(await run("redis.call('set', 'before', 1) return redis.call('lpop', 'before')")).toMatch(/^-WRONGTYPE /);
     expect(await redis.command('GET', 'before')).toBe('$1\r\n1\r\n');
   });
@@ -80,13 +80,13 @@ describe('a script', () => {
     other.close();
   });
 
-  test('touches entries of one partition only, those that it has not declared, too', async () => {
+  test('is limited to one partition, also for keys that it has not declared', async () => {
     await redis.command('SELECT', 1);
     const text = "for i = 1, 20 do redis.call('incr', 'k' .. i) end return 1";
     expect(await run(text, ['k1'])).toMatch(/^-CROSSSLOT /);
   });
 
-  test('may ask for keys, and publishes when it has taken effect', async () => {
+  test('may call KEYS and PUBLISH', async () => {
     const listener = await RawRedis.connect(gateway.respPort);
     listener.write('SUBSCRIBE news\r\n');
     await listener.next(':1\r\n');
@@ -98,7 +98,7 @@ describe('a script', () => {
     listener.close();
   });
 
-  test('is part of a transaction, whose other commands it sees', async () => {
+  test('inside a transaction sees the writes of the other commands', async () => {
     const commands = [
       ['MULTI'],
       ['SET', 'n', 1],
@@ -111,7 +111,7 @@ describe('a script', () => {
     );
   });
 
-  test('shares its step with others that come at once, though each takes some milliseconds', async () => {
+  test('is batched with other pipelined scripts, even if each takes some milliseconds', async () => {
     let nowMs = 0;
     const clock = { wallMs: systemClock.wallMs, monotonicMs: () => (nowMs += 2) };
     const slow = await startRedisGateway({ time: { clock, scheduler: systemScheduler } });
@@ -120,13 +120,13 @@ describe('a script', () => {
     await client.exchange(count);
     expect(await client.exchange(Buffer.concat(Array(20).fill(count)))).toMatch(/:21\r\n$/);
     const { headers } = await request(slow.server).get('/v1/views/default/entries/n').expect(200);
-    // Each step is a guard and a record.
+    // Each batch of scripts appends a guard and a record.
     expect(Number(headers['tideline-offset'])).toBeLessThan(2 * 5);
     client.close();
     await slow.stop();
   });
 
-  test('counts right where many do, and others write the same entry', async () => {
+  test('increments atomically among concurrent scripts and plain commands', async () => {
     const clients = await Promise.all(Array.from({ length: 8 }, () => RawRedis.connect(gateway.respPort)));
     const script = encodeCommand(['EVAL', "return redis.call('incrby', KEYS[1], 1)", 1, 'n']);
     const plain = encodeCommand(['INCR', 'n']);

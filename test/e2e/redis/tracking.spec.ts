@@ -23,8 +23,8 @@ afterEach(() => {
 
 const invalidated = (key: string): string => `>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\n${key}\r\n`;
 
-describe('a client that caches what it reads', () => {
-  test('is told once when that changes, and of nothing else', async () => {
+describe('a client with CLIENT TRACKING', () => {
+  test('gets one invalidation when a key that it read changes, and none for other keys', async () => {
     expect(await cache.command('CLIENT', 'TRACKING', 'ON')).toBe('+OK\r\n');
     await cache.command('GET', 'a');
     await other.command('SET', 'b', 2);
@@ -36,7 +36,7 @@ describe('a client that caches what it reads', () => {
     expect(await cache.next(invalidated('b'))).toBe(invalidated('b'));
   });
 
-  test('says which reads count, also those of a transaction', async () => {
+  test('tracks only opted-in reads with OPTIN, also inside a transaction', async () => {
     await cache.command('CLIENT', 'TRACKING', 'ON', 'OPTIN');
     await cache.command('GET', 'a');
     await cache.exchange('CLIENT CACHING YES\r\nMULTI\r\nPTTL b\r\nGET b\r\nEXEC\r\nGET c\r\n');
@@ -44,16 +44,16 @@ describe('a client that caches what it reads', () => {
     expect(await cache.next(invalidated('b'))).toBe(invalidated('b'));
   });
 
-  test('may be told of all keys with a prefix, and on another connection', async () => {
+  test('gets invalidations by prefix with BCAST, and on another connection with REDIRECT', async () => {
     await cache.command('CLIENT', 'TRACKING', 'ON', 'BCAST', 'PREFIX', 'a');
     await other.command('MSET', 'b', 2, 'a', 2);
     expect(await cache.next(invalidated('a'))).toBe(invalidated('a'));
     const [, id] = (await other.command('CLIENT', 'ID')).split(/[:\r]/);
     other.write('SUBSCRIBE __redis__:invalidate\r\n');
     await other.next(':1\r\n');
-    const old = await RawRedis.connect(gateway.respPort);
-    await old.exchange(`CLIENT TRACKING ON REDIRECT ${id}\r\nGET c\r\nSET c 5\r\n`);
+    const resp2Client = await RawRedis.connect(gateway.respPort);
+    await resp2Client.exchange(`CLIENT TRACKING ON REDIRECT ${id}\r\nGET c\r\nSET c 5\r\n`);
     expect(await other.next('c\r\n')).toBe('*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n*1\r\n$1\r\nc\r\n');
-    old.close();
+    resp2Client.close();
   });
 });

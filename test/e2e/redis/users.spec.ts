@@ -11,11 +11,11 @@ let ada: RawRedis;
 const NO_PERMISSION = '-NOPERM this user has no permissions to run this command on these keys\r\n';
 const lines = (...commands: readonly string[]): string => commands.map((command) => `${command}\r\n`).join('');
 
-/** What the gateway has asked its scheduler to do later. */
-const later: (() => void)[] = [];
+/** The callbacks that the gateway has scheduled. */
+const scheduled: (() => void)[] = [];
 const scheduler: Scheduler = {
   after: (ms, run) => {
-    later.push(run);
+    scheduled.push(run);
     return systemScheduler.after(ms, run);
   },
   defer: (run) => systemScheduler.defer(run),
@@ -48,7 +48,7 @@ beforeEach(async () => {
 });
 afterEach(() => ada.close());
 
-describe('a user of some keys', () => {
+describe('a user with rights to some key prefixes', () => {
   test.each([
     ['GET other:s'],
     ['MGET mine:s other:s'],
@@ -93,7 +93,7 @@ describe('a user of some keys', () => {
     expect(await ada.exchange(lines('MULTI', 'DBSIZE', 'EXEC'))).toBe(`+OK\r\n+QUEUED\r\n*1\r\n${NO_PERMISSION}`);
   });
 
-  test('has all commands on the own keys', async () => {
+  test('may run multi-key commands on the permitted keys', async () => {
     const commands = ['COPY mine:s mine:t', 'RENAME mine:t mine:u', 'KEYS mine:u*', 'DEL mine:u'];
     expect(await ada.exchange(lines(...commands))).toBe(':1\r\n+OK\r\n*1\r\n$6\r\nmine:u\r\n:1\r\n');
   });
@@ -109,7 +109,7 @@ describe('XREAD', () => {
     expect(await ada.command(...command)).toContain('\r\n1-1\r\n');
   });
 
-  test('waits for a user who may only read, but not on the keys of others', async () => {
+  test('blocks for a read-only user, but not on forbidden keys', async () => {
     await ada.command('AUTH', 'reader', 'secret');
     expect(await ada.command('XREAD', 'BLOCK', '1', 'STREAMS', 'seen:x', '$')).toBe('*-1\r\n');
     expect(await ada.command('XREAD', 'BLOCK', '0', 'STREAMS', 'other:x', '$')).toBe(NO_PERMISSION);
@@ -120,8 +120,8 @@ describe('XREAD', () => {
   });
 });
 
-describe('a client that has not said who it is', () => {
-  test('sends short commands only', async () => {
+describe('an unauthenticated client', () => {
+  test('is disconnected when it sends a long command', async () => {
     for (const bytes of ['*11\r\n', '*1\r\n$16385\r\n']) {
       const stranger = await RawRedis.connect(gateway.respPort);
       expect(await stranger.exchange(bytes)).toMatch(/^-ERR Protocol error: unauthenticated (multi)?bulk length\r\n$/);
@@ -130,10 +130,10 @@ describe('a client that has not said who it is', () => {
   });
 
   test('is dropped after some seconds', async () => {
-    const before = later.length;
+    const before = scheduled.length;
     const stranger = await RawRedis.connect(gateway.respPort);
     expect(await stranger.exchange('PING\r\n')).toMatch(/^-NOAUTH /);
-    for (const run of later.slice(before)) run();
+    for (const run of scheduled.slice(before)) run();
     expect(await stranger.exchange('PING\r\n')).toBe('');
     expect(await ada.command('PING')).toBe('+PONG\r\n');
   });
@@ -147,7 +147,7 @@ describe('records that a client appends itself', () => {
     ['clears a view', { key: 'mine:s', op: { name: 'clear', args: [] } }],
     ['asks about other keys', { key: 'mine:set', op: { name: 'sunion', args: ['other:set'] } }],
     ['writes under other keys', { key: 'other:s', op: { name: 'also', args: [] } }],
-  ])('neither %s', async (_what, record) => {
+  ])('are rejected if one %s', async (_what, record) => {
     const { body } = await append([record]);
     expect(body.code ?? body.results[0].code).toMatch(/^(forbidden|unknown-command)$/);
     const root = await RawRedis.connect(gateway.respPort);
@@ -155,7 +155,7 @@ describe('records that a client appends itself', () => {
     root.close();
   });
 
-  test('cannot take away the effect of those of others, which may be in the same batch', async () => {
+  test('cannot carry a guard that would cancel other records of the same batch', async () => {
     const guard = encodeGuard([{ key: Buffer.from('mine:s'), condition: { kind: 'absent' } }], 100);
     const [guarded, ...others] = await Promise.all([
       append([{ key: 'mine:s', opBase64: guard.toString('base64') }]),

@@ -52,7 +52,7 @@ afterAll(async () => {
 const get = (path: string) => request(gateway.server).get(path);
 const post = (path: string) => request(gateway.server).post(path);
 
-/** What the command printed. */
+/** Runs the CLI, and returns its output and its exit code. */
 const cli = async (...args: string[]): Promise<string> => {
   const lines: string[] = [];
   const log = jest.spyOn(console, 'log').mockImplementation((line: unknown) => void lines.push(String(line)));
@@ -71,7 +71,7 @@ const cli = async (...args: string[]): Promise<string> => {
 };
 
 describe('snapshots over REST and the command line', () => {
-  test('are taken of each partition, listed, and a view is built from one', async () => {
+  test('are created for each partition, listed, and restored', async () => {
     expect((await get('/v1/views/wide/snapshots').expect(200)).body).toEqual({ snapshots: [] });
     const created = await post('/v1/views/wide/snapshots').expect(201);
     expect(created.body.snapshots).toHaveLength(4);
@@ -91,7 +91,7 @@ describe('snapshots over REST and the command line', () => {
     expect((await get('/v1/views/wide').expect(200)).body.restoring).toEqual([]);
   });
 
-  test('refuse what makes no sense', async () => {
+  test('reject an unknown view, partition, offset or parameter', async () => {
     expect((await post('/v1/views/nowhere/snapshots').expect(404)).body.code).toBe('unknown-view');
     expect((await post('/v1/views/wide/snapshots?partition=9').expect(404)).body.code).toBe('unknown-partition');
     expect((await post('/v1/views/wide/snapshots/restore?partition=0&offset=1').expect(404)).body.code).toBe(
@@ -101,7 +101,7 @@ describe('snapshots over REST and the command line', () => {
     expect((await get('/v1/views/wide/snapshots?slot=1').expect(400)).body.detail).toContain('slot');
   });
 
-  test('have commands', async () => {
+  test('are created, listed and restored by the CLI', async () => {
     await request(gateway.server).put('/v1/views/wide/entries/more?acks=applied').send('x').expect(200);
     const created = await cli('snapshot', 'create', '--view', 'wide', '--output', 'json');
     expect(created).toContain('exit 0');
@@ -116,7 +116,7 @@ describe('snapshots over REST and the command line', () => {
   });
 });
 
-describe('a view in one file', () => {
+describe('the export file of a view', () => {
   let directory: string;
   const [from, to] = ['wide', 'default'];
   beforeAll(async () => {
@@ -139,7 +139,7 @@ describe('a view in one file', () => {
   const address = (): string => `127.0.0.1:${gateway.nativePort}`;
   const importFile = (name: string): Promise<string> => cli('import', file(name), '--view', to, '--address', address());
 
-  test('comes back in another view: values, types, times to live and the states of data types', async () => {
+  test('is imported into another view with its values, content types, TTLs and data types', async () => {
     expect(await cli('export', from, file('all'))).toMatch(/2\d entries of wide written/);
     expect(readdirSync(directory)).toEqual(['all']);
     const imported = await importFile('all');
@@ -159,7 +159,7 @@ describe('a view in one file', () => {
     expect(list.body.result).toEqual(['one', 'two']);
   });
 
-  test('brings back a collection that is too large for one record', async () => {
+  test('restores a collection that is too large for one record', async () => {
     const run = async (view: string, op: string, args: readonly string[]): Promise<unknown> =>
       (await post(`/v1/views/${view}/entries/large/commands`).send({ op, args }).expect(200)).body.result;
     const members = Array.from({ length: 2000 }, (_, n) => `${n} ${'x'.repeat(700)}`);
@@ -171,7 +171,7 @@ describe('a view in one file', () => {
     expect(await run(to, 'smismember', [members[0], 'another', members[1999]])).toEqual([1, 0, 1]);
   });
 
-  test('that is damaged, cut off or something else appends nothing, and the byte is named', async () => {
+  test('appends nothing if damaged, truncated or of another format, and the reader names the byte', async () => {
     const whole = readFileSync(file('all'));
     const end = async (): Promise<number> => (await get(`/v1/topics/${to}`)).body.partitions[0].commitOffset as number;
     const before = await end();
@@ -198,7 +198,7 @@ describe('a view in one file', () => {
     }).toThrow(/damaged at byte \d+/);
   });
 
-  test('is not made of what is not there', async () => {
+  test('is not written for an unknown view', async () => {
     expect(await cli('export', 'nowhere', file('nowhere'))).toBe('exit 1');
     expect(readdirSync(directory)).not.toContain('nowhere');
   });

@@ -11,7 +11,7 @@ const MIB = 1024 * 1024;
 const DISK_BYTES = 512 * MIB;
 const VALUE = 'x'.repeat(MIB / 4);
 const KEYS = 8;
-/** Of 4 MiB each: enough to let go of that writes go on. */
+/** Each request has 4 MiB. Trimming that much frees enough space for writes to resume. */
 const REQUESTS = 35;
 
 const json = (method: string, body: object): RequestInit => ({
@@ -22,8 +22,8 @@ const json = (method: string, body: object): RequestInit => ({
 
 const hasReserve = ({ path }: SmallDisk): boolean => existsSync(join(path, 'reserve'));
 
-/** Node k has its data on a tmpfs of its own, for the first `full` nodes, which become full. */
-const trial = (name: string, { nodes, full }: { readonly nodes: number; readonly full: number }): void => {
+/** Defines a suite in which each of the first `full` nodes has its data on its own tmpfs, which is then filled. */
+const describeFullDisk = (name: string, { nodes, full }: { readonly nodes: number; readonly full: number }): void => {
   const mayMount = process.platform === 'linux' && process.getuid?.() === 0;
   (mayMount ? describe : describe.skip)(name, () => {
     const directory = mkdtempSync(join(tmpdir(), 'tideline-full-disk-'));
@@ -67,7 +67,7 @@ const trial = (name: string, { nodes, full }: { readonly nodes: number; readonly
       }
     };
 
-    test('rejects writes, says which command frees most, and goes on after it', async () => {
+    test('rejects writes, names the command that frees the most space, and recovers after it', async () => {
       for (let n = 0; n < REQUESTS; n++) {
         const records = Array.from({ length: 16 }, (_, i) => ({ key: `key-${i % KEYS}`, value: VALUE }));
         expect(await call('topics/default/records', json('POST', { records }))).toMatchObject({ status: 200 });
@@ -93,5 +93,5 @@ const trial = (name: string, { nodes, full }: { readonly nodes: number; readonly
   });
 };
 
-trial('the only node of a cluster with a full disk', { nodes: 1, full: 1 });
-trial('a majority of nodes with full disks', { nodes: 3, full: 2 });
+describeFullDisk('the only node of a cluster with a full disk', { nodes: 1, full: 1 });
+describeFullDisk('a majority of nodes with full disks', { nodes: 3, full: 2 });

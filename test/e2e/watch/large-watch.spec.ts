@@ -47,18 +47,18 @@ afterAll(async () => {
   await served.close();
 });
 
-test('a view of 100,000 entries elsewhere is watched over HTTP by a reader that pauses, to the last entry', async () => {
+test('a remote view of 100,000 entries is watched in full over HTTP by a reader that pauses', async () => {
   const watch = new EventReader(`${gateway.url}/v1/views/default/watch`);
   try {
     await watch.first(1);
     watch.pause();
-    // Passed already, and still to come.
+    // The watch has already sent the first key, and has not yet reached the last.
     await append([keyOf(0), keyOf(ENTRIES - 1)], 'changed');
     watch.resume();
-    let looked = 0;
+    let scanned = 0;
     await watch.until(() => {
-      while (looked < watch.events.length && watch.events[looked].event === 'put') looked++;
-      return looked < watch.events.length;
+      while (scanned < watch.events.length && watch.events[scanned].event === 'put') scanned++;
+      return scanned < watch.events.length;
     });
     await append(['zzz']);
     await watch.until(() => watch.events.at(-1)!.data.includes('zzz'));
@@ -76,7 +76,7 @@ test('a view of 100,000 entries elsewhere is watched over HTTP by a reader that 
   }
 });
 
-test('and through the SDK', async () => {
+test('a remote view of 100,000 entries is watched in full through the SDK, without a restart', async () => {
   const client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
   try {
     const keys = new Set<string>();

@@ -9,7 +9,7 @@ import { EventReader } from '../support/event-source.js';
 import { SteppedTime } from '../support/stepped-time.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
-/** More than the buffers of two sockets hold. */
+/** The entries take more bytes than the buffers of two sockets hold. */
 const ENTRIES = 200;
 const VALUE = 'v'.repeat(100_000);
 const SLOW_READER_MS = 300;
@@ -43,7 +43,7 @@ afterAll(async () => {
   host.close();
 });
 
-test('a watch whose reader takes nothing ends with a word, and can be opened again; another goes on meanwhile', async () => {
+test('an HTTP watch that is not read ends with too-slow and can be reopened; others continue', async () => {
   const other = new EventReader(`${gateway.url}/v1/views/default/watch?prefix=other`);
   const slow = new EventReader(`${gateway.url}/v1/views/default/watch`);
   try {
@@ -51,11 +51,11 @@ test('a watch whose reader takes nothing ends with a word, and can be opened aga
     slow.pause();
     await other.until(() => other.events.length > 0);
     const before = other.events.length;
-    // Until it is dropped: the other one is told of each change.
-    let told = 0;
+    // The other watch gets every change while the slow one waits to be dropped.
+    let changes = 0;
     await time.passUntil(async () => {
-      await put('other', String(told++));
-      await other.until(() => other.events.length >= before + told);
+      await put('other', String(changes++));
+      await other.until(() => other.events.length >= before + changes);
       return (await openWatches()) === 1;
     }, SLOW_READER_MS / 4);
     slow.resume();
@@ -76,7 +76,7 @@ test('a watch whose reader takes nothing ends with a word, and can be opened aga
   }
 });
 
-/** Bytes go through it both ways until the answers are held back. */
+/** Starts a TCP proxy that can hold back the server's responses. */
 const startProxy = async (
   port: number,
 ): Promise<{ server: Server; port: number; hold(held: boolean): void; sockets: Socket[] }> => {
@@ -101,7 +101,7 @@ const startProxy = async (
   return { server, port: (server.address() as AddressInfo).port, hold, sockets };
 };
 
-test('through the SDK it starts over when the reader is back, and is told so; another goes on meanwhile', async () => {
+test('a stalled SDK watch starts over with a restart event when it resumes; others continue', async () => {
   const proxy = await startProxy(gateway.nativePort);
   const slow = await TidelineClient.connect({ addresses: [`127.0.0.1:${proxy.port}`] });
   const quick = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
@@ -133,10 +133,10 @@ test('through the SDK it starts over when the reader is back, and is told so; an
     await other.until(() => other.events.includes('live'));
     await watching.until(() => watching.events.length > 0);
     proxy.hold(true);
-    let told = 0;
+    let changes = 0;
     await time.passUntil(async () => {
-      await put('sdk', String(told++));
-      await other.until(() => other.events.filter((type) => type === 'put').length >= told);
+      await put('sdk', String(changes++));
+      await other.until(() => other.events.filter((type) => type === 'put').length >= changes);
       return (await openWatches()) === 1;
     }, SLOW_READER_MS / 4);
     proxy.hold(false);

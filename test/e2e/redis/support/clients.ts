@@ -5,12 +5,12 @@ import { createClient as createClient5 } from 'redis';
 import { createClient as createClient6 } from 'redis-6';
 import type { Library } from './library.js';
 
-/** What both ioredis and node-redis are asked, in the words of each. */
+/** The operations tested with both ioredis and node-redis. */
 interface Client {
   set(key: string, value: string): Promise<unknown>;
   get(key: string): Promise<unknown>;
   incr(key: string): Promise<unknown>;
-  hashOf(key: string, field: string, value: string): Promise<unknown>;
+  setAndGetHash(key: string, field: string, value: string): Promise<unknown>;
   transaction(key: string): Promise<unknown>;
   close(): Promise<unknown>;
 }
@@ -22,13 +22,13 @@ const library = (name: string, connect: (port: number) => Promise<Client>): Libr
   begin: async ({ first }) => {
     const client = await connect(first);
     const key = (i: number): string => `${name}:${i}`;
-    // Sent together.
+    // The commands are pipelined.
     await Promise.all(Array.from({ length: COUNT }, (_, i) => client.set(key(i), `value ${i}`)));
     expect(await client.incr(`${name}:counter`)).toBe(1);
-    expect(await client.hashOf(`${name}:hash`, 'field', 'ä')).toEqual({ field: 'ä' });
+    expect(await client.setAndGetHash(`${name}:hash`, 'field', 'ä')).toEqual({ field: 'ä' });
     expect(await client.transaction(`${name}:transaction`)).toEqual([1, '1']);
     return {
-      goOn: async () => {
+      afterLoss: async () => {
         const values = await Promise.all(Array.from({ length: COUNT }, (_, i) => client.get(key(i))));
         expect(values).toEqual(Array.from({ length: COUNT }, (_, i) => `value ${i}`));
         expect(await client.incr(`${name}:counter`)).toBe(2);
@@ -46,7 +46,7 @@ const ioredis = async (redis: Redis5 | Redis6): Promise<Client> => {
     set: (key, value) => client.set(key, value),
     get: (key) => client.get(key),
     incr: (key) => client.incr(key),
-    hashOf: async (key, field, value) => {
+    setAndGetHash: async (key, field, value) => {
       await client.hset(key, field, value);
       return client.hgetall(key);
     },
@@ -63,7 +63,7 @@ const nodeRedis = async (redis: unknown): Promise<Client> => {
     set: (key, value) => client.set(key, value),
     get: (key) => client.get(key),
     incr: (key) => client.incr(key),
-    hashOf: async (key, field, value) => {
+    setAndGetHash: async (key, field, value) => {
       await client.hSet(key, field, value);
       return { ...(await client.hGetAll(key)) };
     },

@@ -68,7 +68,7 @@ class Load {
   }
 }
 
-/** The answers to SET and GET: a word, a value, null, or an error. */
+/** Parses the replies to SET and GET: a status, a value, null, or an error. */
 const answersOf = (text: string): (string | null)[] =>
   [...text.matchAll(/\+(.*)\r\n|\$-1\r\n|\$\d+\r\n(.*)\r\n|-(.*)\r\n/g)].map(
     ([, word, value, error]) => word ?? value ?? error ?? null,
@@ -87,7 +87,7 @@ export const history: Library = {
         load.start();
         return load.untilMoreOperations();
       },
-      goOn: async () => {
+      afterLoss: async () => {
         await load.untilMoreOperations();
         await load.stop();
         expect(checkLinearizability(load.history.sharpened())).toMatchObject({ verdict: 'linearizable' });

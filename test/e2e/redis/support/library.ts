@@ -1,10 +1,10 @@
-/** A library as its users have it: started while all nodes live, and used on after one was killed. */
+/** A library under test: it is started while all nodes run, and used again after one was killed. */
 export interface Library {
   readonly name: string;
   begin(ports: RedisPorts): Promise<LibraryInUse>;
 }
 
-/** Two addresses, each of which leads to a node that lives. */
+/** `first` and `second` are two ports, each of which forwards to a running node. */
 export interface RedisPorts {
   readonly first: number;
   readonly second: number;
@@ -13,9 +13,9 @@ export interface RedisPorts {
 }
 
 export interface LibraryInUse {
-  /** Called just before the node is killed, which waits for it. */
+  /** Is called and awaited just before the node is killed. */
   beforeLoss?(): unknown;
-  /** Finds everything that was acknowledged, and goes on. */
-  goOn(): Promise<void>;
+  /** Checks that all acknowledged writes are still there, and that the library still works. */
+  afterLoss(): Promise<void>;
   close(): Promise<unknown>;
 }

@@ -24,7 +24,7 @@ export const locksAndLimits: readonly Library[] = [
       const held = await locks.acquire(['order:1'], LOCK_MS);
       await expect(locks.acquire(['order:1'], LOCK_MS)).rejects.toThrow();
       return {
-        goOn: async () => {
+        afterLoss: async () => {
           await expect(locks.acquire(['order:1'], LOCK_MS)).rejects.toThrow();
           const extended = await held.extend(LOCK_MS);
           await extended.release();
@@ -43,7 +43,7 @@ export const locksAndLimits: readonly Library[] = [
       const [one, two, three] = [semaphore(), semaphore(), semaphore()];
       expect([await one.tryAcquire(), await two.tryAcquire(), await three.tryAcquire()]).toEqual([true, true, false]);
       return {
-        goOn: async () => {
+        afterLoss: async () => {
           expect(await three.tryAcquire()).toBe(false);
           await one.release();
           expect(await three.tryAcquire()).toBe(true);
@@ -59,7 +59,7 @@ export const locksAndLimits: readonly Library[] = [
       const limiter = new RateLimiterRedis({ storeClient, points: 3, duration: 600, keyPrefix: 'scripted' });
       expect(await limiter.consume('user')).toMatchObject({ remainingPoints: 2 });
       return {
-        goOn: async () => {
+        afterLoss: async () => {
           expect(await limiter.consume('user', 2)).toMatchObject({ remainingPoints: 0 });
           await expect(limiter.consume('user')).rejects.toBeInstanceOf(RateLimiterRes);
         },
@@ -74,12 +74,12 @@ export const locksAndLimits: readonly Library[] = [
       const store = new RedisStore({
         sendCommand: (command, ...args) => client.call(command, ...args) as Promise<string>,
       });
-      // As express-rate-limit does.
+      // The store is initialized as express-rate-limit does it.
       store.init({ windowMs: LOCK_MS } as Parameters<typeof store.init>[0]);
       const hits = async (): Promise<number> => (await store.increment('user')).totalHits;
       expect([await hits(), await hits()]).toEqual([1, 2]);
       return {
-        goOn: async () => {
+        afterLoss: async () => {
           expect(await hits()).toBe(3);
           await store.decrement('user');
           expect(await store.get('user')).toMatchObject({ totalHits: 2 });

@@ -44,7 +44,7 @@ export const nestTransport: Library = {
     const greet = (name: string): Promise<string> => firstValueFrom(client.send<string>('greet', name));
     expect(await greet('Ada')).toBe('hello Ada');
     return {
-      goOn: async () => {
+      afterLoss: async () => {
         await untilTrue('an answer', async () => {
           const answer = await Promise.race([greet('Bob'), new Promise((resolve) => setTimeout(resolve, 500))]);
           return answer === 'hello Bob';
@@ -60,7 +60,7 @@ export const nestTransport: Library = {
   },
 };
 
-/** A server of Socket.IO with its adapter; each speaks to another node. */
+/** Starts a Socket.IO server whose Redis adapter connects to this port. */
 const socketServer = async (port: number, sharded: boolean) => {
   const http: HttpServer = createServer();
   const clients = [new Redis({ port }), new Redis({ port })];
@@ -85,21 +85,21 @@ const socketIo = (name: string, sharded: boolean): Library => ({
   begin: async ({ first, second }) => {
     const servers = [await socketServer(first, sharded), await socketServer(second, sharded)];
     const sockets = servers.map(({ url }) => io(url, { transports: ['websocket'] }));
-    const heard: string[][] = [[], []];
-    for (const [i, socket] of sockets.entries()) socket.on('news', (text: string) => heard[i].push(text));
+    const received: string[][] = [[], []];
+    for (const [i, socket] of sockets.entries()) socket.on('news', (text: string) => received[i].push(text));
     await untilTrue('both sockets', async () => sockets.every(({ connected }) => connected));
     const [{ server }] = servers;
-    const works = async (text: string): Promise<void> => {
+    const expectBroadcast = async (text: string): Promise<void> => {
       await untilTrue('all sockets, asked of one server', async () => {
         const found = await server.fetchSockets().catch(() => []);
         return found.length === 2;
       });
       server.emit('news', text);
-      await untilTrue('the message at both', async () => heard.every((texts) => texts.includes(text)));
+      await untilTrue('the message at both', async () => received.every((texts) => texts.includes(text)));
     };
-    await works('before');
+    await expectBroadcast('before');
     return {
-      goOn: () => works('after'),
+      afterLoss: () => expectBroadcast('after'),
       close: async () => {
         for (const socket of sockets) socket.disconnect();
         for (const one of servers) await one.close();

@@ -13,10 +13,10 @@ const DOWNLOAD_TIMEOUT_MS = 120_000;
 
 const ENDED = 'error the program has ended';
 
-/** The program of a language, which uses its libraries. Told `3 redsync use` in a line, it answers `3 RESULT`. */
+/** A program that uses the libraries of one language. It answers a line such as `3 redsync use` with `3 RESULT`. */
 class LibraryProgram {
   private readonly waiting = new Map<string, (result: string) => void>();
-  private asked = 0;
+  private lastId = 0;
 
   constructor(private readonly child: ChildProcess) {
     createInterface(child.stdout!).on('line', (line) => {
@@ -32,7 +32,7 @@ class LibraryProgram {
 
   async ask(library: string, what: 'use' | 'step'): Promise<string> {
     if (this.child.exitCode !== null || this.child.signalCode !== null) throw new Error(ENDED);
-    const id = String(++this.asked);
+    const id = String(++this.lastId);
     const answer = new Promise<string>((resolve) => this.waiting.set(id, resolve));
     this.child.stdin!.write(`${id} ${library} ${what}\n`);
     const result = await answer;
@@ -47,11 +47,11 @@ class LibraryProgram {
 
 interface Language {
   readonly name: string;
-  /** What comes of each client that finds a node by sentinels, by its name. */
+  /** The expected result of each client that finds a node through sentinels, by its name. */
   readonly clients: Readonly<Record<string, string>>;
-  /** What comes of each library that stands on such a client, or needs a load balancer. */
+  /** The expected result of each library that builds on such a client, or needs a load balancer. */
   readonly others: Readonly<Record<string, string>>;
-  /** Gets the libraries, and returns what starts the program. Null: they, or the language, are missing. */
+  /** Downloads the libraries, and returns a function that starts the program; null if they or the language are missing. */
   prepare(): ((ports: RedisPorts) => Promise<ChildProcess>) | null;
 }
 
@@ -94,11 +94,11 @@ const java: Language = {
     const folder = mkdtempSync(join(tmpdir(), 'tideline-java-'));
     const file = join(folder, 'class-path');
     const args = ['-B', '-f', join(CLIENTS, 'java', 'pom.xml'), 'dependency:build-classpath'];
-    const isThere = succeeds('mvn', [...args, `-Dmdep.outputFile=${file}`]);
-    const classPath = isThere ? readFileSync(file, 'utf8') : null;
+    const hasLibraries = succeeds('mvn', [...args, `-Dmdep.outputFile=${file}`]);
+    const classPath = hasLibraries ? readFileSync(file, 'utf8') : null;
     rmSync(folder, { recursive: true });
     if (classPath === null) return null;
-    // They log as they reconnect.
+    // The libraries would log every reconnect.
     const quiet = [
       '-Dslf4j.internal.verbosity=ERROR',
       `-Djava.util.logging.config.file=${join(CLIENTS, 'java', 'logging.properties')}`,
@@ -134,7 +134,7 @@ const librariesOf = ({ name: language, clients, others, prepare }: Language): re
       begin: async (ports: RedisPorts) => {
         const { use, close } = await connect(name, result, ports);
         await use();
-        return { goOn: use, close };
+        return { afterLoss: use, close };
       },
     })),
   ];

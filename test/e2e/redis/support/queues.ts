@@ -10,7 +10,7 @@ const JOBS = 30;
 const WORKERS = 4;
 const RETRY = { attempts: 5, backoff: { type: 'fixed', delay: 50 } } as const;
 
-/** All jobs are done once, whatever happens to the node; one of them fails at first. */
+/** All jobs complete although the node is killed. One job fails at its first attempt. */
 const bullMq: Library = {
   name: 'BullMQ',
   begin: async ({ first, second }) => {
@@ -42,7 +42,7 @@ const bullMq: Library = {
     await events.waitUntilReady();
     await add(0);
     return {
-      goOn: async () => {
+      afterLoss: async () => {
         await untilTrue('the queue to answer', async () => (await queue.getJobCounts().catch(() => null)) !== null);
         await add(JOBS);
         const delayed = await queue.add('late', {}, { delay: 100 });
@@ -71,7 +71,7 @@ const bull: Library = {
     await queue.add({ n: 1 });
     await untilTrue('the first job', async () => done.length === 1);
     return {
-      goOn: async () => {
+      afterLoss: async () => {
         await queue.add({ n: 2 }, { delay: 100 });
         await queue.add({ n: 3 });
         await untilTrue('both jobs', async () => done.length === 3);
@@ -82,7 +82,7 @@ const bull: Library = {
   },
 };
 
-/** Doubles numbers, 2 only at the second attempt. */
+/** A queue that doubles numbers. The job for 2 fails at its first attempt. */
 class Doubler {
   private readonly queue: BeeQueue<{ n: number }>;
   private readonly results = new Map<string, number>();
@@ -110,14 +110,14 @@ class Doubler {
   }
 }
 
-/** It sends its scripts when it begins, and never again: it has to begin anew, as after a restart of a Redis 7. */
+/** bee-queue loads its scripts only at startup, so it has to be restarted, as after a restart of Redis 7. */
 const beeQueue: Library = {
   name: 'bee-queue',
   begin: async ({ first }) => {
     let doubler = new Doubler(first);
     expect(await doubler.double(1)).toBe(2);
     return {
-      goOn: async () => {
+      afterLoss: async () => {
         await doubler.close();
         doubler = new Doubler(first);
         expect(await Promise.all([doubler.double(2), doubler.double(3, 100)])).toEqual([4, 6]);

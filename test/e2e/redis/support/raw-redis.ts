@@ -3,12 +3,12 @@ import { connect, type Socket } from 'node:net';
 const END = '-- end --';
 const TAIL_LENGTH = 64;
 
-/** A connection that shows the bytes themselves. Works with any Redis. */
+/** A connection that sends and returns raw RESP bytes. It works with any Redis server. */
 export class RawRedis {
   private received = '';
-  /** The end of it, so that nobody has to look through a long answer at each of its pieces. */
+  /** The last bytes received, so that a long reply need not be searched after every chunk. */
   private tail = '';
-  private heard: () => void = () => undefined;
+  private wake: () => void = () => undefined;
   closed = false;
 
   private constructor(private readonly socket: Socket) {
@@ -16,12 +16,12 @@ export class RawRedis {
     socket.on('data', (text: string) => {
       this.received += text;
       this.tail = (this.tail + text).slice(-TAIL_LENGTH);
-      this.heard();
+      this.wake();
     });
     socket.on('error', () => undefined);
     socket.on('close', () => {
       this.closed = true;
-      this.heard();
+      this.wake();
     });
   }
 
@@ -34,7 +34,7 @@ export class RawRedis {
     });
   }
 
-  /** All that the server sends until it has answered these bytes, or has closed the connection. */
+  /** Sends the bytes, and returns everything received until they are answered or the connection closes. */
   async exchange(bytes: string | Buffer): Promise<string> {
     const end = `$${END.length}\r\n${END}\r\n`;
     this.socket.write(bytes);
@@ -46,7 +46,7 @@ export class RawRedis {
     return answer;
   }
 
-  /** One command, its arguments kept as they are. */
+  /** Sends one command with binary-safe arguments, and returns its reply. */
   command(...args: readonly (string | Buffer | number)[]): Promise<string> {
     return this.exchange(encodeCommand(args));
   }
@@ -55,18 +55,18 @@ export class RawRedis {
     this.socket.write(bytes);
   }
 
-  /** Sends these bytes, and that nothing follows them. */
+  /** Sends these bytes and half-closes the connection. */
   end(bytes: string): void {
     this.socket.end(bytes);
   }
 
-  /** All that comes until the server closes the connection. */
+  /** Returns everything received until the server closes the connection. */
   async rest(): Promise<string> {
     await this.until(() => false);
     return this.received;
   }
 
-  /** What has come, once it holds the text. */
+  /** Waits until the received bytes contain the text, and returns them. */
   async next(text: string): Promise<string> {
     await this.until(() => this.received.includes(text));
     const answer = this.received;
@@ -74,7 +74,7 @@ export class RawRedis {
     return answer;
   }
 
-  /** Reads nothing any more. */
+  /** Stops reading from the socket. */
   pause(): void {
     this.socket.pause();
   }
@@ -86,7 +86,7 @@ export class RawRedis {
   private async until(condition: () => boolean): Promise<void> {
     while (!condition() && !this.closed) {
       await new Promise<void>((resolve) => {
-        this.heard = resolve;
+        this.wake = resolve;
       });
     }
   }

@@ -2,7 +2,7 @@ import { systemClock, systemScheduler } from '#kernel';
 import { ViewHost } from '../../../../apps/materializer/src/view-host.js';
 import { startTestGateway, type TestGateway } from '../../support/test-gateway.js';
 
-/** A gateway over a log in memory and the views as a materializer hosts them. */
+/** Starts a gateway over an in-memory log and a materializer's view host. */
 export const startRedisGateway = async (
   settings: Omit<NonNullable<Parameters<typeof startTestGateway>[0]>, 'viewQuery'> = {},
 ): Promise<TestGateway> => {

@@ -1,6 +1,6 @@
 import { execFile, execFileSync } from 'node:child_process';
 
-/** Whether a program of Debian's redis-tools or redis-server is there; where it is missing a test says so in one line and passes. */
+/** Whether a program of Debian's redis-tools or redis-server is installed. Logs one line if it is missing. */
 export const hasProgram = (name: string): boolean => {
   try {
     execFileSync(name, ['--version'], { stdio: 'ignore' });
@@ -11,7 +11,7 @@ export const hasProgram = (name: string): boolean => {
   }
 };
 
-/** What it prints. Rejects unless it ends with 0, or has printed the text that ends it. */
+/** Runs a program and returns its output. Rejects unless it exits with 0 or prints `until`, at which it is killed. */
 export const runProgram = (
   name: string,
   args: readonly (string | number)[],

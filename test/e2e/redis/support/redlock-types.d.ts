@@ -1,4 +1,4 @@
-/** What is used of redlock, whose own types cannot be found by programs that are modules. */
+/** The part of redlock that the tests use. Its own types cannot be resolved from ES modules. */
 declare module 'redlock' {
   import type { Redis } from 'ioredis';
 

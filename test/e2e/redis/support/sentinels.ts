@@ -9,12 +9,12 @@ import type { Library, RedisPorts } from './library.js';
 import { RawRedis } from './raw-redis.js';
 
 const NAME = 'mymaster';
-const GOES_ON_MS = 3000;
+const FAILOVER_MS_MAX = 3000;
 const PAUSE_MS = 20;
 
 interface Counter {
   incr(key: string): Promise<unknown>;
-  /** Does what the library is there for, and checks what comes of it. */
+  /** Exercises the library's main feature, and checks the result. */
   use?(): Promise<void>;
   close(): Promise<unknown>;
 }
@@ -53,7 +53,7 @@ class SteadyWriter {
   }
 }
 
-/** A client that is told all nodes as sentinels. It finds another node by itself when the one that it uses is killed. */
+/** A client that has all nodes as its sentinels. It finds another node by itself when the one that it uses is killed. */
 export const sentinelClient = (name: string, connect: (ports: RedisPorts) => Promise<Counter>): Library => ({
   name: `${name} with a list of sentinels`,
   begin: async (ports) => {
@@ -62,13 +62,13 @@ export const sentinelClient = (name: string, connect: (ports: RedisPorts) => Pro
     const writer = new SteadyWriter(client, `sentinel:${name}`);
     await untilTrue('a write', async () => writer.writes > 0);
     return {
-      // A busy machine may have held up writes before, which is no matter of sentinels.
+      // A busy machine may have delayed earlier writes, which has nothing to do with the failover.
       beforeLoss: () => (writer.longestGapMs = 0),
-      goOn: async () => {
+      afterLoss: async () => {
         const before = writer.writes;
         await untilTrue('more writes', async () => writer.writes > before + 1);
         await writer.stop();
-        expect(writer.longestGapMs).toBeLessThan(GOES_ON_MS);
+        expect(writer.longestGapMs).toBeLessThan(FAILOVER_MS_MAX);
         await client.use?.();
       },
       close: async () => {
@@ -95,7 +95,7 @@ const nodeRedis = async (sentinel: unknown): Promise<Counter> => {
 const addresses = (nodes: readonly number[]): { host: string; port: number }[] =>
   nodes.map((port) => ({ host: '127.0.0.1', port }));
 
-/** What Jedis does: asks one node, and from then on only listens to all. */
+/** Behaves like Jedis: asks one sentinel for the master, and then only listens for +switch-master. */
 const listener: Library = {
   name: 'a client that only listens to its sentinels',
   begin: async ({ nodes: [lost, other] }) => {
@@ -106,7 +106,7 @@ const listener: Library = {
     redis.write('SUBSCRIBE +switch-master\r\n');
     await redis.next(':1\r\n');
     return {
-      goOn: async () => {
+      afterLoss: async () => {
         expect(await redis.next('orders')).toContain(`orders 127.0.0.1 ${lost} 127.0.0.1 ${other}\r\n`);
       },
       close: async () => redis.close(),

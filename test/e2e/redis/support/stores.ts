@@ -22,7 +22,7 @@ export const connectRedis: Library = {
     const store = new RedisStore({ client });
     await store.set('ada', session('Ada'));
     return {
-      goOn: async () => {
+      afterLoss: async () => {
         expect(await store.get('ada')).toMatchObject({ user: 'Ada' });
         await store.set('bob', session('Bob'));
         await store.touch('bob', session('Bob'));
@@ -53,7 +53,7 @@ export const cacheManager: Library = {
       { key: 'b', value: 'two', ttl: 50_000 },
     ]);
     return {
-      goOn: async () => {
+      afterLoss: async () => {
         expect(await cache.mget(['a', 'b', 'c'])).toEqual([{ n: 1 }, 'two', undefined]);
         expect(await cache.wrap('c', () => Promise.resolve(3))).toBe(3);
         await cache.mdel(['a', 'b']);
@@ -77,7 +77,7 @@ export const rateLimiter: Library = {
     const limiter = new RateLimiterRedisNonAtomic({ storeClient, points: 3, duration: 600, keyPrefix: 'limit' });
     expect(await limiter.consume('user')).toMatchObject({ remainingPoints: 2 });
     return {
-      goOn: async () => {
+      afterLoss: async () => {
         expect(await limiter.consume('user', 2)).toMatchObject({ remainingPoints: 0 });
         await expect(limiter.consume('user')).rejects.toBeInstanceOf(RateLimiterRes);
       },

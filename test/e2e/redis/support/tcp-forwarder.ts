@@ -1,12 +1,12 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 
-/** One address for clients that know only one: leads each connection to the first of some ports that answers, as a load balancer does. */
+/** A load balancer for clients that take only one address. It forwards each connection to the first of its ports that accepts. */
 export class TcpForwarder {
   private readonly server: Server;
   private readonly sockets = new Set<Socket>();
 
   private constructor(private readonly ports: readonly number[]) {
-    this.server = createServer({ noDelay: true }, (client) => this.lead(client, 0));
+    this.server = createServer({ noDelay: true }, (client) => this.forward(client, 0));
   }
 
   static listen(ports: readonly number[]): Promise<TcpForwarder> {
@@ -20,15 +20,15 @@ export class TcpForwarder {
     return (this.server.address() as AddressInfo).port;
   }
 
-  private lead(client: Socket, choice: number): void {
-    this.keep(client);
-    if (choice === this.ports.length) {
+  private forward(client: Socket, portIndex: number): void {
+    this.track(client);
+    if (portIndex === this.ports.length) {
       client.destroy();
       return;
     }
-    const node = connect({ port: this.ports[choice], host: '127.0.0.1', noDelay: true });
-    this.keep(node);
-    const next = (): void => this.lead(client, choice + 1);
+    const node = connect({ port: this.ports[portIndex], host: '127.0.0.1', noDelay: true });
+    this.track(node);
+    const next = (): void => this.forward(client, portIndex + 1);
     node.once('error', next);
     node.once('connect', () => {
       node.off('error', next);
@@ -39,7 +39,7 @@ export class TcpForwarder {
     });
   }
 
-  private keep(socket: Socket): void {
+  private track(socket: Socket): void {
     if (this.sockets.has(socket)) return;
     this.sockets.add(socket);
     socket.on('error', () => undefined);
