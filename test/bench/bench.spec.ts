@@ -9,7 +9,7 @@ import { requestKey, tidelineGets } from './wrk-requests.js';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
-/** The program as users start it, but for npm. */
+/** Runs the compiled benchmark program, as `npm run bench` does. */
 const bench = (
   ...args: string[]
 ): Promise<{ readonly code: number; readonly stdout: string; readonly stderr: string }> =>
@@ -32,9 +32,9 @@ beforeAll(
   60_000,
 );
 
-const SHORT = ['--first', '--seconds', '0.2', '--runs', '1', '--json'];
+const SHORT_RUN = ['--first', '--seconds', '0.2', '--runs', '1', '--json'];
 
-interface Answer {
+interface ResultJson {
   readonly name: string;
   readonly unit: string;
   readonly ours: number;
@@ -44,14 +44,14 @@ interface Answer {
 }
 
 describe('the benchmark program', () => {
-  test('without a name lists the benchmarks', async () => {
+  test('lists the benchmarks when none is named', async () => {
     const { code, stdout } = await bench();
     expect(code).toBe(0);
     const names = ['put-rest', 'get-rest', 'put-native', 'get-native', 'append-batches', 'tail', 'replay'];
     for (const name of [...names, 'memory', 'growth']) expect(stdout).toContain(`  ${name} `);
   });
 
-  test('ends with 2 and names what there is when it is asked for what there is not', async () => {
+  test('exits with code 2 for an unknown benchmark, case or peer, and lists the valid names', async () => {
     const unknown = await bench('put-carrier-pigeon');
     expect(unknown.code).toBe(2);
     expect(unknown.stderr).toContain('put-native');
@@ -61,10 +61,10 @@ describe('the benchmark program', () => {
     expect((await bench('put-native', '--vs', 'paper')).code).toBe(2);
   });
 
-  test('measures three nodes beside the bare loop for a moment and says what each process used', async () => {
-    const { code, stdout, stderr } = await bench('put-native', ...SHORT, '--vs', 'bare');
+  test('compares three nodes with the bare peer and reports the CPU time of each process', async () => {
+    const { code, stdout, stderr } = await bench('put-native', ...SHORT_RUN, '--vs', 'bare');
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
-    const answer = JSON.parse(stdout) as Answer;
+    const answer = JSON.parse(stdout) as ResultJson;
     expect(answer.name).toBe('put-native');
     expect(answer.ratio).toBeCloseTo(answer.ours / answer.peer!, 6);
     expect(answer.runs).toHaveLength(1);
@@ -73,18 +73,18 @@ describe('the benchmark program', () => {
     expect(Object.keys(answer.runs[0].peer!.cpuUs!)).toEqual(processes);
   });
 
-  // All of them: npm run bench -- all --first --seconds 0.2 --runs 1
-  test('measures several in one process for a moment', async () => {
+  // To run all benchmarks briefly: npm run bench -- all --first --seconds 0.2 --runs 1
+  test('runs several benchmarks in one invocation', async () => {
     const names = ['append-batches', 'tail', 'replay'];
-    const { code, stdout, stderr } = await bench(...names, ...SHORT);
+    const { code, stdout, stderr } = await bench(...names, ...SHORT_RUN);
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
-    const { results } = JSON.parse(stdout) as { readonly results: readonly Answer[] };
+    const { results } = JSON.parse(stdout) as { readonly results: readonly ResultJson[] };
     expect(results.map(({ name }) => name)).toEqual(names);
     for (const { ours } of results) expect(ours).toBeGreaterThan(0);
   });
 });
 
-describe('a result', () => {
+describe('a benchmark result', () => {
   const benchmark: Benchmark = {
     name: 'walk',
     unit: 'steps/s',
@@ -106,7 +106,7 @@ describe('a result', () => {
     { ours: { value: 20, p50Ms: 2, cpuUs: { leader: 4 } }, peer: { value: 20 } },
   ];
 
-  test('is the medians of its runs, and the ratio that of the pairs', () => {
+  test('has the medians of its runs, and the median ratio of the pairs', () => {
     const result = resultOf(benchmark, '', sides, runs);
     expect(result).toMatchObject({ ours: 20, peer: 5, ratio: 2 });
     expect(result.details.ours).toMatchObject({ min: 10, max: 30, p50Ms: 2, cpuUs: { leader: 4 } });
@@ -115,7 +115,10 @@ describe('a result', () => {
 
   test('is one JSON object, whatever the number of cases', () => {
     const [one, other] = ['a', 'b'].map((which) => resultOf(benchmark, which, sides, runs));
-    const parsed = JSON.parse(jsonOf([one, other], { seconds: 1 })) as Answer & { cases: unknown[]; seconds: number };
+    const parsed = JSON.parse(jsonOf([one, other], { seconds: 1 })) as ResultJson & {
+      cases: unknown[];
+      seconds: number;
+    };
     expect(parsed).toMatchObject({ name: 'walk', unit: 'steps/s', ours: 20, peer: 5, ratio: 2, seconds: 1 });
     expect(parsed.cases).toHaveLength(2);
   });
@@ -128,14 +131,14 @@ describe('a result', () => {
     expect(svg).toMatch(/width="330\.0"[^]*width="82\.5"/);
   });
 
-  test('takes medians and quantiles as the textbook does', () => {
+  test('uses the standard definitions of median and quantile', () => {
     expect(median([4, 1, 3, 2])).toBe(2.5);
     expect(quantile([5, 1, 3], 0.5)).toBe(3);
     expect(quantile([], 0.5)).toBeNaN();
   });
 });
 
-test('requests for wrk are spread over all keys and written out whole', () => {
+test('requests for wrk have padded keys and are complete HTTP messages', () => {
   expect(requestKey(1)).toBe('bench-key-0000000100');
   expect(tidelineGets('?consistency=stale')).toContain(
     '"GET /v1/views/default/entries/bench-key-0000000100?consistency=stale HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\n\\r\\n"',

@@ -45,7 +45,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test('a package index is read stanza by stanza, plain or packed', async () => {
+test('a package index is parsed stanza by stanza, plain or gzipped', async () => {
   const packages = await packagesOf(Readable.from([INDEX]));
   expect(packages.map(keyOfPackage)).toEqual(['0ad:amd64=0.0.26-3', 'zstd:amd64=1.5.4+dfsg2-5', 'zutils:amd64=1.12-3']);
   expect(packages[0]).toMatchObject({
@@ -65,7 +65,7 @@ test('a package index is read stanza by stanza, plain or packed', async () => {
   expect(await readPackageFile(plain, 10)).toBeNull();
 });
 
-test('and folds into a view by section and by maintainer, from which what is announced for a time goes', async () => {
+test('packages fold into a view indexed by section and maintainer, and expire with their TTL', async () => {
   const packages = await packagesOf(Readable.from([INDEX]));
   const events = packages.map((value) => ({
     key: keyOfPackage(value),

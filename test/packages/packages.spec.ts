@@ -10,7 +10,7 @@ import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 const run = promisify(execFile);
 const require = createRequire(import.meta.url);
 
-/** Folder of an installed package, as Node finds it from another one. */
+/** Returns the folder of an installed package, as Node resolves it from another folder. */
 const folderOf = (name: string, from: string): string | null => {
   for (let folder = from; ; folder = dirname(folder)) {
     const candidate = join(folder, 'node_modules', name);
@@ -19,7 +19,7 @@ const folderOf = (name: string, from: string): string | null => {
   }
 };
 
-/** What `npm install NAME` would put into a folder, from what is installed here: tests ask no registry. */
+/** Copies packages and their dependencies from the local node_modules, as `npm install` would, since tests use no registry. */
 const installFromHere = (into: string, names: readonly string[], from = process.cwd()): void => {
   for (const name of names) {
     const source = folderOf(name, from);
@@ -39,7 +39,7 @@ const installFromHere = (into: string, names: readonly string[], from = process.
   }
 };
 
-/** Checks the types of a program as a strict project of a user does, and makes JavaScript of it. */
+/** Type-checks and compiles a program as a user's strict project would. */
 const compile = async (project: string, file: string): Promise<void> => {
   const options = ['--target', 'es2022', '--module', 'nodenext', '--strict', '--experimentalDecorators'];
   const types = ['--types', 'node', '--typeRoots', resolve('node_modules/@types')];
@@ -48,19 +48,19 @@ const compile = async (project: string, file: string): Promise<void> => {
   );
 };
 
-/** The snippets of a page of the documentation in one language, in their order. Those that are parts of something say `typescript` instead of `ts`. */
+/** Returns a documentation page's snippets in one language, in order. Incomplete snippets are marked `typescript` instead of `ts`. */
 const snippetsOf = (page: string, language: string): string[] =>
   [...readFileSync(page, 'utf8').matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, 'gms'))].map(
     ([, code]) => code,
   );
 
-describe('the packages, in folders with nothing of the repository in reach', () => {
+describe('the npm packages, installed outside the repository,', () => {
   const folder = mkdtempSync(join(tmpdir(), 'tideline-packages-'));
   const packed = join(folder, 'packed');
   const started: ChildProcess[] = [];
   let cluster: RealCluster | null = null;
 
-  const emptyFolder = async (name: string, file: string, packageName: string): Promise<string> => {
+  const projectWith = async (name: string, file: string, packageName: string): Promise<string> => {
     const project = join(folder, name);
     const target = join(project, 'node_modules', packageName);
     mkdirSync(target, { recursive: true });
@@ -80,7 +80,7 @@ describe('the packages, in folders with nothing of the repository in reach', () 
     rmSync(folder, { recursive: true, force: true });
   }, 120_000);
 
-  test('have no tests, no keys and few bytes', async () => {
+  test('are small, and contain no tests or keys', async () => {
     const files = readdirSync(packed).sort();
     expect(files).toEqual([
       expect.stringMatching(/^tideline-[\d.]+\.tgz$/),
@@ -95,7 +95,7 @@ describe('the packages, in folders with nothing of the repository in reach', () 
     expect(names).not.toMatch(/\.spec\.|\.key|\.pem|\/test\//);
   });
 
-  test('have types and modules that all tools find', async () => {
+  test('pass the checks of arethetypeswrong and publint', async () => {
     for (const file of readdirSync(packed)) {
       await run('node', ['node_modules/@arethetypeswrong/cli/dist/index.js', join(packed, file)]);
       const lint = await run('node', ['node_modules/publint/src/cli.js', join(packed, file)]);
@@ -105,7 +105,7 @@ describe('the packages, in folders with nothing of the repository in reach', () 
 
   test('run a node, the command line and a typed client from `tideline` alone', async () => {
     const [file] = readdirSync(packed).filter((name) => !name.includes('client'));
-    const project = await emptyFolder('program', file, 'tideline');
+    const project = await projectWith('program', file, 'tideline');
     installFromHere(project, ['reflect-metadata']);
     writeFileSync(
       join(project, 'app.ts'),
@@ -140,9 +140,9 @@ console.log(JSON.stringify({ folded, served: Number(entry?.value.toString()) }))
     expect((await run('node', [program, 'start', '--help'], { cwd: project })).stdout).toContain('--data-dir');
   }, 300_000);
 
-  test('run all that the page about the client shows', async () => {
+  test('run all snippets of docs/client.md', async () => {
     const [file] = readdirSync(packed).filter((name) => !name.includes('client'));
-    const project = await emptyFolder('page', file, 'tideline');
+    const project = await projectWith('page', file, 'tideline');
     installFromHere(project, ['reflect-metadata', 'express-session', 'keyv']);
     const typed = snippetsOf('docs/client.md', 'ts').join('\n').replace("'127.0.0.1:7401'", 'served.address');
     const stop = 'await client.close();';
@@ -196,9 +196,9 @@ await served.stop();
     expect(lines.find((line) => line.startsWith('rejected'))).toMatch(/^rejected \d+$/);
   }, 300_000);
 
-  test('say what to type where their driver of SQLite does not work, and take the one that is installed then', async () => {
+  test('print the install command if the bundled SQLite driver fails, and use an installed one', async () => {
     const [file] = readdirSync(packed).filter((name) => !name.includes('client'));
-    const project = await emptyFolder('elsewhere', file, 'tideline');
+    const project = await projectWith('elsewhere', file, 'tideline');
     installFromHere(project, ['reflect-metadata']);
     const installed = join(project, 'node_modules/tideline');
     writeFileSync(join(installed, 'dist/package/better_sqlite3.node'), 'of another machine');
@@ -215,9 +215,9 @@ await served.stop();
     await run('node', ['-e', program], { cwd: project });
   }, 120_000);
 
-  test('let a Nest application go on with the client alone when a node is killed', async () => {
+  test('let a Nest application with only the client package survive a killed node', async () => {
     const [file] = readdirSync(packed).filter((name) => name.includes('client'));
-    const project = await emptyFolder('shop', file, '@tideline/client');
+    const project = await projectWith('shop', file, '@tideline/client');
     installFromHere(project, ['@nestjs/common', '@nestjs/core', '@nestjs/microservices', 'reflect-metadata', 'rxjs']);
     cluster = await startRealCluster();
     writeFileSync(

@@ -10,7 +10,7 @@ const driversOf = (pid: number): ReadonlySet<string> =>
 const onLinux = existsSync('/proc/self/maps') ? test : test.skip;
 
 // Two copies in one process do not see each other's locks, and what one of them writes can be lost.
-onLinux('the thread that writes the archive has the same copy of SQLite as the rest of its process', async () => {
+onLinux('the archive’s writer thread uses the same copy of SQLite as the rest of its process', async () => {
   const cluster = await startRealCluster({ nodes: 1, topics: 'sessions+archive' });
   try {
     const [node] = cluster.launcher.logNodes;

@@ -20,7 +20,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-test('log nodes and hosts of views are known; the one that is killed is named, and so is a lost majority', async () => {
+test('the cluster status lists log nodes and view hosts, a killed node, and a lost majority', async () => {
   cluster = await startRealCluster({ split: true });
   const { gateways, logNodes } = cluster.launcher;
   let status: Status;

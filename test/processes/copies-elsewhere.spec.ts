@@ -23,8 +23,8 @@ const ask = async (node: LaunchedProcess, path: string, init: RequestInit = {}):
 const post = (node: LaunchedProcess, path: string, body: object): Promise<Answer> =>
   ask(node, path, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) });
 
-/** Five nodes; topic `alone` has one copy, `wide` has three of each of its five partitions. */
-describe('five nodes, none of which has everything', () => {
+/** Topic `alone` has one copy. Topic `wide` has three copies of each of its five partitions. */
+describe('five nodes, none of which has all partitions', () => {
   let cluster: RealCluster;
   /** The node that has the copy of `alone`. */
   let owner: LaunchedProcess;
@@ -46,7 +46,7 @@ describe('five nodes, none of which has everything', () => {
     await cluster?.stop();
   });
 
-  test('each answers each request about a view that is on another node', async () => {
+  test('every node serves requests for a view that another node hosts', async () => {
     for (const [n, node] of others.entries()) {
       const entry = `/v1/views/alone/entries/from-${n}`;
       expect((await ask(node, entry, { method: 'PUT', body: `value ${n}` })).status).toBe(200);
@@ -74,7 +74,7 @@ describe('five nodes, none of which has everything', () => {
     expect((await ask(node, '/v1/views/alone/entries/from-0')).status).toBe(404);
   });
 
-  test('what expires is found in the archive through any node, in order, page by page', async () => {
+  test('expired entries are listed from the archive through any node, in order and paginated', async () => {
     const [first, second] = others;
     const puts = KEYS.map((key) => ask(first, `/v1/views/wide/entries/${key}?ttl=100ms`, { method: 'PUT', body: key }));
     await Promise.all(puts);
@@ -94,7 +94,7 @@ describe('five nodes, none of which has everything', () => {
     expect((await ask(second, `/v1/views/wide/archive?key=${KEYS[3]}`)).json()['entries']).toHaveLength(1);
   });
 
-  test('the client reads, scans, watches and tails through any node, also when one is killed', async () => {
+  test('the SDK reads, scans and tails through any node, also when one is killed', async () => {
     const client = await TidelineClient.connect({ addresses: [others[0].nativeAddress] });
     try {
       await Promise.all(KEYS.map((key) => client.set('wide', key, `${key} is here`)));

@@ -6,13 +6,13 @@ import { RunningStopwatch } from '../support/running-stopwatch.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { untilTrue } from '../support/until-true.js';
 
-/** Real processes, real disks, SIGKILL. The tests of a cluster follow one another: each leaves it whole. */
+/** These tests use real processes, real disks and SIGKILL. The tests of a suite run in order on one cluster. */
 let cluster: RealCluster;
 let client: TidelineClient;
 let loads = 0;
 const REDIS_PORT_OFFSET = 3;
 
-const started = (options: { readonly split: boolean }): void => {
+const useCluster = (options: { readonly split: boolean }): void => {
   beforeAll(async () => {
     cluster = await startRealCluster(options);
     client = await TidelineClient.connect({ addresses: cluster.addresses });
@@ -69,7 +69,7 @@ class Load {
     while (this.acknowledged.size < acknowledged) await new Promise((resolve) => setTimeout(resolve, 5));
   }
 
-  /** No more operations are begun; those under way are waited for. */
+  /** Starts no more operations, and waits for those in flight. */
   async stop(): Promise<void> {
     this.running = false;
     await Promise.all(this.workers);
@@ -77,7 +77,7 @@ class Load {
   }
 }
 
-const expectAllThere = async (acknowledged: ReadonlyMap<string, string>): Promise<void> => {
+const expectAllStored = async (acknowledged: ReadonlyMap<string, string>): Promise<void> => {
   const entries = [...acknowledged.entries()];
   for (let i = 0; i < entries.length; i += 256) {
     const found = await Promise.all(
@@ -88,7 +88,7 @@ const expectAllThere = async (acknowledged: ReadonlyMap<string, string>): Promis
 };
 
 describe('three nodes', () => {
-  started({ split: false });
+  useCluster({ split: false });
 
   test('any node takes any request, and metrics of the leader move with appends, rejections and leadership', async () => {
     const gateways = cluster.launcher.gateways;
@@ -114,10 +114,10 @@ describe('three nodes', () => {
       const put = await fetch(entryUrl(httpAddress, 'a'), { method: 'PUT', body, headers: { 'idempotency-key': 'k' } });
       expect(put.ok).toBe(ok);
     }
-    const toMove = (name: string): Promise<void> =>
+    const untilChanged = (name: string): Promise<void> =>
       untilTrue(`${name} to move`, async () => (await values())[name] !== before[name]);
     // Only leaders measure it.
-    await toMove('tideline_raft_peer_rtt_seconds');
+    await untilChanged('tideline_raft_peer_rtt_seconds');
     const transfer = await fetch(`http://${httpAddress}/v1/cluster/partitions/default/0/leader`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
@@ -130,7 +130,7 @@ describe('three nodes', () => {
       'tideline_raft_proposals_failed',
       'tideline_storage_bytes_written_total',
     ])
-      await toMove(name);
+      await untilChanged(name);
   });
 
   test('the leader killed under load: nothing acknowledged is lost, no error is shown, and writes go on within 2 s', async () => {
@@ -143,7 +143,7 @@ describe('three nodes', () => {
     await load.stop();
     expect(load.errors).toEqual([]);
     expect(load.gapMs).toBeLessThanOrEqual(2000);
-    await expectAllThere(load.acknowledged);
+    await expectAllStored(load.acknowledged);
 
     leader.start();
     await cluster.launcher.ready();
@@ -151,7 +151,7 @@ describe('three nodes', () => {
     expect(await (await fetch(entryUrl(leader.httpAddress, key))).text()).toBe(value);
   });
 
-  test('a transaction of 20 MB by a node that does not lead: the leader killed after it loses none of it', async () => {
+  test('a 20 MB transaction sent through a follower survives the kill of the leader', async () => {
     const leader = await cluster.leader('default');
     const other = cluster.launcher.gateways.find((node) => node !== leader)!;
     const redis = await RespClient.connect(Number(other.httpAddress.split(':')[1]) + REDIS_PORT_OFFSET);
@@ -184,10 +184,10 @@ describe('three nodes', () => {
     await cluster.launcher.ready();
     await load.stop();
     expect(load.acknowledged.size).toBeGreaterThanOrEqual(2000);
-    await expectAllThere(load.acknowledged);
+    await expectAllStored(load.acknowledged);
   });
 
-  test('an interrupt stops every node cleanly within 5 s', async () => {
+  test('SIGINT stops every node cleanly within 5 s', async () => {
     const children = cluster.launcher.processes.map((process) => process.child!);
     const stopwatch = new RunningStopwatch();
     await cluster.launcher.stop('SIGINT');
@@ -198,7 +198,7 @@ describe('three nodes', () => {
 });
 
 describe('three log nodes, two materializers, one gateway', () => {
-  started({ split: true });
+  useCluster({ split: true });
 
   test('the leader killed under load: nothing acknowledged is lost and no error is shown', async () => {
     const load = new Load(client, 32);
@@ -210,12 +210,12 @@ describe('three log nodes, two materializers, one gateway', () => {
     await load.stop();
     expect(load.errors).toEqual([]);
     expect(load.gapMs).toBeLessThanOrEqual(2000);
-    await expectAllThere(load.acknowledged);
+    await expectAllStored(load.acknowledged);
     leader.start();
     await cluster.launcher.ready();
   });
 
-  test('a materializer killed: reads go on from the other', async () => {
+  test('a materializer killed: the other one serves the reads', async () => {
     await client.set('default', 'a', 'before');
     const [first] = cluster.launcher.processes.filter((process) => process.app === 'materializer');
     first.kill('SIGKILL');

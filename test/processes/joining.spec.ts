@@ -18,7 +18,7 @@ const greet = async ({ httpAddress }: LaunchedProcess): Promise<void> => {
 const greeting = async ({ httpAddress }: LaunchedProcess): Promise<string> =>
   (await fetch(`http://${httpAddress}${ENTRY}`)).text();
 
-test('nodes join a cluster of one; all are stopped, get other addresses, and find each other by the new one of the first', async () => {
+test('nodes join a single node, and after all addresses change they rejoin through the first', async () => {
   const { start, agree, list } = (machines = await separateMachines());
   const before = [start('one', 0)];
   for (const [i, name] of ['two', 'three'].entries()) {
@@ -34,7 +34,7 @@ test('nodes join a cluster of one; all are stopped, get other addresses, and fin
   expect(await greeting(after[1])).toBe('hello');
 });
 
-test('nodes with one list wait for the last of them, found one cluster, and find each other by a list of other addresses', async () => {
+test('nodes with one --join list wait for all, form one cluster, and rejoin at new addresses', async () => {
   const { start, agree, list } = (machines = await separateMachines());
   const together = ['--join', list(0, 1, 2)];
   const [third, second] = [start('three', 2, ...together), start('two', 1, ...together)];

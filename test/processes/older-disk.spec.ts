@@ -20,7 +20,7 @@ const put = async (node: LaunchedProcess, key: string): Promise<void> => {
   expect(response.status).toBe(200);
 };
 
-test('a node that comes back with an older copy of its disk takes no part, is named, and nothing acknowledged is lost', async () => {
+test('a node restarted on an older copy of its disk exits and is reported, and no write is lost', async () => {
   cluster = await startRealCluster({ nodes: 3 });
   const { launcher, directory } = cluster;
   const [first, second, third] = launcher.logNodes;
@@ -32,7 +32,7 @@ test('a node that comes back with an older copy of its disk takes no part, is na
   third.start();
   await launcher.ready();
 
-  // These are on the first and the third node alone.
+  // These keys are written to the first and the third node only.
   await second.stop('SIGKILL');
   const keys = Array.from({ length: 10 }, (_, n) => `key-${n}`);
   for (const key of keys) await put(first, key);
@@ -40,7 +40,7 @@ test('a node that comes back with an older copy of its disk takes no part, is na
   rmSync(disk, { recursive: true });
   cpSync(copy, disk, { recursive: true });
 
-  // With the first one away the other two are a majority that has none of them.
+  // With the first node down, the other two are a majority that has none of these keys.
   await first.stop('SIGKILL');
   second.start();
   third.start();

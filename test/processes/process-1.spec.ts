@@ -15,7 +15,7 @@ const ENTRYPOINT = ['sh', 'apps/cli/bin/process-1.sh'];
 const STOPPED = "process.kill(1, 'SIGTERM'); setInterval(() => undefined, 1000);";
 
 (canMakeNamespaces ? test : test.skip)(
-  'a container ends when it is stopped before its program listens for that',
+  'a container exits on a SIGTERM that arrives before its program has a handler',
   () => {
     expect(exitCodeInContainer(STOPPED)).toBeNull();
     expect(exitCodeInContainer(STOPPED, ...ENTRYPOINT)).toBe(143);
@@ -23,7 +23,7 @@ const STOPPED = "process.kill(1, 'SIGTERM'); setInterval(() => undefined, 1000);
 );
 
 (canMakeNamespaces ? test : test.skip)(
-  'a program in a container stops in order, and its exit code is that of the container',
+  'a program in a container shuts down gracefully, and its exit code is the container’s',
   () => {
     const program = `process.on('SIGTERM', () => setTimeout(() => process.exit(3), 20)); ${STOPPED}`;
     expect(exitCodeInContainer(program, ...ENTRYPOINT)).toBe(3);

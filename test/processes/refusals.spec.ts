@@ -16,8 +16,8 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
 });
 
-/** Starts a standalone node that is expected to refuse; resolves with its exit code and what it said. */
-const refusedStart = (args: readonly string[]): Promise<{ code: number | null; said: string }> =>
+/** Starts a standalone node that is expected to refuse; resolves with its exit code and its output. */
+const refusedStart = (args: readonly string[]): Promise<{ code: number | null; output: string }> =>
   new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [join(SERVERS, 'apps', 'standalone', 'src', 'main.js'), ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -25,23 +25,23 @@ const refusedStart = (args: readonly string[]): Promise<{ code: number | null; s
     cleanups.push(() => {
       if (child.exitCode === null) child.kill('SIGKILL');
     });
-    let said = '';
-    const hear = (chunk: Buffer): void => {
-      said += chunk.toString();
+    let output = '';
+    const collect = (chunk: Buffer): void => {
+      output += chunk.toString();
     };
-    child.stdout.on('data', hear);
-    child.stderr.on('data', hear);
+    child.stdout.on('data', collect);
+    child.stderr.on('data', collect);
     child.once('error', reject);
-    child.once('close', (code) => resolve({ code, said }));
+    child.once('close', (code) => resolve({ code, output }));
   });
 
-const scratch = (): string => {
+const tempDirectory = (): string => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-refusal-'));
   cleanups.push(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
 };
 
-/** What strangers do to it must not end it: one node for all tests. */
+/** All tests share this node, which must survive whatever they send to it. */
 let running: RealCluster;
 beforeAll(async () => {
   running = await startRealCluster({ nodes: 1 });
@@ -49,46 +49,46 @@ beforeAll(async () => {
 afterAll(() => running.stop());
 
 describe('a node refuses to start and says what to do', () => {
-  test('with an option it does not know, naming the one that was meant', async () => {
-    const { code, said } = await refusedStart(['--bse-port', '7400']);
+  test('with an unknown option, suggesting the closest one', async () => {
+    const { code, output } = await refusedStart(['--bse-port', '7400']);
     expect(code).toBe(2);
-    expect(said).toContain('bse-port');
-    expect(said).toContain('base-port');
+    expect(output).toContain('bse-port');
+    expect(output).toContain('base-port');
   });
 
-  test('with a value that is not allowed, naming what is', async () => {
-    const { code, said } = await refusedStart(['--base-port', 'abc', '--durability', 'maybe']);
+  test('with an invalid value, listing the allowed ones', async () => {
+    const { code, output } = await refusedStart(['--base-port', 'abc', '--durability', 'maybe']);
     expect(code).toBe(2);
-    expect(said).toMatch(/base-port.*abc/);
-    expect(said).toMatch(/durability.*maybe/);
-    expect(said).toMatch(/sync.*os/);
+    expect(output).toMatch(/base-port.*abc/);
+    expect(output).toMatch(/durability.*maybe/);
+    expect(output).toMatch(/sync.*os/);
   });
 
-  test('within reach of others without TLS, unless that is wanted, which it says', async () => {
+  test('on a public address without TLS, unless --insecure is given, which warns', async () => {
     const node = ['--bind', '0.0.0.0', '--data-dir', join(running.directory, 'node-1')];
     const open = await refusedStart(node);
     expect(open.code).toBe(2);
-    expect(open.said).toMatch(/add --tls-cert FILE --tls-key FILE, --tls-elsewhere .* or --insecure/);
-    // Taken, and refused for its directory.
+    expect(open.output).toMatch(/add --tls-cert FILE --tls-key FILE, --tls-elsewhere .* or --insecure/);
+    // The option is accepted, and the start fails only because the directory is in use.
     const insecure = await refusedStart([...node, '--insecure']);
-    expect(insecure.said).toContain('whoever reaches 0.0.0.0 may read, change and delete everything');
+    expect(insecure.output).toContain('whoever reaches 0.0.0.0 may read, change and delete everything');
   }, 60_000);
 
   test('on a data directory another node uses', async () => {
-    const { code, said } = await refusedStart([
+    const { code, output } = await refusedStart([
       '--data-dir',
       join(running.directory, 'node-1'),
       '--base-port',
       String(await freeBasePort(1)),
     ]);
     expect(code).toBe(1);
-    expect(said).toMatch(/data directory/i);
-    expect(said).toContain(join(running.directory, 'node-1'));
+    expect(output).toMatch(/data directory/i);
+    expect(output).toContain(join(running.directory, 'node-1'));
     expect((await fetch(`http://${running.launcher.gateways[0].httpAddress}/readyz`)).status).toBe(200);
   });
 
   test('on a data directory of another cluster than the one it is to join', async () => {
-    const directory = scratch();
+    const directory = tempDirectory();
     const data = openDataDirectory({ fs: nodeFileSystem, directory });
     const nodeId = asNodeId(1);
     data.enter({
@@ -98,7 +98,7 @@ describe('a node refuses to start and says what to do', () => {
       founders: new Map([[data.directoryId, nodeId]]),
     });
     data.close();
-    const { code, said } = await refusedStart([
+    const { code, output } = await refusedStart([
       '--data-dir',
       directory,
       '--join',
@@ -107,17 +107,17 @@ describe('a node refuses to start and says what to do', () => {
       String(await freeBasePort(1)),
     ]);
     expect(code).toBe(1);
-    expect(said).toContain('join that one with another, empty --data-dir');
+    expect(output).toContain('join that one with another, empty --data-dir');
   });
 
-  test('on a port somebody listens on, naming the port', async () => {
+  test('on a port that is in use, naming the port', async () => {
     const basePort = await freeBasePort(1);
     const squatter = createServer();
     await new Promise<void>((resolve) => squatter.listen(basePort, '127.0.0.1', resolve));
     cleanups.push(() => new Promise<void>((resolve) => squatter.close(() => resolve())));
-    const { code, said } = await refusedStart(['--data-dir', scratch(), '--base-port', String(basePort)]);
+    const { code, output } = await refusedStart(['--data-dir', tempDirectory(), '--base-port', String(basePort)]);
     expect(code).toBe(1);
-    expect(said).toContain(String(basePort));
+    expect(output).toContain(String(basePort));
   });
 });
 
@@ -130,7 +130,7 @@ describe('garbage on a TCP port', () => {
     'a huge length in the JSON protocol': Buffer.from('99999999999#{}'),
   };
 
-  test('ends that connection at most; the node goes on', async () => {
+  test('closes at most that connection, and the node keeps serving', async () => {
     const [gateway] = running.launcher.gateways;
     const ports = [0, 1, 2, 10, 11, 20].map((offset) => gateway.basePort + offset);
     for (const port of ports) {

@@ -20,7 +20,7 @@ const ask = async ({ url }: LaunchedProcess, method: string, path: string, body?
     ...(body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
   });
 
-/** Waits until these nodes vote on a topic, and those learn. */
+/** Waits until a topic's first partition, written as `voters | learners`, matches the pattern. */
 const untilCopies = (node: LaunchedProcess, topic: string, expected: RegExp): Promise<void> =>
   untilTrue(`copies of ${topic} on ${expected}`, async () => {
     const answer = await ask(node, 'GET', `/v1/topics/${topic}`);
@@ -31,7 +31,7 @@ const untilCopies = (node: LaunchedProcess, topic: string, expected: RegExp): Pr
 
 const ENTRY = '/v1/views/default/entries/greeting';
 
-test('a far copy learns; home moves while records are appended; when it is lost for good, the other region goes on, and the old home ends', async () => {
+test('the home region moves without rejecting appends, and another region takes over a lost one', async () => {
   const { start, agree, list } = (machines = await separateMachines());
   const eu = [start('one', 0, '--region', 'eu')];
   await agree(eu[0], 0);

@@ -15,7 +15,7 @@ const PASSWORD = 'of all evil';
 const basic = (name: string, password: string): string =>
   `Basic ${Buffer.from(`${name}:${password}`).toString('base64')}`;
 const ADMIN = basic('admin', PASSWORD);
-const RESP_PORT_DISTANCE = 3;
+const RESP_PORT_OFFSET = 3;
 
 const folder = mkdtempSync(join(tmpdir(), 'tideline-users-'));
 let cluster: RealCluster;
@@ -34,10 +34,10 @@ afterAll(async () => {
 
 const hello = { nodeId: 1, clusterId: '', service: 'log', software: 'test', addresses: {} };
 
-const ask = (node: LaunchedProcess, path: string, authorization: string, more: RequestInit = {}): Promise<Response> =>
+const ask = (node: LaunchedProcess, path: string, authorization: string, init: RequestInit = {}): Promise<Response> =>
   fetch(`${node.url}${path}`, {
-    ...more,
-    headers: { authorization, ...(more.body && { 'content-type': 'application/json' }) },
+    ...init,
+    headers: { authorization, ...(init.body && { 'content-type': 'application/json' }) },
   });
 
 const putUser = async (name: string, given: object): Promise<void> => {
@@ -45,7 +45,7 @@ const putUser = async (name: string, given: object): Promise<void> => {
   expect(status).toBe(204);
 };
 
-test('what lies on one node alone is read through every other', async () => {
+test('a partition with a single copy is read through every node', async () => {
   const topic = { name: 'single', partitions: 3, copies: 1 };
   expect((await ask(nodes[0], '/v1/topics', ADMIN, { method: 'POST', body: JSON.stringify(topic) })).status).toBe(200);
   for (const key of ['a', 'b', 'c', 'd', 'e']) {
@@ -55,7 +55,7 @@ test('what lies on one node alone is read through every other', async () => {
   }
 });
 
-test('a user who is removed on one node is out on all, with every open stream', async () => {
+test('a user deleted on one node is rejected by all, and their open streams end', async () => {
   await putUser('ada', { password: 'lovelace', allow: ['read default'] });
   const ada = basic('ada', 'lovelace');
   for (const node of nodes)
@@ -70,20 +70,20 @@ test('a user who is removed on one node is out on all, with every open stream', 
   for (const node of nodes) expect((await ask(node, '/v1/topics', ada)).status).toBe(401);
 });
 
-test('a script writes the keys of its user alone, whichever node it comes to', async () => {
+test('a script accesses only its user’s keys, on every node', async () => {
   await putUser('grace', { password: 'hopper', allow: ['read,write default/mine:*', 'read default/seen:*'] });
   for (const [i, node] of nodes.entries()) {
     await untilTrue(
       'each node to know her',
       async () => (await ask(node, '/v1/topics', basic('grace', 'hopper'))).status === 200,
     );
-    const redis = await RawRedis.connect(node.basePort + RESP_PORT_DISTANCE);
+    const redis = await RawRedis.connect(node.basePort + RESP_PORT_OFFSET);
     expect(await redis.command('AUTH', 'grace', 'hopper')).toBe('+OK\r\n');
     const run = (text: string, ...keys: readonly string[]): Promise<string> =>
       redis.command('EVAL', text, keys.length, ...keys);
     expect(await run("return redis.call('incr', KEYS[1])", 'mine:n')).toBe(`:${i + 1}\r\n`);
     expect(await run("return redis.call('incr', KEYS[1])", 'seen:n')).toMatch(/^-NOPERM /);
-    // Nor one that the script has not declared.
+    // Keys that the script has not declared are checked, too.
     expect(await run("return redis.call('incr', 'other:n')", 'mine:n')).toMatch(/^-NOPERM /);
     expect(await run("return redis.call('get', 'other:n')", 'mine:n')).toMatch(/^-NOPERM /);
     expect(await run("return redis.call('exists', 'seen:n')")).toBe(':0\r\n');
@@ -92,7 +92,7 @@ test('a script writes the keys of its user alone, whichever node it comes to', a
   expect((await ask(nodes[0], '/v1/views/default/entries/other:n', ADMIN)).status).toBe(404);
 });
 
-test('the secret of the nodes is told to administrators alone, with the line that adds a node', async () => {
+test('only administrators get the join secret, with the command that adds a node', async () => {
   await putUser('prometheus', { password: 'fire', allow: ['monitor', 'read,write *'] });
   const path = '/v1/cluster/join-secret';
   expect((await ask(nodes[0], path, basic('prometheus', 'fire'))).status).toBe(403);
@@ -112,7 +112,7 @@ test('the secret of the nodes is told to administrators alone, with the line tha
   expect(lines).toContain(`\ntideline start --join ${logs}`);
 });
 
-test('whoever does not know the secret of the nodes gets nothing at the ports between them', async () => {
+test('the ports between nodes refuse a connection without the join secret', async () => {
   for (const port of [10, 11, 20]) {
     const address = `127.0.0.1:${nodes[0].basePort + port}`;
     await expect(tcpTransport.connect(address, hello, null)).rejects.toMatchObject({ code: 'connection-lost' });
@@ -120,11 +120,11 @@ test('whoever does not know the secret of the nodes gets nothing at the ports be
   expect((await ask(nodes[0], '/readyz', ADMIN)).status).toBe(200);
 });
 
-test('a node without a secret shuts these ports with the first user', async () => {
+test('a node without a join secret closes the ports between nodes once it has a user', async () => {
   const alone = await startRealCluster({ nodes: 1 });
   try {
     const [node] = alone.launcher.processes;
-    const reach = (): Promise<string> =>
+    const connectAsPeer = (): Promise<string> =>
       tcpTransport.connect(`127.0.0.1:${node.basePort + 10}`, hello, null).then(
         (connection) => {
           connection.close();
@@ -132,23 +132,28 @@ test('a node without a secret shuts these ports with the first user', async () =
         },
         (error: TidelineError) => error.code,
       );
-    expect(await reach()).toBe('let in');
+    expect(await connectAsPeer()).toBe('let in');
     const root = JSON.stringify({ password: PASSWORD, allow: ['admin'] });
     expect((await ask(node, '/v1/users/root', ADMIN, { method: 'PUT', body: root })).status).toBe(204);
-    expect(await reach()).toBe('unauthorized');
+    expect(await connectAsPeer()).toBe('unauthorized');
   } finally {
     await alone.stop();
   }
 }, 120_000);
 
-test('no password, token or secret is in a log, a figure or an answer', async () => {
+test('no password, token or secret appears in logs, metrics or responses', async () => {
   await putUser('eve', { password: 'dropper', allow: ['read default'] });
   const { token } = (await (await ask(nodes[0], '/v1/users/eve/tokens', ADMIN, { method: 'POST' })).json()) as {
     readonly token: string;
   };
-  // As a password, as a name, and wrong.
-  for (const shown of [basic('eve', token), basic(token, ''), basic('eve', 'misspelt'), basic('dropper', 'eve')])
-    await (await ask(nodes[0], '/v1/topics', shown)).text();
+  // Secrets are sent as a password, as a user name, and misspelt.
+  for (const authorization of [
+    basic('eve', token),
+    basic(token, ''),
+    basic('eve', 'misspelt'),
+    basic('dropper', 'eve'),
+  ])
+    await (await ask(nodes[0], '/v1/topics', authorization)).text();
   const secrets = [
     PASSWORD,
     'dropper',
@@ -156,12 +161,12 @@ test('no password, token or secret is in a log, a figure or an answer', async ()
     token,
     readFileSync(join(cluster.directory, 'join-secret'), 'utf8'),
   ];
-  const told = await Promise.all(
+  const responses = await Promise.all(
     ['/metrics', '/v1/users', '/v1/cluster', '/readyz?verbose'].map(async (path) =>
       (await ask(nodes[0], path, ADMIN)).text(),
     ),
   );
   const logs = nodes.map((node) => readFileSync(cluster.launcher.logFile(node), 'utf8'));
   expect(logs[0]).toContain('refused');
-  for (const text of [...logs, ...told]) for (const secret of secrets) expect(text).not.toContain(secret.trim());
+  for (const text of [...logs, ...responses]) for (const secret of secrets) expect(text).not.toContain(secret.trim());
 });

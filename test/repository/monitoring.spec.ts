@@ -12,7 +12,7 @@ const read = (name: string): string => readFileSync(join(folder, name), 'utf8');
 /** Labels that every series has, from Prometheus and from the node. */
 const COMMON_LABELS = ['job', 'instance', 'node', 'region'];
 
-/** Everything in expressions that no node answers: names of metrics, and labels that a metric does not have. */
+/** Returns the metrics and labels in the expressions that no node exports. */
 const unknownIn = (expressions: readonly string[]): string[] =>
   expressions.flatMap((expression) =>
     [...expression.matchAll(/\b(tideline_\w+)(?:\{([^}]*)\})?/g)].flatMap(([, series, matchers = '']) => {
@@ -22,8 +22,8 @@ const unknownIn = (expressions: readonly string[]): string[] =>
       const { type, labels } = METRICS[name as MetricName];
       if ((type === 'histogram') !== (name !== series)) return [`${series} of a ${type}`];
       const known: readonly string[] = [...labels, ...COMMON_LABELS];
-      const asked = [...matchers.matchAll(/(\w+)\s*[=!]/g)].map(([, label]) => label);
-      return asked.filter((label) => !known.includes(label)).map((label) => `${series}{${label}}`);
+      const usedLabels = [...matchers.matchAll(/(\w+)\s*[=!]/g)].map(([, label]) => label);
+      return usedLabels.filter((label) => !known.includes(label)).map((label) => `${series}{${label}}`);
     }),
   );
 
@@ -32,22 +32,22 @@ interface Panel {
   readonly targets?: readonly { readonly expr: string }[];
 }
 
-describe('what is ready for Prometheus and Grafana', () => {
-  test('the dashboard shows nothing but metrics that nodes have', () => {
+describe('the files for Prometheus and Grafana', () => {
+  test('the dashboard uses only metrics that nodes export', () => {
     const { panels } = JSON.parse(read('grafana.json')) as { panels: Panel[] };
     const expressions = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
     expect(expressions.length).toBeGreaterThan(panels.length / 2);
     expect(unknownIn(expressions)).toEqual([]);
   });
 
-  test('the alert rules ask for nothing but metrics that nodes have', () => {
+  test('the alert rules use only metrics that nodes export', () => {
     const { groups } = parse(read('alerts.yaml')) as { groups: { rules: { expr: string }[] }[] };
     const expressions = groups.flatMap(({ rules }) => rules.map(({ expr }) => expr));
     expect(expressions.every((expression) => expression.includes('tideline_'))).toBe(true);
     expect(unknownIn(expressions)).toEqual([]);
   });
 
-  test('a metric, a label and a kind that do not exist are found', () => {
+  test('the check finds an unknown metric, an unknown label and a wrong metric type', () => {
     const wrong = 'tideline_gone > tideline_raft_term{topic="a", view="b"} + tideline_storage_sync_seconds';
     expect(unknownIn([wrong])).toEqual([
       'tideline_gone',

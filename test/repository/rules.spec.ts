@@ -25,15 +25,15 @@ beforeAll(() => {
 
 afterAll(() => rmSync(tree, { recursive: true, force: true }));
 
-const run = (program: string, args: readonly string[]): { status: number | null; said: string } => {
+const run = (program: string, args: readonly string[]): { status: number | null; output: string } => {
   const { status, stdout, stderr } = spawnSync(process.execPath, [join(root, 'node_modules', program), ...args], {
     cwd: tree,
     encoding: 'utf8',
   });
-  return { status, said: stdout + stderr };
+  return { status, output: stdout + stderr };
 };
 
-const cruise = (): { status: number | null; said: string } =>
+const cruise = (): { status: number | null; output: string } =>
   run('dependency-cruiser/bin/dependency-cruise.mjs', ['--config', '.dependency-cruiser.cjs', 'apps', 'libs', 'test']);
 
 describe('the import table', () => {
@@ -86,14 +86,14 @@ describe('the import table', () => {
   test('every broken rule is named and fails the check', () => {
     const all = Object.values(breaking).flatMap(({ files }) => Object.entries(files));
     for (const [path, text] of all) write(path, text);
-    const { status, said } = cruise();
+    const { status, output } = cruise();
     for (const [path] of all) rmSync(join(tree, path), { force: true });
     for (const [what, { rule }] of Object.entries(breaking))
-      expect([what, said]).toEqual([what, expect.stringContaining(`error ${rule}:`)]);
+      expect([what, output]).toEqual([what, expect.stringContaining(`error ${rule}:`)]);
     expect(status).not.toBe(0);
   });
 
-  test('a tree that keeps to it passes', () => {
+  test('a tree that follows the rules passes', () => {
     write('libs/views/src/index.ts', "import '../../kernel/src/index.js';\n");
     write('libs/kernel/src/index.ts', 'export const kernel = 1;\n');
     expect(cruise()).toMatchObject({ status: 0 });
@@ -113,16 +113,16 @@ describe('lint in the consensus core', () => {
   for (const [what, text] of Object.entries(forbidden)) {
     test(`${what} is refused`, () => {
       write('libs/raft/src/thing.ts', text);
-      const { status, said } = run('oxlint/bin/oxlint', ['--deny-warnings', 'libs/raft']);
-      expect(said).toContain('thing.ts');
+      const { status, output } = run('oxlint/bin/oxlint', ['--deny-warnings', 'libs/raft']);
+      expect(output).toContain('thing.ts');
       expect(status).not.toBe(0);
     });
 
     test(`${what} is not refused elsewhere`, () => {
       rmSync(join(tree, 'libs/raft'), { recursive: true, force: true });
       write('libs/storage/src/thing.ts', text);
-      const { said } = run('oxlint/bin/oxlint', ['--deny-warnings', 'libs/storage']);
-      expect(said).toContain('0 errors');
+      const { output } = run('oxlint/bin/oxlint', ['--deny-warnings', 'libs/storage']);
+      expect(output).toContain('0 errors');
     });
   }
 });

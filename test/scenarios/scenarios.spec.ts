@@ -6,7 +6,7 @@ import { expect, test } from '@jest/globals';
 import { SCENARIO_MUTANTS, copyWithMutant } from '../sim/mutants.js';
 import { play } from './scenario.js';
 
-// REWRITE=1 writes what happens into the files; the difference is then reviewed like any other.
+// REWRITE=1 writes the actual output into the scenario files. Review the diff like any other change.
 const folder = dirname(fileURLToPath(import.meta.url));
 const rewrite = process.env.REWRITE === '1';
 
@@ -31,7 +31,7 @@ const PLAY = `
 `;
 
 test.each(Object.entries(SCENARIO_MUTANTS))(
-  '%s: not with the defect that the scenario is there for',
+  'scenario %s fails with the mutant that it guards against',
   (name, mutant) => {
     const copy = copyWithMutant(mutant, join(folder, '..', '..'));
     const input = readFileSync(join(folder, `${name}.txt`), 'utf8');

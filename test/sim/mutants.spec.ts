@@ -5,7 +5,7 @@ import { MUTANTS, SCENARIO_MUTANTS, replaceTexts } from './mutants.js';
 const DIST = join(import.meta.dirname, '..', '..', 'dist');
 
 test.each(Object.entries({ ...MUTANTS, ...SCENARIO_MUTANTS }))(
-  'the mutant %s fits the compiled program',
+  'the mutant %s applies to the compiled program',
   (_name, replacements) => {
     expect(() => replaceTexts(replacements, DIST)).not.toThrow();
   },
@@ -14,7 +14,7 @@ test.each(Object.entries({ ...MUTANTS, ...SCENARIO_MUTANTS }))(
 test.each([
   ['a text that is not there', 'no such text', 0],
   ['a text that is there twice', 'export ', /[2-9]|\d\d/],
-])('%s stops the run', (_name, find, times) => {
+])('replacing %s throws', (_name, find, times) => {
   const replacements = [{ file: 'test/sim/mutants.js', find, replace: '' }];
   expect(() => replaceTexts(replacements, DIST)).toThrow(
     new RegExp(`test/sim/mutants.js has (${times instanceof RegExp ? times.source : times}) times`),

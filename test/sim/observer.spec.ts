@@ -32,13 +32,13 @@ const scene = (): { record: GroupRecord; replica: Replica } => {
 };
 
 describe('the observer', () => {
-  test('takes for committed what a quorum has', () => {
+  test('treats an entry as committed when a quorum has it', () => {
     const { record, replica } = scene();
     new Observer([new DurableQuorumChecker()]).touched(replica);
     expect(record.commitMax).toBe(1);
   });
 
-  test('counts a disk that was lost with what it had acknowledged, and no other', () => {
+  test('counts a lost disk toward the quorum for entries that it had acknowledged', () => {
     // Seeds 32963 and 33093 at commit 84278ef: the leader heard of the acknowledgement before, and committed after the loss.
     const { record, replica } = scene();
     record.loseDisk(second);
@@ -46,7 +46,7 @@ describe('the observer', () => {
     expect(record.commitMax).toBe(1);
   });
 
-  test('finds what is taken for committed without a quorum', () => {
+  test('reports an entry that is committed without a quorum', () => {
     const { record, replica } = scene();
     record.shadow(second).durable = asOffset(0);
     expect(() => new Observer([new DurableQuorumChecker()]).touched(replica)).toThrow('for committed');

@@ -5,28 +5,28 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { MUTANTS } from './mutants.js';
 
-/** The simulator is a program of its own, compiled; `npm test` compiles it before. */
+/** The simulator is a separate compiled program; `npm test` builds it first. */
 const PROGRAM = join(import.meta.dirname, '..', '..', 'dist', 'test', 'sim', 'main.js');
-/** With SIM_SEEDS set, so many seeds, three of each scenario, and all mutants. */
+/** With SIM_SEEDS set, the suite runs that many seeds, three seeds of each scenario, and all mutants. */
 const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0);
 const IS_LONG = SEEDS > 0;
 const SCENARIO_SEEDS = IS_LONG ? 3 : 1;
 /** Nearly every kind of fault strikes in one of these two runs. */
 const [SEED, OTHER_SEED] = ['330', '2812'];
 const LOST_HOME_SEED = '6';
-/** Found at the first seed. That the others fit the program is tested in mutants.spec.ts. */
+/** These mutants are found at the first seed. mutants.spec.ts checks that the others still apply. */
 const QUICK_MUTANTS = ['ack-before-sync'];
 const PROCESSES = Math.min(4, availableParallelism());
 const MINUTE = 60_000;
 /** A mutant must be found within so many seeds. */
 const MUTANT_SEEDS = 200;
 
-interface Ended {
+interface RunResult {
   readonly code: number;
   readonly output: string;
 }
 
-const simulate = (...args: readonly string[]): Promise<Ended> =>
+const simulate = (...args: readonly string[]): Promise<RunResult> =>
   new Promise((resolve, reject) => {
     expect(existsSync(PROGRAM)).toBe(true);
     execFile(
@@ -41,8 +41,8 @@ const simulate = (...args: readonly string[]): Promise<Ended> =>
     );
   });
 
-/** The output is what a reader needs when it fails. */
-const expectNoFailure = ({ code, output }: Ended): void => {
+/** Throws the simulator's output, which explains the failure. */
+const expectNoFailure = ({ code, output }: RunResult): void => {
   if (code !== 0) throw new Error(output);
 };
 
@@ -53,20 +53,20 @@ describe('the simulator', () => {
       async () => {
         const each = Math.ceil(SEEDS / PROCESSES);
         const parts = Array.from({ length: PROCESSES }, (_, i) => i * each);
-        const ended = await Promise.all(
+        const result = await Promise.all(
           parts.map((from) => simulate('--seeds', String(Math.min(each, SEEDS - from)), '--from', String(from + 1))),
         );
-        for (const one of ended) expectNoFailure(one);
+        for (const one of result) expectNoFailure(one);
       },
       8 * MINUTE,
     );
 
-  test('finds nothing wrong, does the same again for the same seed, and something else for another', async () => {
+  test('finds no violation, and has the same trace for the same seed and another for another', async () => {
     const hashes = await Promise.all(
       [SEED, SEED, OTHER_SEED].map(async (seed) => {
-        const ended = await simulate('--seed', seed);
-        expectNoFailure(ended);
-        return /^trace hash ([0-9a-f]{16})$/m.exec(ended.output)?.[1];
+        const result = await simulate('--seed', seed);
+        expectNoFailure(result);
+        return /^trace hash ([0-9a-f]{16})$/m.exec(result.output)?.[1];
       }),
     );
     expect(hashes[0]).toBeDefined();
@@ -74,19 +74,19 @@ describe('the simulator', () => {
     expect(hashes[2]).not.toBe(hashes[0]);
   });
 
-  test('loses the home region for good, and the others go on', async () => {
-    const ended = await simulate('--seed', LOST_HOME_SEED);
-    expectNoFailure(ended);
-    expect(ended.output).toMatch(/recoveries 1/);
+  test('recovers in another region after the home region is lost', async () => {
+    const result = await simulate('--seed', LOST_HOME_SEED);
+    expectNoFailure(result);
+    expect(result.output).toMatch(/recoveries 1/);
   });
 
-  test('refuses what it does not know', async () => {
+  test('exits with code 2 for an unknown mutant or scenario', async () => {
     await expect(simulate('--mutant', 'no-such-defect')).rejects.toMatchObject({ code: 2 });
     await expect(simulate('--scenario', 'no-such-story')).rejects.toMatchObject({ code: 2 });
   });
 
   test(
-    'goes through every scenario',
+    'passes every scenario',
     async () => {
       expectNoFailure(await simulate('--scenario', 'all', '--seeds', String(SCENARIO_SEEDS)));
     },

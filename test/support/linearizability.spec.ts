@@ -67,7 +67,7 @@ describe('known histories', () => {
     expect(checkKey([put('a', [0, 1]), get('ghost', [2, 3])], STEPS)).toBe('illegal');
   });
 
-  test('of two conditional writes on an absent key only one may say done', () => {
+  test('of two conditional writes on an absent key only one may succeed', () => {
     const first: Operation = {
       key: 'k',
       client: 1,
@@ -86,7 +86,7 @@ describe('known histories', () => {
     expect(checkKey([...history, get('ghost', [101, 102])], 50)).toBe('undecided');
   });
 
-  test('keys are judged apart and the illegal one is named', () => {
+  test('keys are checked separately, and the illegal one is named', () => {
     const verdict = checkLinearizability([put('a', [0, 1]), { ...get(null, [2, 3]), key: 'other' }, get(null, [4, 5])]);
     expect(verdict).toMatchObject({ verdict: 'illegal', key: 'k' });
   });

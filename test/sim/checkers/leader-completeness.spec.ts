@@ -24,7 +24,7 @@ const leading = (record: GroupRecord, shadow: ShadowLog, term: number): Replica 
 });
 
 describe('leader completeness', () => {
-  test('a leader that hears late of its election need not have what a later one has committed meanwhile', () => {
+  test('a leader that learns late of its election may lack entries committed in a later term', () => {
     // Seed 904 at commit 8fddd81: node 2 stood still, was elected in term 5, and woke up when term 6 had committed offset 3.
     const record = new GroupRecord(GROUP);
     const committed = logOf(5, [4, 4, 6]).entries;
@@ -33,7 +33,7 @@ describe('leader completeness', () => {
     expect(() => checker.elected(leading(record, logOf(2, [4, 4, 5]), 5))).not.toThrow();
   });
 
-  test('a leader without what an earlier one has committed is found', () => {
+  test('a leader that lacks entries committed in an earlier term is reported', () => {
     const record = new GroupRecord(GROUP);
     for (const entry of logOf(5, [4, 4, 6]).entries) record.commit(entry, entry.term);
     const checker = new LeaderCompletenessChecker();
