@@ -317,6 +317,20 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
         valueBytesMax: 3000,
         thinkMs: 30,
       };
+    case 'age-of-barriers-from-their-answers':
+      // Barriers are old when they reach a far copy, whose entries are then held up.
+      return {
+        ...base,
+        nodes: 2,
+        voters: 2,
+        copies: 3,
+        regions: 2,
+        network: { ...base.network, lossRate: 0, strayRate: 0, delayMsMin: 280, delayMsMax: 320 },
+        partitions: 1,
+        electionTimeoutMs: 4000,
+        everyMs: { ...without(FAULT_KINDS), clog: 1000 },
+        safetyMs: 90_000,
+      };
     case 'trim-with-one-snapshot':
       // Much to trim, and hosts that are late with their snapshots.
       return { ...more('pause', 'kill'), snapshotEveryMs: 1500, segmentBytes: 4096, valueBytesMax: 400, thinkMs: 30 };

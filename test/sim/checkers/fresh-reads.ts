@@ -2,9 +2,9 @@ import type { GroupId } from '#kernel';
 import type { GroupRecord } from '../observer.js';
 import { must } from '../violation.js';
 
-/** The lag that bounded reads ask for. The check allows twice as much, since clocks drift. */
-export const LAG_MS_MAX = 500;
-const LAG_ALLOWED_MS = 2 * LAG_MS_MAX;
+/** The lag that bounded reads ask for. The check allows a little more, since clocks drift by up to 5 %. */
+export const LAG_MS_MAX = 450;
+const LAG_ALLOWED_MS = 500;
 
 /** 35: reads through one gateway never go back, whichever host answers them, and bounded reads are as fresh as requested. */
 export class FreshReadsChecker {
