@@ -138,7 +138,7 @@ tests:
         exp_alerts:
           - exp_labels: { job: t, view: orders, severity: warning }
             exp_annotations:
-              summary: An entry of view orders has grown to 80 % of 1 MiB, where it takes no more
+              summary: An entry of view orders has grown to 80 % of its size limit
               description: 'The log of the node names its key. Queues of BullMQ need `removeOnComplete`.'
       - alertname: TidelineArchiveFails
         eval_time: 80m

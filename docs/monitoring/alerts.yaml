@@ -68,7 +68,7 @@ groups:
         expr: sum by (job, view) (increase(tideline_view_nearly_full_total[1h])) > 0
         labels: { severity: warning }
         annotations:
-          summary: 'An entry of view {{ $labels.view }} has grown to 80 % of 1 MiB, where it takes no more'
+          summary: 'An entry of view {{ $labels.view }} has grown to 80 % of its size limit'
           description: 'The log of the node names its key. Queues of BullMQ need `removeOnComplete`.'
 
       - alert: TidelineArchiveFails
