@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import { systemClock, systemScheduler } from '#kernel';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
@@ -11,6 +12,7 @@ let client: GrpcClient;
 
 beforeAll(async () => {
   gateway = await startTestGateway({
+    topics: [{ name: 'default' }, { name: 'relaxed', reads: { consistency: 'stale', maxLagMs: null } }],
     viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })),
   });
   client = new GrpcClient(gateway.grpcPort);
@@ -135,4 +137,20 @@ test('a transaction takes effect as a whole, or not at all', async () => {
   ]);
   expect(await client.failure('Transaction', request)).toMatchObject({ code: 'condition-failed', outcome: 'rejected' });
   expect(String((await client.call('Get', { key: 'account/b' }))['value'])).toBe('5');
+});
+
+test('a read that asks to be linearizable waits for a barrier, also where the topic’s reads are stale', async () => {
+  await client.call('Put', { view: 'relaxed', key: 'a', acks: 'APPLIED' });
+  const barrier = jest.spyOn(gateway.log, 'barrier');
+  const barriersOf = async (consistency: number): Promise<number> => {
+    barrier.mockClear();
+    // Most libraries do not send an enum that is 0.
+    await client.call('Get', { view: 'relaxed', key: 'a', ...(consistency && { consistency }) });
+    return barrier.mock.calls.length;
+  };
+  const numberOf = (name: string): number =>
+    Number(new RegExp(`${name} = (\\d+);`).exec(readFileSync('apps/gateway/src/grpc/tideline.proto', 'utf8'))![1]);
+  expect(await barriersOf(numberOf('TOPIC_DEFAULT'))).toBe(0);
+  expect(await barriersOf(numberOf('LINEARIZABLE'))).toBe(1);
+  barrier.mockRestore();
 });

@@ -19,7 +19,7 @@ export const messageCheck = <P extends TProperties>(members: P): ((message: Mess
   return (message) => {
     const given: Record<string, unknown> = {};
     for (const [field, value] of Object.entries(message)) {
-      if (value === '' || (value === 0 && !OPTIONAL.has(field))) continue;
+      if (value === '' || value === 'TOPIC_DEFAULT' || (value === 0 && !OPTIONAL.has(field))) continue;
       given[field] = ENUMS.has(field) ? String(value).toLowerCase() : value;
     }
     return check(given);
