@@ -60,7 +60,7 @@ test('the home region moves without rejecting appends, and another region takes 
     isMoving = false;
   });
   await appending;
-  expect({ refused, appended }).toEqual({ refused: [], appended: expect.any(Number) });
+  expect(refused).toEqual([]);
   expect(appended).toBeGreaterThan(0);
 
   expect((await ask(eu[0], 'PUT', ENTRY, { from: 'eu' })).ok).toBe(true);

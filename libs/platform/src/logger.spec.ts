@@ -29,7 +29,9 @@ describe('the log', () => {
     expect(lines[0].replace(/\u001b\[\d+m/g, '')).toMatch(
       /^\d\d:\d\d:\d\d\.\d{3} WARN  storage: slow disk ms=40 path=a b\n$/,
     );
-    expect(createLogger({ isTTY: true, logFormat: 'json' }).logger.log('x')).toBeUndefined();
+    const asJson = createLogger({ isTTY: true, logFormat: 'json' });
+    asJson.logger.log('opened');
+    expect(JSON.parse(asJson.lines[0])).toMatchObject({ msg: 'opened' });
   });
 
   test('keeps the stack of an error, given as an error or in the way Nest gives it', () => {

@@ -320,6 +320,7 @@ describe('figure 2, rules for servers', () => {
     cluster.isLost = () => true;
     const node = cluster.node(1);
     node.tick(20);
+    expect(node.core.role).toBe('pre-candidate');
     cluster.readies.length = 0;
     node.tick(20);
     const requests = cluster.readies.flatMap(({ ready }) => ready.messages).filter(ofType('vote-request'));

@@ -425,7 +425,7 @@ test('a slow projection delays no other view, and buffers a bounded amount of th
     deferred = [];
     for (const task of turnTasks) task();
     // Released chunks are replaced.
-    world.time.advance(0);
+    await world.time.advance(0);
   }
   expect([offsetOf('quick@1') >= end, offsetOf('events') >= end]).toEqual([true, true]);
   expect(offsetOf('slow@1')).toBeLessThan(end);
