@@ -111,12 +111,19 @@ export const copyProtos = (folder) => {
   cpSync(join(root, 'node_modules/@grpc/reflection/build/proto'), join(folder, 'proto'), { recursive: true });
 };
 
+/** RxJS has its own manual, so its types come without their long comments. */
+const withoutRxjsComments = {
+  name: 'without-rxjs-comments',
+  load: (file) =>
+    /\/rxjs\/.*\.d\.ts$/.test(file) ? readFileSync(file, 'utf8').replaceAll(/\/\*\*[^]*?\*\/\s*/g, '') : null,
+};
+
 /** Bundles the types of the entry points in apps/package into a few files, including the types of rxjs. */
 export const bundleTypes = async (names, folder) => {
   const types = await rollup({
     input: Object.fromEntries(names.map((name) => [name, join(root, `apps/package/src/${name}.ts`)])),
     external: [/^node:/, /^@nestjs\//],
-    plugins: [dts({ tsconfig: join(root, 'tsconfig.json'), includeExternal: ['rxjs'] })],
+    plugins: [withoutRxjsComments, dts({ tsconfig: join(root, 'tsconfig.json'), includeExternal: ['rxjs'] })],
     // The warning about types that no entry point exports is dropped, because users never name them.
     onwarn: ({ message }) => {
       if (!message.includes('private shared type exports')) process.stderr.write(`${message}\n`);
