@@ -22,7 +22,8 @@ export default {
   },
   setupFiles: ['<rootDir>/test/support/property-seed.ts'],
   setupFilesAfterEnv: ['<rootDir>/test/support/faster-jest.ts'],
-  maxWorkers: 2,
+  // Specs that start processes wait much of the time, so two cores keep three workers busy.
+  maxWorkers: 3,
   workerIdleMemoryLimit: '400MB',
   testSequencer: '<rootDir>/test/jest-sequencer.mjs',
   testTimeout: 240_000,

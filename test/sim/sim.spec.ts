@@ -16,6 +16,13 @@ const [SEED, OTHER_SEED] = ['330', '2812'];
 const LOST_HOME_SEED = '6';
 /** These mutants are found at the first seed. mutants.spec.ts checks that the others still apply. */
 const QUICK_MUTANTS = ['ack-before-sync'];
+/** These save a fifth of the CPU time. */
+const NODE_FLAGS = [
+  '--single-threaded-gc',
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  '--initial-old-space-size=512',
+];
 const PROCESSES = Math.min(4, availableParallelism());
 const MINUTE = 60_000;
 /** A mutant must be found within so many seeds. */
@@ -31,7 +38,7 @@ const simulate = (...args: readonly string[]): Promise<RunResult> =>
     expect(existsSync(PROGRAM)).toBe(true);
     execFile(
       process.execPath,
-      [PROGRAM, '--quiet', ...args],
+      [...NODE_FLAGS, PROGRAM, '--quiet', ...args],
       { maxBuffer: 64 * 1024 * 1024 },
       (error, stdout, stderr) => {
         const code = error === null ? 0 : Number(error.code);
