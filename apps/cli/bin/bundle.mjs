@@ -36,24 +36,24 @@ export const BUNDLE = {
 };
 
 /** Matches the helper that esbuild's `keepNames` calls for every function and class, and captures its parameters. */
-const NAMING = /=\((\w+),(\w+)\)=>(\w+)\(\1,"name",(\{value(?::\2)?,configurable:!0\})\)/;
+const NAMING_HELPER = /=\((\w+),(\w+)\)=>\w+\(\1,"name",\{value(?::\2)?,configurable:!0\}\)/;
+/** Matches its call in a class. The line breaks within it are captured, so that source maps keep their lines. */
+const NAMING_OF_CLASS = /(static\s*\{\s*)[\w$]+(\s*\(\s*this\s*),(\s*"[^"]+"\s*)\)/g;
 
 /**
- * Patches the bundles in a folder so that `keepNames` names only classes. Naming a closure takes a microsecond each time it is created, and
- * requests create many. Only classes are looked up by name.
+ * Patches the bundles in a folder so that `keepNames` names only classes, which are looked up by name. Requests create many closures, and even to ask
+ * each whether it is a class took a tenth of a read over REST.
  */
 export const nameClassesAlone = (folder) => {
   for (const name of readdirSync(folder, { recursive: true }).filter((file) => /\.c?js$/.test(file))) {
     const file = join(folder, name);
     const code = readFileSync(file, 'utf8');
-    const light = code.replace(
-      NAMING,
-      (_all, target, value, define, property) =>
-        `=(${target},${value})=>${target}.prototype===void 0||${target}.name===${value}?${target}:${define}(${target},"name",${property})`,
-    );
-    if (light !== code) writeFileSync(file, light);
-    else if (code.includes('__name='))
+    if (code.includes('__name=') && !NAMING_HELPER.test(code))
       throw new Error(`${file}: esbuild names functions in another way than this looks for`);
+    const light = code
+      .replace(NAMING_HELPER, '=$1=>$1')
+      .replaceAll(NAMING_OF_CLASS, '$1Object.defineProperty$2,"name",{value:$3,configurable:!0})');
+    writeFileSync(file, light);
   }
 };
 
