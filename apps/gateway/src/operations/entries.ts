@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { asLogTime, asOffset } from '#kernel';
+import { asLogTime, asOffset, type Offset } from '#kernel';
 import {
   array,
   dataHeaders,
@@ -27,6 +27,7 @@ import {
   ttlMsOf,
 } from '../json/requests.js';
 import type { GatewayServices } from '../service/gateway-services.js';
+import type { EntryRead } from '../service/read-path.js';
 import { opOfJson } from '../service/record-json.js';
 import type { EntryWrite } from '../service/write-path.js';
 import { operation, type Answer } from './operation.js';
@@ -34,8 +35,22 @@ import { operation, type Answer } from './operation.js';
 const VERSIONS_MAX = 1000;
 
 /** A write with acks `none` may be answered before its offset is known. */
-const writtenAnswer = (write: EntryWrite): Answer =>
-  write.offset === 0 ? { status: 202, json: writtenToJson(write) } : { json: writtenToJson(write), reflects: write };
+const writtenAnswer = (write: EntryWrite, entryOffset?: Offset): Answer => {
+  const written = writtenToJson(write);
+  return write.offset === 0 ? { status: 202, json: written } : { json: written, reflects: write, entryOffset };
+};
+
+/** A read whose JSON is made only if the protocol asks for it. It is a class because an object literal with a getter is slow to create. */
+class EntryAnswer implements Answer {
+  constructor(
+    readonly entry: EntryRead,
+    private readonly services: GatewayServices,
+  ) {}
+
+  get json(): Answer['json'] {
+    return readToJson(this.entry, this.services);
+  }
+}
 
 /** Operations on entries. A value is stored and returned as the bytes that were sent, with their content type. */
 export const entryOperations = (services: GatewayServices) => {
@@ -49,10 +64,10 @@ export const entryOperations = (services: GatewayServices) => {
       query: parameters({ ttl: text('Time to live, such as 30s, 1500ms or 2h; a bare number is milliseconds'), acks }),
       takes: ['value', 'condition', 'idempotencyKey'],
       answers: { 200: json('Written', ref('Written'), { ...dataHeaders, ...entityTagHeader }), 202: sent },
-      run: async ({ view, key, ttl, value, condition, ...options }, { user }) => {
+      run: async ({ view, key, ttl, value, condition, acks: wanted, idempotencyKey }, { user }) => {
         const entry = { value: value.bytes, contentType: value.contentType, ttlMs: ttlMsOf(ttl), condition };
-        const write = await writes.put(user, view, key, entry, options);
-        return { ...writtenAnswer(write), ...(write.offset > 0 && { entryOffset: write.offset }) };
+        const write = await writes.put(user, view, key, entry, { acks: wanted, idempotencyKey });
+        return writtenAnswer(write, write.offset);
       },
     }),
     operation({
@@ -87,12 +102,7 @@ export const entryOperations = (services: GatewayServices) => {
           : archived
             ? reads.getOrRemoved(...asked)
             : reads.get(...asked));
-        return {
-          entry,
-          get json() {
-            return readToJson(entry, services);
-          },
-        };
+        return new EntryAnswer(entry, services);
       },
     }),
     operation({

@@ -92,10 +92,12 @@ export const registerOperation = (
     },
     handler: async (request, reply) => {
       const { user } = request;
-      const asked: Record<string, unknown> = { ...(body && (request.body as object)), ...(request.query as object) };
-      Object.assign(asked, request.params);
+      const asked: Record<string, unknown> = Object.assign({}, body && request.body, request.query, request.params);
       if (hasKey) asked['key'] = keyOf(asked['key'] as string, asked['keyEncoding'] as 'utf8', services.limits);
-      for (const [name, read] of taken) asked[name] = await read(request, services, asked);
+      for (const [name, read] of taken) {
+        const input = read(request, services, asked);
+        asked[name] = input instanceof Promise ? await input : input;
+      }
       const reserve = (bytes: number): Promise<void> => services.answerMemory.reserve(reply.raw, bytes);
       const answer = await operation.run(asked, { user, reserve });
       if (answer.entry !== undefined) return sendValue(request, reply, services, answer.entry);
