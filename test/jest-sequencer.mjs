@@ -2,7 +2,7 @@ import Sequencer from '@jest/test-sequencer';
 
 const LONGEST = ['chaos', 'sim', 'bench', 'releases', 'processes', 'packages', 'e2e'];
 
-/** Tests that start programs come first: at the end they would run alone, beside idle processors. */
+/** Runs the slow specs that start processes first. At the end they would run alone, beside idle cores. */
 export default class LongestFirst extends Sequencer {
   sort(tests) {
     const rank = ({ path }) => {

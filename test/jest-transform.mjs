@@ -1,8 +1,8 @@
 import swc from '@swc/jest';
 
 /**
- * Jest runs modules in a `vm` context, where each look at a global such as `Math` takes some 100 ns. Constants of the module take nothing, and make
- * tests that compute much several times faster. The names stand on the first line, so that lines in stack traces stay right.
+ * Jest runs modules in a `vm` context, where each access to a global such as `Math` takes about 100 ns. Copying the globals into module constants
+ * makes CPU-bound tests several times faster. The constants go on the first line, so that line numbers in stack traces stay right.
  */
 const GLOBALS = 'Array Buffer Error Infinity JSON Map Math NaN Number Object Promise Set String Uint8Array'.split(' ');
 

@@ -3,8 +3,8 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
 /**
- * Packages that come in hundreds of files. Jest loads the modules of each test file anew: it takes two seconds of a processor for those of a gateway,
- * and half a second when each of these packages is one file.
+ * Packages of hundreds of files, which are bundled into one file each. Jest reloads all modules for every spec file: a gateway's take two
+ * seconds of CPU time, and half a second when bundled.
  */
 const PACKAGES = [
   '@nestjs/common',
@@ -25,7 +25,7 @@ const PACKAGES = [
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const out = 'dist/whole-packages';
 const fileOf = (name) => name.replaceAll('/', '-');
-/** Only modules have names that other modules can import; Node gets those of RxJS in CommonJS. */
+/** Uses the ES build of RxJS, since a bundle of its CommonJS build has no named exports. */
 const sourceOf = (name) => fileURLToPath(import.meta.resolve(name)).replace('/rxjs/dist/cjs/', '/rxjs/dist/esm/');
 
 export const moduleNameMapper = Object.fromEntries(
@@ -41,7 +41,7 @@ export default () =>
     outExtension: { '.js': '.mjs' },
     bundle: true,
     splitting: true,
-    // What they import of each other stays an import, so that each is there once.
+    // Imports between these packages stay external, so that each is loaded once.
     packages: 'external',
     platform: 'node',
     format: 'esm',

@@ -8,14 +8,14 @@ import { ProxiedNetwork } from './proxied-network.js';
 import { SmallDisk } from './small-disk.js';
 
 /**
- * Standalone nodes that reach each other through proxies only, by the address that each advertises: one of the loopback network that
- * only the proxies listen on.
+ * Standalone nodes that reach each other only through proxies. Each node advertises a loopback address on which only its proxies
+ * listen.
  */
 export interface ChaosClusterOptions {
   readonly nodes: number;
   readonly directory: string;
   readonly topics: string;
-  /** Size of the last node's disk; null: it is as large as any. */
+  /** Size of the last node's disk; null for no limit. */
   readonly smallDiskBytes: number | null;
   /** Region of each node, by its place in REGIONS; all nodes are in one region without it. */
   readonly regions?: readonly number[];
@@ -25,7 +25,7 @@ export interface ChaosClusterOptions {
   readonly onUnexpectedExit: (node: ChaosNode, why: string) => void;
 }
 
-/** The smallest allowed: sealing, indexes and reading across files are part of every run. */
+/** The smallest segment size allowed, so that every run seals segments and reads across files. */
 export const SEGMENT_BYTES = 1024 * 1024;
 
 const HTTP = 0;
@@ -37,11 +37,11 @@ const VIEW = 20;
 const READY_POLL_MS = 50;
 
 export class ChaosNode {
-  /** A fault has it in hand: it is no fault's victim until that is over. */
+  /** True while the node is the victim of a fault, so that no other fault picks it. */
   taken = false;
   /** The id that the cluster has given the node: another one with each new disk. */
   memberId: number;
-  /** Its end is part of a fault: the disk is full. */
+  /** True while the node's disk is full, which may make it exit. */
   mayEnd = false;
 
   constructor(
@@ -88,7 +88,7 @@ export class ChaosNode {
     }
   }
 
-  /** What the health checks that fail say; empty when none does or nobody answers. */
+  /** Returns the report of failing health checks; empty if the node is ready or does not answer. */
   async failedChecks(): Promise<string> {
     try {
       const response = await fetch(this.url('/readyz'), { signal: AbortSignal.timeout(1000) });
@@ -103,12 +103,12 @@ export class ChaosNode {
 export class ChaosCluster {
   readonly network = new ProxiedNetwork();
   readonly nodes: ChaosNode[] = [];
-  /** One more machine, which is no member most of the time. */
+  /** A spare machine, which faults add to the cluster and remove again. */
   spare!: ChaosNode;
   private lastMember: number;
-  /** Why there is no small disk; empty when there is. */
+  /** Why no small disk could be mounted; empty if one was. */
   smallDiskRefusal = '';
-  /** Why nothing between the nodes is proxied; empty when it is. */
+  /** Why the proxies could not listen; empty if they do. */
   advertisedRefusal = '';
 
   private unmounted = false;
@@ -157,7 +157,7 @@ export class ChaosCluster {
         'base-port': String(portOf(id, HTTP)),
         'data-dir': dataDir,
         'segment-bytes': String(SEGMENT_BYTES),
-        // Logs are trimmed behind them.
+        // Frequent snapshots let the logs be trimmed.
         'snapshot-interval-ms': '10s',
         // A segment must hold the largest request.
         'request-bytes-max': '256KiB',
@@ -183,7 +183,7 @@ export class ChaosCluster {
     }
   }
 
-  /** The host by which the others reach a node: one that proxies listen on, where the system has it. */
+  /** Starts a node's proxies and returns the host that it advertises, or 127.0.0.1 if the system has no other loopback addresses. */
   private async advertise(id: number, ports: readonly number[]): Promise<string> {
     const host = `127.0.1.${id}`;
     try {
@@ -195,7 +195,7 @@ export class ChaosCluster {
     }
   }
 
-  /** The machine that is no member is in the first region. */
+  /** The spare machine is in the first region. */
   private regionOf(id: number): number {
     return this.options.regions?.[id - 1] ?? 0;
   }
@@ -215,7 +215,7 @@ export class ChaosCluster {
     return null;
   }
 
-  /** Everything the process has said. */
+  /** Returns the output of the node's process. */
   logOf(node: ChaosNode): string {
     return readFileSync(join(this.options.directory, `${node.name}.log`), 'utf8');
   }
@@ -249,7 +249,7 @@ export class ChaosCluster {
     }
   }
 
-  /** The node that leads a partition, as far as a node that answers knows. */
+  /** Returns the partition's leader according to the first node that knows one. */
   async leader(topic: string, partition: number): Promise<ChaosNode | null> {
     interface Described {
       readonly topics: readonly {
@@ -278,13 +278,13 @@ export class ChaosCluster {
     await this.network.close();
   }
 
-  /** Kills all at the last moment, when nothing can be waited for. */
+  /** Kills all processes synchronously, for an exit handler. */
   killNow(): void {
     for (const { process } of [...this.nodes, this.spare]) process.kill('SIGKILL');
     this.unmount({ keep: false });
   }
 
-  /** Lets the small disk go; what is on it is copied beside the other nodes' data if it shall be kept. */
+  /** Unmounts the small disk. With `keep` its contents are first copied beside the other nodes' data. */
   unmount(options: { readonly keep: boolean }): void {
     if (this.unmounted) return;
     this.unmounted = true;

@@ -258,7 +258,7 @@ export const readAllKeys = async (history: History, clients: readonly ChaosClien
 };
 
 export const checkHistory = (history: History): Findings => {
-  const verdict = checkLinearizability(history.sharpened());
+  const verdict = checkLinearizability(history.withFewerUnknowns());
   const refused = history.keys.flatMap((key) =>
     history
       .of(key)

@@ -22,9 +22,9 @@ export class History {
     return this.byKey.get(key) ?? [];
   }
 
-  /** Returns all operations, prepared for the checker by `sharpened`. */
-  sharpened(): Operation[] {
-    return [...this.byKey.values()].flatMap(sharpened);
+  /** Returns all operations, prepared for the checker by `withFewerUnknowns`. */
+  withFewerUnknowns(): Operation[] {
+    return [...this.byKey.values()].flatMap(withFewerUnknowns);
   }
 }
 
@@ -38,7 +38,7 @@ const valueWritten = (input: OperationInput): string | null =>
  * - A put of unknown outcome whose value was never read is left out, unless a failed put-if-absent could have seen it:
  *   no read came between it and the next write, so no result depends on it.
  */
-export const sharpened = (operations: readonly Operation[]): Operation[] => {
+export const withFewerUnknowns = (operations: readonly Operation[]): Operation[] => {
   const readBy = new Map<string, number>();
   let lastFailedCondition = Number.NEGATIVE_INFINITY;
   for (const { output, returnedAt } of operations) {

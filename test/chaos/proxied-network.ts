@@ -6,13 +6,13 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
  *
  *     node A ──dials──► proxy ──► node B        bytes A→B pass link(A,B), the answers link(B,A)
  *
- * What a blocked link holds is delivered, late, when it opens again, unless the connection was reset: as with a router that comes back.
- * A connection that ends behind a blocked link is not seen to end on the other side before that either.
+ * A blocked link delivers its bytes late when it opens again, unless the connection was reset, like a router that comes back.
+ * The close of a connection is held back in the same way.
  */
 export class Link {
   private isBlocked = false;
   delayMs = 0;
-  /** The way that every byte takes, whatever faults come and go. */
+  /** The permanent one-way delay between regions, ms. Faults add `delayMs` to it. */
   distanceMs = 0;
   private readonly waiting = new Set<() => void>();
 
@@ -34,7 +34,7 @@ export class Link {
   }
 }
 
-/** The number of all that are no nodes: clients of the gateways. */
+/** The id that stands for all clients, which are no nodes. */
 export const CLIENT = 0;
 
 /** Bytes that one direction of a connection may hold; then the sender is not read from. */
@@ -52,7 +52,7 @@ class Pipe {
     private readonly source: () => Socket | null,
     /** Dialled when the first bytes are let through. */
     private readonly sink: () => Socket | null,
-    /** null until it is known who is talking. */
+    /** Null until the hello has identified the sender. */
     private link: Link | null,
   ) {}
 
@@ -71,7 +71,7 @@ class Pipe {
     this.pump();
   }
 
-  /** The source is gone: so is the sink, after what is held. */
+  /** Closes the sink once the held bytes are delivered. */
   end(): void {
     this.ended = true;
     this.pump();
@@ -134,7 +134,7 @@ class ProxiedConnection {
   private helloBytes = Buffer.alloc(0);
   private readonly up: Pipe;
   private readonly down: Pipe;
-  /** null until its hello tells. */
+  /** The dialling node; null until its hello has arrived. */
   from: number | null = null;
 
   constructor(
@@ -196,7 +196,7 @@ class ProxiedConnection {
 
 export class ProxiedNetwork {
   private readonly links = new Map<string, Link>();
-  /** Which node has which id, as the cluster gives them, where it is not its first. */
+  /** The machine of each node id that the cluster assigned after the start. */
   readonly members = new Map<number, number>();
   private readonly servers: Server[] = [];
   private readonly connections = new Set<ProxiedConnection & { readonly to: number }>();
@@ -209,7 +209,7 @@ export class ProxiedNetwork {
   };
 
   /**
-   * Listens in front of `port` of node `to`. Who dials is told by its hello.
+   * Listens in front of `port` of node `to`. The hello identifies the dialling node.
    * Resolves with the port listened on.
    */
   listen(route: {
@@ -239,7 +239,7 @@ export class ProxiedNetwork {
     });
   }
 
-  /** Ends all connections from or to the node the hard way. New ones may be made at once. */
+  /** Resets all connections from or to the node. New ones may be made at once. */
   reset(node: number): void {
     for (const connection of this.connections)
       if (connection.from === node || connection.to === node) connection.reset();

@@ -1,7 +1,7 @@
 import { NO_NODE, asPartitionId, nodeOfCopy, type GroupId, type NodeId } from '#kernel';
 import type { Beat, ClusterStatus, ViewCopy } from '#wire';
 import { clockProblems } from './clock-difference.js';
-import { isTrimmed, type LogNeed } from './log-needs.js';
+import { allowsTrimming, type LogNeed } from './log-needs.js';
 import { lostNodes } from './membership.js';
 import type { ClusterMetadata, Members } from './metadata.js';
 import { exchangesOf } from './places.js';
@@ -272,7 +272,7 @@ const heldLogProblems = ({ partitions }: ClusterMetadata, needs: ReadonlyMap<Gro
   const held = new Map<string, string[]>();
   for (const { group, topic, name } of partitions) {
     const by = needs.get(group)?.heldBy ?? null;
-    if (by !== null && isTrimmed(topic.retention)) held.set(by, [...(held.get(by) ?? []), name]);
+    if (by !== null && allowsTrimming(topic.retention)) held.set(by, [...(held.get(by) ?? []), name]);
   }
   return [...held].map(([by, [first, ...more]]) => {
     const logs = more.length === 0 ? `the log of ${first} is` : `the logs of ${first} and ${more.length} more are`;

@@ -49,10 +49,10 @@ interface Holder {
  *     each copy that is up, or away for less than `replaceAfterMs`    the end of its log
  *     each view with several hosts                                    the offset that a majority of home hosts' snapshots have reached
  *     each view with one host                                         the older of its two snapshots
- *     either of these, while copies move                              of the hosts before and of those after
+ *     either of these, while copies move                              the lower of the old and the new hosts' offsets
  *     each view that is being built, or has halted                    its position
  *
- * Each node applies the topic's retention itself, see `trimLogs`. After trimming, the snapshots are the only data.
+ * Each node applies the topic's retention itself, see `trimLogs`. Trimmed records survive only in snapshots.
  */
 export class LogNeeds {
   /** When each holder was first seen to be stuck, by partition and reason. */
@@ -167,7 +167,7 @@ const snapshotsReach = (hosts: readonly (readonly Offset[])[]): number => {
 
 /* ---- trimming ---- */
 
-export const isTrimmed = (retention: Retention): boolean =>
+export const allowsTrimming = (retention: Retention): boolean =>
   retention === 'state' || retention.ms !== null || retention.bytes !== null;
 
 /** The most segments sealed in one call. Topics that were created together come due together, and a seal takes several synced writes. */
@@ -184,7 +184,7 @@ export const trimLogs = (
 ): void => {
   let closed = 0;
   for (const { partitions, retention } of topics) {
-    if (!isTrimmed(retention)) continue;
+    if (!allowsTrimming(retention)) continue;
     for (const id of partitions) {
       const group = node.group(id);
       const needed = neededFrom.get(id);

@@ -3,14 +3,14 @@ import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { expectSoon } from './console-page.js';
 
-/** A page that stays as it is for so long has all that it asks for. */
+/** A page that has not changed for this long has finished loading. */
 const SETTLED_MS = 3000;
 
 const rewrite = process.env['TIDELINE_REWRITE_GOLDEN'] === '1';
 
 /**
- * What a screen reader finds on a page is as in `golden/NAME.yml`, but for figures and their units, which differ from run to run: they are `#`.
- * TIDELINE_REWRITE_GOLDEN=1 writes the files anew.
+ * Compares the page's accessibility tree with `golden/NAME.yml`. Numbers and their units vary between runs, and are replaced by `#`.
+ * TIDELINE_REWRITE_GOLDEN=1 rewrites the files.
  */
 export const expectAccessibleTree = async (page: Page, name: string, selector = 'main'): Promise<void> => {
   const file = fileURLToPath(new URL(`golden/${name}.yml`, import.meta.url));

@@ -20,7 +20,7 @@ const isProgram = (path: string): boolean => {
   }
 };
 
-/** The system's Chromium, or what TIDELINE_TEST_BROWSER names; null: there is none. */
+/** The path of the system's Chromium, or of the browser in TIDELINE_TEST_BROWSER; null if there is none. */
 const findBrowser = (): string | null => {
   const named = process.env['TIDELINE_TEST_BROWSER'];
   if (named !== undefined) return named;
@@ -32,13 +32,13 @@ const browserPath = findBrowser();
 export const hasBrowser = browserPath !== null;
 export const withBrowser = hasBrowser ? describe : describe.skip;
 
-/** A machine may be ten times as slow as usual; only a test that fails waits for so long. */
+/** The limit allows for a machine ten times slower than usual. Only a failing test waits this long. */
 export const TEST_TIMEOUT_MS = 180_000;
-/** Shorter than that of a test, so that its error says what did not come. */
+/** This is shorter than a test's time limit, so that the error names the missing element. */
 const ACTION_TIMEOUT_MS = 60_000;
 const LOOK_EVERY_MS = 100;
 
-/** What is read becomes what is expected. */
+/** Polls until `read()` equals `expected`, and fails on timeout. */
 export const expectSoon = async <T>(read: () => Promise<T>, expected: T): Promise<void> => {
   const deadline = performance.now() + ACTION_TIMEOUT_MS;
   let found = await read();
@@ -49,7 +49,7 @@ export const expectSoon = async <T>(read: () => Promise<T>, expected: T): Promis
   expect(found).toEqual(expected);
 };
 
-/** The page asks at once what it asks every two seconds, as when its tab is seen again. */
+/** Triggers the page's poll immediately, as when its tab becomes visible again. */
 export const lookAgain = (page: Page): Promise<unknown> =>
   page.evaluate("document.dispatchEvent(new Event('visibilitychange'))");
 
@@ -58,16 +58,16 @@ const PROGRAM = fileURLToPath(new URL('../../../dist/test/e2e/console/node.js', 
 export interface Console {
   /** http://127.0.0.1:PORT */
   readonly url: string;
-  /** Loads the console anew, in the one page that all tests use: another would cost as much as the test. */
+  /** Reloads the console. All tests share one page, since opening another takes as long as a test. */
   open(path: string): Promise<Page>;
-  /** What the page did since the last call that no page of the console may do. */
+  /** Returns and clears the page errors and external requests since the last call. */
   complaints(): string[];
-  /** Asks the node itself. @throws (rejects) for what it refuses */
+  /** Sends a REST request to the node. @throws (rejects) on an error response */
   call(method: string, path: string, body?: string | object, headers?: Record<string, string>): Promise<Response>;
   stop(): Promise<void>;
 }
 
-/** One node and one browser for all tests of a file. */
+/** Starts one node and one browser for all tests of a file. */
 export const startConsole = async (): Promise<Console> => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-console-'));
   const ports = await reservePorts(1);
@@ -79,7 +79,7 @@ export const startConsole = async (): Promise<Console> => {
     topics: 'orders:4',
   };
   const args = [PROGRAM, ...Object.entries(options).flatMap(([name, value]) => [`--${name}`, value])];
-  // What the tests are told by their environment would be options of the node.
+  // The environment is empty, so that the tests' variables do not configure the node.
   const node: ChildProcess = spawn(process.execPath, args, { env: {}, stdio: ['ignore', 'ignore', 'inherit'] });
   const ended = new Promise((resolve) => node.once('exit', resolve));
   let browser: Browser | null = null;
@@ -107,7 +107,7 @@ export const startConsole = async (): Promise<Console> => {
     });
     page.on('pageerror', (error) => complaints.push(`error: ${error.message}`));
     page.on('console', (message) => {
-      // The browser complains of each answer that says that something is not there; the page shows it.
+      // The browser logs every error response, which the page itself handles.
       if (message.type() === 'error' && !message.text().startsWith('Failed to load resource'))
         complaints.push(`console: ${message.text()}`);
     });

@@ -11,5 +11,5 @@ class Pieces {
   }
 }
 
-// The node that the console's tests look at.
+// This program is the node behind the console's tests.
 await startStandalone(process.argv.slice(2), { views: [Pieces] });

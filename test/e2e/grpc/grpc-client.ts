@@ -11,7 +11,7 @@ export const service = loadSync(PROTO_FILE, { longs: Number, enums: String })[
 
 export type Answer = Readonly<Record<string, any>>;
 
-/** What a failed call says: the name of its gRPC status, and the trailers. */
+/** The gRPC status name and the trailers of a failed call. */
 export interface Failure {
   readonly status: number;
   readonly message: string;
@@ -31,7 +31,7 @@ export const failureOf = ({ code, details, metadata }: ServiceError): Failure =>
   };
 };
 
-/** Sends bytes that no stock client would, and returns what the server says at the end. */
+/** Sends raw bytes that no stock client would, and returns the server's final status. */
 export const endingOf = (
   port: number,
   method: string,
@@ -55,7 +55,7 @@ export const endingOf = (
     call.on('error', reject).on('response', end).on('trailers', end).resume().end(bytes);
   });
 
-/** Ends a call. What grpc-js then says of it is no news. */
+/** Cancels a call, and ignores the error that grpc-js then reports. */
 export const hangUp = (stream: ClientReadableStream<Answer>): void => {
   stream.on('error', () => undefined);
   stream.cancel();
@@ -85,7 +85,7 @@ export class GrpcClient extends Client {
     return this.makeServerStreamRequest(path, requestSerialize, responseDeserialize as never, request, this.metadata);
   }
 
-  /** The first messages of a stream, which is then cancelled. */
+  /** Returns the first messages of a stream, and cancels it. */
   async take(count: number, method: string, request: object = {}): Promise<Answer[]> {
     const stream = this.open(method, request);
     const messages: Answer[] = [];

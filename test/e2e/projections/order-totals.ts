@@ -11,7 +11,7 @@ interface ItemAdded {
   readonly cents: number;
 }
 
-/** What a user writes: docs/projections.md explains it line by line. */
+/** The example projection of docs/projections.md. */
 @View<OrderTotal>({
   topic: 'orders',
   name: 'order-totals',

@@ -19,7 +19,7 @@ export class ViewHosts {
   private readonly peers = new Map<NodeId, ReconnectingPeer>();
   private partitions = new Map<string, readonly PartitionDescription[]>();
   private readonly regions = new Map<NodeId, string>();
-  /** The host of each partition that answered last, by `keyOf`. */
+  /** The host last chosen for each partition, by `keyOf`. */
   private readonly preferred = new Map<string, NodeId>();
   private closed = false;
 
@@ -56,7 +56,7 @@ export class ViewHosts {
   }
 
   /** Whether the nodes are in several regions. */
-  get areFarApart(): boolean {
+  get spansRegions(): boolean {
     return new Set(this.regions.values()).size > 1;
   }
 

@@ -49,7 +49,7 @@ export class DirectoryRuns {
     return this.current;
   }
 
-  /** Nodes that came with an older copy of their data directory, and have not come with the newest one since. */
+  /** Nodes that reported an outdated data directory, and no current one since. */
   get refused(): ReadonlySet<NodeId> {
     return new Set(this.current.seen.filter(({ refused }) => refused).map(({ node }) => node));
   }
@@ -130,7 +130,7 @@ const SLOT_BYTES = 4096;
 const HEAD_BYTES = 16;
 /** Runs kept in the history. A sighting that is older than all of them is accepted unchecked. */
 const RUNS_MAX = 32;
-/** Sightings kept, the most recent ones. A cluster has fewer nodes with logs. */
+/** The most sightings that are kept, which exceeds the number of log nodes in a cluster. */
 const SEEN_MAX = 250;
 
 const lastRunOf = ({ runs }: RunHistory): number => runs.at(-1)?.id ?? 0;

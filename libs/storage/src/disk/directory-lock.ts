@@ -47,7 +47,7 @@ interface Owner {
   readonly host: string;
 }
 
-/** Returns null if this user cannot write to the folder, which then needs no lock. */
+/** Returns null if the lock file cannot be opened for writing; a folder that this user cannot write needs no lock. */
 const lockFile = (path: string): Database | 'taken' | null => {
   let database: Database | null = null;
   try {

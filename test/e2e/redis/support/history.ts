@@ -90,7 +90,7 @@ export const history: Library = {
       afterLoss: async () => {
         await load.untilMoreOperations();
         await load.stop();
-        expect(checkLinearizability(load.history.sharpened())).toMatchObject({ verdict: 'linearizable' });
+        expect(checkLinearizability(load.history.withFewerUnknowns())).toMatchObject({ verdict: 'linearizable' });
       },
       close: () => load.stop(),
     };
