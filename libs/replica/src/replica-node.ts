@@ -326,6 +326,7 @@ export class ReplicaNode {
         const damaged = this.repairs.get(id);
         if (damaged?.name !== message.to) counters.messagesUnknown++;
         else if (message.type === 'repair-response') damaged.repair.receive(message);
+        else damaged.repair.heardFrom(message.from);
         return;
       }
       if (group.name !== message.to) {

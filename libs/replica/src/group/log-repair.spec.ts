@@ -70,6 +70,33 @@ describe('a damaged log', () => {
     expect(numbersAt(cluster, victim)).toEqual(sequence(115));
   });
 
+  test('is repaired by members that joined after its last checkpoint, when all earlier ones have left', () => {
+    const cluster = new ReplicaCluster({ nodes: 4, groups: [], log: { ...SMALL, validate: 'all' } });
+    const [victim, leaving, ...joining] = cluster.machines;
+    const first = [victim.id, leaving.id];
+    for (const machine of cluster.machines) machine.open(1, first);
+    fill(cluster, 1, 115);
+    const joined = joining.map(({ id }) => id);
+    for (const target of [
+      { voters: first, learners: joined },
+      { voters: [victim.id, ...joined], learners: [] },
+    ]) {
+      cluster
+        .elect()
+        .group()
+        .proposeConfiguration(target, () => undefined);
+      cluster.time.pass(5000);
+    }
+    expect(victim.group().configuration.voters).toEqual([victim.id, ...joined]);
+    leaving.kill();
+    victim.kill();
+    damage(victim, 1);
+    victim.start();
+    expect(victim.open(1, first)).toBeNull();
+    cluster.time.runUntil(() => victim.has() && victim.group().leader !== 0);
+    expect(numbersAt(cluster, victim)).toEqual(sequence(115));
+  });
+
   test('is lost if its end is damaged, since what it acknowledged there is unknown', () => {
     const cluster = open();
     const [victim] = cluster.others(cluster.elect());

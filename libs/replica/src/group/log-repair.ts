@@ -8,7 +8,7 @@ import type { SessionLimits } from '../log-state/session-table.js';
 export interface LogRepairOptions {
   /** The name of this copy. */
   readonly name: NodeId;
-  /** All copies that may have the group's log. */
+  /** The copies that are known to have had the group's log. */
   readonly peers: readonly NodeId[];
   /** Ticks after which a request that has brought no progress is sent to the next peer. */
   readonly askEveryTicks: number;
@@ -30,6 +30,7 @@ export interface LogRepairOptions {
  * committed, so the damage is at the end of the valid log, and the copy is lost.
  */
 export class LogRepair {
+  private readonly peers: NodeId[];
   private gathered: Uint8Array[] = [];
   private next: Offset;
   private ticks = 0;
@@ -41,11 +42,17 @@ export class LogRepair {
     private readonly log: PartitionLog,
     private readonly options: LogRepairOptions,
   ) {
+    this.peers = [...options.peers];
     this.next = log.damaged[0].fromOffset;
   }
 
   private get range(): { readonly fromOffset: Offset; readonly toOffset: Offset } {
     return this.log.damaged[0];
+  }
+
+  /** Makes the sender of a Raft message the next peer to ask, if it is new. All members that the log's checkpoints name may have left since. */
+  heardFrom(peer: NodeId): void {
+    if (!this.peers.includes(peer)) this.turn = this.peers.push(peer) - 1;
   }
 
   stop(): void {
@@ -60,7 +67,7 @@ export class LogRepair {
       return;
     }
     if (this.ticks++ % this.options.askEveryTicks !== 0) return;
-    const { peers } = this.options;
+    const { peers } = this;
     // Each peer is asked from the start of the range, since peers may differ in what they have.
     this.begin();
     this.ask(peers[this.turn++ % peers.length]);
