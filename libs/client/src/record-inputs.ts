@@ -10,7 +10,7 @@ import {
 } from '#wire';
 import type { DeleteOptions, RecordToAppend, SetOptions, Transaction } from './client-requests.js';
 import { recordBytes } from './producer/record-limits.js';
-import { TypedValue, keyBytes, scratchKeyBytes, valueBytes, type KeyInput, type ValueInput } from './values.js';
+import { TypedValue, keyBytes, passingKeyBytes, valueBytes, type KeyInput, type ValueInput } from './values.js';
 
 export const NO_OPTIONS: SetOptions = {};
 
@@ -33,12 +33,12 @@ export const setRecord = (key: KeyInput, value: ValueInput, options: SetOptions)
   if (key.length === 0) throw emptyKey();
   // Most records have a value without options.
   if (options === NO_OPTIONS && !(value instanceof TypedValue)) {
-    return { key: scratchKeyBytes(key), value: valueBytes(value) };
+    return { key: passingKeyBytes(key), value: valueBytes(value) };
   }
   const contentType = options.contentType ?? (value instanceof TypedValue ? value.contentType : undefined);
   const condition = conditionOf(options);
   return {
-    key: scratchKeyBytes(key),
+    key: passingKeyBytes(key),
     value: valueBytes(value),
     ...(options.ttlMs !== undefined && { ttlMs: options.ttlMs }),
     ...(contentType !== undefined && { headers: [{ name: CONTENT_TYPE_HEADER, value: Buffer.from(contentType) }] }),
@@ -48,7 +48,7 @@ export const setRecord = (key: KeyInput, value: ValueInput, options: SetOptions)
 
 export const deleteRecord = (key: KeyInput, options: DeleteOptions): RecordInput => {
   const condition = conditionOf(options);
-  return { key: scratchKeyBytes(key), value: null, ...(condition && { op: encodeConditionalOp(DEL_IF, condition) }) };
+  return { key: passingKeyBytes(key), value: null, ...(condition && { op: encodeConditionalOp(DEL_IF, condition) }) };
 };
 
 export const recordInput = (record: RecordToAppend): RecordInput =>

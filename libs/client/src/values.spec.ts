@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { keyBytes, scratchKeyBytes } from './values.js';
+import { keyBytes, passingKeyBytes } from './values.js';
 
-describe('scratchKeyBytes', () => {
+describe('passingKeyBytes', () => {
   const texts = [
     '',
     'a',
@@ -17,12 +17,12 @@ describe('scratchKeyBytes', () => {
   ];
 
   test.each(texts)('gives the same bytes as keyBytes (%#)', (text) => {
-    scratchKeyBytes('something longer that was there before it, of sixty chars or so.');
-    expect(Buffer.from(scratchKeyBytes(text))).toEqual(Buffer.from(keyBytes(text)));
+    passingKeyBytes('something longer that was there before it, of sixty chars or so.');
+    expect(Buffer.from(passingKeyBytes(text))).toEqual(Buffer.from(keyBytes(text)));
   });
 
   test('returns a Buffer key unchanged', () => {
     const key = Buffer.from('k');
-    expect(scratchKeyBytes(key)).toBe(key);
+    expect(passingKeyBytes(key)).toBe(key);
   });
 });

@@ -33,7 +33,7 @@ const scratch = Buffer.alloc(SCRATCH_CHARS_MAX);
 const scratchOfLength = Array.from({ length: SCRATCH_CHARS_MAX + 1 }, (_, length) => scratch.subarray(0, length));
 
 /** Returns the key's bytes, which the caller must copy at once: short ASCII keys share one buffer that the next call overwrites. */
-export const scratchKeyBytes = (key: KeyInput): Uint8Array => {
+export const passingKeyBytes = (key: KeyInput): Uint8Array => {
   if (typeof key !== 'string') return key;
   const { length } = key;
   if (length > SCRATCH_CHARS_MAX) return Buffer.from(key);
