@@ -233,7 +233,7 @@ export class CopyLags {
   }
 }
 
-/** What the leader of group 0 knows about the nodes' connections. */
+/** The state of the nodes' connections, as the leader of group 0 knows it. */
 export interface HeardNodes {
   readonly lags: CopyLags;
   isUp(node: NodeId): boolean;

@@ -10,7 +10,7 @@ export const OVERLAP_EVERY_MS = 2;
 const REQUESTS_MAX = 256;
 
 interface Waiter {
-  /** By the monotonic clock. */
+  /** The caller times out at this time of the monotonic clock. */
   readonly deadlineMs: number;
   readonly resolve: (barrier: Barrier) => void;
   readonly reject: (error: TidelineError) => void;

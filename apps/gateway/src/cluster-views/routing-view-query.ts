@@ -268,7 +268,7 @@ export class RoutingViewQuery implements ViewQuery {
         if (host === HERE) return await answerHere(local!.views, name, request);
         const askOne = (each: ReconnectingPeer): Promise<Response<N>> =>
           askHost(each, name, request, deadline - clock.monotonicMs() + ANSWER_SLACK_MS);
-        if (!this.hosts.spansRegions || !(name in viewServiceV1)) return await askOne(host);
+        if (!this.hosts.hasSeveralRegions || !(name in viewServiceV1)) return await askOne(host);
         const place = { topic: this.knownTopicOf(part.view), partition: part.partition };
         return await this.firstAnswer.ask({
           kind: name,

@@ -56,7 +56,7 @@ export class ViewHosts {
   }
 
   /** Whether the nodes are in several regions. */
-  get spansRegions(): boolean {
+  get hasSeveralRegions(): boolean {
     return new Set(this.regions.values()).size > 1;
   }
 

@@ -236,7 +236,7 @@ const head = (writer: ByteWriter, type: number, group: GroupId, { from, to, term
     .varint(receiver);
 };
 
-/** What a frame yields besides its messages: the sender's clock and disk state, and counts of its bad parts. */
+/** The contents of a frame besides its messages: the sender's clock and disk state, and counts of its bad parts. */
 export interface FrameRest {
   /** The sender's wall clock; null when the frame did not parse. */
   wallMs: number | null;
