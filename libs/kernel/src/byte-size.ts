@@ -50,3 +50,6 @@ export function formatByteSize(bytes: number): string {
   }
   return String(bytes);
 }
+
+/** Formats a measured size for a message, rounded up to whole MiB. */
+export const roughByteSize = (bytes: number): string => formatByteSize(Math.ceil(bytes / 1024 ** 2) * 1024 ** 2);

@@ -50,6 +50,18 @@ export const copyWords = (to: DataView, at: number, from: DataView, start: numbe
   return target;
 };
 
+/** Up to this length, a loop is faster than `Buffer.copy`. */
+const LOOP_COPY_BYTES_MAX = 48;
+
+/** Copies the bytes `start` … `end` of `from`, and returns the position after the last byte written. @throws RangeError */
+export const copyBytes = (to: Uint8Array, at: number, from: Uint8Array, start = 0, end = from.length): number => {
+  if (!(start <= end && end <= from.length)) throw new RangeError('the bytes to copy are outside their buffer');
+  const length = end - start;
+  if (length <= LOOP_COPY_BYTES_MAX) for (let i = 0; i < length; i++) to[at + i] = from[start + i];
+  else to.set(length === from.length ? from : new Uint8Array(from.buffer, from.byteOffset + start, length), at);
+  return at + length;
+};
+
 /** Returns a DataView of the same bytes, for reading them by words. */
 export const wordsOf = ({ buffer, byteOffset, byteLength }: Uint8Array): DataView =>
   new DataView(buffer, byteOffset, byteLength);

@@ -77,21 +77,22 @@ export const ERROR_CODES = {
   rebalancing: rejected(409, 'the partitions are being shared out anew; join again'),
   'inconsistent-protocol': rejected(409, 'the members of the consumer group share out partitions in other ways'),
   // state of the cluster
+  repartitioned: rejected(409, 'the topic has gained partitions; send the request again by the new count'),
   'not-leader': retry(503, 'this node does not lead the partition'),
   'no-leader': retry(503, 'the partition has no leader at the moment'),
   'too-old': retry(503, 'the view is older than asked, and what could tell its age cannot be reached'),
-  'not-ready': retry(503, 'the node is starting'),
+  'not-ready': retry(503, 'the node or the view is not ready'),
   'view-halted': rejected(503, 'the view stopped at an event that it could not apply'),
   'shutting-down': retry(503, 'the node is stopping'),
   overloaded: retry(429, 'a queue is full; slow down'),
-  'storage-full': retry(503, 'too many disks are full; writes are rejected'),
+  'storage-full': retry(503, 'too many disks are full, or the memory for views is; writes are rejected'),
   'storage-damaged': rejected(503, 'the partition on this node is damaged'),
   'membership-change-pending': retry(409, 'another membership change is under way'),
   'not-a-member': rejected(404, 'no such member'),
-  'no-room': rejected(409, 'the other nodes cannot take the copies'),
+  'no-room': rejected(409, 'the nodes have no room for the replicas'),
   'node-away': rejected(409, 'the node does not answer'),
   'node-up': rejected(409, 'the node is up'),
-  'majority-lost': rejected(409, 'most copies of a partition would be given up'),
+  'majority-lost': rejected(409, 'most replicas of a partition would be given up'),
   'learner-lagging': retry(409, 'the learner is too far behind to be promoted'),
   'too-slow': retry(503, 'the reader did not keep up and was dropped; resume from the last position'),
   'connection-lost': unknown(504, 'the connection ended before the answer came'),
@@ -149,6 +150,14 @@ export const isTidelineError = <Code extends ErrorCode = ErrorCode>(
 export const isRegionUnreachable = ({ code, details }: TidelineError): boolean =>
   code === 'no-leader' && details['region'] !== undefined;
 
+/** The advice that goes with every message about views that have reached `--memory-max`. */
+export const MEMORY_REMEDY =
+  'Delete entries or topics, let entries expire, start another node with --join, or raise --memory-max';
+
+/** Whether a write is refused for a host's memory and not for disks. Both have one code, at which released clients stop retrying. */
+export const isMemoryFull = ({ code, details }: Pick<TidelineError, 'code' | 'details'>): boolean =>
+  code === 'storage-full' && details['option'] === 'memory-max';
+
 /** Converts any thrown value to a TidelineError. Other errors become `internal`, with the original as `cause`. */
 export const toTidelineError = (error: unknown): TidelineError =>
   error instanceof TidelineError
@@ -160,7 +169,8 @@ export const toTidelineError = (error: unknown): TidelineError =>
  * unknown, even if the last attempt was rejected.
  */
 export const errorOfCall = (error: TidelineError, inDoubt: boolean, outOfTime: boolean): TidelineError => {
-  if (!inDoubt || error.outcome === 'unknown') return error;
+  // `repartitioned` proves that no attempt has appended the batch.
+  if (!inDoubt || error.outcome === 'unknown' || error.code === 'repartitioned') return error;
   if (outOfTime) {
     return new TidelineError('timeout', `no answer in time; at last: ${error.message}`, {
       cause: error,

@@ -7,3 +7,8 @@ test.each(['12345678901234567890', '1.50', '0.0000001', '1E3', '-0', '-2', '"123
     expect(exactText(exactJson(`{"a":[${text}]}`))).toBe(`{"a":[${text}]}`);
   },
 );
+
+test('text that begins with the mark of exact numbers stays text', () => {
+  const text = '{"\uf8ff1":["\uf8ff phone","\\"\uf8ff1"]}';
+  expect(exactText(exactJson(text))).toBe(text);
+});

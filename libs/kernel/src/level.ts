@@ -1,7 +1,7 @@
 import { TidelineError } from './errors.js';
 
 /** Version of this program. It must equal the version in package.json. */
-export const VERSION = '0.2.0';
+export const VERSION = '0.3.0';
 
 /**
  * The level that introduced each feature that programs of an earlier level do not understand.
@@ -35,6 +35,36 @@ export const LEVEL_OF = {
   largeCollections: 4,
   /** 0.2.0: recovery from the loss of a region: abandoned nodes, revived partitions, and their fields in beats. */
   recovery: 4,
+  /** 0.3.0: snapshots of version 3, and readers that leave out rejected writes. */
+  outcomes: 5,
+  /** 0.3.0: derived views, with their feeds, their descriptions and their read points. */
+  derivedViews: 5,
+  /** 0.3.0: topics keep their Kafka configs, and their names may be as long as in Kafka or begin with two underscores. */
+  kafkaTopics: 5,
+  /** 0.3.0: log states of version 2, which know where the records end, and which producers were evicted. */
+  logStateV2: 5,
+  /** 0.3.0: control batches that delete records, and the list of a partition's producers. */
+  logAdministration: 5,
+  /** 0.3.0: streams of more than 1 MiB with ids of 64 bits, made by commands that are marked to allow them. */
+  largeStreams: 5,
+  /** 0.3.0: watches that tell evicted entries from expired ones, and scans of a collection with a count. */
+  keyspaceEvents: 5,
+  /** 0.3.0: the topic setting `expiredTo`, and batches that move a bookmark. */
+  expiredTo: 5,
+  /** 0.3.0: compacted topics, whose entries have the details of their records, and whose snapshots have tombstones. */
+  compaction: 5,
+  /** 0.3.0: barriers that log no time, and the call that tells whether a view needs it. */
+  untimedBarriers: 5,
+  /** 0.3.0: batches whose records are compressed. */
+  packedBatches: 5,
+  /** 0.3.0: descriptions of projections name their sorted indexes. */
+  sortedIndexes: 5,
+  /** 0.3.0: topics that gain partitions: their records, the control batches of a split, and the counts that calls state. */
+  splits: 5,
+  /** 0.3.0: nodes tell gateways and the metadata's leader of their limits on memory and open files. */
+  nodeLimits: 5,
+  /** 0.3.0: the calls of a backup, and clusters that continue another one under a new id. */
+  backups: 5,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

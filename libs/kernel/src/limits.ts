@@ -14,3 +14,5 @@ export const RESULT_OFFSETS_MAX = 65_536;
 export const BATCH_BYTES_MAX = REQUEST_BYTES_MAX + 64 * 1024;
 /** Total size of one transaction's records. A transaction that exceeds one batch is appended as several. */
 export const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
+/** The default of the memory that all requests in flight at a gateway share. */
+export const REQUEST_MEMORY_BYTES = 128 * 1024 * 1024;

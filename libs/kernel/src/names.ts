@@ -4,21 +4,33 @@ import { TidelineError } from './errors.js';
 export const emptyKey = (): TidelineError =>
   new TidelineError('bad-request', 'the key is empty: it needs at least one character', { details: { member: 'key' } });
 
-/** The names that a topic, and the view that is made of it, can have. */
-export const TOPIC_NAME_PATTERN = /^[a-zA-Z0-9._-]{1,128}$/;
-/** Topics and views with this prefix belong to the system. */
-const RESERVED_PREFIX = '__';
+/** The names that a topic, and the view that is made of it, can have. They are Kafka's. */
+export const TOPIC_NAME_PATTERN = /^[a-zA-Z0-9._-]{1,249}$/;
+const SHORT_NAME_CHARS_MAX = 128;
 const SHOWN_CHARS_MAX = 128;
 
 /** The topic of consumer groups and producer ids. It is created on first use. */
 export const GROUPS_TOPIC = '__groups';
 
-export const isReservedName = (name: string): boolean => name.startsWith(RESERVED_PREFIX);
+/** The system's topics, present and future; the internal topics of Kafka, which tools would try to decode; and an unsafe member name. */
+const RESERVED_NAME =
+  /^__(groups|meta|tideline.*|consumer_offsets|transaction_state|cluster_metadata|share_group_state|proto__)$/i;
 
-/** Says in words what is wrong with the name of a new topic or view, or returns null. */
+export const isReservedName = (name: string): boolean => RESERVED_NAME.test(name);
+
+const shown = (name: string): string => JSON.stringify(name.slice(0, SHOWN_CHARS_MAX));
+
+/** Says in words what is wrong with the name of a new topic, or returns null. */
+export const topicNameProblem = (name: string): string | null => {
+  if (isReservedName(name)) return `${shown(name)} is no name for a topic: it is kept for the system`;
+  if (TOPIC_NAME_PATTERN.test(name) && !/^\.+$/.test(name)) return null;
+  return `${shown(name)} is no name: one is 1 to 249 letters, digits, dots, underscores and dashes`;
+};
+
+/** Says in words what is wrong with the name of a new view, or returns null. Below `LEVEL_OF.kafkaTopics`, topics have such names, too. */
 export const nameProblem = (name: string): string | null => {
-  if (TOPIC_NAME_PATTERN.test(name) && !/^\.+$/.test(name) && !isReservedName(name)) return null;
-  return `${JSON.stringify(name.slice(0, SHOWN_CHARS_MAX))} is no name: one is 1 to 128 letters, digits, dots, underscores and dashes, and does not begin with __`;
+  if (topicNameProblem(name) === null && name.length <= SHORT_NAME_CHARS_MAX && !name.startsWith('__')) return null;
+  return `${shown(name)} is no name: one is 1 to 128 letters, digits, dots, underscores and dashes, and does not begin with __`;
 };
 
 /** Returns the name in `others` that differs from `name` only by case, and that people would confuse with it. */

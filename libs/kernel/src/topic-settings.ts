@@ -1,5 +1,7 @@
 import { TidelineError } from './errors.js';
 import { PARTITIONS_MAX } from './key-hash.js';
+import { topicNameProblem } from './names.js';
+import type { ConfigChanges } from './topic-configs.js';
 import { viewSettingsOf, type ViewSettings } from './view-settings.js';
 
 /**
@@ -7,6 +9,12 @@ import { viewSettingsOf, type ViewSettings } from './view-settings.js';
  * means no limit. With `state`, it keeps only the records that its views and lagging nodes still need.
  */
 export type Retention = 'state' | { readonly ms: number | null; readonly bytes: number | null };
+
+export const allowsTrimming = (retention: Retention): boolean =>
+  retention === 'state' || retention.ms !== null || retention.bytes !== null;
+
+/** The retention of a compacted topic that is given none. */
+export const HISTORY_DEFAULT = { ms: 3_600_000, bytes: null } as const;
 
 /** A segment spans this part of the retention, so that a log has few files, but at least 5 s and at most half a day. */
 const SEGMENT_PART_OF_RETENTION = 1 / 4;
@@ -47,6 +55,10 @@ export interface TopicSettings {
   readonly spread: boolean;
   readonly reads: TopicReads;
   readonly view: { readonly kind: 'map' | 'none' } & ViewSettings;
+  /** The topic to which each entry is appended when it expires or is evicted. */
+  readonly expiredTo?: string;
+  /** Present if the topic is compacted (compaction.ts). Its retention is then the history, in which readers get every record. */
+  readonly compact?: boolean;
 }
 
 /** The settings of a topic that can be changed later. A setting that is null or left out keeps its value. */
@@ -56,6 +68,20 @@ export interface TopicChanges {
   readonly regions?: readonly string[] | null;
   readonly spread?: boolean | null;
   readonly reads?: TopicReads | null;
+  readonly compact?: boolean;
+  /** Unlike the others, this setting is removed by null. */
+  readonly expiredTo?: string | null;
+  /** A multiple of the present count, to which the topic grows while it serves. The present count cancels a change that has not begun. */
+  readonly partitions?: number;
+  /** True lets a topic with neither view nor projection grow to any count. Its keys then lose their order. */
+  readonly unordered?: boolean;
+}
+
+/** The changes that Kafka's admin calls can make. A new retention comes with the configs that it follows from. */
+export interface ConfiguredTopicChanges extends TopicChanges {
+  /** Whether `partitions` is only validated, and nothing is changed. */
+  readonly isTrial?: boolean;
+  readonly configs?: ConfigChanges;
 }
 
 /** The settings as a user gives them. Any setting may be left out, including nested ones. */
@@ -67,6 +93,8 @@ export interface GivenTopicSettings {
   readonly spread?: boolean;
   readonly reads?: { readonly consistency: TopicReads['consistency']; readonly maxLagMs?: number | null };
   readonly view?: { readonly kind?: 'map' | 'none' } & Partial<ViewSettings>;
+  readonly compact?: boolean;
+  readonly expiredTo?: string | null;
 }
 
 export const TOPIC_COPIES = [1, 3, 5] as const;
@@ -102,11 +130,13 @@ export const topicSettingsOf = (given: { readonly [name in keyof TopicSettings]?
   const {
     partitions = 1,
     copies = COPIES_DEFAULT,
-    retention = {},
+    compact = false,
+    retention = compact === true ? HISTORY_DEFAULT : {},
     regions = [],
     spread = false,
     reads = LINEARIZABLE_READS,
     view = {},
+    expiredTo = null,
   } = given;
   if (typeof partitions !== 'number' || !Number.isInteger(partitions) || partitions < 1 || partitions > PARTITIONS_MAX)
     return `partitions is a whole number from 1 to ${PARTITIONS_MAX}`;
@@ -117,7 +147,7 @@ export const topicSettingsOf = (given: { readonly [name in keyof TopicSettings]?
   if (!isLimit(ms) || !isLimit(bytes)) return 'a limit of retention is a whole number from 1, or null for none';
   if (!areRegions(regions)) return `regions are up to ${TOPIC_REGIONS_MAX} names, each once`;
   if (typeof spread !== 'boolean') return 'spread is true or false';
-  if (spread && copies === 1) return 'a topic that is spread has 3 or 5 copies';
+  if (spread && copies === 1) return 'a topic that is spread has 3 or 5 replicas';
   const readSettings = readsOf(reads);
   if (typeof readSettings === 'string') return readSettings;
   if (typeof view !== 'object' || view === null) return 'view is an object';
@@ -125,7 +155,15 @@ export const topicSettingsOf = (given: { readonly [name in keyof TopicSettings]?
   if (kind !== 'map' && kind !== 'none') return "a view's kind is map or none";
   const settings = viewSettingsOf(viewSettings);
   if (typeof settings === 'string') return `a view's ${settings}`;
+  if (expiredTo !== null && (typeof expiredTo !== 'string' || topicNameProblem(expiredTo) !== null))
+    return 'expiredTo is the name of a topic, or null for none';
+  if (expiredTo !== null && kind === 'none') return 'a topic without a view has no entries that could go to expiredTo';
+  if (typeof compact !== 'boolean') return 'compact is true or false';
+  if (compact && kind === 'none') return 'a compacted topic needs its view, which keeps the live keys';
+  if (compact && retention === 'state') return 'the retention of a compacted topic is its history: a time, not state';
   return {
+    ...(expiredTo !== null && { expiredTo }),
+    ...(compact && { compact }),
     partitions,
     copies: copies as number,
     retention: retention === 'state' ? retention : { ms, bytes },
@@ -144,3 +182,14 @@ export const unknownTopic = (name: string): TidelineError =>
       details: { topic: name },
     },
   );
+
+/** Returns the notice for a new topic whose records are trimmed while its view keeps their keys, or null for any other topic. */
+export const keptKeysNotice = ({
+  retention,
+  view,
+  compact,
+}: Pick<TopicSettings, 'retention' | 'view' | 'compact'>): string | null => {
+  const isBounded = [view.defaultTtlMs, view.maxIdleMs, view.maxEntries, view.maxBytes].some((limit) => limit !== null);
+  if (compact || retention === 'state' || !allowsTrimming(retention) || view.kind === 'none' || isBounded) return null;
+  return 'the retention removes records, but the view keeps every key in memory. To avoid that, create the topic with --ttl, or with --view none';
+};

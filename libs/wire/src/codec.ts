@@ -127,6 +127,23 @@ export const since = <T, Input>(level: number, value: Codec<T, Input>, absent: T
   };
 };
 
+/** A member that is absent below this level, and where it has no value. Use it with `joined`. */
+export const optionalMember = <const Name extends string, T>(
+  level: number,
+  name: Name,
+  value: Codec<T>,
+): Codec<{ readonly [name in Name]?: T }> => {
+  const field = since(level, optional(value), null);
+  return {
+    bytesMin: field.bytesMin,
+    write: (writer, given) => field.write(writer, given[name] ?? null),
+    read(reader) {
+      const read = field.read(reader);
+      return (read === null ? {} : { [name]: read }) as { readonly [name in Name]?: T };
+    },
+  };
+};
+
 /** The fields of a message in the order in which they are written. */
 type Fields = Readonly<Record<string, Codec<unknown, never>>>;
 export type FieldValues<F extends Fields> = { readonly [name in keyof F]: Decoded<F[name]> };
@@ -164,6 +181,21 @@ export const joined = <A, B>(first: Codec<A>, second: Codec<B>): Codec<A & B> =>
     second.write(writer, value);
   },
   read: (reader) => ({ ...first.read(reader), ...second.read(reader) }),
+});
+
+/** A message of one field that may be left out, to be `joined` with another. A program before `level` always leaves it out. */
+export const optionalField = <Name extends string, T>(
+  level: number,
+  name: Name,
+  value: Codec<T>,
+): Codec<{ readonly [name in Name]?: T }> => ({
+  bytesMin: 0,
+  write(writer, { [name]: given }) {
+    if (writer.level < level) return;
+    writer.bool(given !== undefined);
+    if (given !== undefined) value.write(writer, given);
+  },
+  read: (reader) => (reader.level >= level && reader.bool() ? ({ [name]: value.read(reader) } as Record<Name, T>) : {}),
 });
 
 /** Initial capacity of an encoded message. Most messages are shorter. */

@@ -197,7 +197,7 @@ const service = (name: string, define: () => void): void => {
 
 service('log-service-v1', () => {
   request('describe', log.describe, { request: undefined, answer: description });
-  request('append', log.append, { request: { group, batch }, answer: appended });
+  request('append', log.append, { request: { group, partitions: 0, batch }, answer: appended });
   request('fetch', log.fetch, { request: { group, from, maxBytes: 1 << 20, maxWaitMs: 500 }, answer: fetched });
   request('barrier', log.barrier, { request: { group }, answer: barrier });
   request('openSession', log.openSession, { request: { group }, answer: offset });
@@ -502,11 +502,11 @@ service('archive-service-v1', () => {
 service('gateway-service-v1', () => {
   request('describe', gateway.describe, { request: undefined, answer: description });
   request('append', gateway.append, {
-    request: { ...target, acks: 'applied', timeoutMs: 2000, batch },
+    request: { ...target, acks: 'applied', timeoutMs: 2000, partitions: 0, batch },
     answer: { ...appended, results },
   });
   request('fetch', gateway.fetch, {
-    request: { ...target, from, maxBytes: 1 << 20, maxWaitMs: 500 },
+    request: { ...target, from, maxBytes: 1 << 20, maxWaitMs: 500, raw: false },
     answer: fetched,
   });
   request('barrier', gateway.barrier, { request: target, answer: barrier });
@@ -545,7 +545,7 @@ service('gateway-service-v1', () => {
     answer: undefined,
   });
   request('deleteTopic', gateway.deleteTopic, { request: { name: 'orders' }, answer: undefined });
-  stream('tail', gateway.tail, { request: { ...target, topicGroup: group, from }, answer: tailed });
+  stream('tail', gateway.tail, { request: { ...target, topicGroup: group, from, raw: false }, answer: tailed });
   stream('watch', gateway.watch, {
     request: { view: 'orders', partition: null, prefix: Buffer.from('a') },
     answer: watched,

@@ -1,6 +1,8 @@
+export * from './bookmark.js';
 export type { Pieces } from './codec.js';
 export * from './frame-v1.js';
 export * from './messages/archive-service-v1.js';
+export * from './messages/backup-service-v1.js';
 export * from './messages/channel-service-v1.js';
 export type * from './messages/cluster-description-v1.js';
 export * from './messages/cluster-service-v1.js';
@@ -25,35 +27,45 @@ export {
   type Survivor,
 } from './messages/recovery-service-v1.js';
 export { scriptServiceV1, type ScriptRunRequest } from './messages/script-service-v1.js';
+export * from './messages/roster-service-v1.js';
 export { groupServiceV1, type GroupAssignment, type GroupJoinRequest } from './messages/group-service-v1.js';
 export {
   logServiceV1,
   type Appended,
   type BarrierPoint,
   type FetchResult,
+  type ActiveProducer,
   type GroupMembers,
+  type LogBaseMessage,
   type LogExtent,
   type Tailed,
+  type FencePoint,
+  type SplitStep,
 } from './messages/log-service-v1.js';
 export * from './messages/snapshot-service-v1.js';
 export {
   projectionServiceV1,
   type ParkedEvent,
   type PartitionPlace,
+  type PlacedEntry,
   type ProjectionBuilding,
   type ProjectionMessage,
 } from './messages/projection-service-v1.js';
+export * from './messages/feed-service-v1.js';
+export * from './messages/memory-service-v1.js';
 export {
   viewServiceV1,
   type ArchivedEntryMessage,
   type ArchiveRequest,
   type ArchiveResponse,
+  type Effect,
   type RemovedEntry,
   type KeyCommand,
   type ViewPartitionStats,
   type ViewStatsMessage,
 } from './messages/view-service-v1.js';
 export * from './op-v1.js';
+export * from './packed-batch.js';
 export * from './peer-service-v1.js';
 export * from './record-batch-v1.js';
 export * from './record-cursor.js';
@@ -65,3 +77,9 @@ export * from './service-call.js';
 export * from './session.js';
 export * from './view-export-v1.js';
 export * from './whole-transactions.js';
+export * from './conditional-records.js';
+export { OffsetSet, type OffsetBlocks, type OffsetRange } from './offset-set.js';
+export * from './outcome-batches.js';
+export * from './batch-parts.js';
+export * from './effect-batches.js';
+export * from './split-batches.js';

@@ -1,4 +1,5 @@
-import { ByteReader, ByteWriter, TidelineError } from '#kernel';
+import { ByteReader, ByteWriter, LEVEL_OF, TidelineError, copyBytes, varintSize, writeVarint } from '#kernel';
+import { encodeName, readName } from './op-names.js';
 
 /**
  * The op of a record: a command of a data type, version 1.
@@ -7,6 +8,7 @@ import { ByteReader, ByteWriter, TidelineError } from '#kernel';
  *          varint length, name (UTF-8)
  *          varint count, then count × (varint length, argument bytes)
  *          u8 1, if a collection may exceed 1 MiB afterwards; since level 4, ignored by earlier programs
+ *          u8 2, if streams are large, too; since level 5. A client and a gateway may each append their flags, so flags may repeat
  *
  * Names that every map view knows:
  *
@@ -19,19 +21,28 @@ import { ByteReader, ByteWriter, TidelineError } from '#kernel';
  *     guard    in front of a transaction: if one of its conditions does not hold, the next records of the batch have no effect
  *     also     in front of a command on several keys: the record's key is one of them
  *     clear    all entries of the partition are deleted; the record has no key
+ *     rule-change    the projection that the argument names leaves out rejected writes from here on; the record has no key; since level 5
  *
  * Arguments of a guard: varint number of these records, then key and condition in turn.
  * Other names belong to the data types of libs/views.
  */
 export const OP_VERSION = 1;
 const ALLOWS_LARGE = 1;
+const ALLOWS_LARGE_STREAM = 2;
 const LARGE = Buffer.from([ALLOWS_LARGE]);
+const LARGE_WITH_STREAMS = Buffer.from([ALLOWS_LARGE, ALLOWS_LARGE_STREAM]);
 
-export interface Op {
+/** The features that the cluster's level allowed when the command was sent. They are in the record, so that all hosts build the same entries. */
+export interface OpFlags {
+  /** Set if a list, set, sorted set or hash may exceed 1 MiB afterwards. */
+  readonly allowsLarge?: true;
+  /** Set if a stream may exceed 1 MiB, has ids of 64 bits, and keeps more than 64 kB under `~`. */
+  readonly allowsLargeStream?: true;
+}
+
+export interface Op extends OpFlags {
   readonly name: string;
   readonly args: readonly Buffer[];
-  /** Set if a collection may exceed 1 MiB afterwards. The flag is in the record, so that every program builds the same entries. */
-  readonly allowsLarge?: true;
 }
 
 export type EntryCondition =
@@ -46,9 +57,14 @@ export interface KeyCondition {
 }
 
 export const encodeOp = (name: string, args: readonly Uint8Array[]): Buffer => {
-  const writer = new ByteWriter(64).u8(OP_VERSION).string(name).varint(args.length);
-  for (const arg of args) writer.lengthPrefixed(arg);
-  return writer.finish();
+  const encodedName = encodeName(name);
+  let length = 1 + encodedName.length + varintSize(args.length);
+  for (const arg of args) length += varintSize(arg.length) + arg.length;
+  const op = Buffer.allocUnsafe(length);
+  op[0] = OP_VERSION;
+  let at = writeVarint(op, copyBytes(op, 1, encodedName), args.length);
+  for (const arg of args) at = copyBytes(op, writeVarint(op, at, arg.length), arg);
+  return op;
 };
 
 /** @throws TidelineError `malformed-frame` | `unsupported-version` */
@@ -56,21 +72,38 @@ export const decodeOp = (bytes: Uint8Array): Op => {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   if (version !== OP_VERSION) throw new TidelineError('unsupported-version', `op version ${version}`);
-  const name = reader.string();
+  const name = readName(reader);
   const count = reader.varint();
   if (count > reader.remaining) throw new TidelineError('malformed-frame', `${count} arguments do not fit`);
   const args: Buffer[] = [];
   for (let i = 0; i < count; i++) args.push(reader.lengthPrefixed());
-  return reader.remaining > 0 && reader.u8() === ALLOWS_LARGE ? { name, args, allowsLarge: true } : { name, args };
+  if (reader.remaining === 0 || reader.u8() !== ALLOWS_LARGE) return { name, args };
+  while (reader.remaining > 0) {
+    if (reader.u8() === ALLOWS_LARGE_STREAM) return { name, args, allowsLarge: true, allowsLargeStream: true };
+  }
+  return { name, args, allowsLarge: true };
+};
+
+const withFlags = (op: Uint8Array, flags: Buffer): Buffer => {
+  const flagged = Buffer.allocUnsafe(op.length + flags.length);
+  copyBytes(flagged, copyBytes(flagged, 0, op), flags);
+  return flagged;
 };
 
 /** Marks the op as allowed to grow a collection beyond 1 MiB. The cluster must have LEVEL_OF.largeCollections. */
-export const allowLarge = (op: Uint8Array): Buffer => Buffer.concat([op, LARGE]);
+export const allowLarge = (op: Uint8Array): Buffer => withFlags(op, LARGE);
+
+/** Returns the op with all flags that a cluster of this level understands. */
+export const flaggedOp = (op: Uint8Array, level: number): Uint8Array => {
+  if (level >= LEVEL_OF.largeStreams) return withFlags(op, LARGE_WITH_STREAMS);
+  return level >= LEVEL_OF.largeCollections ? allowLarge(op) : op;
+};
 
 export const PUT_IF = 'put-if';
 export const DEL_IF = 'del-if';
 export const GUARD = 'guard';
 export const CLEAR = 'clear';
+export const RULE_CHANGE = 'rule-change';
 export const ALSO = 'also';
 /** Restores an exported entry. The record's value is the state of the data type that the argument names. */
 export const RESTORE_ENTRY = 'restore-entry';
@@ -94,11 +127,11 @@ const encodeCondition = (condition: EntryCondition): Buffer => {
 export const encodeConditionalOp = (name: typeof PUT_IF | typeof DEL_IF, condition: EntryCondition): Buffer =>
   encodeOp(name, [encodeCondition(condition)]);
 
-export const encodeGuard = (conditions: readonly KeyCondition[], records: number): Buffer =>
-  encodeOp(GUARD, [
-    new ByteWriter(8).varint(records).finish(),
-    ...conditions.flatMap(({ key, condition }) => [key, encodeCondition(condition)]),
-  ]);
+export const encodeGuard = (conditions: readonly KeyCondition[], records: number): Buffer => {
+  const args = [new ByteWriter(8).varint(records).finish()];
+  for (const { key, condition } of conditions) args.push(key, encodeCondition(condition));
+  return encodeOp(GUARD, args);
+};
 
 /** @throws TidelineError `malformed-frame` */
 export const decodeGuard = (

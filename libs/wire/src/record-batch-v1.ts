@@ -27,7 +27,7 @@ import {
  *      0  u32  length        of the whole batch, header included
  *      4  u8   magic         0x54 ("T")
  *      5  u8   version       1
- *      6  u16  flags         bit 0 control · bits 1–2 compression of the records (0 none) · others 0
+ *      6  u16  flags         bit 0 control · bits 1–2 compression of the records (0 none, 1 packed-batch.ts) · others 0
  *      8  u32  headerCrc     CRC-32 of bytes 0 … 7 and 12 … 71
  *     12  u32  payloadCrc    CRC-32 of bytes 72 … length−1
  *     16  u64  firstOffset   stamped by the leader (0 until then)
@@ -60,7 +60,7 @@ export const BATCH_HEADER_BYTES = 72;
 export const BATCH_MAGIC = 0x54;
 export const BATCH_VERSION = 1;
 
-export const BatchFlag = { Control: 1 } as const;
+export const BatchFlag = { Control: 1, Packed: 2 } as const;
 
 /** The kinds of control batches. */
 export const ControlKind = {
@@ -72,6 +72,12 @@ export const ControlKind = {
   TimeRecord: 3,
   /** Opens a session; its id is this batch's offset. No payload. */
   OpenSession: 4,
+  /** Deletes the records below an offset for their readers. The payload is that offset, as u64. */
+  DeleteBefore: 5,
+  /** The three kinds of a split: see split-batches.ts. */
+  Fence: 6,
+  Birth: 7,
+  Forwarded: 8,
 } as const;
 export type ControlKind = (typeof ControlKind)[keyof typeof ControlKind];
 
@@ -113,6 +119,11 @@ export interface PlacedRecord {
   readonly timestamp: number;
 }
 
+/** Whether the conditions of a record held. `unknown`: an earlier release applied it, and the log before it is trimmed. */
+export type RecordOutcome = 'applied' | 'rejected' | 'unknown';
+/** The last header of a record whose outcome a gateway reports (outcome-batches.ts). */
+export const OUTCOME_HEADER = 'tideline-outcome';
+
 /** A record as a consumer sees it; bytes are views into the batch. */
 export interface LogRecord {
   readonly offset: Offset;
@@ -124,6 +135,8 @@ export interface LogRecord {
   readonly ttlMs: number | undefined;
   readonly type: string | undefined;
   readonly op: Buffer | undefined;
+  /** Present for a write under a condition if it was read with `raw`, or if its outcome is unknown. */
+  readonly outcome?: RecordOutcome;
 }
 
 export interface BatchSession {
@@ -160,7 +173,7 @@ export const batchIsContinued = (bytes: Uint8Array, at = 0): boolean =>
 export const batchGroup = (bytes: Uint8Array, at = 0): GroupId => asGroupId(readU32(bytes, at + 60));
 export const batchCreateTime = (bytes: Uint8Array, at = 0): number => readU64(bytes, at + 64);
 
-const headerCrcOf = (bytes: Uint8Array, at: number): number =>
+export const headerCrcOf = (bytes: Uint8Array, at: number): number =>
   crc32(bytes.subarray(at + 12, at + BATCH_HEADER_BYTES), crc32(bytes.subarray(at, at + 8)));
 
 export interface BatchStamp {

@@ -11,6 +11,7 @@ import {
 import {
   BATCH_HEADER_BYTES,
   BatchFlag,
+  OUTCOME_HEADER,
   RecordAttribute,
   batchCreateTime,
   batchFirstOffset,
@@ -22,6 +23,8 @@ import {
   forEachBatch,
   type LogRecord,
   type RecordHeader,
+  type RecordInput,
+  type RecordOutcome,
 } from './record-batch-v1.js';
 
 /** log time + TTL must stay a safe integer: 2^52 ms is 142,000 years. */
@@ -77,6 +80,12 @@ export class RecordCursor {
   private end = 0;
 
   /**
+   * 0.2.0 stored timestamps of Kafka's producers that are too large to be read. Readers pass them, and see the log time instead. Views must
+   * not, because their hosts have treated the rest of such a batch as malformed.
+   */
+  constructor(private readonly options: { readonly passesBadTimestamps?: boolean } = {}) {}
+
+  /**
    * Moves before the first record of the batch at `at`; a control batch has none.
    * @throws TidelineError `malformed-batch` | `unsupported-version`
    */
@@ -115,11 +124,8 @@ export class RecordCursor {
     this.attributes = attributes;
     this.position = start + 1;
     if (attributes & 0x80) malformed(`record ${this.index} has unknown attributes`);
-    if (attributes & RecordAttribute.Timestamp) {
-      const delta = this.varint(recordEnd);
-      this.timestamp = this.createTime + (delta % 2 === 0 ? delta / 2 : -(delta + 1) / 2);
-      if (!Number.isSafeInteger(this.timestamp)) malformed(`record ${this.index} has a timestamp out of range`);
-    } else this.timestamp = this.createTime;
+    if (attributes & RecordAttribute.Timestamp) this.readTimestamp(recordEnd);
+    else this.timestamp = this.createTime;
     if (attributes & RecordAttribute.Ttl) {
       this.ttlMs = this.varint(recordEnd);
       if (this.ttlMs > TTL_MS_MAX) malformed(`record ${this.index} has a TTL out of range`);
@@ -151,6 +157,21 @@ export class RecordCursor {
     }
     if (this.position !== recordEnd) malformed(`record ${this.index} does not end where its length says`);
     return true;
+  }
+
+  private readTimestamp(recordEnd: number): void {
+    const start = this.position;
+    try {
+      const delta = this.varint(recordEnd);
+      this.timestamp = this.createTime + (delta % 2 === 0 ? delta / 2 : -(delta + 1) / 2);
+      if (!Number.isSafeInteger(this.timestamp)) malformed(`record ${this.index} has a timestamp out of range`);
+    } catch (error) {
+      if (this.options.passesBadTimestamps !== true) throw error;
+      let last = start;
+      while (last < recordEnd && this.bytes[last] >= 0x80) last++;
+      this.position = last + 1;
+      this.timestamp = this.logTime;
+    }
   }
 
   private fieldStart = 0;
@@ -237,6 +258,16 @@ export class RecordCursor {
     } // The walk ends at recordEnd, where `next()` continues.
   }
 
+  /** Stores four numbers for each header in `ranges`: the start and end of its name, and of its value. */
+  placeHeaders(ranges: number[]): void {
+    this.position = this.headersStart;
+    for (let i = 0; i < 4 * this.headerCount; i += 2) {
+      const end = this.skipPrefixed(this.recordEnd);
+      ranges[i] = this.fieldStart;
+      ranges[i + 1] = end;
+    } // The walk ends at recordEnd, where `next()` continues.
+  }
+
   get headers(): readonly RecordHeader[] {
     if (this.headerCount === 0) return NO_HEADERS;
     const list: RecordHeader[] = [];
@@ -249,29 +280,46 @@ export class RecordCursor {
     }
     return list; // The walk ends at recordEnd, where `next()` continues.
   }
+
+  /** Returns the record as its producer gave it: in a batch with the same create time, it encodes to the same bytes. */
+  toInput(): RecordInput & Partial<Pick<LogRecord, 'op' | 'value'>> {
+    const { key, value, headers, ttlMs, type, op, timestamp } = this;
+    const hasTimestamp = (this.attributes & RecordAttribute.Timestamp) !== 0;
+    return { key, value, headers, type, op, ...(ttlMs >= 0 && { ttlMs }), ...(hasTimestamp && { timestamp }) };
+  }
+
+  /** Returns the record as a consumer sees it. */
+  toRecord(): LogRecord {
+    const { headers } = this;
+    const record = {
+      offset: this.offset,
+      timestamp: this.timestamp,
+      logTime: this.logTime,
+      key: this.key,
+      value: this.value,
+      headers,
+      ttlMs: this.ttlMs < 0 ? undefined : this.ttlMs,
+      type: this.type,
+      op: this.op,
+    };
+    const outcome = headers.length === 0 ? undefined : outcomeOf(headers[headers.length - 1]);
+    return outcome === undefined ? record : { ...record, outcome };
+  }
 }
+
+const OUTCOMES: readonly RecordOutcome[] = ['applied', 'rejected', 'unknown'];
+
+const outcomeOf = ({ name, value }: RecordHeader): RecordOutcome | undefined =>
+  name === OUTCOME_HEADER ? OUTCOMES.find((outcome) => outcome === value.toString()) : undefined;
 
 /**
  * The records of one batch that starts at `at`; none for a control batch. Does not check the checksums.
  * @throws TidelineError `malformed-batch` | `unsupported-version`
  */
 export const decodeRecords = (bytes: Uint8Array, at = 0): LogRecord[] => {
-  const cursor = new RecordCursor().reset(bytes, at);
-  const { logTime } = cursor;
+  const cursor = new RecordCursor({ passesBadTimestamps: true }).reset(bytes, at);
   const records: LogRecord[] = [];
-  while (cursor.next()) {
-    records.push({
-      offset: cursor.offset,
-      timestamp: cursor.timestamp,
-      logTime,
-      key: cursor.key,
-      value: cursor.value,
-      headers: cursor.headers,
-      ttlMs: cursor.ttlMs < 0 ? undefined : cursor.ttlMs,
-      type: cursor.type,
-      op: cursor.op,
-    });
-  }
+  while (cursor.next()) records.push(cursor.toRecord());
   return records;
 };
 
@@ -334,4 +382,11 @@ const tooLarge = (cursor: RecordCursor, code: 'key-too-large' | 'record-too-larg
   throw new TidelineError(code, `the ${what} of record ${cursor.index} may have ${limit} bytes`, {
     details: { index: cursor.index, limit },
   });
+};
+
+/** Returns the records of a batch as a producer gives them. @throws TidelineError `malformed-batch` */
+export const recordInputsOf = (batch: Uint8Array): RecordInput[] => {
+  const records: RecordInput[] = [];
+  for (const cursor = new RecordCursor().reset(batch); cursor.next();) records.push(cursor.toInput());
+  return records;
 };

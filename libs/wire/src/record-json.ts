@@ -85,5 +85,6 @@ export const recordToJson = (record: LogRecord, partition: number, isJson: JsonC
   if (record.ttlMs !== undefined) text += `,"ttlMs":${record.ttlMs}`;
   if (record.type !== undefined) text += `,"type":${JSON.stringify(record.type)}`;
   if (record.op !== undefined) text += `${opMember(record.op)},"opBase64":"${record.op.toString('base64')}"`;
+  if (record.outcome !== undefined) text += `,"outcome":"${record.outcome}"`;
   return `${text}}`;
 };

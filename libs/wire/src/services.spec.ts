@@ -11,6 +11,7 @@ import {
 } from '#kernel';
 import {
   archiveServiceV1,
+  backupServiceV1,
   channelServiceV1,
   clusterServiceV1,
   decodeCondition,
@@ -22,6 +23,7 @@ import {
   logServiceV1,
   peerServiceV1,
   projectionServiceV1,
+  rosterServiceV1,
   scriptServiceV1,
   snapshotServiceV1,
   viewServiceV1,
@@ -29,12 +31,14 @@ import {
 
 const calls: object[] = [
   archiveServiceV1,
+  backupServiceV1,
   channelServiceV1,
   clusterServiceV1,
   gatewayServiceV1,
   groupServiceV1,
   logServiceV1,
   projectionServiceV1,
+  rosterServiceV1,
   scriptServiceV1,
   snapshotServiceV1,
   viewServiceV1,
@@ -114,7 +118,7 @@ test('bytes left over are an error', () => {
 
 test('a batch goes into a message without being copied', () => {
   const batch = Buffer.from('batch');
-  const pieces = logServiceV1.append.encodeRequest({ group: 1 as never, batch }) as Uint8Array[];
+  const pieces = logServiceV1.append.encodeRequest({ group: 1 as never, partitions: 0, batch }) as Uint8Array[];
   expect(pieces[1]).toBe(batch);
   const payload = Buffer.concat(pieces);
   const decoded = logServiceV1.append.decodeRequest(payload);

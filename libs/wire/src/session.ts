@@ -5,7 +5,7 @@
  * 1, 2, 3 … without a gap. An *idempotency key* (what a caller sends as Idempotency-Key) becomes two 53-bit numbers of its
  * SHA-256, the high one at least 2^16; its one batch has sequence 1. A *producer* numbers its records instead of its batches, as Kafka's
  * clients do, and restarts at 0 with each higher epoch: its low half is 2^52 + its id, its high half the epoch + 1, and its sequence the
- * number of the batch's first record + 1.
+ * number of the batch's first record + 1. The cluster's own writers have *bookmarks* (bookmark.ts).
  */
 import { createHash } from 'node:crypto';
 import { TidelineError, partitionOf, readU64, writeU64 } from '#kernel';
@@ -20,7 +20,7 @@ import {
 
 export const IDEMPOTENCY_KEY_BYTES_MAX = 255;
 
-const IDEMPOTENCY_HIGH_MIN = 2 ** 16;
+export const IDEMPOTENCY_HIGH_MIN = 2 ** 16;
 
 export const idempotencySession = (key: string): BatchSession => {
   const digest = createHash('sha256').update(key).digest();
@@ -68,6 +68,9 @@ export const producerSession = ({ producerId, epoch, firstNumber }: ProducerBatc
   sequence: firstNumber + 1,
 });
 
+/** Returns the id of the producer whose session has this low half. */
+export const producerIdOf = (sessionLow: number): number => sessionLow - PRODUCER_LOW_MIN;
+
 export const isProducer = (sessionHigh: number): boolean => sessionHigh > 0 && sessionHigh < IDEMPOTENCY_HIGH_MIN;
 
 /** A producer's position in a log. */
@@ -92,6 +95,13 @@ export const producerSequenceBefore = (sequence: number, records: number): numbe
 export const followsProducer = (batch: Uint8Array, { high, lastSequence }: ProducerPosition): boolean => {
   const epochs = batchSessionHigh(batch) - high;
   return epochs >= 0 && batchSequence(batch) === (epochs === 0 ? (lastSequence % PRODUCER_NUMBERS) + 1 : 1);
+};
+
+/** Returns whether the batch's last record is at or before the producer's position in the same epoch. Numbers wrap, so half of them are. */
+export const precedesProducer = (batch: Uint8Array, { high, lastSequence }: ProducerPosition): boolean => {
+  const place = producerPlace(batch);
+  const behind = (lastSequence - place.lastSequence + PRODUCER_NUMBERS) % PRODUCER_NUMBERS;
+  return place.high === high && behind < PRODUCER_NUMBERS / 2;
 };
 
 /** Key of a session table: a number for sessions and producers, 16 characters for idempotency keys. */

@@ -18,7 +18,7 @@ const request = message({
 export type ArchivedEntriesRequest = Decoded<typeof request>;
 
 /** An entry that was removed from memory for the archive. `expiresAt` is the time of its expiry or eviction. */
-const entryToArchive = joined(entry, message({ evicted: bool }));
+export const entryToArchive = joined(entry, message({ evicted: bool }));
 export type EntryToArchive = Decoded<typeof entryToArchive>;
 
 const page = message({

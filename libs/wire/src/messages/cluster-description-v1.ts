@@ -3,6 +3,7 @@ import {
   FIRST_PROGRAM,
   LEVEL_OF,
   LINEARIZABLE_READS,
+  SPLIT_KEYS,
   TidelineError,
   VIEW_DEFAULTS,
   VIEW_LIMIT_NAMES,
@@ -24,6 +25,7 @@ import {
   nodeId,
   offset,
   optional,
+  optionalField,
   since,
   term,
   text,
@@ -118,11 +120,51 @@ export const topicChanges = {
   reads: since(LEVEL_OF.regions, optional(reads), null),
 };
 
-const topic = message({
-  name: text,
-  ...topicSettings,
-  partitions: list(partition),
-});
+/** Values by the names of Kafka's configs, as the member `configs`, which is present only if there are any. */
+const configsMember = <Value>(values: Codec<Value>): Codec<{ readonly configs?: Readonly<Record<string, Value>> }> => {
+  const pairs = since(LEVEL_OF.kafkaTopics, list(message({ name: text, value: values })), []);
+  return {
+    bytesMin: pairs.bytesMin,
+    write: (writer, { configs = {} }) =>
+      pairs.write(
+        writer,
+        Object.entries(configs).map(([name, value]) => ({ name, value })),
+      ),
+    read(reader) {
+      const read = pairs.read(reader).map(({ name, value }) => [name, value] as const);
+      return read.length === 0 ? {} : { configs: Object.fromEntries(read) };
+    },
+  };
+};
+export const topicConfigs = configsMember(text);
+export const configChanges = configsMember(optional(text));
+
+export const expiredTo = optionalField(LEVEL_OF.expiredTo, 'expiredTo', text);
+/** Null removes the setting. */
+export const expiredToChange = optionalField(LEVEL_OF.expiredTo, 'expiredTo', optional(text));
+/** When `expiredTo` was set, if not with the topic's creation, ms since the epoch. Entries that were removed earlier are not sent. */
+const expiredSince = optionalField(LEVEL_OF.expiredTo, 'expiredSince', u64);
+
+export const compact = optionalField(LEVEL_OF.compaction, 'compact', bool);
+
+/** See TopicChanges in libs/kernel. */
+export const partitionsChange = joined(
+  optionalField(LEVEL_OF.splits, 'partitions', varint),
+  optionalField(LEVEL_OF.splits, 'unordered', bool),
+);
+
+const split = message({ from: varint, to: varint, fences: list(offset), atMs: u64, keys: choice(...SPLIT_KEYS) });
+
+/** `nextPartitions` is present while the topic grows to that count. */
+const lineage = joined(
+  optionalField(LEVEL_OF.splits, 'splits', list(split)),
+  optionalField(LEVEL_OF.splits, 'nextPartitions', varint),
+);
+
+const topic = joined(
+  joined(message({ name: text, ...topicSettings, partitions: list(partition) }), lineage),
+  joined(joined(topicConfigs, compact), joined(expiredTo, expiredSince)),
+);
 export type TopicDescriptionMessage = Decoded<typeof topic>;
 
 export const program: Codec<Program> = since(

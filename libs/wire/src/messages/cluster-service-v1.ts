@@ -1,14 +1,17 @@
 import { LEVEL_OF, NO_OFFSET, type PartitionId } from '#kernel';
 import {
+  bool,
   choice,
   groupId,
+  joined,
   list,
+  logTime,
   message,
   nodeId,
   nothing,
-  logTime,
   offset,
   optional,
+  optionalField,
   since,
   term,
   text,
@@ -18,7 +21,19 @@ import {
 } from '../codec.js';
 import type { Codec, Decoded } from '../codec.js';
 import { requestCall } from '../service-call.js';
-import { addresses, clusterDescription, newTopic, program, topicChanges } from './cluster-description-v1.js';
+import {
+  addresses,
+  clusterDescription,
+  configChanges,
+  compact,
+  expiredTo,
+  expiredToChange,
+  newTopic,
+  partitionsChange,
+  program,
+  topicChanges,
+  topicConfigs,
+} from './cluster-description-v1.js';
 
 /**
  * The service of the leader of group 0, version 1, on the port of the log service. Other nodes answer `not-leader`.
@@ -49,7 +64,7 @@ export const logCopy = message({
 });
 export type LogCopy = Decoded<typeof logCopy>;
 
-const viewCopy = message({
+const viewFigures = message({
   group: groupId,
   /**
    * building: the view is being built from a snapshot or the log, and does not answer yet. halted: it applies nothing until an operator
@@ -62,12 +77,25 @@ const viewCopy = message({
   snapshotOffsets: list(offset),
   bytes: u64,
 });
+
+/**
+ * `sharedPercent` is present while the topic grows: how much of the view is copied into the shares of the new partitions. `isConverted` is
+ * present if the newest snapshot can stand in for the log of a compacted topic.
+ */
+const viewCopy = joined(
+  joined(viewFigures, optionalField(LEVEL_OF.splits, 'sharedPercent', varint)),
+  optionalField(LEVEL_OF.compaction, 'isConverted', bool),
+);
 export type ViewCopy = Decoded<typeof viewCopy>;
 
 const view = message({ name: text, copies: list(viewCopy) });
 export type ViewReport = Decoded<typeof view>;
 
-const beat = message({
+/** A reason why a node's views could not follow a split of this topic. */
+const splitObstacle = message({ topic: text, reason: text });
+export type SplitObstacle = Decoded<typeof splitObstacle>;
+
+const nodeReport = message({
   node: nodeId,
   /** Id of the node's data directory. */
   directory: text,
@@ -85,6 +113,17 @@ const beat = message({
   /** Present only if log time differs widely from the node's clock. */
   wrongClock: since(LEVEL_OF.clocksInBeats, optional(message({ logTime, clockTime: logTime })), null),
 });
+
+/** The `--memory-max` of a node that hosts views, and the limit on open files of one that holds logs. */
+const nodeLimits = joined(
+  optionalField(LEVEL_OF.nodeLimits, 'viewBytesMax', u64),
+  optionalField(LEVEL_OF.nodeLimits, 'filesMax', u64),
+);
+
+const beat = joined(
+  joined(nodeReport, nodeLimits),
+  optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
+);
 export type Beat = Decoded<typeof beat>;
 
 /** draining: its copies are moved away. gone: it was removed, and its id is never used again. */
@@ -141,7 +180,11 @@ const regionStatus = message({
 });
 export type RegionStatus = Decoded<typeof regionStatus>;
 
-const clusterStatus = message({
+/** A topic that gains partitions. `percent` is the progress of copying its views. */
+const splitStatus = message({ topic: text, from: varint, to: varint, percent: varint, waitsFor: text });
+export type SplitStatus = Decoded<typeof splitStatus>;
+
+const clusterFigures = message({
   id: text,
   /** The node that answers. */
   node: nodeId,
@@ -162,6 +205,8 @@ const clusterStatus = message({
   /** The home region is first. The list is empty if all nodes are in one region. */
   regions: since(LEVEL_OF.regions, list(regionStatus), []),
 });
+
+const clusterStatus = joined(clusterFigures, optionalField(LEVEL_OF.splits, 'splits', list(splitStatus)));
 export type ClusterStatus = Decoded<typeof clusterStatus>;
 
 /** A setting that is null keeps its value. */
@@ -218,9 +263,23 @@ export const clusterServiceV1 = {
   /** Describes the cluster with its current topics. */
   describe: requestCall(0x0504, nothing, clusterDescription),
   /** Returns once the topic is committed. Its partitions may have no leaders yet. */
-  createTopic: requestCall(0x0505, message(newTopic), nothing),
+  createTopic: requestCall(
+    0x0505,
+    joined(message(newTopic), joined(joined(topicConfigs, compact), expiredTo)),
+    nothing,
+  ),
   /** `alterTopic` and `deleteTopic` name a topic by the group of its first partition, which no later topic gets. */
-  alterTopic: requestCall(0x0506, message({ group: groupId, ...topicChanges }), nothing),
+  alterTopic: requestCall(
+    0x0506,
+    joined(
+      message({ group: groupId, ...topicChanges }),
+      joined(
+        joined(joined(configChanges, compact), expiredToChange),
+        joined(partitionsChange, optionalField(LEVEL_OF.splits, 'isTrial', bool)),
+      ),
+    ),
+    nothing,
+  ),
   /** Succeeds also if the topic is deleted already. */
   deleteTopic: requestCall(0x0507, message({ group: groupId }), nothing),
   /** Succeeds also if the user has this record already. */

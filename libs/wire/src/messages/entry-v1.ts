@@ -1,12 +1,14 @@
-import { ByteReader, ByteWriter, TidelineError, type LogTime, type Offset } from '#kernel';
+import { ByteReader, ByteWriter, LEVEL_OF, TidelineError, type LogTime, type Offset } from '#kernel';
 import {
   bool,
   decode,
+  joined,
   list,
   logTime,
   message,
   offset,
   optional,
+  optionalField,
   text,
   u32,
   varint,
@@ -40,7 +42,13 @@ export interface EntryMessage {
 
 export type WatchEventMessage =
   | { readonly type: 'put'; readonly partition: number; readonly entry: EntryMessage }
-  | { readonly type: 'delete' | 'expire'; readonly partition: number; readonly key: Buffer; readonly offset: Offset }
+  | {
+      readonly type: 'delete' | 'expire';
+      readonly partition: number;
+      readonly key: Buffer;
+      readonly offset: Offset;
+      readonly evicted?: true;
+    }
   /** The current entries have been sent; changes follow. */
   | { readonly type: 'live'; readonly partition: number; readonly offset: Offset };
 
@@ -62,7 +70,7 @@ export interface FoundSource {
 
 const EntryFlag = { ContentType: 1, Expires: 2 } as const;
 const FoundFlag = { ...EntryFlag, There: 4, NotAnswered: 8 } as const;
-const WatchKind = { Put: 1, Delete: 2, Expire: 3, Live: 4 } as const;
+const WatchKind = { Put: 1, Delete: 2, Expire: 3, Live: 4, Evict: 5 } as const;
 
 export const entry: Codec<EntryMessage> = {
   bytesMin: 19,
@@ -133,8 +141,18 @@ export const readAllFound = (found: Buffer, count: number): (FoundEntryMessage |
 export const position = message({ offset, logTime });
 export type Position = Decoded<typeof position>;
 
-/** The view waits until it has applied `offset`, and then answers as of `time`, or as of its own last log time if that is null. */
-const readPoint = message({ offset, time: optional(logTime) });
+/** The count of partitions by which a reader has chosen the partitions that it reads. Without it, any count will do. */
+export const statedPartitions = optionalField(LEVEL_OF.splits, 'partitions', varint);
+
+/**
+ * The view waits until it has applied `offset`, and then answers as of `time`, or as of its own last log time if that is null. The host of
+ * a derived view requests the barriers itself: `maxLagMs` is how old they may be, and 0 asks for new ones. If the time
+ * `isTimeUnlogged`, no entry counts as expired unless it is so by the view's own log time.
+ */
+const readPoint = joined(
+  joined(message({ offset, time: optional(logTime) }), optionalField(LEVEL_OF.untimedBarriers, 'isTimeUnlogged', bool)),
+  joined(optionalField(LEVEL_OF.derivedViews, 'maxLagMs', varint), statedPartitions),
+);
 export type ReadPoint = Decoded<typeof readPoint>;
 
 /** Every read of one partition of a view begins with these fields. */
@@ -160,7 +178,8 @@ const watchEvent: Codec<WatchEventMessage> = {
     if (event.type === 'put') entry.write(writer.u8(WatchKind.Put).varint(event.partition), event.entry);
     else if (event.type === 'live') writer.u8(WatchKind.Live).varint(event.partition).u64(event.offset);
     else {
-      writer.u8(event.type === 'delete' ? WatchKind.Delete : WatchKind.Expire).varint(event.partition);
+      const removal = event.evicted && writer.level >= LEVEL_OF.keyspaceEvents ? WatchKind.Evict : WatchKind.Expire;
+      writer.u8(event.type === 'delete' ? WatchKind.Delete : removal).varint(event.partition);
       writer.lengthPrefixed(event.key).u64(event.offset);
     }
   },
@@ -169,6 +188,8 @@ const watchEvent: Codec<WatchEventMessage> = {
     const partition = reader.varint();
     if (kind === WatchKind.Put) return { type: 'put', partition, entry: entry.read(reader) };
     if (kind === WatchKind.Live) return { type: 'live', partition, offset: reader.offset() };
+    if (kind === WatchKind.Evict)
+      return { type: 'expire', partition, key: reader.lengthPrefixed(), offset: reader.offset(), evicted: true };
     if (kind !== WatchKind.Delete && kind !== WatchKind.Expire)
       throw new TidelineError('malformed-frame', `watch event kind ${kind}`);
     const type = kind === WatchKind.Delete ? 'delete' : 'expire';

@@ -4,12 +4,14 @@ import {
   bytes,
   choice,
   groupId,
+  joined,
   list,
   logTime,
   message,
   nothing,
   offset,
   optional,
+  optionalField,
   rest,
   since,
   text,
@@ -21,11 +23,19 @@ import {
   type FieldValues,
 } from '../codec.js';
 import { requestCall, streamCall } from '../service-call.js';
-import { clusterDescription, newTopic, topicChanges } from './cluster-description-v1.js';
+import {
+  clusterDescription,
+  compact,
+  expiredTo,
+  expiredToChange,
+  newTopic,
+  partitionsChange,
+  topicChanges,
+} from './cluster-description-v1.js';
 import { entry, position, result, watchEvents } from './entry-v1.js';
 import { appended, barrier, extent, fetched, tailed } from './log-service-v1.js';
 import { groupServiceV1 } from './group-service-v1.js';
-import { projections } from './projection-service-v1.js';
+import { placedEntry, projections, sortedRange } from './projection-service-v1.js';
 import { commandResults, foundTogether, keyCommands, pageRange, viewServiceV1 } from './view-service-v1.js';
 
 /** The service that a gateway offers native clients, version 1: topics and views by name, any partition, any leader. */
@@ -81,11 +91,13 @@ const seen = { seen: since(LEVEL_OF.regions, list(message({ partition: varint, o
 const scanRequest = message({ ...scope, ...read, prefix: bytes, ...pageRange, ...seen });
 export type GatewayScanRequest = Decoded<typeof scanRequest>;
 
-const entriesFound = message({
-  entries: list(entry),
-  more: bool,
-  positions: list(message({ partition: varint, offset, logTime })),
-});
+const pageEnd = { more: bool, positions: list(message({ partition: varint, offset, logTime })) };
+const entriesFound = message({ entries: list(entry), ...pageEnd });
+
+/** Also deliver guards and rejected writes. Each write under a condition then has its outcome as a header. */
+const raw = since(LEVEL_OF.outcomes, bool, false);
+/** Deliver a plain record with each command's result in place of the command. */
+const effects = optionalField(LEVEL_OF.compaction, 'effects', bool);
 
 const watchRequest = message({ ...scope, prefix: bytes });
 export type GatewayWatchRequest = Decoded<typeof watchRequest>;
@@ -103,10 +115,21 @@ export const gatewayServiceV1 = {
   describe: requestCall(0x0401, nothing, clusterDescription),
   append: requestCall(
     0x0402,
-    message({ ...target, acks: choice('none', 'leader', 'quorum', 'applied'), timeoutMs: u32, batch: rest }),
+    message({
+      ...target,
+      acks: choice('none', 'leader', 'quorum', 'applied'),
+      timeoutMs: u32,
+      /** See AppendOptions in libs/command-log; 0: none is stated. */
+      partitions: since(LEVEL_OF.splits, varint, 0),
+      batch: rest,
+    }),
     appendResponse,
   ),
-  fetch: requestCall(0x0403, message({ ...target, from: offset, maxBytes: u32, maxWaitMs: u32 }), fetched),
+  fetch: requestCall(
+    0x0403,
+    joined(message({ ...target, from: offset, maxBytes: u32, maxWaitMs: u32, raw }), effects),
+    fetched,
+  ),
   barrier: requestCall(0x0404, message(target), barrier),
   extent: requestCall(0x0422, message(target), extent),
   openSession: requestCall(0x0405, message(target), u64),
@@ -120,9 +143,19 @@ export const gatewayServiceV1 = {
     message({ ...scope, ...read, index: text, value: text, ...pageRange, ...seen }),
     entriesFound,
   ),
+  /** Returns entries in the order of a sorted index. Gateways before 0.3.0 do not have this call. */
+  range: requestCall(
+    0x042f,
+    message({ ...scope, ...read, ...sortedRange, ...pageRange, ...seen }),
+    message({ entries: list(placedEntry), ...pageEnd }),
+  ),
   readCommands: requestCall(0x040f, readCommandsRequest, commandResults),
-  createTopic: requestCall(0x040c, message(newTopic), nothing),
-  alterTopic: requestCall(0x040d, message({ name: text, ...topicChanges }), nothing),
+  createTopic: requestCall(0x040c, joined(message(newTopic), joined(expiredTo, compact)), nothing),
+  alterTopic: requestCall(
+    0x040d,
+    joined(message({ name: text, ...topicChanges }), joined(joined(expiredToChange, compact), partitionsChange)),
+    nothing,
+  ),
   deleteTopic: requestCall(0x040e, message({ name: text }), nothing),
   results: { ...viewServiceV1.results, method: 0x0409 },
   archive: { ...viewServiceV1.archive, method: 0x040a },
@@ -133,6 +166,6 @@ export const gatewayServiceV1 = {
   commitOffsets: { ...groupServiceV1.commit, method: 0x0432 },
   leaveGroup: { ...groupServiceV1.leave, method: 0x0433 },
   /** `topicGroup` is the group of the first partition, or 0 for any. A resumed tail uses it to detect a recreated topic. */
-  tail: streamCall(0x0410, message({ ...target, topicGroup: groupId, from: offset }), tailed),
+  tail: streamCall(0x0410, joined(message({ ...target, topicGroup: groupId, from: offset, raw }), effects), tailed),
   watch: streamCall(0x0411, watchRequest, watchEvents),
 } as const;

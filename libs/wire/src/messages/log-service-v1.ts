@@ -1,16 +1,23 @@
+import { LEVEL_OF } from '#kernel';
 import {
   bool,
   groupId,
+  joined,
   list,
   logTime,
   message,
   nodeId,
   nothing,
   offset,
+  optional,
+  optionalField,
+  optionalMember,
   rest,
+  since,
   term,
   u32,
   u64,
+  varint,
   type Decoded,
   type FieldValues,
 } from '../codec.js';
@@ -40,7 +47,9 @@ export const barrier = message({
   /** The leader that gave the barrier. */
   node: nodeId,
 });
-export type BarrierPoint = Decoded<typeof barrier>;
+/** If an untimed barrier's time was held back, `unloggedTime` is the present one. A later leader may stamp batches below it. */
+const logBarrier = joined(barrier, optionalMember(LEVEL_OF.untimedBarriers, 'unloggedTime', logTime));
+export type BarrierPoint = Decoded<typeof logBarrier>;
 
 export const fetched = message({
   /** The offset at which to continue. */
@@ -58,9 +67,46 @@ export type Tailed = Decoded<typeof tailed>;
 
 /** Offsets of the records that a partition has; `lastOffset` is below `firstOffset` when there are none. */
 export const extent = message({ firstOffset: offset, lastOffset: offset });
-export type LogExtent = Decoded<typeof extent>;
+
+/**
+ * `trimmedRecordsEnd` is the offset after the last trimmed record. It is present only if that is below the first offset. `deletedBefore` is
+ * present if the records below it were deleted on request. `now` is the log time by the answering node.
+ */
+const logExtent = joined(
+  joined(extent, optionalMember(LEVEL_OF.logStateV2, 'trimmedRecordsEnd', offset)),
+  joined(
+    optionalMember(LEVEL_OF.compaction, 'deletedBefore', offset),
+    optionalMember(LEVEL_OF.compaction, 'now', logTime),
+  ),
+);
+export type LogExtent = Decoded<typeof logExtent>;
+
+/** See ReadOptions in libs/command-log. */
+const forReader = optionalMember(LEVEL_OF.logAdministration, 'isForReader', bool);
+
+/** A producer that numbers its records: the number of its last record, and the log time of its last batch. */
+const producer = joined(
+  message({ producerId: u64, epoch: u32, lastNumber: u32, logTime }),
+  /** Milliseconds since the last of its batches was forwarded, if one was. */
+  optionalField(LEVEL_OF.splits, 'forwardedAgoMs', u64),
+);
+export type ActiveProducer = Decoded<typeof producer>;
+
+/** The last offset that a log has trimmed, and the Raft snapshot that stands for all up to it. The offset is 0 for a whole log. */
+export const logBase = message({ offset, logTime, snapshot: rest });
+export type LogBaseMessage = Decoded<typeof logBase>;
 
 const group = message({ group: groupId });
+
+/** The count of partitions that the keys of an append were checked against; 0 for a topic that was never split. */
+const statedCount = since(LEVEL_OF.splits, varint, 0);
+
+const fencePoint = message({ offset, logTime });
+export type FencePoint = Decoded<typeof fencePoint>;
+
+/** Without `after`, the group is a parent and gets a fence. With it, the group is a child that begins after this fence. */
+const splitStep = message({ from: varint, to: varint, after: optional(fencePoint) });
+export type SplitStep = Decoded<typeof splitStep>;
 const members = message({ voters: list(nodeId), learners: list(nodeId) });
 export type GroupMembers = Decoded<typeof members>;
 
@@ -68,17 +114,33 @@ export const logServiceV1 = {
   describe: requestCall(0x0201, nothing, clusterDescription),
   /** The node's metrics of the last hour, as JSON (libs/platform metrics-history.ts). */
   history: requestCall(0x020c, nothing, message({ json: rest })),
-  append: requestCall(0x0202, message({ group: groupId, batch: rest }), message(appended)),
+  append: requestCall(0x0202, message({ group: groupId, partitions: statedCount, batch: rest }), message(appended)),
   /** Sends one piece of an append that exceeds a frame. `appendPieces` appends all pieces with one id together. */
   sendPiece: requestCall(0x020a, message({ id: u64, bytes: rest }), nothing),
-  appendPieces: requestCall(0x020b, message({ group: groupId, id: u64 }), message(appended)),
-  fetch: requestCall(0x0203, message({ group: groupId, from: offset, maxBytes: u32, maxWaitMs: u32 }), fetched),
-  barrier: requestCall(0x0204, group, barrier),
+  appendPieces: requestCall(0x020b, message({ group: groupId, id: u64, partitions: statedCount }), message(appended)),
+  fetch: requestCall(
+    0x0203,
+    joined(message({ group: groupId, from: offset, maxBytes: u32, maxWaitMs: u32 }), forReader),
+    fetched,
+  ),
+  barrier: requestCall(0x0204, joined(group, optionalMember(LEVEL_OF.untimedBarriers, 'isUntimed', bool)), logBarrier),
   openSession: requestCall(0x0205, group, u64),
   offsetAtTime: requestCall(0x0206, message({ group: groupId, time: logTime }), offset),
+  /** The committed bookmark of a writer (bookmark.ts). */
+  bookmark: requestCall(
+    0x020d,
+    message({ group: groupId, writer: u32 }),
+    message({ sequence: u32, time: u64, rank: u64 }),
+  ),
   transferLeadership: requestCall(0x0207, message({ group: groupId, to: nodeId }), nothing),
-  extent: requestCall(0x0209, group, extent),
+  extent: requestCall(0x0209, group, logExtent),
+  /** Returns once the deletion is committed. */
+  deleteBefore: requestCall(0x020f, message({ group: groupId, offset }), nothing),
+  /** Returns the fence or the birth once it is committed. A repeated call gets the same answer. */
+  split: requestCall(0x0220, joined(group, splitStep), fencePoint),
+  producers: requestCall(0x020e, group, list(producer)),
+  base: requestCall(0x0a10, group, logBase),
   /** Changes a group's members, given as copy names. Rejects with `condition-failed` if they are neither `from` nor `to`. */
   changeMembers: requestCall(0x0208, message({ group: groupId, from: members, to: members }), nothing),
-  tail: streamCall(0x0210, message({ group: groupId, from: offset }), tailed),
+  tail: streamCall(0x0210, joined(message({ group: groupId, from: offset }), forReader), tailed),
 } as const;

@@ -1,12 +1,16 @@
+import { LEVEL_OF } from '#kernel';
 import {
   bool,
   bytes,
   choice,
+  joined,
   list,
   logTime,
   message,
   offset,
   optional,
+  optionalField,
+  since,
   text,
   u64,
   varint,
@@ -14,7 +18,7 @@ import {
   type Decoded,
 } from '../codec.js';
 import { requestCall } from '../service-call.js';
-import { position, viewRead } from './entry-v1.js';
+import { entry, position, viewRead } from './entry-v1.js';
 import { page, pageRange } from './view-service-v1.js';
 
 /** The calls about projections, version 1; part of a materializer's service (view-service-v1.ts). */
@@ -56,7 +60,7 @@ const building = message({
 export type ProjectionBuilding = Decoded<typeof building>;
 
 /** A projection as its host knows it. */
-const projection = message({
+const projectionOfFirstRelease = message({
   view: text,
   topic: text,
   /** The version that is served, or the newest version in the code if none is served. */
@@ -71,7 +75,35 @@ const projection = message({
   building: optional(building),
   /** The positions at which the projection has halted; empty if it is running. */
   halted: list(message({ partition: varint, offset, reason: text })),
+  /** The served version applied records with conditions by the rule of earlier releases, so its states may be wrong. */
+  missedOutcomes: since(LEVEL_OF.outcomes, bool, false),
 });
+/** `sorted` has the names of the sorted indexes, if there are any. */
+const withSorted = joined(
+  projectionOfFirstRelease,
+  optionalField<'sorted', readonly string[]>(LEVEL_OF.sortedIndexes, 'sorted', list(text)),
+);
+
+const derivedSource = message({
+  kind: choice('table', 'events'),
+  /** The name of a table's view, or of the hidden projection that aggregates the events. */
+  view: text,
+  topic: text,
+  /** Committed records of the topic that the view does not reflect yet. */
+  lag: u64,
+  /** Events that were dropped because their windows had expired. */
+  lateEvents: u64,
+  /** Why a feed is interrupted; empty if all deliver. */
+  problem: text,
+});
+
+/** `lag` counts the keys whose changes have not reached the topic, and `problem` is empty unless an append has failed. */
+const publishTo = message({ topic: text, lag: u64, problem: text });
+
+/** A derived view is described as a projection of its first source's topic, with these fields. */
+const derived = message({ isPartitioned: bool, sources: list(derivedSource), publishTo: optional(publishTo) });
+
+const projection = joined(withSorted, optionalField(LEVEL_OF.derivedViews, 'derived', derived));
 export type ProjectionMessage = Decoded<typeof projection>;
 
 export const projections = list(projection);
@@ -79,7 +111,19 @@ export const projections = list(projection);
 const place = message({ topic: text, partition: varint });
 export type PartitionPlace = Decoded<typeof place>;
 
+/** A part of a sorted index, from `from` to before `to`. In a page of it, `after` is the place of an entry. */
+export const sortedRange = { index: text, from: optional(text), to: optional(text), descending: bool };
+/** An entry with its place in a sorted index. Places compare by their bytes. */
+export const placedEntry = joined(entry, message({ place: bytes }));
+export type PlacedEntry = Decoded<typeof placedEntry>;
+
 export const projectionServiceV1 = {
+  /** Returns the entries of one projection partition in the order of a sorted index. Hosts before 0.3.0 do not have this call. */
+  range: requestCall(
+    0x032f,
+    message({ ...viewRead, ...sortedRange, ...pageRange }),
+    message({ entries: list(placedEntry), more: bool, position }),
+  ),
   /** Returns the entries of one projection partition that have this value in an index, ascending by key. */
   lookup: requestCall(0x0320, message({ ...viewRead, index: text, value: text, ...pageRange }), page),
   /** Returns one partition's parked events after offset `after`, oldest first. */

@@ -17,8 +17,9 @@ import {
   type Codec,
   type Decoded,
 } from '../codec.js';
+import { offsetBlocks } from '../offset-set.js';
 import { requestCall, streamCall } from '../service-call.js';
-import { entry, position, result, viewRead, watchEvents } from './entry-v1.js';
+import { entry, position, result, statedPartitions, viewRead, watchEvents } from './entry-v1.js';
 
 /** The materializer service, version 1. */
 
@@ -94,6 +95,13 @@ const archiveRequest = message({
 });
 export type ArchiveRequest = Decoded<typeof archiveRequest>;
 
+/** A partition of a topic's map view. */
+const ofMap = { view: text, partition: varint, topicId: text, timeoutMs: u32 };
+
+/** The entry that a command has left under its key. The value is null for a deletion, and empty for a collection, which has a data type. */
+const effect = message({ value: optional(bytes), contentType: optional(text), dataType: optional(text) });
+export type Effect = Decoded<typeof effect>;
+
 /** A host answers for one partition, or for all its partitions if the request names none. */
 export const viewServiceV1 = {
   get: requestCall(0x0301, key, message({ entry: optional(entry), position })),
@@ -115,6 +123,38 @@ export const viewServiceV1 = {
     message({ view: text, partition: varint, firstOffset: offset, lastOffset: offset, timeoutMs: u32 }),
     commandResults,
   ),
+  /**
+   * Returns which offsets of a range were rejected, once `to` is applied; the blocks may reach beyond the range. Outcomes up to
+   * `unknownThrough` are not known. Hosts before 0.3.0 do not know this call. Errors: `offset-out-of-range` if the range is trimmed
+   */
+  outcomes: requestCall(
+    0x030a,
+    message({ view: text, partition: varint, topicId: text, from: offset, to: offset, timeoutMs: u32 }),
+    message({ rejected: offsetBlocks, unknownThrough: offset, position }),
+  ),
+  /**
+   * Returns the entries and tombstones from `from` up to `below` as batches, once the offsets before `below` are applied. Entries written
+   * before `notBefore` are left out. The page may end earlier. An empty range only announces a reader. Hosts before 0.3.0 do not know this call.
+   */
+  compacted: requestCall(
+    0x030b,
+    message({ ...ofMap, from: offset, below: offset, notBefore: logTime, bytesMax: u32 }),
+    message({ nextOffset: offset, position, batches: rest }),
+  ),
+  /**
+   * Returns the effects of the first commands, up to about `bytesMax`, once all are applied. Null: the command changed nothing, or its
+   * result is overwritten. Hosts before 0.3.0 do not know this call.
+   */
+  effects: requestCall(
+    0x030c,
+    joined(message({ ...ofMap, bytesMax: u32, commands: list(message({ offset, key: bytes })) }), statedPartitions),
+    message({ effects: list(optional(effect)), position }),
+  ),
+  /**
+   * Returns a log time before which nothing expires in any view of a topic's partition, once they have applied the offset; null: never.
+   * The topic need not have a map view. Hosts before 0.3.0 do not know this call.
+   */
+  nextExpiry: requestCall(0x030d, message({ ...ofMap, offset }), message({ nextExpiry: optional(logTime), position })),
   /** Scans keys with a numeric cursor that any host can continue: 0 first, then `next`, null at the end. `limit` is approximate. */
   scanHashes: requestCall(
     0x0309,
@@ -126,11 +166,18 @@ export const viewServiceV1 = {
   stats: requestCall(0x0304, nothing, list(viewStats)),
   /** Returns archived entries in order of expiry, without those still waiting to be archived. Empty for a view without an archive. */
   archive: requestCall(0x0305, archiveRequest, archivePage),
-  watch: streamCall(0x0310, message({ view: text, partition: varint, prefix: bytes, current: bool }), watchEvents),
+  watch: streamCall(
+    0x0310,
+    joined(message({ view: text, partition: varint, prefix: bytes, current: bool }), statedPartitions),
+    watchEvents,
+  ),
   /** A `watch` whose events have positions. Hosts of 0.1.0 do not know this call. */
   resumableWatch: streamCall(
     0x0311,
-    message({ view: text, partition: varint, prefix: bytes, current: bool, after: optional(offset) }),
+    joined(
+      message({ view: text, partition: varint, prefix: bytes, current: bool, after: optional(offset) }),
+      statedPartitions,
+    ),
     message({ position: offset, isRestart: bool, events: watchEvents }),
   ),
 } as const;

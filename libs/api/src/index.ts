@@ -1,0 +1,6 @@
+export type * from './cluster.js';
+export type * from './groups.js';
+export type * from './records.js';
+export type * from './topics.js';
+export type * from './users.js';
+export type * from './views.js';

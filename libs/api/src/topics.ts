@@ -1,0 +1,37 @@
+export interface Partition {
+  readonly partition: number;
+  readonly leader: number;
+  readonly term: number;
+  readonly replicas: readonly number[];
+  readonly learners: readonly number[];
+  /** Both offsets are null if no node answered in time. */
+  readonly commitOffset: number | null;
+  readonly logStartOffset: number | null;
+}
+
+export interface ViewSettings {
+  readonly archive: boolean;
+  readonly defaultTtlMs: number | null;
+  readonly maxIdleMs: number | null;
+  readonly maxEntries: number | null;
+  readonly maxBytes: number | null;
+}
+
+export interface Topic {
+  readonly name: string;
+  readonly copies: number;
+  readonly retention: 'state' | { readonly ms: number | null; readonly bytes: number | null };
+  readonly compact?: boolean;
+  readonly regions: readonly string[];
+  readonly spread: boolean;
+  readonly reads: { readonly consistency: string; readonly maxLagMs: number | null };
+  readonly expiredTo?: string | null;
+  readonly view: ViewSettings & { readonly kind: 'map' | 'none' };
+  readonly partitions: readonly Partition[];
+  /** Present while the topic grows to this count. */
+  readonly nextPartitions?: number;
+}
+
+export interface TopicList {
+  readonly topics: readonly Topic[];
+}

@@ -1,0 +1,101 @@
+import type { KeyAndValue } from './records.js';
+import type { ViewSettings } from './topics.js';
+
+/** A partition whose view is being built, or cannot be built. */
+export interface Restoring {
+  readonly partition: number;
+  readonly phase?: string;
+  readonly percent?: number;
+  readonly etaSeconds?: number | null;
+  readonly problem: string | null;
+}
+
+export interface View {
+  readonly view: string;
+  readonly topic: string;
+  readonly kind: 'map' | 'projection';
+  readonly entries?: number;
+  readonly bytes?: number;
+  readonly lag?: number;
+  readonly settings?: ViewSettings | null;
+  readonly restoring?: readonly Restoring[];
+  readonly version?: number;
+  readonly state?: 'live' | 'building' | 'halted' | 'rejected';
+  readonly building?: { readonly version: number; readonly percent: number; readonly etaSeconds: number | null } | null;
+  readonly halted?: readonly { readonly partition: number; readonly offset: number; readonly reason: string }[];
+  readonly deadLetters?: number;
+  readonly indexes?: readonly string[];
+  readonly sorted?: readonly string[];
+  readonly derived?: {
+    readonly sources: readonly {
+      readonly kind: 'table' | 'events';
+      readonly view: string;
+      readonly topic: string;
+      readonly lag: number;
+      readonly problem: string;
+    }[];
+  };
+  readonly rejection?: string;
+}
+
+export interface ViewList {
+  readonly views: readonly View[];
+}
+
+export interface Snapshot {
+  readonly host: string;
+  readonly partition: number;
+  readonly offset: number;
+  readonly entries: number;
+  readonly slots: number;
+  readonly bytes: number;
+  readonly createdAt: string;
+  readonly verified: boolean;
+  readonly digest: string;
+}
+
+export interface SnapshotList {
+  readonly snapshots: readonly Snapshot[];
+}
+
+export interface DeadLetter extends KeyAndValue {
+  readonly position: string;
+  readonly type: string | null;
+  readonly error: string;
+  readonly attempts: number;
+}
+
+export interface DeadLetterPage {
+  readonly events: readonly DeadLetter[];
+  readonly cursor: string | null;
+}
+
+export interface ArchivedEntry extends KeyAndValue {
+  readonly partition: number;
+  readonly offset: number;
+  readonly expiresAt: string;
+  readonly cause: string;
+}
+
+export interface ArchivePage {
+  readonly entries: readonly ArchivedEntry[];
+  readonly cursor: string | null;
+}
+
+/** An element of a collection is text if it is UTF-8. */
+export type ItemElement = string | { readonly base64: string };
+
+export interface Item {
+  readonly index: number;
+  readonly elements: readonly ItemElement[];
+}
+
+/** A page of a hash, list, set, sorted set or stream. */
+export interface ItemPage {
+  readonly type: string;
+  /** The offset of the entry's last write. */
+  readonly offset: number;
+  readonly length: number;
+  readonly items: readonly Item[];
+  readonly next: number | null;
+}

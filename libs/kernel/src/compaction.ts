@@ -1,0 +1,51 @@
+import { isReservedName } from './names.js';
+import { CLEANUP_POLICY, RETENTION_MS, policiesOf, type WithConfigs } from './topic-configs.js';
+import type { TopicSettings } from './topic-settings.js';
+
+const TOMBSTONE_MS_DEFAULT = 86_400_000;
+
+/** The settings by which a topic's map view stands in for the older part of its log. It gives readers each live key once, at its original offset. */
+export interface Compaction {
+  /** The age up to which readers get every record, ms; null: as far back as the log goes. */
+  readonly historyMs: number | null;
+  /** The time for which readers still get a tombstone after the history, ms. */
+  readonly tombstoneMs: number;
+  /** The age from which readers do not get an entry although the view has it, ms; null: there is no such age. */
+  readonly keptMs: number | null;
+  /** Whether records without a key are refused. */
+  readonly needsKeys: boolean;
+  /**
+   * True for a topic that only has the retention `state`. Its view stores neither tombstones nor the details of records, and stands in only
+   * for readers of effects.
+   */
+  readonly isImplied: boolean;
+}
+
+const IMPLIED: Compaction = { historyMs: null, tombstoneMs: 0, keptMs: null, needsKeys: false, isImplied: true };
+
+/** Returns null if readers get only what the topic's log has. */
+export const compactionOf = ({
+  name,
+  view,
+  retention,
+  compact,
+  configs = {},
+}: Pick<TopicSettings, 'view' | 'retention' | 'compact'> &
+  WithConfigs & { readonly name: string }): Compaction | null => {
+  if (retention === 'state') return view.kind === 'map' && !isReservedName(name) ? IMPLIED : null;
+  if (compact !== true) return null;
+  const policies = policiesOf(configs[CLEANUP_POLICY] ?? 'compact');
+  const keptMs = policies.includes('delete') ? Number(configs[RETENTION_MS] ?? -1) : -1;
+  return {
+    historyMs: retention.ms,
+    tombstoneMs: Number(configs['delete.retention.ms'] ?? TOMBSTONE_MS_DEFAULT),
+    keptMs: keptMs < 0 ? null : keptMs,
+    needsKeys: policies.includes('compact'),
+    isImplied: false,
+  };
+};
+
+/** The notice for a topic that becomes compacted when its views can no longer be rebuilt from its log. */
+export const LATE_COMPACTION_NOTICE =
+  'the log was trimmed before the topic became compacted. Beyond the history, keys that were written until now show their log time and ' +
+  'no headers, and deletions until now have no tombstones';

@@ -1,0 +1,73 @@
+import {
+  bool,
+  joined,
+  list,
+  logTime,
+  message,
+  nothing,
+  offset,
+  optional,
+  text,
+  u64,
+  varint,
+  type Codec,
+  type Decoded,
+} from '../codec.js';
+import { requestCall, streamCall } from '../service-call.js';
+import { statedPartitions } from './entry-v1.js';
+
+/** The calls between the hosts of derived views and of their sources, version 1; part of a materializer's service. */
+
+/** Bytes as a text of one character per byte, which can be the key of a Map. */
+const bytesAsText: Codec<string> = {
+  bytesMin: 1,
+  write: (writer, value) => writer.lengthPrefixed(Buffer.from(value, 'latin1')),
+  read: (reader) => reader.lengthPrefixed().toString('latin1'),
+};
+
+/**
+ * The latest state of a key. `value` is null if the key has no entry. `logTime` is then 0, or that of a tombstone in a shared topic, which
+ * hides older entries of the key in other partitions.
+ */
+const change = message({ key: bytesAsText, value: optional(text), expiresAt: optional(logTime), logTime });
+export type FeedChange = Decoded<typeof change>;
+
+/** A part of a run. A run has the latest change of each key that has changed since the run before. */
+const chunk = message({
+  /** True if a run of all entries begins here. Keys that it lacks are gone, and an unfinished run before it never ends. */
+  isFirst: bool,
+  changes: list(change),
+  /** Present in the last chunk of a run: the position that the run reflects, and the source's name with its version. */
+  end: optional(message({ view: text, offset, logTime, commitOffset: offset })),
+});
+export type FeedChunk = Decoded<typeof chunk>;
+
+/** Selects the partial aggregates whose groups are in the `owned` partitions of a derived view. */
+const selection = message({
+  partitions: varint,
+  owned: list(varint),
+  window: optional(message({ sizeMs: u64, everyMs: u64 })),
+});
+export type FeedSelection = Decoded<typeof selection>;
+
+const feedFields = message({
+  view: text,
+  topicId: text,
+  partition: varint,
+  /** A host that has not applied this offset refuses with `not-ready`. */
+  minOffset: offset,
+  selection: optional(selection),
+});
+
+const feedRequest = joined(feedFields, statedPartitions);
+export type FeedRequest = Decoded<typeof feedRequest>;
+
+/** `inputs` identifies the view's code and the positions of its sources. Equal inputs must give equal digests. */
+const derivedDigest = message({ view: text, partition: varint, inputs: text, digest: text });
+export type DerivedDigest = Decoded<typeof derivedDigest>;
+
+export const feedServiceV1 = {
+  /** Streams one partition of a map view or a projection: all its entries, and then runs of changes. */
+  feed: streamCall(0x0360, feedRequest, chunk),
+  derivedDigests: requestCall(0x0361, nothing, list(derivedDigest)),
+} as const;
