@@ -18,6 +18,7 @@ import {
   type Hello,
 } from '#wire';
 import type { ByteLink, ByteLinkEvents } from './byte-link.js';
+import type { ClientMemory } from './client-watch.js';
 import type {
   ConnectionHandler,
   NetLimits,
@@ -65,7 +66,7 @@ const lost = (message: string, cause?: unknown): TidelineError =>
  *     at the limit   requests answer `overloaded`, posts are dropped, large answers turn into errors; at twice the limit the
  *                    connection ends with `too-slow`
  */
-export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents {
+export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents, ClientMemory {
   readonly id: number;
   readonly limits: NetLimits;
   readonly environment: ConnectionEnvironment;
@@ -121,6 +122,18 @@ export class FramedConnection implements FrameSender, FrameSink, ByteLinkEvents 
 
   get bufferedBytes(): number {
     return this.out.bytes + this.link.pendingBytes;
+  }
+
+  get requestBytes(): number {
+    return this.decoder.heldBytes + this.incoming.requestBytes;
+  }
+
+  answerBytes(): number {
+    return this.bufferedBytes;
+  }
+
+  drop(error: TidelineError): void {
+    this.terminate(error, 'goaway');
   }
 
   request(method: number, payload: Payload, options: { readonly timeoutMs: number }, done: ResponseCallback): void {

@@ -16,7 +16,10 @@ class IncomingRequest implements Responder {
     private readonly calls: IncomingCalls,
     private readonly id: number,
     readonly timeoutMs: number,
-  ) {}
+    private readonly bytes: number,
+  ) {
+    calls.requestBytes += bytes;
+  }
 
   get level(): number {
     return this.calls.level;
@@ -33,6 +36,7 @@ class IncomingRequest implements Responder {
   private answerOnce(): boolean {
     assert(!this.answered, 'a request is answered once');
     this.answered = true;
+    this.calls.requestBytes -= this.bytes;
     return !this.cancelled;
   }
 }
@@ -105,6 +109,8 @@ class ProducedStream implements StreamProducer {
 
 /** The requests and streams that the other side of a connection has opened, and the sending of their answers. */
 export class IncomingCalls {
+  /** Bytes of the requests that are not answered yet. */
+  requestBytes = 0;
   private readonly requests = new Map<number, IncomingRequest>();
   private readonly streams = new Map<number, ProducedStream>();
   private readonly streamBufferedBytesMax: number;
@@ -132,12 +138,17 @@ export class IncomingCalls {
 
   request(method: number, id: number, timeoutMs: number, payload: Buffer): void {
     if (this.isUsed(id)) return this.connection.violation(`id ${id} is in use`);
-    const request = new IncomingRequest(this, id, timeoutMs);
+    const request = new IncomingRequest(this, id, timeoutMs, payload.length);
     this.requests.set(id, request);
     if (this.handler === null) {
       request.fail(new TidelineError('bad-request', 'this side answers no requests'));
     } else if (this.requests.size > this.connection.limits.inflightRequestsMax) {
-      request.fail(new TidelineError('overloaded', 'too many requests in flight on the connection'));
+      request.fail(
+        new TidelineError(
+          'overloaded',
+          `a connection has at most ${this.connection.limits.inflightRequestsMax} requests in flight`,
+        ),
+      );
     } else {
       try {
         this.handler.request(method, payload, request, this.connection);
@@ -155,7 +166,9 @@ export class IncomingCalls {
     if (this.handler === null) {
       stream.end(new TidelineError('bad-request', 'this side has no streams'));
     } else if (this.streams.size > this.connection.limits.streamsMax) {
-      stream.end(new TidelineError('overloaded', 'too many streams on the connection'));
+      stream.end(
+        new TidelineError('overloaded', `a connection has at most ${this.connection.limits.streamsMax} streams`),
+      );
     } else {
       try {
         this.handler.stream(method, payload, stream, this.connection);
@@ -197,7 +210,7 @@ export class IncomingCalls {
       const message = `the answer of ${length} bytes does not fit in a frame`;
       this.answerError(id, new TidelineError('request-too-large', message, { outcome: 'unknown' }));
     } else if (length > SMALL_ANSWER_BYTES_MAX && bufferedBytes > limits.bufferedBytesMax) {
-      const message = 'answers are not read fast enough';
+      const message = `more than ${limits.bufferedBytesMax} bytes of answers are not read yet`;
       this.answerError(id, new TidelineError('overloaded', message, { outcome: 'unknown' }));
     } else if (this.requests.delete(id)) {
       this.connection.send(FrameType.Response, 0, id, 0, payload);

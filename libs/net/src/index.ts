@@ -8,3 +8,4 @@ export * from './reconnecting-peer.js';
 export * from './service.js';
 export { tcpTransport, tcpTransportWith } from './tcp-transport.js';
 export type { TlsIdentity, TransportTls } from './tls.js';
+export type * from './client-watch.js';

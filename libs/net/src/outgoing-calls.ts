@@ -105,7 +105,11 @@ export class OutgoingCalls {
   rejectionOf(payload: Payload, isFull: boolean): TidelineError | null {
     const { isOpen, bufferedBytes, limits } = this.connection;
     if (!isOpen) return new TidelineError('connection-lost', 'the connection is closed', { outcome: 'rejected' });
-    if (isFull) return new TidelineError('overloaded', 'too much is in flight on the connection');
+    if (isFull)
+      return new TidelineError(
+        'overloaded',
+        `a connection has at most ${limits.inflightRequestsMax} requests and ${limits.streamsMax} streams`,
+      );
     if (bufferedBytes > limits.bufferedBytesMax) {
       return new TidelineError('overloaded', `${bufferedBytes} bytes wait to be sent on the connection`);
     }

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { TidelineError } from '#kernel';
-import { viewServiceV1 } from '#wire';
+import { recoveryServiceV1, viewServiceV1 } from '#wire';
 import { Subject } from 'rxjs';
 import type { Responder, StreamProducer } from './connection.js';
-import { sendChunks, serveCalls, servedCalls } from './service.js';
+import { LateService, sendChunks, serveCalls, servedCalls } from './service.js';
 
 const { stats } = viewServiceV1;
 
@@ -76,4 +76,15 @@ test('an error does not wait for credit', () => {
   chunks.error(new TidelineError('shutting-down', 'going'));
   grant();
   expect(seen).toEqual(['shutting-down']);
+});
+
+test('a late service rejects with its own error until it is provided, and then answers', async () => {
+  const late = new LateService({ revive: recoveryServiceV1.revive }, () => new TidelineError('not-ready', 'starting'));
+  const { revive } = late.calls;
+  const request = { term: 7, without: [] } as never;
+  await expect(revive(request)).rejects.toMatchObject({ code: 'not-ready', message: 'starting' });
+  const asked: unknown[] = [];
+  late.provide({ revive: async (given) => void asked.push(given) });
+  await revive(request);
+  expect(asked).toEqual([request]);
 });

@@ -137,6 +137,36 @@ export const serviceClient = <Calls extends object>(
     ]),
   ) as ServiceClient<Calls>;
 
+/** Returns a service that passes each call on. `route` chooses the service that answers it, and hands that to `callOn`. */
+export const forwarded = <Calls extends object>(
+  calls: Calls,
+  route: (
+    callOn: (service: ServiceClient<Calls>) => Promise<unknown>,
+    name: keyof Calls,
+    request: unknown,
+  ) => Promise<unknown>,
+): ServiceClient<Calls> =>
+  serviceClient(calls, (_call, request, name) =>
+    route((service) => (service[name] as (request: unknown) => Promise<unknown>)(request), name, request),
+  );
+
+/** A service whose callers exist before the part that answers. Until `provide`, its calls reject with the error of `absent`. */
+export class LateService<Calls extends object> {
+  readonly calls: ServiceClient<Calls>;
+  private provided: ServiceClient<Calls> | null = null;
+
+  constructor(table: Calls, absent: () => TidelineError) {
+    this.calls = forwarded(table, async (callOn) => {
+      if (this.provided === null) throw absent();
+      return callOn(this.provided);
+    });
+  }
+
+  provide(service: ServiceClient<Calls>): void {
+    this.provided = service;
+  }
+}
+
 /** Sends one request. An answer that does not parse has the outcome unknown, because the request may have taken effect. */
 export const ask = <Request, Response>(
   connection: Pick<Connection, 'request' | 'level'>,

@@ -37,8 +37,6 @@ const overSocket = (
   return connection;
 };
 
-const NO_REJECTION = (): null => null;
-
 class TcpListener implements Listener {
   readonly address: string;
   readonly port: number;
@@ -52,8 +50,9 @@ class TcpListener implements Listener {
     private readonly handler: ConnectionHandler,
     private readonly limits: NetLimits,
     isTls: boolean,
-    private readonly rejection: () => TidelineError | null,
+    private readonly tls: Pick<TransportTls, 'rejection' | 'watch'>,
   ) {
+    tls.watch?.opened(server);
     const { address, port } = server.address() as AddressInfo;
     this.address = formatAddress({ host: address, port });
     this.port = port;
@@ -76,11 +75,13 @@ class TcpListener implements Listener {
       limits: this.limits,
       closed: (closed) => this.open.delete(closed),
     });
-    const rejection = this.rejection();
+    const rejection = this.tls.rejection?.() ?? this.tls.watch?.accepted(socket, connection) ?? null;
     if (rejection !== null) connection.goAway(rejection);
     else if (this.closing !== null) connection.goAway(new TidelineError('shutting-down', 'the node is stopping'));
     else if (this.open.size >= this.limits.connectionsMax) {
-      connection.goAway(new TidelineError('overloaded', `no more than ${this.limits.connectionsMax} connections`));
+      connection.goAway(
+        new TidelineError('overloaded', `no more than ${this.limits.connectionsMax} connections (--connections-max)`),
+      );
     } else this.open.add(connection);
   }
 
@@ -134,7 +135,7 @@ const listenWith =
       server.listen(address.port, address.host, () => {
         server.off('error', failed);
         const isTls = (tls.peers ?? tls.server) !== undefined;
-        resolve(new TcpListener(server, hello, handler, withDefaults(limits), isTls, tls.rejection ?? NO_REJECTION));
+        resolve(new TcpListener(server, hello, handler, withDefaults(limits), isTls, tls));
       });
     });
 

@@ -1,5 +1,6 @@
 import type { SecureContextOptions } from 'node:tls';
 import type { TidelineError } from '#kernel';
+import type { ClientWatch } from './client-watch.js';
 
 /** The current certificate and key, and the authority that signs the other nodes' certificates. */
 export interface TlsIdentity {
@@ -19,6 +20,8 @@ export interface TransportTls {
   readonly peers?: PeerIdentity;
   /** Returns the reason why new connections are rejected at the moment, or null. */
   readonly rejection?: () => TidelineError | null;
+  /** Limits the connections that the transport accepts. */
+  readonly watch?: ClientWatch;
 }
 
 export type PeerIdentity =

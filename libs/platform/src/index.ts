@@ -1,10 +1,10 @@
 export * from './health.js';
-export { createHttpEdge, type HttpEdge, type HttpOptions } from './http/http-adapter.js';
+export type { HttpEdge, HttpOptions } from './http/http-adapter.js';
 export * from './http/problem-details.js';
 export { ProblemFilter } from './http/problem-filter.js';
 export { TidelineLogger, type LoggerOptions, type LogSink } from './logger.js';
 export { joinSecretOf, makeJoinSecret } from './join-secret.js';
-export { diskRoom, memoryForViews } from './machine-room.js';
+export { diskRoom, machineMemory, memoryForViews, viewBytesMaxOf } from './machine-room.js';
 export * from './metrics.js';
 export * from './metrics-history.js';
 export { formatAddress, isLoopback, parseAddress, type Address } from './options/address.js';
@@ -29,10 +29,14 @@ export {
   type TidelineOptions,
 } from './options/options.js';
 export { portsOf } from './options/ports.js';
-export { OPTIONS, PlatformModule, type PlatformParts } from './platform-module.js';
+export { httpEdgeOf, openPlatform, type Platform } from './platform.js';
+export { OPTIONS } from './platform-module.js';
 export { probeSchema } from './probes.js';
 export * from './process-end.js';
 export { toRpcException, toRpcPayload, type RpcPayload } from './rpc-payload.js';
 export { checkParsedJson, parseJson, UNSAFE_NAMES, type JsonLimits } from './safe-json.js';
-export { runServer, type ServerApp } from './run-server.js';
-export { TlsFiles, peerTlsOf, rejectPeers, tlsOf } from './tls-files.js';
+export { createApp, runServer, type ServerApp } from './run-server.js';
+export { TlsFiles } from './tls-files.js';
+export { ConnectionLimits } from './connection-limits.js';
+export { systemOpenFiles } from './open-files.js';
+export { seldom } from './seldom.js';

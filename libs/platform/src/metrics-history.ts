@@ -7,6 +7,8 @@ export const HISTORY_STEP_MS = 10_000;
 export const HISTORY_VALUES = 360;
 /** This many series take 1.4 MB. Further series of topics, views and groups are left out. */
 export const HISTORY_SERIES_MAX = 1000;
+/** Looking for the series of deleted topics reads every series, so it is done once a minute. */
+const FORGET_EVERY_STEPS = 6;
 
 /** value: the metric's value. rate: its growth per second. p50, p99: percentiles in ms of the observations since the last step. */
 type Reading = 'value' | 'rate' | 'p50' | 'p99';
@@ -117,6 +119,7 @@ export class MetricsHistory {
   async take(): Promise<void> {
     const nowMs = this.time.clock.monotonicMs();
     const seconds = (nowMs - (this.lastMs ?? nowMs - HISTORY_STEP_MS)) / 1000;
+    if (this.taken % FORGET_EVERY_STEPS === FORGET_EVERY_STEPS - 1) await this.forgetDeleted();
     const samples = new Map<MetricName, readonly Sample[]>();
     for (const { metric } of Object.values(HISTORY))
       if (!samples.has(metric)) samples.set(metric, await this.metrics.samplesOf(metric));
@@ -157,6 +160,16 @@ export class MetricsHistory {
       this.rings.set(key, (ring = { name, of, values: new Float32Array(HISTORY_VALUES).fill(NaN) }));
     }
     ring.values[at] = value;
+  }
+
+  private async forgetDeleted(): Promise<void> {
+    const existing = await this.metrics.forgetDeleted();
+    for (const [key, { name, of }] of this.rings) {
+      const { by = '' } = HISTORY[name] as SeriesSpec;
+      if (existing.get(by)?.has(of!) === false) this.rings.delete(key);
+    }
+    this.dropEndedSeries();
+    for (const key of this.totalsBefore.keys()) if (!this.rings.has(key)) this.totalsBefore.delete(key);
   }
 
   /** Drops the series of topics, views and groups that have been gone for an hour. */

@@ -77,12 +77,19 @@ export const METRICS = {
     'times a view partition did not match its own checksum (digest) or that of other nodes',
     VIEW,
   ),
+  tideline_view_forwarded_total: counter('entries that this node appended to the topic of expiredTo', VIEW),
+  tideline_view_publish_failures_total: counter('appends to the topic of publishTo that failed, and are retried', VIEW),
+  tideline_view_forward_failures_total: counter('appends to the topic of expiredTo that failed, and are retried', VIEW),
   tideline_view_archive_incomplete: gauge("1 while this node's archive lacks entries that other nodes have", VIEW),
   tideline_view_archive_copied_total: counter("entries copied from other nodes' archives", VIEW),
   tideline_view_archive_failures_total: counter('archive writes that failed', VIEW),
   tideline_view_archive_refused_total: counter(
     'expired entries not archived because the database rejected their content; the node logs their keys',
     VIEW,
+  ),
+  tideline_scripts_stopped_total: counter(
+    'Redis scripts stopped by a limit on time, memory or size; the node logs their digests',
+    ['view', 'reason'],
   ),
   tideline_gateway_request_seconds: histogram(
     'request duration, by route and outcome',
@@ -152,6 +159,7 @@ export interface MetricsOptions {
 export class Metrics {
   readonly registry = new Registry();
   readonly #labels: Readonly<Record<string, string>>;
+  readonly #existing = new Map<string, (() => Iterable<string>)[]>();
   readonly #collectors = new Map<MetricName, Array<(series: Series<string>) => void>>();
 
   constructor(options: MetricsOptions = {}) {
@@ -213,13 +221,37 @@ export class Metrics {
     };
   }
 
+  /** Keeps a series with this label only while one of the given sources names the label's value, so that what is deleted leaves the metrics. */
+  keepWhileExisting(label: 'topic' | 'view', source: () => Iterable<string>): void {
+    this.#existing.set(label, [...(this.#existing.get(label) ?? []), source]);
+  }
+
+  /** Removes the series of deleted topics and views. Returns the names that exist, by label. */
+  async forgetDeleted(): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
+    const existing = new Map(
+      [...this.#existing].map(([label, sources]) => [label, new Set(sources.flatMap((names) => [...names()]))]),
+    );
+    for (const [name, { labels }] of Object.entries(METRICS) as [MetricName, { labels: readonly string[] }][]) {
+      const label = labels.find((each) => existing.has(each));
+      // A collector sets its series anew at each scrape.
+      if (label === undefined || this.#collectors.get(name)?.length) continue;
+      for (const sample of await this.samplesOf(name)) {
+        if (existing.get(label)!.has(String(sample.labels[label]))) continue;
+        const own = Object.fromEntries(labels.map((each) => [each, sample.labels[each]!]));
+        (this.registry.getSingleMetric(name) as Counter).remove(own);
+      }
+    }
+    return existing;
+  }
+
   /** Returns the current samples. A metric has none until it is first used. */
   async samplesOf(name: MetricName): Promise<readonly Sample[]> {
     return ((await this.registry.getSingleMetric(name)?.get())?.values ?? []) as readonly Sample[];
   }
 
   /** The Prometheus text format. */
-  render(): Promise<string> {
+  async render(): Promise<string> {
+    await this.forgetDeleted();
     return this.registry.metrics();
   }
 

@@ -11,25 +11,16 @@ import type { FastifyInstance } from 'fastify';
 import { systemClock, systemScheduler } from '#kernel';
 import { HealthRegistry } from './health.js';
 import { TidelineLogger } from './logger.js';
-import { diskRoom } from './machine-room.js';
+import { diskRoom, residentBytes } from './machine-room.js';
 import { Metrics } from './metrics.js';
 import { MetricsHistory } from './metrics-history.js';
 import type { TidelineOptions } from './options/options.js';
+import type { Platform } from './platform.js';
 import { registerProbes } from './probes.js';
-import { tlsOf } from './tls-files.js';
+import { TlsFiles } from './tls-files.js';
 
 /** Injection token of the TidelineOptions. */
 export const OPTIONS = Symbol('TidelineOptions');
-
-export interface PlatformParts {
-  /** Made from the options unless given: an app makes its logger before its modules. */
-  readonly logger?: TidelineLogger;
-  readonly metrics?: Metrics;
-  readonly health?: HealthRegistry;
-}
-
-/** The module of each options object. In a standalone process three root modules ask for it and get the same one. */
-const modules = new WeakMap<TidelineOptions, DynamicModule>();
 
 /** Provides options, logger, metrics and health to all modules, and the routes /livez, /readyz and /metrics. */
 @Global()
@@ -41,35 +32,31 @@ export class PlatformModule implements OnApplicationBootstrap, BeforeApplication
     @Inject(Metrics) readonly metrics: Metrics,
     @Inject(MetricsHistory) private readonly history: MetricsHistory,
     @Inject(OPTIONS) readonly options: TidelineOptions,
+    @Inject(TlsFiles) private readonly tls: TlsFiles | null,
   ) {}
 
-  /** Only the first call for an options object uses `parts`. Later calls return the same module. */
-  static forRoot(options: TidelineOptions, parts: PlatformParts = {}): DynamicModule {
-    const existing = modules.get(options);
-    if (existing) return existing;
-    const labels = { region: options.region };
-    const providers = [
-      { provide: OPTIONS, useValue: options },
-      {
-        provide: TidelineLogger,
-        useFactory: () => parts.logger ?? new TidelineLogger({ ...options, fields: { app: options.app, ...labels } }),
-      },
-      { provide: Metrics, useFactory: () => parts.metrics ?? new Metrics({ labels }) },
-      { provide: HealthRegistry, useFactory: () => parts.health ?? new HealthRegistry() },
-      {
-        provide: MetricsHistory,
-        inject: [Metrics],
-        useFactory: (metrics: Metrics) =>
-          new MetricsHistory(metrics, { clock: systemClock, scheduler: systemScheduler }),
-      },
-    ];
-    const module: DynamicModule = {
+  /** `openPlatform` calls this once. Root modules import the result as `platform.module`. */
+  static providing({
+    options,
+    logger,
+    metrics,
+    tls,
+  }: Pick<Platform, 'options' | 'logger' | 'metrics' | 'tls'>): DynamicModule {
+    return {
       module: PlatformModule,
-      providers,
-      exports: [OPTIONS, TidelineLogger, Metrics, MetricsHistory, HealthRegistry],
+      providers: [
+        { provide: OPTIONS, useValue: options },
+        { provide: TidelineLogger, useFactory: () => logger },
+        { provide: Metrics, useFactory: () => metrics },
+        { provide: TlsFiles, useFactory: () => tls },
+        { provide: HealthRegistry, useFactory: () => new HealthRegistry() },
+        {
+          provide: MetricsHistory,
+          useFactory: () => new MetricsHistory(metrics, { clock: systemClock, scheduler: systemScheduler }),
+        },
+      ],
+      exports: [OPTIONS, TidelineLogger, Metrics, TlsFiles, MetricsHistory, HealthRegistry],
     };
-    modules.set(options, module);
-    return module;
   }
 
   /** Registers the routes after the modules of the app have begun, so that a gateway's OpenAPI document has them, too. */
@@ -83,12 +70,15 @@ export class PlatformModule implements OnApplicationBootstrap, BeforeApplication
   beforeApplicationShutdown(): void {
     this.health.drain();
     this.history.stop();
-    tlsOf(this.options)?.close();
+    this.tls?.close();
   }
 }
 
 const reportMachine = (metrics: Metrics, { dataDir }: TidelineOptions): void => {
-  metrics.collect('tideline_node_memory_bytes', (series) => series.set({}, process.memoryUsage.rss()));
+  metrics.collect('tideline_node_memory_bytes', (series) => {
+    const bytes = residentBytes();
+    if (bytes !== null) series.set({}, bytes);
+  });
   const reportDisk = (
     name: 'tideline_node_disk_free_bytes' | 'tideline_node_disk_bytes',
     part: 'free' | 'size',

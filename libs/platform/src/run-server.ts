@@ -1,15 +1,16 @@
-import type { DynamicModule } from '@nestjs/common';
+import type { DynamicModule, Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
+import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import { stopWhileStarting } from '#kernel';
-import { createHttpEdge } from './http/http-adapter.js';
+import { limitBufferGarbage } from './buffer-garbage.js';
+import type { HttpEdge } from './http/http-adapter.js';
 import { TidelineLogger } from './logger.js';
 import { isLoopback } from './options/address.js';
 import type { AppName } from './options/option-table.js';
 import { optionsHelp } from './options/options-help.js';
-import { loadOptions, wantsHelp, type TidelineOptions } from './options/options.js';
-import { PlatformModule } from './platform-module.js';
+import { loadOptions, wantsHelp } from './options/options.js';
+import { httpEdgeOf, openPlatform, type Platform } from './platform.js';
 import { Metrics } from './metrics.js';
-import { peerTlsOf, tlsOf } from './tls-files.js';
 import { closeOnSignal, runMain } from './process-end.js';
 
 export interface ServerApp {
@@ -19,10 +20,24 @@ export interface ServerApp {
   /** The arguments without the node binary and the script. */
   readonly argv: readonly string[];
   /** Returns the app's root module. It may throw to refuse the start. */
-  readonly module: (options: TidelineOptions, logger: TidelineLogger) => DynamicModule | Promise<DynamicModule>;
+  readonly module: (platform: Platform) => DynamicModule | Promise<DynamicModule>;
   /** Called once everything listens, to print the addresses. */
-  readonly started?: (options: TidelineOptions, logger: TidelineLogger) => void;
+  readonly started?: (platform: Platform) => void;
 }
+
+/** Creates the Nest application of a root module, which does not listen yet. */
+export const createApp = async (
+  platform: Platform,
+  root: DynamicModule | Type,
+  edge: HttpEdge = httpEdgeOf(platform),
+): Promise<NestFastifyApplication> => {
+  // Without `abortOnError: false`, Nest prints a failed start itself and exits.
+  const app = await NestFactory.create<NestFastifyApplication>(root, edge.adapter, {
+    logger: platform.logger,
+    abortOnError: false,
+  });
+  return app.useGlobalFilters(edge.filter);
+};
 
 /**
  * Runs a server process: reads the options, creates the app and its HTTP server, and stops on signals. A failed start is printed as one
@@ -43,17 +58,11 @@ export const runServer = (server: ServerApp): Promise<void> =>
     if (options.insecure && !isLoopback(options.bind)) {
       logger.warn(`--insecure: whoever reaches ${options.bind} may read, change and delete everything in this cluster`);
     }
+    limitBufferGarbage();
     const metrics = new Metrics({ process: true, labels: { region: options.region } });
-    PlatformModule.forRoot(options, { logger, metrics });
-    const tls = tlsOf(options, (message) => logger.log(message));
-    // Mistakes in the files of TLS are reported before anything starts.
-    peerTlsOf(options);
-    const edge = createHttpEdge(options, tls);
-    const app = await NestFactory.create(await server.module(options, logger), edge.adapter, {
-      logger,
-      abortOnError: false,
-    });
-    app.useGlobalFilters(edge.filter);
+    const platform = openPlatform(options, { logger, metrics });
+    const edge = httpEdgeOf(platform);
+    const app = await createApp(platform, await server.module(platform), edge);
     closeOnSignal(app, {
       timeoutMs: options.shutdownTimeoutMs,
       drain: edge.drain,
@@ -65,5 +74,5 @@ export const runServer = (server: ServerApp): Promise<void> =>
       await app.close().catch(() => undefined);
       throw error;
     }
-    server.started?.(options, logger);
+    server.started?.(platform);
   });

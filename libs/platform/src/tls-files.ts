@@ -1,8 +1,6 @@
 import { readFileSync, unwatchFile, watchFile } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { TidelineError } from '#kernel';
-import { joinKeyOf } from './join-secret.js';
-import type { TidelineOptions } from './options/options.js';
 
 const POLL_INTERVAL_MS = 1000;
 
@@ -77,36 +75,3 @@ export class TlsFiles {
     }
   }
 }
-
-/** The files of each options object, as with PlatformModule. */
-const filesOf = new WeakMap<TidelineOptions, TlsFiles>();
-
-/** Returns null without TLS. Only the first call's `say` is kept, to report reloads. @throws TidelineError `bad-option` */
-export const tlsOf = (options: TidelineOptions, say: (message: string) => void = () => undefined): TlsFiles | null => {
-  const { tlsCert: cert, tlsKey: key, peerCa: ca } = options;
-  if (cert === null || key === null) return null;
-  let files = filesOf.get(options);
-  if (files === undefined) filesOf.set(options, (files = new TlsFiles({ cert, key, ca }, say)));
-  return files;
-};
-
-type Rejection = () => TidelineError | null;
-
-const rejections = new WeakMap<TidelineOptions, Rejection>();
-
-/** Rejects connections from other nodes while `rejection` returns an error. It applies only if nodes do not authenticate. */
-export const rejectPeers = (options: TidelineOptions, rejection: Rejection): void => {
-  rejections.set(options, rejection);
-};
-
-/** Returns the TLS that nodes use among themselves, for the transport of libs/net. @throws TidelineError `bad-option` */
-export const peerTlsOf = (
-  options: TidelineOptions,
-):
-  | { readonly peers: { readonly identity: TlsFiles } | { readonly key: Buffer } }
-  | { readonly rejection: Rejection } => {
-  const identity = options.peerCa === null ? null : tlsOf(options);
-  if (identity !== null) return { peers: { identity } };
-  const key = joinKeyOf(options);
-  return key === null ? { rejection: () => rejections.get(options)?.() ?? null } : { peers: { key } };
-};

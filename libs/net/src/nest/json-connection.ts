@@ -25,7 +25,8 @@ export interface JsonConnectionLimits {
 }
 
 export interface JsonConnectionEvents {
-  message(message: unknown): void;
+  /** `length` is that of the message's text. */
+  message(message: unknown, length: number): void;
   writable(): void;
   /** Called once. The error is the reason if this side ended the connection. */
   closed(error: TidelineError | null): void;
@@ -89,7 +90,12 @@ export class JsonConnection extends TcpSocket {
     return !this.ended && this.waitingLength < this.limits.sendBufferBytesMax;
   }
 
-  private get waitingLength(): number {
+  /** Length of the received text that is in no message yet. */
+  get unreadLength(): number {
+    return this.text.length;
+  }
+
+  get waitingLength(): number {
     return this.unwritten.length + this.socket.writableLength;
   }
 
@@ -170,7 +176,7 @@ export class JsonConnection extends TcpSocket {
     const json = this.text.slice(0, this.length);
     this.text = this.text.slice(this.length);
     this.length = -1;
-    this.events.message(parsed(json));
+    this.events.message(parsed(json), json.length);
     return true;
   }
 
@@ -188,7 +194,7 @@ export class JsonConnection extends TcpSocket {
     this.socket.once('close', cancelDestroy);
   }
 
-  private drop(error: TidelineError): void {
+  drop(error: TidelineError): void {
     this.error = error;
     this.ended = true;
     this.socket.destroy();

@@ -35,6 +35,11 @@ export class ResponseStream {
     private readonly finished: () => void,
   ) {}
 
+  /** Length of the packet that waits for room. */
+  get waitingLength(): number {
+    return this.waiting?.packet.length ?? 0;
+  }
+
   run(result: unknown): void {
     if (this.isDone) return;
     if (isAsyncIterable(result)) {

@@ -3,6 +3,7 @@ import type { Server as TlsServer } from 'node:tls';
 import { ServerTCP, TcpContext, type PacketMetadata, type TcpSocket } from '@nestjs/microservices';
 import { REQUEST_BYTES_MAX, TidelineError } from '#kernel';
 import { formatAddress } from '../address.js';
+import type { ClientWatch } from '../client-watch.js';
 import type { TlsIdentity } from '../tls.js';
 import { JsonConnection, errorPayload, packetText, type JsonConnectionLimits } from './json-connection.js';
 import { ResponseStream, type ResponseSink } from './response-stream.js';
@@ -20,6 +21,8 @@ export interface TidelineJsonTcpOptions {
   /** Requests and streams at once on one socket. */
   readonly callsMax?: number;
   readonly connectionsMax?: number;
+  /** If set, it limits the connections in place of `connectionsMax`. */
+  readonly watch?: ClientWatch;
   /** If set, clients must connect over TLS. */
   readonly tls?: TlsIdentity | null;
 }
@@ -56,14 +59,19 @@ export class TidelineJsonTcpServer extends ServerTCP {
   private readonly settings: typeof DEFAULTS;
   private readonly calls = new Map<JsonConnection, Calls>();
   private readonly closing: Promise<void>;
+  private readonly watch: ClientWatch | undefined;
+  /** The lengths of the messages that began calls. */
+  private readonly lengths = new WeakMap<ResponseStream, number>();
 
   constructor(options: TidelineJsonTcpOptions) {
-    const { host, port, tls = null, ...limits } = options;
+    const { host, port, tls = null, watch, ...limits } = options;
     super({ host, port, ...(tls && { tlsOptions: { ...tls.options } }) });
     const forget = tls?.onChange(() => (this.server as TlsServer).setSecureContext(tls.options));
     if (forget) this.server.once('close', forget);
     this.settings = { ...DEFAULTS, ...limits };
-    this.server.maxConnections = this.settings.connectionsMax;
+    this.watch = watch;
+    if (watch) watch.opened(this.server);
+    else this.server.maxConnections = this.settings.connectionsMax;
     this.closing = new Promise((resolve) => this.server.once('close', resolve));
   }
 
@@ -107,8 +115,8 @@ export class TidelineJsonTcpServer extends ServerTCP {
     const calls: Calls = new Map();
     const limits: JsonConnectionLimits = this.settings;
     const connection: JsonConnection = new JsonConnection(socket, limits, {
-      message: (message) => {
-        this.handleMessage(connection, message).catch((error: unknown) => this.handleError(String(error)));
+      message: (message, length) => {
+        this.handleMessage(connection, message, length).catch((error: unknown) => this.handleError(String(error)));
       },
       writable: () => {
         // Calls that get their turn move to the end of the queue.
@@ -126,9 +134,20 @@ export class TidelineJsonTcpServer extends ServerTCP {
       },
     });
     this.calls.set(connection, calls);
+    const { lengths } = this;
+    const refusal = this.watch?.accepted(socket, {
+      get requestBytes() {
+        let bytes = connection.unreadLength;
+        for (const call of calls.values()) bytes += lengths.get(call) ?? 0;
+        return bytes;
+      },
+      answerBytes: () => [...calls.values()].reduce((sum, call) => sum + call.waitingLength, connection.waitingLength),
+      drop: (error) => connection.drop(error),
+    });
+    if (refusal) connection.reject(refusal);
   }
 
-  override async handleMessage(socket: TcpSocket, rawMessage: unknown): Promise<void> {
+  override async handleMessage(socket: TcpSocket, rawMessage: unknown, length = 0): Promise<void> {
     const connection = socket as JsonConnection;
     const calls = this.calls.get(connection);
     if (calls === undefined) return;
@@ -145,7 +164,10 @@ export class TidelineJsonTcpServer extends ServerTCP {
       // Nest types an event's pattern as any and reads nothing else of the packet than its data.
       return this.handleEvent(pattern, packet as never, context);
     }
-    this.call(connection, calls, String(packet.id), pattern, packet);
+    const id = String(packet.id);
+    this.call(connection, calls, id, pattern, packet);
+    const response = calls.get(id);
+    if (response !== undefined && !this.lengths.has(response)) this.lengths.set(response, length);
   }
 
   private call(connection: JsonConnection, calls: Calls, id: string, pattern: string, packet: Packet): void {
@@ -166,7 +188,9 @@ export class TidelineJsonTcpServer extends ServerTCP {
     };
     if (calls.has(id)) return connection.sendText(end(new TidelineError('bad-request', `id ${id} is in use`)));
     if (calls.size >= this.settings.callsMax) {
-      return connection.sendText(end(new TidelineError('overloaded', 'too many calls on the connection')));
+      return connection.sendText(
+        end(new TidelineError('overloaded', `a connection has at most ${this.settings.callsMax} calls`)),
+      );
     }
     const handler = this.getHandlerByPattern(pattern);
     if (!handler) return connection.sendText(end(new TidelineError('not-found', `nothing handles ${pattern}`)));

@@ -8,6 +8,7 @@ import type { Server as TlsServer } from 'node:tls';
 import { FastifyAdapter } from '@nestjs/platform-fastify';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { TidelineError } from '#kernel';
+import type { ConnectionLimits } from '../connection-limits.js';
 import { parseJson } from '../safe-json.js';
 import type { TidelineOptions } from '../options/options.js';
 import type { TlsFiles } from '../tls-files.js';
@@ -17,7 +18,10 @@ import { ProblemFilter } from './problem-filter.js';
 import { RouteMethods } from './route-methods.js';
 
 export type HttpOptions = SiteOptions &
-  Pick<TidelineOptions, 'requestBytesMax' | 'keyBytesMax' | 'jsonDepthMax' | 'connectionsMax' | 'tlsElsewhere'>;
+  Pick<TidelineOptions, 'requestBytesMax' | 'keyBytesMax' | 'jsonDepthMax' | 'tlsElsewhere'> & {
+    /** The node's limits on connections. If it is absent, all connections are accepted. */
+    readonly connections?: ConnectionLimits;
+  };
 
 /** A certificate with its key; see TlsFiles. */
 export type HttpTls = Pick<TlsFiles, 'options' | 'onChange'>;
@@ -69,7 +73,8 @@ export interface HttpEdge {
   drain(): void;
 }
 
-const SERVED_WHILE_DRAINING = /^\/(livez|readyz|metrics)(\?|$)/;
+/** These routes are served while the node drains, and at the limit of connections. */
+const PROBES = /^\/(livez|readyz|metrics)(\?|$)/;
 
 /** Creates the adapter and the filter that goes with it: the filter knows the adapter's routes. */
 export function createHttpEdge(
@@ -110,7 +115,12 @@ export function createHttpEdge(
   // All checks share one hook, because each hook costs every request.
   fastify.addHook('onRequest', (request, reply, done) => {
     try {
-      if (draining && !SERVED_WHILE_DRAINING.test(request.url)) {
+      const refusal = options.connections?.refusalOf(request.raw.socket);
+      if (refusal) {
+        void reply.header('connection', 'close');
+        if (!PROBES.test(request.url)) throw refusal;
+      }
+      if (draining && !PROBES.test(request.url)) {
         // An EventSource stops for good on an error status, but reconnects when its connection breaks.
         if (request.headers.accept === 'text/event-stream') {
           reply.hijack();
@@ -138,7 +148,7 @@ export function createHttpEdge(
   });
   // The headers' total size is limited (16 KiB, Node's default). A limit on their number would drop the rest silently.
   fastify.server.maxHeadersCount = 0;
-  fastify.server.maxConnections = options.connectionsMax;
+  options.connections?.guard(fastify.server, 'HTTP');
   fastify.addHook('onRoute', (route) => routes.add(route.url, route.method));
   adapter.useBodyParser('application/json', false, { bodyLimit: options.requestBytesMax }, (_request, body, done) => {
     try {

@@ -22,7 +22,8 @@ import { HealthRegistry } from '../health.js';
 import { TidelineLogger } from '../logger.js';
 import { Metrics } from '../metrics.js';
 import { loadOptions } from '../options/options.js';
-import { OPTIONS, PlatformModule } from '../platform-module.js';
+import { openPlatform } from '../platform.js';
+import { OPTIONS } from '../platform-module.js';
 import { createHttpEdge, type HttpEdge } from './http-adapter.js';
 import { toProblem } from './problem-details.js';
 
@@ -89,7 +90,7 @@ class Routes {
   }
 }
 
-const LIMITS = { requestBytesMax: 4096, keyBytesMax: 64, jsonDepthMax: 8, connectionsMax: 16 };
+const LIMITS = { requestBytesMax: 4096, keyBytesMax: 64, jsonDepthMax: 8 };
 const SITE = { allowedHosts: [], corsOrigins: [], advertiseHost: 'localhost', tlsElsewhere: false };
 
 describe('the HTTP edge', () => {
@@ -105,7 +106,7 @@ describe('the HTTP edge', () => {
     const logger = new TidelineLogger({ logLevel: 'error', logFormat: 'json', sink });
     edge = createHttpEdge({ ...LIMITS, ...SITE });
     const module = await Test.createTestingModule({
-      imports: [PlatformModule.forRoot(options, { logger }), PlatformModule.forRoot(options)],
+      imports: [openPlatform(options, { logger }).module],
       controllers: [Routes],
     })
       .setLogger(logger)

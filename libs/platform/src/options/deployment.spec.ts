@@ -27,16 +27,18 @@ interface ComposeFile {
   readonly volumes: Readonly<Record<string, unknown>>;
 }
 
+const VIEWS_MOUNT = '${VIEWS:-./deploy}:/views:ro';
+
 describe('docker-compose.yml', () => {
   const compose = parse(read('docker-compose.yml'), { merge: true }) as ComposeFile;
   const tidelineServices = Object.entries(compose.services).filter(([, service]) => service.image === 'tideline');
 
-  /** Replaces `${NAME:-default}` as docker compose does when NAME is not set. */
+  /** Replaces `${NAME:-default}` and `${NAME:+word}` as docker compose does when NAME is not set. */
   const environmentOf = (service: Service): Record<string, string> =>
     Object.fromEntries(
       Object.entries(service.environment ?? {}).map(([name, value]) => [
         name,
-        value.replace(/\$\{[A-Z_]+:-([^}]*)\}/g, '$1'),
+        value.replace(/\$\{[A-Z_]+:(?:-([^}]*)|\+[^}]*)\}/g, '$1'),
       ]),
     );
 
@@ -81,11 +83,22 @@ describe('docker-compose.yml', () => {
     }
   });
 
+  test('tells Kafka clients the published port, and gives the materializers the folder in VIEWS', () => {
+    const [[, { kafkaAdvertised, kafkaPort }]] = servicesOf('gateway');
+    expect(compose.services.gateway.ports).toContain(`${formatAddress(kafkaAdvertised!)}:${kafkaPort}`);
+    for (const [name, { views }] of servicesOf('materializer')) {
+      expect(views).toBeNull();
+      expect(compose.services[name].environment).toMatchObject({ TIDELINE_VIEWS: '${VIEWS:+/views}' });
+      expect(compose.services[name].volumes).toContain(VIEWS_MOUNT);
+    }
+  });
+
   test('refers only to defined services and volumes, and publishes only the gateway, on loopback', () => {
     for (const [name, service] of Object.entries(compose.services)) {
       for (const other of Object.keys(service.depends_on ?? {})) expect(compose.services).toHaveProperty([other]);
-      for (const volume of service.volumes ?? []) expect(compose.volumes).toHaveProperty([volume.split(':')[0]]);
-      expect(service.ports?.length ?? 0).toBe(name === 'gateway' ? 5 : 0);
+      for (const volume of service.volumes?.filter((each) => each !== VIEWS_MOUNT) ?? [])
+        expect(compose.volumes).toHaveProperty([volume.split(':')[0]]);
+      expect(service.ports?.length ?? 0).toBe(name === 'gateway' ? 6 : 0);
       for (const port of service.ports ?? []) expect(port).toMatch(/^127\.0\.0\.1:/);
       if (service.hostname !== undefined) expect(service.hostname).toBe(name);
     }

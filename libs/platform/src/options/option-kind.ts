@@ -8,7 +8,7 @@ import {
   formatDurationMs,
   isReservedName,
   isViewLimit,
-  nameProblem,
+  topicNameProblem,
   parseByteSize,
   parseDurationMs,
   TOPIC_NAME_PATTERN,
@@ -97,7 +97,7 @@ export const flag: OptionKind<boolean> = {
 export const choice = <const T extends string>(...values: readonly T[]): OptionKind<T> => ({
   placeholder: values.join('|'),
   allowed: `one of ${values.join(', ')}`,
-  parse: (text) => values.find((value) => value === text) ?? REJECTED,
+  parse: (text) => values.find((value) => value.toLowerCase() === text.toLowerCase()) ?? REJECTED,
   format: String,
 });
 
@@ -310,12 +310,12 @@ const parseViewSetting = (part: string): Partial<ViewSettings> | Rejection => {
 
 export const topics: OptionKind<readonly TopicOption[]> = list(
   'NAME[:PARTITIONS][+SETTING…],…',
-  `NAME or NAME:PARTITIONS, each with ${VIEW_SYNTAX} as its view is to have, separated by commas`,
+  `NAME or NAME:PARTITIONS, each with optional view settings (${VIEW_SYNTAX}), separated by commas`,
   (text) => {
     const [spec, ...parts] = text.split('+');
     const [topic, partitions = '1', ...rest] = spec.split(':');
-    if (isReservedName(topic)) return new Rejection('begins with __, which is kept for the system');
-    if (rest.length > 0 || nameProblem(topic) !== null) return REJECTED;
+    if (isReservedName(topic)) return new Rejection('is a name that is kept for the system');
+    if (rest.length > 0 || topicNameProblem(topic) !== null) return REJECTED;
     const number = /^\d{1,4}$/.test(partitions) ? Number(partitions) : 0;
     if (number < 1 || number > PARTITIONS_MAX) {
       return new Rejection(`has ${partitions} partitions; allowed are 1 to ${PARTITIONS_MAX}`);

@@ -11,9 +11,10 @@ import {
   KEY_BYTES_MAX,
   RECORD_BYTES_MAX,
   REQUEST_BYTES_MAX,
+  REQUEST_MEMORY_BYTES,
   VIEW_DEFAULTS,
 } from '#kernel';
-import { memoryForViews } from '../machine-room.js';
+import { machineMemory, memoryForViews, viewBytesMaxOf } from '../machine-room.js';
 import { isWildcard } from './address.js';
 import * as kind from './option-kind.js';
 import type { OptionKind } from './option-kind.js';
@@ -31,6 +32,7 @@ export interface Basis {
   readonly address: string | null;
   readonly cwd: string;
   readonly 'kafka-topics': readonly string[];
+  readonly 'memory-max': number;
 }
 
 export interface OptionSpec<T> {
@@ -221,14 +223,17 @@ export const OPTION_TABLE = {
   'resp-databases': net(
     EDGE,
     kind.viewNames,
-    (basis) => [...basis['kafka-topics'], 'default'],
+    (basis) => {
+      const named = [...basis['kafka-topics'], 'default'];
+      return Array.from({ length: Math.max(16, named.length) }, (_, number) => named[number] ?? `redis-${number}`);
+    },
     'views that Redis clients see as databases 0, 1, … (SELECT)',
-    { fallbackText: 'kafka-topics, followed by default' },
+    { fallbackText: 'kafka-topics, default, then redis-N up to redis-15' },
   ),
   'grpc-port': portAt(EDGE, 4, 'port for gRPC clients'),
-  'kafka-port': portAt(['standalone'], 5, 'port for Kafka clients'),
+  'kafka-port': portAt(EDGE, 5, 'port for Kafka clients'),
   'kafka-advertised': net(
-    ['standalone'],
+    EDGE,
     kind.address,
     null,
     'address advertised to Kafka clients, such as the published port of a container',
@@ -272,7 +277,7 @@ export const OPTION_TABLE = {
     LOG,
     kind.topics,
     [{ name: 'default', partitions: 1, view: VIEW_DEFAULTS }],
-    'topics to create when the cluster is bootstrapped; `default` is added if missing',
+    'topics to create unless they exist or were deleted, at any start of a node that bootstrapped the cluster; `default` is added if missing',
   ),
   'replace-after': cluster(
     LOG,
@@ -319,25 +324,38 @@ export const OPTION_TABLE = {
     'maximum size of a log segment file; short logs use smaller segments, down to 16 MiB',
   ),
 
+  'memory-max': view(
+    VIEW,
+    kind.byteSize({ min: 1024 ** 2, max: 1024 ** 5 }),
+    () => viewBytesMaxOf(machineMemory()),
+    'memory of views at which writes that would grow them are refused',
+    {
+      fallbackText:
+        "70 % of what the machine's memory or container limit has beyond 512 MiB, but at least a quarter of it; `npm run cluster` divides the memory among its nodes",
+    },
+  ),
   memory: view(
     VIEW,
     kind.byteSize({ min: 1024 ** 2, max: 1024 ** 5 }),
-    memoryForViews,
-    'memory budget for views. At 90 % the cluster status warns and the node gets no new replicas; writes are never rejected',
-    { fallbackText: "60 % of the machine's memory or container limit; `npm run cluster` divides it among its nodes" },
+    (basis) => Math.min(memoryForViews(), basis['memory-max']),
+    'memory that is planned for views. At 90 % the cluster status warns and the node gets no new replicas; it refuses no write',
+    {
+      fallbackText:
+        "60 % of the machine's memory or container limit, at most memory-max; `npm run cluster` divides it among its nodes",
+    },
   ),
   views: view(
     VIEW,
     kind.optionalPath,
     null,
-    'TypeScript or JavaScript file, or directory of such files, that exports projection classes; see docs/projections.md',
+    'TypeScript or JavaScript file, or directory of such files, that exports projections and derived views; see docs/projections.md',
     { fallbackText: 'none' },
   ),
   watch: view(
     VIEW,
     kind.flag,
     false,
-    'for development: reload the --views files when they change, and rebuild changed projections even if their version is the same',
+    'for development: reload the --views files when they change, and rebuild changed views even if their version is the same',
   ),
   'catalog-url': view(
     VIEW,
@@ -391,7 +409,18 @@ export const OPTION_TABLE = {
     JSON_DEPTH_MAX,
     'maximum nesting depth of a JSON document',
   ),
-  'connections-max': limit(ALL, kind.integer({ min: 1, max: 65_535 }), 4096, 'maximum open connections per port'),
+  'request-memory': limit(
+    ALL,
+    kind.byteSize({ min: 32 * 1024 ** 2, max: 1024 ** 4 }),
+    REQUEST_MEMORY_BYTES,
+    'memory that all requests in flight and their unread answers share; beyond it, clients wait or are refused',
+  ),
+  'connections-max': limit(
+    ALL,
+    kind.integer({ min: 1, max: 65_535 }),
+    4096,
+    'maximum open connections per port; the limit on open files may allow fewer',
+  ),
   'tail-subscribers-max': limit(
     ALL,
     kind.integer({ min: 1, max: 100_000 }),

@@ -149,6 +149,15 @@ describe('spellings and precedence', () => {
     expect(load({ argv: [`--topics=${written}`] }).topics).toEqual(topics);
   });
 
+  test('a file is read with any line ends and in any letter case', () => {
+    for (const end of ['\n', '\r\n', '\r']) {
+      const yaml = ['# Node 1', 'LogLevel: DEBUG', 'REGION: North', ''].join(end);
+      expect(load({ yaml })).toMatchObject({ logLevel: 'debug', region: 'North' });
+    }
+    expect(onlyProblem({ yaml: 'zone: a\nZone: b\n' }).message).toBe('is given twice');
+    expect(onlyProblem({ yaml: 'dataDir: m\ufffdller\n' }).message).toMatch(/not UTF-8/);
+  });
+
   test('a list may be a YAML list', () => {
     const yaml = 'topics: [orders:8, bids]\njoin:\n  - localhost\n  - 127.0.0.1:7510\n  - "::1"\n';
     const options = load({ yaml });

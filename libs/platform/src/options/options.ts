@@ -88,7 +88,8 @@ export const yamlKeyOf = (name: OptionName): string => camelCase(name);
 
 const BY_FLAG = new Map([...OPTION_NAMES, CONFIG].map((name) => [`--${name}`, name as OptionName | typeof CONFIG]));
 const BY_ENV = new Map([...OPTION_NAMES, CONFIG].map((name) => [envName(name), name as OptionName | typeof CONFIG]));
-const BY_YAML_KEY = new Map(OPTION_NAMES.map((name) => [yamlKeyOf(name), name]));
+/** The keys are in lower case, since a file may have them in any case. */
+const BY_YAML_KEY = new Map(OPTION_NAMES.map((name) => [yamlKeyOf(name).toLowerCase(), name]));
 
 export const wantsHelp = (argv: readonly string[]): boolean => argv.includes('--help') || argv.includes('-h');
 
@@ -235,7 +236,7 @@ function readConfigFile(
   }
   let text: string;
   try {
-    text = (sources.readFile ?? ((file) => readFileSync(file, 'utf8')))(path);
+    text = (sources.readFile ?? readText)(path);
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     // The default file is optional; a file that was named must exist.
@@ -264,14 +265,17 @@ function readConfigFile(
   }
   for (const [key, value] of Object.entries(content)) {
     const spelling = `${key} in ${where}`;
-    const name = BY_YAML_KEY.get(key);
+    const name = BY_YAML_KEY.get(key.toLowerCase());
     if (name === undefined) {
-      problems.push(unknownOption(key, BY_YAML_KEY.keys(), spelling));
+      problems.push(unknownOption(key, OPTION_NAMES.map(yamlKeyOf), spelling));
       continue;
     }
+    if (given.has(name)) problems.push({ option: spelling, message: 'is given twice' });
     const scalar = scalarText(value);
     if (scalar === undefined) {
       problems.push({ option: spelling, message: `must be ${OPTION_TABLE[name].kind.allowed}` });
+    } else if (scalar.includes('\ufffd')) {
+      problems.push({ option: spelling, message: 'is not UTF-8: save the file as UTF-8' });
     } else {
       given.set(name, { text: scalar, spelling });
     }
@@ -279,9 +283,17 @@ function readConfigFile(
   return { given, path };
 }
 
+/** Reads UTF-8, or the UTF-16 with a byte-order mark that Windows PowerShell writes. */
+function readText(path: string): string {
+  const bytes = readFileSync(path);
+  const mark = bytes.toString('hex', 0, 2);
+  return new TextDecoder(mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8').decode(bytes);
+}
+
 /** Parses YAML with the failsafe schema, which leaves every scalar as text, so that the kinds read it as they read flags. */
 function readYaml(text: string): unknown {
-  const document = parseDocument(text, { schema: 'failsafe' });
+  // The parser does not end a line at a lone carriage return, so a comment would swallow the options after it.
+  const document = parseDocument(text.replace(/\r\n?/g, '\n'), { schema: 'failsafe' });
   if (document.errors.length > 0) throw document.errors[0];
   return document.toJS({ maxAliasCount: 100 });
 }
