@@ -218,6 +218,11 @@ export class EntryLog {
     while (this.settledMemoryBytes > bytesMax && this.head < this.settled - 1) this.evictOne();
   }
 
+  /** Evicts settled entries beyond `bytesMax`, the newest included, so that an idle log does not keep one large entry for ever. */
+  dropOversized(bytesMax: number): void {
+    while (this.settledMemoryBytes > bytesMax && this.head < this.settled) this.evictOne();
+  }
+
   private evictOne(): void {
     this.headTotal = this.totals[this.head];
     // The entry can be garbage-collected at once; its slot is removed later, together with many others.

@@ -192,6 +192,7 @@ export class RaftCore {
   }
 
   private tick(): void {
+    this.state.log.dropOversized(this.state.options.cacheBytesMax);
     const { state } = this;
     state.now++;
     if (state.role !== 'leader') {

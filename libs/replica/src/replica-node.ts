@@ -1,4 +1,5 @@
 import {
+  FIRST_PROGRAM,
   META_GROUP,
   TidelineError,
   assert,
@@ -13,6 +14,8 @@ import {
 import type { PartitionLog } from '#storage';
 import { decodeCheckpoint } from './log-state/checkpoint-v1.js';
 import { storageFull } from './group/group-errors.js';
+import { GroupTicks } from './group/group-ticks.js';
+import { ReaderTurns } from './group/reader-turns.js';
 import { LearnerWindow } from './group/learner-window.js';
 import { MoveRates } from './group/move-rates.js';
 import { FullDisks, type LogDisk } from './group/full-disks.js';
@@ -142,16 +145,20 @@ export class ReplicaNode {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly limits: ReplicaLimits;
+  /** The level of the cluster, as far as this node has applied the metadata. */
+  level = FIRST_PROGRAM.level;
   readonly memory: GroupMemory;
   readonly wallClocks: WallClocks;
   readonly fullDisks: FullDisks;
   /** Rate limits for filling learners, per receiving node. */
   readonly moveRates: MoveRates;
   readonly learnerWindow: LearnerWindow;
+  readonly readerTurns: ReaderTurns;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** Linearizable reads by lease: the election timeout in ms, which followers promise. null: each waits for a heartbeat round. */
   readonly leaseMs: number | null;
+  private readonly groupTicks: GroupTicks;
   private awake: Group[] = [];
   private sending: Peer[] = [];
   private announcing: Group[] = [];
@@ -177,8 +184,10 @@ export class ReplicaNode {
     this.fullDisks = new FullDisks(nodeId, disk, this.limits);
     this.moveRates = new MoveRates(clock);
     this.learnerWindow = new LearnerWindow(this.groups, this.limits);
+    this.readerTurns = new ReaderTurns(this.limits.readerReadsMax);
     this.electionTicks = ticks(electionTimeoutMs);
     this.heartbeatTicks = ticks(options.heartbeatMs ?? HEARTBEAT_MS);
+    this.groupTicks = new GroupTicks(this.groups, this.electionTicks, this.heartbeatTicks);
     this.leaseMs = options.readLease === true ? electionTimeoutMs : null;
     this.scrub = scrub ? new LogScrub(this.groups, scheduler, scrub) : null;
   }
@@ -230,6 +239,7 @@ export class ReplicaNode {
   private opened(log: PartitionLog, start: CopyStart): Group {
     const group = new Group(this, log, start);
     this.groups.set(log.group, group);
+    this.groupTicks.wake(group);
     for (const listener of this.openedListeners) listener(group);
     return group;
   }
@@ -248,7 +258,7 @@ export class ReplicaNode {
       throw new TidelineError(
         'storage-damaged',
         `the log of group ${log.group} is damaged from offset ${fromOffset} on and there is no peer to repair it from: ` +
-          '`tideline verify` says what is damaged, and `tideline import` brings back what was exported',
+          '`tideline verify` says what is damaged, and `tideline restore` brings back a backup',
         { details: { group: log.group, fromOffset } },
       );
     }
@@ -305,12 +315,16 @@ export class ReplicaNode {
     return this.groups.get(id);
   }
 
+  get groupCount(): number {
+    return this.groups.size;
+  }
+
   groupIds(): GroupId[] {
     return [...this.groups.keys()];
   }
 
   tick(): void {
-    for (const group of this.groups.values()) group.tick();
+    this.groupTicks.tick();
     for (const { repair } of this.repairs.values()) repair.tick();
   }
 
@@ -335,7 +349,9 @@ export class ReplicaNode {
       }
       counters.messagesReceived++;
       if (message.type === 'heartbeat-response') this.measure(from, id, message.round);
+      this.groupTicks.isRoutine = message.type === 'heartbeat-response';
       group.receive(message);
+      this.groupTicks.isRoutine = false;
     });
     if (rest.wallMs !== null) {
       this.wallClocks.recordPeer(from, rest.wallMs);
@@ -393,6 +409,7 @@ export class ReplicaNode {
       group.awake = true;
       this.awake.push(group);
     }
+    this.groupTicks.wake(group);
     this.scheduleFlush();
   }
 

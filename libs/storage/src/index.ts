@@ -1,8 +1,12 @@
 export {
   DIRECTORY_VERSION,
   META_FILE,
+  UNFINISHED_FILE,
+  createPath,
   groupDirectoryName,
   openDataDirectory,
+  parseGroupDirectoryName,
+  readNodeMeta,
   type CopyFolder,
   type DataDirectory,
   type Membership,
@@ -10,9 +14,13 @@ export {
 } from './directory/data-directory.js';
 export { COUNT_EVERY_MS, DirectoryRuns, outdatedDirectory } from './directory/directory-runs.js';
 export { DiskReserve, isNoSpace, type DiskReserveOptions } from './disk/disk-reserve.js';
+export { whenShortOfFiles } from './disk/file-shortage.js';
 export type * from './disk/file-system.js';
 export { LargeFileReader, LargeFileWriter } from './disk/large-file.js';
 export { nodeFileSystem, unsyncedFileSystem } from './disk/node-file-system.js';
+export { OverlayFileSystem } from './disk/overlay-file-system.js';
+export { writeWholeSync } from './disk/whole-file.js';
+export { STATE_FILE } from './log/state-file.js';
 export { lostLog } from './log/lost-log.js';
 export * from './log/partition-log.js';
 export { openPartitionLog, type OpenPartitionLog } from './log/segmented-log.js';

@@ -1,22 +1,45 @@
-import { META_GROUP, NO_NODE, NO_OFFSET, NO_TERM, TidelineError, asOffset, type NodeId, type Offset } from '#kernel';
+import {
+  ByteWriter,
+  META_GROUP,
+  NO_NODE,
+  NO_OFFSET,
+  NO_TERM,
+  TidelineError,
+  asOffset,
+  repartitioned,
+  type NodeId,
+  type Offset,
+} from '#kernel';
 import {
   ControlKind,
   batchFirstOffset,
   batchIsContinued,
   batchIsControl,
+  batchIsForwarded,
   batchRecordCount,
+  batchSessionHigh,
   batchesOfTransaction,
   checkBatch,
+  encodeCounts,
+  isProducer,
   type Appended,
+  type SplitCounts,
+  type FencePoint,
+  type SplitStep,
 } from '#wire';
 import { AppendWaiters, type AppendCallback, type AppendWaiter } from './append-waiters.js';
-import { leadershipLost, notLeader, overloaded, storageFull } from './group-errors.js';
+import { beingSplit, leadershipLost, notLeader, overloaded, storageFull } from './group-errors.js';
 import type { Group } from './group.js';
 
 /** Election timeouts for which a former leader waits to learn whether its entries were committed. */
 const LOST_TERM_TIMEOUTS = 2;
 
+/** The most offsets that one batch of a birth takes. A segment's index holds offsets in 32 bits. */
+const BIRTH_OFFSETS_MAX = 2 ** 30;
+
 export interface AppendOptions {
+  /** The count of partitions that the batch's keys were checked against; 0 or absent if the topic was never split. */
+  readonly partitions?: number;
   /** Whether followers get the new commit offset at once, because a caller waits to read the records on another node. */
   readonly notifyFollowers?: boolean;
 }
@@ -38,16 +61,16 @@ export class Appends {
    * Appends one encoded batch, or the batches of a transaction (whole-transactions.ts). The log takes over the bytes, and writes offset,
    * term and log time into them.
    * Errors: `malformed-batch`, `unsupported-version`, `request-too-large`, `bad-request`, `not-leader` (details.leader), `overloaded`,
-   * `storage-full`, `shutting-down`, the session errors, `leadership-lost` (outcome `rejected` when the entry was seen to be replaced).
+   * `storage-full`, `shutting-down`, `repartitioned`, `not-ready`, the session errors, `leadership-lost` (outcome `rejected` when the entry was seen to be replaced).
    */
-  append(batch: Buffer, { notifyFollowers }: AppendOptions, done: AppendCallback): void {
+  append(batch: Buffer, { notifyFollowers, partitions = 0 }: AppendOptions, done: AppendCallback): void {
     const batches = batchesOfTransaction(batch) ?? [batch];
     let error = this.rejection();
     for (const each of batches) error ??= this.rejectionOf(each);
     if (batchIsContinued(batches.at(-1)!))
       error ??= new TidelineError('bad-request', 'the rest of a transaction is missing');
     if (error !== null) this.reject(error, done);
-    else this.propose(batches, notifyFollowers === true ? this.announcingAfter(done) : done);
+    else this.propose(batches, notifyFollowers === true ? this.announcingAfter(done) : done, partitions);
   }
 
   /** Opens a session. Its id is the offset that the callback receives. */
@@ -55,6 +78,60 @@ export class Appends {
     const error = this.rejection();
     if (error !== null) this.reject(error, done);
     else this.propose([this.group.controlBatch(ControlKind.OpenSession)], done);
+  }
+
+  /** Deletes the records below an offset. Errors: `offset-out-of-range` beyond the log's end, and those of `append`. */
+  deleteBefore(offset: Offset, done: AppendCallback): void {
+    const { group } = this;
+    const { lastOffset } = group.uncommitted;
+    let error = this.rejection();
+    if (offset > lastOffset + 1)
+      error ??= new TidelineError('offset-out-of-range', `the log ends at offset ${lastOffset}`);
+    if (error !== null) this.reject(error, done);
+    else {
+      const batch = group.controlBatch(ControlKind.DeleteBefore, new ByteWriter(8).u64(offset).finish());
+      this.propose([batch], this.announcingAfter(done));
+    }
+  }
+
+  /** Appends a parent's fence or a child's birth, unless the log has it. Errors: `not-ready` while it is uncommitted, and those of `append`. */
+  split(step: SplitStep, done: (error: TidelineError | null, point: FencePoint | null) => void): void {
+    const { group } = this;
+    const { split } = group.state;
+    if (split !== null && split.partitions >= step.to)
+      return split.partitions === step.to ? done(null, split) : done(repartitioned(split.partitions), null);
+    const error = this.rejection() ?? (group.uncommitted.changesCount ? beingSplit() : null);
+    if (error !== null) return done(error, null);
+    group.catchUpWithCore();
+    const batches =
+      step.after === null
+        ? [group.controlBatch(ControlKind.Fence, encodeCounts(step))]
+        : this.birthAfter(step.after, step);
+    this.propose(
+      batches,
+      this.announcingAfter((failure, appended) =>
+        done(failure, appended && { offset: appended.lastOffset, logTime: appended.logTime }),
+      ),
+    );
+  }
+
+  /** Returns batches that take the offsets up to the one after the fence, and moves log time up to the fence's. */
+  private birthAfter(fence: FencePoint, counts: SplitCounts): Buffer[] {
+    const { group } = this;
+    group.logClock.continueFrom(fence.logTime);
+    const batches: Buffer[] = [];
+    let offsets = Math.max(1, fence.offset + 1 - group.uncommitted.lastOffset);
+    for (; offsets > BIRTH_OFFSETS_MAX; offsets -= BIRTH_OFFSETS_MAX)
+      batches.push(group.controlBatch(ControlKind.TimeRecord, undefined, BIRTH_OFFSETS_MAX));
+    return [...batches, group.controlBatch(ControlKind.Birth, encodeCounts(counts), offsets)];
+  }
+
+  /** A lower count is refused only once the fence is committed, so the refusal proves that no leader will append the batch. */
+  private refusalOfCount(stated: number): TidelineError | null {
+    const { state, uncommitted } = this.group;
+    const count = state.split?.partitions ?? 0;
+    if (uncommitted.changesCount || stated > count) return beingSplit();
+    return stated < count ? repartitioned(count) : null;
   }
 
   private announcingAfter(done: AppendCallback): AppendCallback {
@@ -84,7 +161,8 @@ export class Appends {
       if (error instanceof TidelineError) return error;
       throw error;
     }
-    if (batchIsControl(batch)) return new TidelineError('bad-request', 'control batches are written by the log itself');
+    if (batchIsControl(batch) && !(batchIsForwarded(batch) && isProducer(batchSessionHigh(batch))))
+      return new TidelineError('bad-request', 'control batches are written by the log itself');
     return null;
   }
 
@@ -97,7 +175,9 @@ export class Appends {
     // A leader whose disk is full hands over while a majority has room.
     if (full.length > 0)
       return this.canCommitWithout(full) ? notLeader(id, NO_NODE) : storageFull(full, host.fullDisks.advice);
-    return this.pending >= host.limits.pendingAppendsMax ? overloaded() : null;
+    return this.pending >= host.limits.pendingAppendsMax
+      ? overloaded(`${host.limits.pendingAppendsMax} appends wait for this partition`)
+      : null;
   }
 
   /** `storage-full` if a majority's disks are full. Group 0 is still written then, but callers must not begin work that needs space. */
@@ -125,7 +205,8 @@ export class Appends {
     done(error, null);
   }
 
-  private propose(batches: readonly Buffer[], done: AppendCallback): void {
+  /** `statedCount` is null for the log's own batches. */
+  private propose(batches: readonly Buffer[], done: AppendCallback, statedCount: number | null = null): void {
     const { group } = this;
     group.catchUpWithCore();
     const { core, uncommitted } = group;
@@ -148,11 +229,24 @@ export class Appends {
       this.answerWhenCommitted({ ...place, duplicate: true }, done);
       return;
     }
+    // The session table comes first, so that a batch from before a fence gets its old answer.
+    const refusal = statedCount === null ? null : this.refusalOfCount(statedCount);
+    if (refusal !== null) {
+      this.reject(refusal, done);
+      return;
+    }
     // A batch that was stamped before may still be held by the log under its former offset.
     const fresh = batches.map((batch) => (batchFirstOffset(batch) === NO_OFFSET ? batch : Buffer.from(batch)));
     const proposed = group.propose(fresh, logTime);
     if (!proposed.ok) {
-      this.reject(proposed.reason === 'not-leader' ? notLeader(group.id, core.leader) : overloaded(), done);
+      this.reject(
+        proposed.reason === 'not-leader'
+          ? notLeader(group.id, core.leader)
+          : overloaded(
+              `the partition has its limit of ${Math.floor(group.host.memory.uncommittedBytesMax)} bytes uncommitted, or changes its leader`,
+            ),
+        done,
+      );
       return;
     }
     group.wake();

@@ -50,6 +50,13 @@ export class Checkpoints {
     return this.current;
   }
 
+  /** The offset after the last record that was trimmed. From there to the log's start were only control batches, which no reader misses. */
+  get trimmedRecordsEnd(): Offset {
+    const { logStartOffset } = this.group;
+    const { offset, recordsEnd } = this.current;
+    return offset + 1 < logStartOffset ? logStartOffset : asOffset(Math.min(recordsEnd, logStartOffset));
+  }
+
   /** Saves a first checkpoint, so that the first voters, which come from an option of the process, become part of the group's data. */
   rememberFirstVoters(): void {
     const { log } = this.group;
@@ -85,7 +92,7 @@ export class Checkpoints {
     const { state } = group;
     // While a snapshot is being installed, the state is either the snapshot's, which is not durable yet, or older than the base.
     if (state.lastOffset > group.readableOffset || state.lastOffset < this.current.offset) return;
-    const bytes = encodeCheckpoint(state.encode(), (nextBase?.base ?? this.current).bytes);
+    const bytes = encodeCheckpoint(state.encode(group.host.level), (nextBase?.base ?? this.current).bytes);
     this.nextBase = null;
     this.bytesSince = 0;
     this.bytesLast = bytes.reduce((sum, { length }) => sum + length, 0);
@@ -108,6 +115,16 @@ export class Checkpoints {
   retainedFrom({ ageMs, bytes }: { readonly ageMs: number | null; readonly bytes: number | null }): Offset {
     const { log, currentLogTime: now } = this.group;
     return log.retainedFrom({ since: ageMs === null ? null : asLogTime(Math.max(0, now - ageMs)), bytes });
+  }
+
+  /**
+   * The offset below which the log has only deleted records and control batches, or 0 once no deleted record is left in it. A segment that
+   * holds the deletion itself can thus be trimmed if no record follows.
+   */
+  get deletableBefore(): Offset {
+    const { deletedBefore, recordsEnd, lastOffset } = this.group.state;
+    if (deletedBefore <= this.trimmedRecordsEnd) return asOffset(0);
+    return deletedBefore >= recordsEnd ? asOffset(lastOffset + 1) : deletedBefore;
   }
 
   /** Seals the newest segment if its first batch is at least `ageMs` old, so that it can be trimmed. Returns whether it is that old. */
@@ -144,8 +161,8 @@ export class Checkpoints {
       return;
     }
     this.moving = true;
-    const { limits } = group.host;
-    advanceBase(group.log, base, { to, now: group.state.logTime, limits }, (error, advanced) => {
+    const { limits, level } = group.host;
+    advanceBase(group.log, base, { to, now: group.state.logTime, limits, level }, (error, advanced) => {
       // The group has stopped, the log is unreadable, a snapshot has replaced the base, or idempotency keys hold the base back.
       if (error !== null || group.failure !== null || this.current !== base || advanced.offset === base.offset) {
         this.moving = false;

@@ -18,7 +18,7 @@ export const storageFull = (copies: readonly NodeId[], advice: string): Tideline
   );
 };
 
-export const overloaded = (): TidelineError => new TidelineError('overloaded', 'too much is under way; slow down');
+export const overloaded = (why: string): TidelineError => new TidelineError('overloaded', `${why}; slow down`);
 
 export const leadershipLost = (outcome: 'rejected' | 'unknown'): TidelineError =>
   new TidelineError('leadership-lost', 'the leader changed while the append was under way', { outcome });
@@ -42,3 +42,5 @@ export const changeRefused = (group: GroupId, { reason, leader }: Rejection): Ti
       return new TidelineError('bad-request', 'the members asked for are not valid');
   }
 };
+
+export const beingSplit = (): TidelineError => new TidelineError('not-ready', 'the partition is being split');

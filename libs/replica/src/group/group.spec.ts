@@ -254,7 +254,7 @@ describe('when the leader fails', () => {
     cluster.time.pass(1000);
     const since = cluster.time.monotonicMs();
     leader.crash();
-    // What it sent last arrives before the connection ends.
+    // The leader's last messages arrive before the connection ends.
     cluster.time.pass(1);
     for (const other of cluster.others(leader)) other.replica!.peerLost(leader.id);
     cluster.elect(1);

@@ -98,7 +98,7 @@ export class Group extends GroupListeners {
   readonly checkpoints: Checkpoints;
   private readonly repair = new PeerRepair(this);
   readonly appends = new Appends(this);
-  private readonly reads = new Reads(this);
+  readonly reads = new Reads(this);
   private readonly members = new Members(this);
 
   private commit: Offset;

@@ -37,7 +37,7 @@ export class Members {
     else if (core.role !== 'leader') done(notLeader(group.id, core.leader));
     else if (to === group.name) done(null);
     else if (to === undefined) done(new TidelineError('not-a-member', `node ${node} has no vote`));
-    else if (this.transfer !== null) done(overloaded());
+    else if (this.transfer !== null) done(overloaded('another transfer of the leadership is under way'));
     else {
       this.transfer = { to, deadline: ticks + TRANSFER_TIMEOUTS * host.electionTicks, done };
       core.step({ type: 'transfer-leadership', to });

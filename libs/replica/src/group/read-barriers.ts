@@ -9,6 +9,8 @@ export interface SharedBarrier {
   /** Number of the read request. */
   readonly id: number;
   readonly time: LogTime;
+  /** The present time, if `time` was held back so that no time record was needed; otherwise null. */
+  readonly unloggedTime: LogTime | null;
   /** Every batch with a log time before `time` ends at or below this offset, which must be committed before `time` is handed out. */
   readonly waitOffset: Offset;
   /** Raft's answer; null until then. */
@@ -43,8 +45,8 @@ export class ReadBarriers {
   }
 
   /** Combines all gathered callers into one barrier. */
-  begin(time: LogTime, waitOffset: Offset): SharedBarrier {
-    const barrier = { id: this.nextId++, time, waitOffset, readOffset: null, callers: this.gathering };
+  begin(time: LogTime, waitOffset: Offset, unloggedTime: LogTime | null = null): SharedBarrier {
+    const barrier = { id: this.nextId++, time, unloggedTime, waitOffset, readOffset: null, callers: this.gathering };
     this.gathering = [];
     this.shared.push(barrier);
     return barrier;

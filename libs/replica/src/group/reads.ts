@@ -9,11 +9,22 @@ import { ReadBarriers, type BarrierCallback } from './read-barriers.js';
 
 const NO_BYTES = Buffer.alloc(0);
 
+export interface ReadRequest {
+  readonly from: Offset;
+  readonly maxBytes: number;
+  /** If the reader has closed while it waited for the disk, nothing is read and nothing is answered. */
+  readonly reader?: { readonly closed: boolean };
+}
+
+type ReadCallback = (error: TidelineError | null, result: FetchResult | null) => void;
+
 /** Reads of a group's log for clients and lagging followers, and the barriers that linearizable reads wait for. */
 export class Reads {
   private readonly barriers = new ReadBarriers();
   /** Whether leadership was lost in this turn, so that the pending barriers must fail. */
   private hasLostTerm = false;
+  /** Whether a caller of this turn needs the present time. */
+  private isTimeNeeded = false;
 
   constructor(private readonly group: Group) {}
 
@@ -22,15 +33,18 @@ export class Reads {
   /**
    * Answers with the offset that a read starting now must wait for, and the log time at which it reads. The answer comes only after this
    * node has proved, since the call, that it leads. A time more than LOG_TIME_LEAD_MS ahead of the committed log is first logged in a time
-   * record. Errors: `not-leader`, `overloaded`, `shutting-down`.
+   * record. For a caller that `isUntimed`, it is held back instead, and the answer has both. Errors: `not-leader`, `overloaded`,
+   * `shutting-down`.
    */
-  barrier(done: BarrierCallback): void {
+  barrier(done: BarrierCallback, isUntimed = false): void {
     const { failure, core, id, host, counters } = this.group;
     if (failure !== null) done(failure, null);
     else if (core.role !== 'leader') done(notLeader(id, core.leader), null);
-    else if (this.barriers.size >= host.limits.pendingBarriersMax) done(overloaded(), null);
+    else if (this.barriers.size >= host.limits.pendingBarriersMax)
+      done(overloaded(`${host.limits.pendingBarriersMax} reads wait for this partition`), null);
     else {
       counters.barriers++;
+      this.isTimeNeeded ||= !isUntimed;
       this.barriers.ask(done);
       this.group.wake();
     }
@@ -50,6 +64,9 @@ export class Reads {
     let time = logClock.now(group.configuration.voters);
     // Log time stands still while nothing can be written. A new leader has not committed anything yet, but its first batch has a time.
     if (group.appends.fullVoters().length > 0) time = asLogTime(Math.min(time, Math.max(latest, uncommitted.logTime)));
+    const unloggedTime = !this.isTimeNeeded && time > latest ? time : null;
+    if (unloggedTime !== null) time = asLogTime(latest);
+    this.isTimeNeeded = false;
     // From here on nothing is stamped below `time`; what has been stamped below it ends at waitOffset.
     logClock.advance(time);
     let waitOffset = uncommitted.logTime < time ? uncommitted.lastOffset : asOffset(uncommitted.logTimeSince - 1);
@@ -62,7 +79,7 @@ export class Reads {
     }
     group.counters.readRounds++;
     group.updateCoreClock();
-    const shared = barriers.begin(time, waitOffset);
+    const shared = barriers.begin(time, waitOffset, unloggedTime);
     if (!core.requestRead(shared.id)) this.failBarriers();
   }
 
@@ -92,7 +109,13 @@ export class Reads {
     }
     for (let next = barriers.takeReady(commit); next !== null; next = barriers.takeReady(commit)) {
       const offset = ReadBarriers.offsetOf(next);
-      const point = { offset, time: next.time, term: group.term, node: group.host.nodeId };
+      const point = {
+        offset,
+        time: next.time,
+        term: group.term,
+        node: group.host.nodeId,
+        ...(next.unloggedTime !== null && { unloggedTime: next.unloggedTime }),
+      };
       for (const caller of next.callers) caller(null, point);
     }
   }
@@ -101,7 +124,9 @@ export class Reads {
     const callers = this.barriers.takeAll();
     if (callers.length === 0) return;
     const { failure, core, id } = this.group;
-    const error = failure ?? (core.role === 'leader' ? overloaded() : notLeader(id, core.leader));
+    const error =
+      failure ??
+      (core.role === 'leader' ? overloaded('the leader could not confirm its reads') : notLeader(id, core.leader));
     for (const caller of callers) caller(error, null);
   }
 
@@ -109,34 +134,71 @@ export class Reads {
 
   /**
    * Committed batches that are durable here, from any replica: the end of the log from memory, what lies before from disk.
-   * Errors: `offset-out-of-range` (details.logStartOffset), `storage-damaged`.
+   * Errors: `offset-out-of-range` (details.logStartOffset, details.trimmedRecordsEnd), `storage-damaged`.
    */
-  read(
-    { from, maxBytes }: { readonly from: Offset; readonly maxBytes: number },
-    done: (error: TidelineError | null, result: FetchResult | null) => void,
-  ): void {
+  read(request: ReadRequest, done: ReadCallback): void {
+    if (!this.answersWithoutDisk(request, done)) this.readDisk(request, done);
+  }
+
+  /** Returns false, and does not call back, if the batches are on the disk only. */
+  private answersWithoutDisk({ from, maxBytes }: ReadRequest, done: ReadCallback): boolean {
     const { group } = this;
     const { failure, logStartOffset, readableOffset: to } = group;
-    if (failure !== null) {
-      done(failure, null);
-      return;
-    }
-    if (from < logStartOffset) {
+    if (failure !== null) done(failure, null);
+    else if (from < logStartOffset) {
       const message = `offset ${from} is below the log start ${logStartOffset}`;
-      done(new TidelineError('offset-out-of-range', message, { details: { logStartOffset } }), null);
-      return;
-    }
-    const recent = from > to ? [] : group.core.recentEntries(from, maxBytes);
-    if (recent !== null) {
+      const details = { logStartOffset, trimmedRecordsEnd: group.checkpoints.trimmedRecordsEnd };
+      done(new TidelineError('offset-out-of-range', message, { details }), null);
+    } else {
+      const recent = from > to ? [] : group.core.recentEntries(from, maxBytes);
+      if (recent === null) return false;
       done(null, this.resultOf(joined(recent, to), from));
-      return;
     }
-    group.log.read({ from, to, bytesMax: maxBytes }, (error, batches) => {
+    return true;
+  }
+
+  private readDisk({ from, maxBytes }: ReadRequest, done: ReadCallback): void {
+    const { group } = this;
+    group.log.read({ from, to: group.readableOffset, bytesMax: maxBytes }, (error, batches) => {
       if (error === null) done(null, this.resultOf(batches, from));
       else {
         group.repairDamage();
         done(storageError(error), null);
       }
+    });
+  }
+
+  /** The first offset for readers of records, and the offset from which they miss none. Deleted records count as trimmed. */
+  get start(): { readonly logStartOffset: Offset; readonly trimmedRecordsEnd: Offset } {
+    const { logStartOffset, checkpoints, state } = this.group;
+    return {
+      logStartOffset: asOffset(Math.max(logStartOffset, state.deletedBefore)),
+      trimmedRecordsEnd: asOffset(Math.max(checkpoints.trimmedRecordsEnd, state.deletedBefore)),
+    };
+  }
+
+  /**
+   * Reads like `read`, but takes turns at the disk, and refuses deleted records, with `details.isDeleted`. The first batch may begin with
+   * some.
+   */
+  readKept(request: ReadRequest, done: ReadCallback): void {
+    const { start } = this;
+    const { logStartOffset } = start;
+    if (request.from < this.group.state.deletedBefore) {
+      const message = `offset ${request.from} is below the log start ${logStartOffset}`;
+      done(new TidelineError('offset-out-of-range', message, { details: { ...start, isDeleted: true } }), null);
+      return;
+    }
+    const answer: ReadCallback = (error, result) => done(error, result && { ...result, logStartOffset });
+    if (this.answersWithoutDisk(request, answer)) return;
+    const { readerTurns } = this.group.host;
+    const retry = (): void => {
+      if (request.reader?.closed !== true) this.readKept(request, done);
+    };
+    if (!readerTurns.tryBegin(retry)) return;
+    this.readDisk(request, (error, result) => {
+      readerTurns.end();
+      answer(error, result);
     });
   }
 
@@ -158,7 +220,8 @@ export class Reads {
     }
     log.offsetAtTime(time, (error, offset) => {
       if (error !== null) done(storageError(error), NO_OFFSET);
-      else done(null, asOffset(Math.min(offset, this.group.readableOffset + 1)));
+      else
+        done(null, asOffset(Math.min(Math.max(offset, this.group.state.deletedBefore), this.group.readableOffset + 1)));
     });
   }
 

@@ -25,6 +25,8 @@ export interface ReplicaLimits {
   readonly pendingAppendsMax: number;
   /** Barriers waiting for an answer; beyond it `overloaded`. */
   readonly pendingBarriersMax: number;
+  /** Disk reads for readers of records that a node makes at a time. Further ones wait. */
+  readonly readerReadsMax: number;
   /** Idempotency keys (40 bytes each) in a snapshot, which must fit one message. Less of the log is trimmed if necessary. */
   readonly snapshotKeysMax: number;
   readonly sessions: SessionLimits;
@@ -62,6 +64,7 @@ export const REPLICA_LIMITS: ReplicaLimits = {
   fullDiskBytesMax: 32 * 1024 * 1024,
   pendingAppendsMax: 100_000,
   pendingBarriersMax: 100_000,
+  readerReadsMax: 6,
   snapshotKeysMax: 200_000,
   sessions: SESSION_LIMITS,
 };

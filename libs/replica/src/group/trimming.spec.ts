@@ -41,7 +41,8 @@ describe('trimming', () => {
     const below = new Pending<unknown>();
     leader.group().read({ from: asOffset(1), maxBytes: 100 }, below.settle);
     expect(below.error?.code).toBe('offset-out-of-range');
-    expect(below.error?.details).toEqual({ logStartOffset: leader.group().logStartOffset });
+    const { logStartOffset } = leader.group();
+    expect(below.error?.details).toEqual({ logStartOffset, trimmedRecordsEnd: logStartOffset });
   });
 
   test('deletes the last record too if its segment was closed by age, and appends continue', () => {
@@ -120,6 +121,28 @@ describe('trimming', () => {
     cluster.time.runUntil(() => cluster.leader() === lagging);
     const again = cluster.write('in session', { session: { low: id, high: 0, sequence: 1 } });
     expect(again).toMatchObject({ firstOffset: answer.firstOffset, duplicate: true, node: lagging.id });
+  });
+
+  test('keeps records deleted on a follower that learns of the deletion by a snapshot, also after its restart', () => {
+    const cluster = new ReplicaCluster({ log: SMALL });
+    const leader = cluster.elect();
+    const [lagging] = cluster.others(leader);
+    lagging.crash();
+    fill(cluster, 1, 50);
+    const deleted = new Pending<null>();
+    leader.group().appends.deleteBefore(asOffset(40), (error) => deleted.settle(error));
+    cluster.time.runUntil(() => deleted.isDone);
+    expect(leader.group().reads.start.logStartOffset).toBe(40);
+    fill(cluster, 51, 200);
+    cluster.converge();
+    trim(cluster, leader, 150);
+    lagging.start();
+    cluster.converge();
+    expect(lagging.group().counters.snapshotsInstalled).toBe(1);
+    lagging.crash();
+    lagging.start();
+    cluster.converge();
+    expect(cluster.machines.map((machine) => machine.group().state.deletedBefore)).toEqual([40, 40, 40]);
   });
 
   test('brings a follower up to date by snapshot twice in a row', () => {

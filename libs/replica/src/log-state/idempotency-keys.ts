@@ -1,6 +1,7 @@
 import { readU32, readU64, writeU32, writeU64, type ByteReader } from '#kernel';
 import {
   batchFirstOffset,
+  batchIdentity,
   batchLogTime,
   batchPayloadCrc,
   batchRecordCount,
@@ -26,7 +27,7 @@ export const batchFacts = (header: Uint8Array): BatchFacts => ({
   firstOffset: batchFirstOffset(header),
   recordCount: batchRecordCount(header),
   logTime: batchLogTime(header),
-  payloadCrc: batchPayloadCrc(header),
+  payloadCrc: batchIdentity(header),
 });
 
 /**

@@ -17,16 +17,19 @@ export interface LogBase {
   readonly term: Term;
   readonly logTime: LogTime;
   readonly configuration: Configuration;
+  /** The offset after the last record up to the base. */
+  readonly recordsEnd: Offset;
   /** A LogState, encoded. */
   readonly bytes: Buffer;
 }
 
-export const baseOf = (state: LogState): LogBase => ({
+export const baseOf = (state: LogState, level?: number): LogBase => ({
   offset: state.lastOffset,
   term: state.lastTerm,
   logTime: state.logTime,
   configuration: state.configuration.configuration,
-  bytes: Buffer.concat(state.encode()),
+  recordsEnd: state.recordsEnd,
+  bytes: Buffer.concat(state.encode(level)),
 });
 
 /** Applies a run of whole batches to a state, as far as they continue it and end at or below `to`. */
@@ -44,15 +47,15 @@ export const foldRun = (state: LogState, run: Uint8Array, to: Offset): void => {
 export const advanceBase = (
   log: PartitionLog,
   base: LogBase,
-  options: { readonly to: Offset; readonly now: LogTime; readonly limits: ReplicaLimits },
+  options: { readonly to: Offset; readonly now: LogTime; readonly limits: ReplicaLimits; readonly level?: number },
   done: (error: Error | null, base: LogBase) => void,
 ): void => {
-  const { to, now, limits } = options;
+  const { to, now, limits, level } = options;
   const state = LogState.decode(base.bytes, limits.sessions);
   const next = (): void => {
     state.sessions.expireKeys(now);
     if (state.lastOffset >= to || state.sessions.idempotencyKeyCount > limits.snapshotKeysMax) {
-      done(null, baseOf(state));
+      done(null, baseOf(state, level));
       return;
     }
     const from = asOffset(state.lastOffset + 1);
@@ -63,7 +66,7 @@ export const advanceBase = (
       }
       foldRun(state, run, to);
       // The next batch reaches beyond `to`: the base ends before it.
-      if (state.lastOffset < from) done(null, baseOf(state));
+      if (state.lastOffset < from) done(null, baseOf(state, level));
       else next();
     });
   };

@@ -1,10 +1,13 @@
 import {
   ByteReader,
   ByteWriter,
+  FIRST_PROGRAM,
+  LEVEL_OF,
   NO_OFFSET,
   NO_TERM,
   TidelineError,
   asLogTime,
+  asOffset,
   asTerm,
   assert,
   type LogTime,
@@ -15,13 +18,16 @@ import {
 import { decodeConfiguration, encodeConfiguration, type Configuration } from '#raft';
 import {
   ControlKind,
+  batchChangesCount,
   batchControlKind,
   batchControlPayload,
+  batchCounts,
   batchFirstOffset,
   batchIsControl,
   batchLastOffset,
   batchLogTime,
   batchTerm,
+  type FencePoint,
 } from '#wire';
 import { SESSION_LIMITS, SessionTable, type SessionLimits } from './session-table.js';
 
@@ -34,13 +40,24 @@ export interface ConfigurationAt {
  * The state that results from the headers of a log's committed and locally durable batches: last offset, log time, Raft configuration and
  * session table. It is never rolled back; later batches are in `UncommittedBatches`.
  *
- * Serialised, version 1 (little endian):
+ * Serialised (little endian):
  *
  *     u8 version · u64 offset · u32 term · u64 log time · u64 configuration offset · varint length, configuration · session table
+ *     version 2 goes on:  u64 end of the records · u64 offset below which records are deleted · evicted producers (evicted-producers.ts)
+ *     and after a split:  u32 count of partitions · u64 offset and u64 log time of the fence or birth
  */
-const FORMAT_VERSION = 1;
+const FORMAT_VERSION = { first: 1, second: 2 };
 
 export class LogState {
+  /** No record is at or after this offset: only control batches are. A state of version 1 knows no better bound than the log's end. */
+  recordsEnd = asOffset(1);
+  /** Readers get no record below this offset, although the log may still have them. */
+  deletedBefore = NO_OFFSET;
+  /** The last fence or birth, with the count of partitions that it set; null if the topic was never split. */
+  split: (FencePoint & { readonly partitions: number }) | null = null;
+  /** Whether the state was read from version 2, which proves that all nodes know that version. */
+  private isOfSecondVersion = false;
+
   private constructor(
     public lastOffset: Offset,
     public lastTerm: Term,
@@ -65,30 +82,60 @@ export class LogState {
     this.logTime = batchLogTime(header);
     this.lastOffset = batchLastOffset(header);
     this.lastTerm = batchTerm(header);
+    if (!batchIsControl(header)) this.recordsEnd = asOffset(this.lastOffset + 1);
+    else if (batchChangesCount(header))
+      this.split = { partitions: batchCounts(header).to, offset: this.lastOffset, logTime: this.logTime };
+    else if (batchControlKind(header) === ControlKind.DeleteBefore)
+      this.deletedBefore = asOffset(Math.max(this.deletedBefore, new ByteReader(batchControlPayload(header)).u64()));
   }
 
-  /** Serialises the state, in pieces that later changes of the state do not affect. */
-  encode(): readonly Uint8Array[] {
+  /** Serialises the state, in pieces that later changes of the state do not affect. `level` is the cluster's. */
+  encode(level = FIRST_PROGRAM.level): readonly Uint8Array[] {
+    const { split } = this;
+    const isSecond = this.isOfSecondVersion || split !== null || this.deletedBefore > 0 || level >= LEVEL_OF.logStateV2;
     const { configuration, offset } = this.configuration;
     const writer = new ByteWriter(256);
-    writer.u8(FORMAT_VERSION).u64(this.lastOffset).u32(this.lastTerm).u64(this.logTime);
+    writer
+      .u8(isSecond ? FORMAT_VERSION.second : FORMAT_VERSION.first)
+      .u64(this.lastOffset)
+      .u32(this.lastTerm)
+      .u64(this.logTime);
     writer.u64(offset).lengthPrefixed(encodeConfiguration(configuration));
-    return [writer.finish(), ...this.sessions.encode()];
+    const pieces = [writer.finish(), ...this.sessions.encode()];
+    return isSecond
+      ? [
+          ...pieces,
+          new ByteWriter(16).u64(this.recordsEnd).u64(this.deletedBefore).finish(),
+          this.sessions.evicted.encode(),
+          ...(split === null
+            ? []
+            : [new ByteWriter(20).u32(split.partitions).u64(split.offset).u64(split.logTime).finish()]),
+        ]
+      : pieces;
   }
 
   /** @throws TidelineError `malformed-frame` | `unsupported-version` */
   static decode(bytes: Uint8Array, limits: SessionLimits = SESSION_LIMITS): LogState {
     const reader = new ByteReader(bytes);
     const version = reader.u8();
-    if (version !== FORMAT_VERSION) throw new TidelineError('unsupported-version', `log state version ${version}`);
+    const isSecond = version === FORMAT_VERSION.second;
+    if (!isSecond && version !== FORMAT_VERSION.first)
+      throw new TidelineError('unsupported-version', `log state version ${version}`);
     const lastOffset = reader.offset();
     const lastTerm = asTerm(reader.u32());
     const logTime = asLogTime(reader.u64());
     const offset = reader.offset();
     const configuration = decodeConfiguration(reader.lengthPrefixed());
     const sessions = SessionTable.decode(reader, limits);
+    const state = new LogState(lastOffset, lastTerm, logTime, { configuration, offset }, sessions);
+    state.isOfSecondVersion = isSecond;
+    state.recordsEnd = isSecond ? reader.offset() : asOffset(lastOffset + 1);
+    if (isSecond) state.deletedBefore = reader.offset();
+    if (isSecond) sessions.evicted.read(reader);
+    if (isSecond && reader.remaining > 0)
+      state.split = { partitions: reader.u32(), offset: reader.offset(), logTime: asLogTime(reader.u64()) };
     if (reader.remaining > 0) throw new TidelineError('malformed-frame', 'bytes after the log state');
-    return new LogState(lastOffset, lastTerm, logTime, { configuration, offset }, sessions);
+    return state;
   }
 }
 

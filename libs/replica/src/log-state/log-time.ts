@@ -139,6 +139,12 @@ export class LogClock {
     this.lead = null;
   }
 
+  /** Continues from the time of another log, as a child does from its parent's fence. */
+  continueFrom(time: LogTime): void {
+    this.advance(time);
+    this.lead = null;
+  }
+
   /** The log time of a batch that is stamped now. */
   now(voters: readonly NodeId[]): LogTime {
     const nowMs = this.clock.monotonicMs();

@@ -3,18 +3,29 @@ import {
   ControlKind,
   batchControlKind,
   batchFirstOffset,
+  batchHasBookmark,
+  batchIdentity,
   batchIsControl,
+  batchIsForwarded,
   batchLogTime,
-  batchPayloadCrc,
   batchSequence,
   batchSessionHigh,
   batchSessionLow,
+  batchWriter,
+  bookmarkRefusal,
   followsProducer,
   isIdempotencyKey,
   isProducer,
+  precedesProducer,
+  producerIdOf,
   producerPlace,
   producerSequenceBefore,
+  type ActiveProducer,
+  type Bookmark,
+  type ProducerPosition,
 } from '#wire';
+import { Bookmarks } from './bookmarks.js';
+import { EvictedProducers } from './evicted-producers.js';
 import { IdempotencyKeys, batchFacts, type BatchFacts } from './idempotency-keys.js';
 
 /** Batches of a session whose offsets are remembered; a power of two. A retry of one of them gets its offsets again. */
@@ -31,6 +42,9 @@ export interface SessionLimits {
   /** Log time after its batch at which a key expires. */
   readonly idempotencyKeyMsMax: number;
 }
+
+/** Producers that are remembered after their eviction, per session of the table. Beyond them, a new producer is rejected as `overloaded`. */
+const EVICTED_PER_SESSION = 10;
 
 export const SESSION_LIMITS: SessionLimits = {
   sessionsMax: 10_000,
@@ -63,10 +77,12 @@ interface Session {
   logTime: number;
   /** The last batches: of a session at index sequence mod SESSION_BATCHES_KEPT, of a producer the newest last. */
   batches: (BatchFacts | undefined)[];
+  /** Log time of a producer's last forwarded batch. It matters for a second, and is not serialised. */
+  forwardedAt?: number;
 }
 
 /** The table without producers is written in the first version, which all programs read. */
-const FORMAT_VERSION = { sessions: 1, producers: 2 };
+const FORMAT_VERSION = { sessions: 1, producers: 2, bookmarks: 3 };
 
 /**
  * Remembers the last batches of each session, so that a retried append takes effect once. The table is a function of the committed log
@@ -74,15 +90,19 @@ const FORMAT_VERSION = { sessions: 1, producers: 2 };
  *
  * Serialised (little endian):
  *
- *     u8 version (1, or 2 with producers)
- *     u32 sessions, oldest use first:  u64 id · version 2: u32 high half · u32 last sequence · u64 log time ·
+ *     u8 version (1, 2 with producers, or 3 with bookmarks)
+ *     version 3: bookmarks (bookmarks.ts)
+ *     u32 sessions, oldest use first:  u64 id · from version 2: u32 high half · u32 last sequence · u64 log time ·
  *         SESSION_BATCHES_KEPT × (u64 first offset · u32 records, 0: no batch · u64 log time · u32 payload CRC)
  *     idempotency keys (idempotency-keys.ts)
  */
 export class SessionTable {
   /** Oldest use first. */
   private readonly sessions = new Map<number, Session>();
+  /** The log state serialises them, since the formats of this table are released. */
+  readonly evicted = new EvictedProducers();
   private keys = new IdempotencyKeys();
+  readonly bookmarks = new Bookmarks();
   /** No session was used before this log time. */
   private oldestUse = Number.POSITIVE_INFINITY;
 
@@ -92,6 +112,18 @@ export class SessionTable {
     return this.sessions.size;
   }
 
+  producersAt(now: LogTime): ActiveProducer[] {
+    return [...this.sessions.values()]
+      .filter(({ high }) => isProducer(high))
+      .map(({ id, high, lastSequence, logTime, forwardedAt }) => ({
+        ...(forwardedAt !== undefined && { forwardedAgoMs: Math.max(0, now - forwardedAt) }),
+        producerId: producerIdOf(id),
+        epoch: high - 1,
+        lastNumber: lastSequence - 1,
+        logTime: asLogTime(logTime),
+      }));
+  }
+
   get idempotencyKeyCount(): number {
     return this.keys.size;
   }
@@ -99,6 +131,7 @@ export class SessionTable {
   /** Checks a batch that would be appended at this log time. UncommittedBatches checks those whose session or key is uncommitted. */
   check(batch: Uint8Array, at: LogTime): SessionVerdict {
     const id = batchSessionLow(batch);
+    if (batchHasBookmark(batch)) return afterBookmark(batch, this.bookmarks.of(batchWriter(batch)));
     if (isIdempotencyKey(batchSessionHigh(batch))) return this.checkKey(batch, at);
     if (id === 0) return APPEND;
     const sequence = batchSequence(batch);
@@ -119,15 +152,29 @@ export class SessionTable {
   /** An unknown producer may start at any sequence: it may have expired here, and would retry for minutes if it were rejected. */
   private checkProducer(batch: Uint8Array, at: LogTime): SessionVerdict {
     const producer = this.sessions.get(batchSessionLow(batch));
-    if (producer === undefined || producer.logTime + this.limits.sessionIdleMsMax <= at) return APPEND;
+    if (producer === undefined) return this.checkEvicted(batch, at);
+    if (producer.logTime + this.limits.sessionIdleMsMax <= at) return APPEND;
     return followsProducer(batch, producer) ? APPEND : this.checkRepeated(batch);
+  }
+
+  /** The offsets of an evicted producer's batches are forgotten, so a retry is refused as one that is in the log already. */
+  private checkEvicted(batch: Uint8Array, at: LogTime): SessionVerdict {
+    const position = this.evicted.find(batchSessionLow(batch));
+    if (position === undefined) {
+      const countMax = this.limits.sessionsMax * EVICTED_PER_SESSION;
+      if (!this.evicted.isFull(countMax, at)) return APPEND;
+      return refused('overloaded', `over ${countMax} producers have written lately, and none can be forgotten yet`);
+    }
+    if (followsProducer(batch, position)) return APPEND;
+    if (!precedesProducer(batch, position)) return outOfOrder(batch, position);
+    return refused('sequence-reused', `record ${batchSequence(batch) - 1} of a producer is in the log already`);
   }
 
   /** Checks a producer's batch that is out of sequence: it either repeats a recent batch or follows a gap. */
   checkRepeated(batch: Uint8Array): SessionVerdict {
     const producer = this.sessions.get(batchSessionLow(batch));
     const place = producerPlace(batch);
-    if (producer?.high !== place.high) return outOfOrder(batch);
+    if (producer?.high !== place.high) return outOfOrder(batch, producer);
     let { lastSequence } = producer;
     for (const facts of producer.batches.toReversed()) {
       if (facts === undefined) break;
@@ -151,17 +198,25 @@ export class SessionTable {
     const logTime = batchLogTime(header);
     this.expireKeys(logTime);
     this.expireSessions(logTime);
-    if (batchIsControl(header)) {
+    this.evicted.expire(logTime);
+    if (batchIsControl(header) && !batchIsForwarded(header)) {
       if (batchControlKind(header) === ControlKind.OpenSession) this.open(batchFirstOffset(header), logTime);
-    } else if (isIdempotencyKey(batchSessionHigh(header))) this.keys.add(header);
+    } else if (batchHasBookmark(header)) this.bookmarks.apply(header);
+    else if (isIdempotencyKey(batchSessionHigh(header))) this.keys.add(header);
     else if (batchSessionLow(header) !== 0) this.addBatch(batchSessionLow(header), header);
   }
 
   private open(id: number, logTime: LogTime): Session {
     const session = { id, high: 0, lastSequence: 0, logTime, batches: noBatches() };
     this.add(session);
-    if (this.sessions.size > this.limits.sessionsMax) this.sessions.delete(this.oldest!.id);
+    this.evicted.delete(id);
+    if (this.sessions.size > this.limits.sessionsMax) this.evict(this.oldest!);
     return session;
+  }
+
+  private evict(session: Session): void {
+    this.sessions.delete(session.id);
+    if (isProducer(session.high)) this.evicted.add(session.id, session);
   }
 
   private add(session: Session): void {
@@ -203,8 +258,11 @@ export class SessionTable {
   /** Serialises the table, in pieces. */
   encode(): readonly Uint8Array[] {
     const writer = new ByteWriter(1024);
-    const hasProducers = [...this.sessions.values()].some(({ high }) => high > 0);
-    writer.u8(hasProducers ? FORMAT_VERSION.producers : FORMAT_VERSION.sessions).u32(this.sessions.size);
+    const hasBookmarks = this.bookmarks.size > 0;
+    const hasProducers = hasBookmarks || [...this.sessions.values()].some(({ high }) => high > 0);
+    writer.u8(FORMAT_VERSION[hasBookmarks ? 'bookmarks' : hasProducers ? 'producers' : 'sessions']);
+    if (hasBookmarks) this.bookmarks.write(writer);
+    writer.u32(this.sessions.size);
     for (const { id, high, lastSequence, logTime, batches } of this.sessions.values()) {
       writer.u64(id);
       if (hasProducers) writer.u32(high);
@@ -220,10 +278,12 @@ export class SessionTable {
   /** @throws TidelineError `malformed-frame` | `unsupported-version` */
   static decode(reader: ByteReader, limits: SessionLimits = SESSION_LIMITS): SessionTable {
     const version = reader.u8();
-    const hasProducers = version === FORMAT_VERSION.producers;
+    const hasBookmarks = version === FORMAT_VERSION.bookmarks;
+    const hasProducers = hasBookmarks || version === FORMAT_VERSION.producers;
     if (!hasProducers && version !== FORMAT_VERSION.sessions)
       throw new TidelineError('unsupported-version', `session table version ${version}`);
     const table = new SessionTable(limits);
+    if (hasBookmarks) table.bookmarks.read(reader);
     for (let left = reader.u32(); left > 0; left--) {
       const session = {
         id: reader.u64(),
@@ -256,6 +316,7 @@ const addProducerBatch = (producer: Session, header: Uint8Array): void => {
   if (!followsProducer(header, producer) || producer.high !== high) producer.batches = noBatches();
   producer.high = high;
   producer.lastSequence = lastSequence;
+  if (batchIsForwarded(header)) producer.forwardedAt = batchLogTime(header);
   producer.batches.shift();
   producer.batches.push(batchFacts(header));
 };
@@ -268,9 +329,17 @@ export const nextInSession = (sequence: number, last: number): SessionVerdict =>
     ? APPEND
     : refused('sequence-gap', `sequence ${sequence} came after ${last}`, { expected: last + 1 });
 
-/** Refuses a batch of a producer while one before it is missing. */
-export const outOfOrder = (batch: Uint8Array): SessionVerdict =>
-  refused('sequence-gap', `record ${batchSequence(batch) - 1} of a producer does not come next`);
+/** The verdict on a batch that moves a bookmark. */
+export const afterBookmark = (batch: Uint8Array, current: Bookmark): SessionVerdict => {
+  const error = bookmarkRefusal(batch, current);
+  return error === null ? APPEND : { kind: 'refused', error };
+};
+
+/** Refuses a batch of a producer while one before it is missing, or once the producer's position is in a later epoch. */
+export const outOfOrder = (batch: Uint8Array, position?: ProducerPosition): SessionVerdict =>
+  position !== undefined && batchSessionHigh(batch) < position.high
+    ? refused('sequence-gap', `the producer is in epoch ${position.high - 1} now`, { isOldEpoch: true })
+    : refused('sequence-gap', `record ${batchSequence(batch) - 1} of a producer does not come next`);
 
 /** The verdict on a producer's batch with the sequence of a batch in the log. */
 export const repeatedByProducer = (first: BatchFacts, batch: Uint8Array): SessionVerdict => {
@@ -280,7 +349,7 @@ export const repeatedByProducer = (first: BatchFacts, batch: Uint8Array): Sessio
 
 /** The verdict on a batch with the sequence or idempotency key of a batch in the log. */
 export const repeated = (first: BatchFacts, batch: Uint8Array): SessionVerdict => {
-  if (first.payloadCrc === batchPayloadCrc(batch)) {
+  if (first.payloadCrc === batchIdentity(batch)) {
     return {
       kind: 'duplicate',
       firstOffset: asOffset(first.firstOffset),

@@ -1,8 +1,11 @@
 import { NO_OFFSET, asLogTime, asOffset, type LogTime, type Offset, type Term } from '#kernel';
 import {
   ControlKind,
+  batchBookmark,
+  batchChangesCount,
   batchControlKind,
   batchFirstOffset,
+  batchHasBookmark,
   batchIsControl,
   batchLastOffset,
   batchLogTime,
@@ -19,6 +22,7 @@ import { batchFacts } from './idempotency-keys.js';
 import { configurationOf, type ConfigurationAt, type LogState } from './log-state.js';
 import {
   APPEND,
+  afterBookmark,
   nextInSession,
   outOfOrder,
   repeated,
@@ -43,6 +47,8 @@ export class UncommittedBatches {
   logTime: LogTime = asLogTime(0);
   /** Offset of the first batch with that log time. */
   logTimeSince: Offset = NO_OFFSET;
+  /** Whether one of the batches is a fence or a birth. */
+  changesCount = false;
 
   constructor(state: LogState) {
     this.restart(state);
@@ -52,6 +58,7 @@ export class UncommittedBatches {
   restart({ lastOffset, logTime }: LogState): void {
     this.headers = [];
     this.newest.clear();
+    this.changesCount = false;
     this.lastOffset = lastOffset;
     this.logTime = logTime;
     this.logTimeSince = asOffset(lastOffset + 1);
@@ -69,6 +76,7 @@ export class UncommittedBatches {
 
   add(header: Uint8Array): void {
     this.headers.push(header);
+    this.changesCount ||= batchChangesCount(header);
     const id = sessionOf(header);
     if (id !== 0) this.newest.set(id, header);
     const logTime = batchLogTime(header);
@@ -85,6 +93,7 @@ export class UncommittedBatches {
     let count = 0;
     while (count < headers.length && batchLastOffset(headers[count]) <= offset) count++;
     const taken = headers.splice(0, count);
+    this.changesCount &&= headers.some(batchChangesCount);
     for (const header of taken) {
       const id = sessionOf(header);
       if (id !== 0 && newest.get(id) === header) newest.delete(id);
@@ -97,6 +106,7 @@ export class UncommittedBatches {
     if (offset >= this.lastOffset) return;
     this.headers = this.headers.filter((header) => batchLastOffset(header) <= offset);
     this.newest.clear();
+    this.changesCount &&= this.headers.some(batchChangesCount);
     for (const header of this.headers) if (sessionOf(header) !== 0) this.newest.set(sessionOf(header), header);
     this.lastOffset = offset;
     if (this.logTimeSince > offset) this.logTimeSince = asOffset(offset + 1);
@@ -106,6 +116,7 @@ export class UncommittedBatches {
   check(batch: Uint8Array, sessions: SessionTable): SessionVerdict | null {
     const id = sessionOf(batch);
     const newest = id === 0 ? undefined : this.newest.get(id);
+    if (batchHasBookmark(batch)) return newest === undefined ? null : afterBookmark(batch, batchBookmark(newest));
     if (newest !== undefined && isProducer(batchSessionHigh(batch))) return this.checkProducer(batch, newest, sessions);
     if (newest === undefined || batchSessionHigh(newest) !== batchSessionHigh(batch)) return null;
     if (isIdempotencyKey(batchSessionHigh(batch))) return repeated(batchFacts(newest), batch);
@@ -118,7 +129,7 @@ export class UncommittedBatches {
 
   private checkProducer(batch: Uint8Array, newest: Uint8Array, sessions: SessionTable): SessionVerdict {
     if (followsProducer(batch, producerPlace(newest))) return APPEND;
-    if (batchSessionHigh(batch) !== batchSessionHigh(newest)) return outOfOrder(batch);
+    if (batchSessionHigh(batch) !== batchSessionHigh(newest)) return outOfOrder(batch, producerPlace(newest));
     const first = this.findLike(batch);
     return first === undefined ? sessions.checkRepeated(batch) : repeatedByProducer(batchFacts(first), batch);
   }

@@ -33,6 +33,7 @@ import { DirectoryRuns } from './directory-runs.js';
  *     node.meta            the identity of the node
  *     lock, lock.sqlite    the process that uses the directory (see directory-lock.ts)
  *     runs                 tells the directory from an older copy of it (see directory-runs.ts)
+ *     unfinished           present while a restore or a salvage changes the directory; it names that command
  *     group-%010d/         this node's first copy of a partition's log, by Raft group
  *     group-%010d-%d/      a copy that was added later, by group and name (copy-name.ts of the kernel)
  *
@@ -55,6 +56,7 @@ import { DirectoryRuns } from './directory-runs.js';
  * never used, and the directory keeps it for good.
  */
 export const META_FILE = 'node.meta';
+export const UNFINISHED_FILE = 'unfinished';
 export const DIRECTORY_VERSION = 7;
 /** The first version in which node.meta records the cluster's level. */
 const LEVEL_VERSION = 6;
@@ -88,6 +90,8 @@ export interface OpenDataDirectory {
   readonly directory: string;
   /** Draws the id of a new directory. */
   readonly rng?: Rng;
+  /** True for a restore or a salvage, which holds the lock itself, and opens the directory although it is unfinished. */
+  readonly isLockedByFounder?: boolean;
 }
 
 export interface DataDirectory {
@@ -98,6 +102,8 @@ export interface DataDirectory {
   readonly membership: Membership | null;
   /** Records the membership durably. It may be called only once. */
   enter(membership: Membership): void;
+  /** Durably replaces the membership by one in a cluster that continues this directory's logs. */
+  succeed(membership: Membership): void;
   /** The folder of this node's copy of that name. */
   groupDirectory(group: GroupId, name?: NodeId): string;
   /** Copies that have a folder, by group. */
@@ -148,7 +154,9 @@ export const openDataDirectory = (request: OpenDataDirectory): DataDirectory => 
   let lock: { release(): void } | null = null;
   try {
     createPath(fs, directory);
+    if (request.isLockedByFounder) return openLocked(request, { release: () => undefined });
     lock = fs.lockSync(directory);
+    assertFinished(fs, directory);
     return openLocked(request, lock);
   } catch (error) {
     lock?.release();
@@ -156,6 +164,12 @@ export const openDataDirectory = (request: OpenDataDirectory): DataDirectory => 
     const message = `${directory} cannot be used as data directory: ${(error as Error).message}`;
     throw new TidelineError('storage-damaged', message, { cause: error, details: { directory } });
   }
+};
+
+const assertFinished = (fs: FileSystem, directory: string): void => {
+  if (!fs.existsSync(`${directory}/${UNFINISHED_FILE}`)) return;
+  const message = `${directory} is unfinished, because tideline restore or tideline salvage was interrupted: run it again`;
+  throw new TidelineError('storage-damaged', message, { details: { directory } });
 };
 
 const openLocked = (
@@ -201,6 +215,7 @@ const openLocked = (
       assert(meta.membership === null, 'a directory belongs to one node for good');
       write({ ...meta, membership });
     },
+    succeed: (membership) => write({ ...meta, membership, isolatedFrom: [] }),
     groupDirectory: (group, name = nodeId()) => `${directory}/${groupDirectoryName(group, name)}`,
     hasCopy: ({ group, name }) => fs.existsSync(`${directory}/${groupDirectoryName(group, name)}/${STATE_FILE}`),
     get createdUpTo() {
@@ -237,7 +252,8 @@ const openLocked = (
   };
 };
 
-const createPath = (fs: FileSystem, directory: string): void => {
+/** Creates a folder and its missing parents, durably. */
+export const createPath = (fs: FileSystem, directory: string): void => {
   if (directory === '' || fs.existsSync(directory)) return;
   const slash = directory.lastIndexOf('/');
   const parent = slash > 0 ? directory.slice(0, slash) : '';

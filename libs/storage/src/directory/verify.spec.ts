@@ -160,7 +160,7 @@ describe('verify', () => {
       expect.objectContaining({
         severity: 'damage',
         file: STATE,
-        advice: expect.stringContaining('other nodes replace this copy'),
+        advice: expect.stringContaining('other nodes replace this replica'),
       }),
     );
     disk.lose(META);

@@ -7,7 +7,7 @@ import {
   listCheckpointsSync,
   readCheckpointSync,
 } from '../log/checkpoint-file.js';
-import { IMPORT_EXPORTED, NEW_NODE, adviceOnLost } from '../log/lost-log.js';
+import { RESTORE_BACKUP, NEW_NODE, adviceOnLost } from '../log/lost-log.js';
 import type { RecoveryFinding } from '../log/partition-log.js';
 import { recoverPartition, type Found } from '../log/recovery.js';
 import { STATE_FILE, StateFile, freshState, inspectState, type StateRecord } from '../log/state-file.js';
@@ -59,7 +59,7 @@ export interface DirectoryReport {
   readonly ok: boolean;
 }
 
-const FROM_PEERS = `start the node: it fetches the range from its peers; if there are none, ${IMPORT_EXPORTED}`;
+const FROM_PEERS = `start the node: it fetches the range from its peers; if there are none, ${RESTORE_BACKUP}`;
 const BY_ITSELF = 'nothing; the next start takes care of it';
 const OTHER_PROGRAM = 'use the program that wrote it';
 /** The indexes built here are discarded, so they can be sparse. */

@@ -1,8 +1,8 @@
-import BetterSqlite3, { type Database } from 'better-sqlite3';
 import { readFileSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { hostname } from 'node:os';
-import { TidelineError, missingSqliteDriver } from '#kernel';
+import { TidelineError } from '#kernel';
+import { SqliteDatabase } from '#sqlite';
 
 /**
  * Exclusive use of a folder, until it is released or the process ends, however it ends. The kernel keeps two locks:
@@ -40,7 +40,7 @@ export const lockDirectorySync = (path: string): { release(): void } => {
 const OWNER_FILE = 'lock';
 const LOCK_FILE = 'lock.sqlite';
 /** Keeps the databases referenced: the garbage collector would close them, which would end their locks. */
-const held = new Set<Database>();
+const held = new Set<SqliteDatabase>();
 
 interface Owner {
   readonly pid: number;
@@ -48,10 +48,10 @@ interface Owner {
 }
 
 /** Returns null if the lock file cannot be opened for writing; a folder that this user cannot write needs no lock. */
-const lockFile = (path: string): Database | 'taken' | null => {
-  let database: Database | null = null;
+const lockFile = (path: string): SqliteDatabase | 'taken' | null => {
+  let database: SqliteDatabase | null = null;
   try {
-    database = new BetterSqlite3(path, { timeout: 0 });
+    database = new SqliteDatabase(path);
     // Nothing is ever committed, so a journal beside the file would be of no use.
     database.exec('PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE');
     held.add(database);
@@ -61,11 +61,11 @@ const lockFile = (path: string): Database | 'taken' | null => {
     const { code = '' } = error as { code?: string };
     if (code.startsWith('SQLITE_BUSY')) return 'taken';
     if (code.startsWith('SQLITE_CANTOPEN') || code.startsWith('SQLITE_READONLY')) return null;
-    throw missingSqliteDriver(error) ?? error;
+    throw error;
   }
 };
 
-const unlockFile = (database: Database | null): void => {
+const unlockFile = (database: SqliteDatabase | null): void => {
   if (database === null) return;
   held.delete(database);
   database.close();

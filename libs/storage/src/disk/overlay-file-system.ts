@@ -1,3 +1,4 @@
+import { systemScheduler, type Scheduler } from '#kernel';
 import type { DiskFile, FileSystem, OpenOptions } from './file-system.js';
 
 interface Written {
@@ -15,6 +16,7 @@ class OverlayFile implements DiskFile {
   constructor(
     readonly path: string,
     private readonly underlying: FileSystem | null,
+    private readonly scheduler: Scheduler,
   ) {
     this.kept = this.size = this.readUnderlying((file) => file.sizeSync()) ?? 0;
   }
@@ -63,19 +65,21 @@ class OverlayFile implements DiskFile {
 
   write: DiskFile['write'] = (buffers, position, done) => {
     this.writeSync(Buffer.concat(buffers), position);
-    setImmediate(done, null);
+    this.scheduler.defer(() => done(null));
   };
 
   read: DiskFile['read'] = (length, position, done) => {
-    setImmediate(done, null, this.readSync(length, position));
+    const bytes = this.readSync(length, position);
+    this.scheduler.defer(() => done(null, bytes));
   };
 
   readInto: DiskFile['readInto'] = (memory, position, done) => {
-    setImmediate(done, null, this.readSync(memory.length, position).copy(memory));
+    const count = this.readSync(memory.length, position).copy(memory);
+    this.scheduler.defer(() => done(null, count));
   };
 
   sync: DiskFile['sync'] = (done) => {
-    setImmediate(done, null);
+    this.scheduler.defer(() => done(null));
   };
 }
 
@@ -84,7 +88,10 @@ export class OverlayFileSystem implements FileSystem {
   /** Files that were opened for writing, by path; null: removed. */
   private readonly files = new Map<string, OverlayFile | null>();
 
-  constructor(private readonly underlying: FileSystem) {}
+  constructor(
+    private readonly underlying: FileSystem,
+    private readonly scheduler: Scheduler = systemScheduler,
+  ) {}
 
   openSync(path: string, options: OpenOptions): DiskFile {
     const known = this.files.get(path);
@@ -92,7 +99,7 @@ export class OverlayFileSystem implements FileSystem {
     const exists = this.existsSync(path);
     if (exists && options.readOnly) return this.underlying.openSync(path, options);
     if (!exists && !options.create) throw Object.assign(new Error(`ENOENT: ${path}`), { code: 'ENOENT' });
-    const file = new OverlayFile(path, exists ? this.underlying : null);
+    const file = new OverlayFile(path, exists ? this.underlying : null, this.scheduler);
     this.files.set(path, file);
     return file;
   }
@@ -118,7 +125,7 @@ export class OverlayFileSystem implements FileSystem {
 
   unlink: FileSystem['unlink'] = (path, done) => {
     this.unlinkSync(path);
-    setImmediate(done, null);
+    this.scheduler.defer(() => done(null));
   };
 
   /** The overlay keeps no folders: they exist implicitly, and an empty one has no effect. */

@@ -2,14 +2,14 @@ import { META_GROUP, TidelineError, type GroupId } from '#kernel';
 
 /** Advice for a lost directory. An older copy of the disk would not help: it lacks what the node has acknowledged since. */
 export const NEW_NODE =
-  'keep this data directory and start with another, empty one: it joins as a new node, and tideline cluster replace gives it the copies of the old one';
-export const IMPORT_EXPORTED = 'tideline import brings back what was exported';
+  'keep this data directory and start with another, empty one: it joins as a new node, and tideline cluster replace gives it the replicas of the old one';
+export const RESTORE_BACKUP = 'tideline restore brings back a backup';
 
 /** Advice for a log that has lost its node's vote or acknowledged entries. */
 export const adviceOnLost = (group: GroupId): string =>
   group === META_GROUP
-    ? `${NEW_NODE}; if the cluster has no other nodes, ${IMPORT_EXPORTED}`
-    : `other nodes replace this copy; if there are none, ${IMPORT_EXPORTED}`;
+    ? `${NEW_NODE}; if the cluster has no other nodes, ${RESTORE_BACKUP}`
+    : `other nodes replace this replica; if there are none, ${RESTORE_BACKUP}`;
 
 /** The error of a lost copy, which must not run again: an empty or shorter log would vote and acknowledge against its earlier promises. */
 export const lostLog = (group: GroupId, directory: string, why: string): TidelineError =>

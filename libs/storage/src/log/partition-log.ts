@@ -156,7 +156,7 @@ export interface PartitionLogOptions {
 
 export const PARTITION_LOG_DEFAULTS: PartitionLogOptions = {
   segmentBytes: 64 * 1024 * 1024,
-  preallocateFirstBytes: 1024 * 1024,
+  preallocateFirstBytes: 128 * 1024,
   preallocateBytes: 4 * 1024 * 1024,
   indexIntervalBytes: 32 * 1024,
   watermarkDelayMs: 1000,

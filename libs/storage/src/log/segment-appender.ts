@@ -6,6 +6,9 @@ import { Segment } from '../segment/segment.js';
 import { SegmentWriter } from '../segment/writer.js';
 import type { SegmentedLog } from './segmented-log.js';
 
+/** A segment's indexes hold offsets in 32 bits, and a control batch may take a billion. */
+const SEGMENT_OFFSETS_MAX = 0xffff_ffff;
+
 /** One writev takes at most 1024 buffers, two per batch: frame and batch. */
 const BATCHES_PER_WRITE_MAX = 512;
 /** A segment is sealed when it holds this fraction (1/n) of the log, so that frequent trimming can free most of the unneeded data. */
@@ -39,6 +42,7 @@ export class SegmentAppender {
   /** Whether a batch fits at `position`. The first batch of a segment always fits. */
   private fits(position: number, batch: Uint8Array): boolean {
     const isFirst = position === SEGMENT_HEADER_BYTES;
+    if (!isFirst && batchFirstOffset(batch) - this.log.segments.last!.base > SEGMENT_OFFSETS_MAX) return false;
     return isFirst || position + FRAME_HEADER_BYTES + batch.length <= this.sealAtBytes;
   }
 

@@ -7,8 +7,12 @@ import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES, frameBatchLength, frameCrc } 
 import { scanSegment, walkFrames, type SegmentScan } from '../segment/scan.js';
 import type { Segment } from '../segment/segment.js';
 
-/** Sealed segments whose files stay open for readers. */
+/** The most sealed segments of one log whose files stay open for readers. */
 const OPEN_SEALED_MAX = 8;
+/** The most sealed segments of all of a node's logs whose files stay open for readers. */
+const OPEN_SEALED_OF_NODE_MAX = 64;
+/** The sealed segments that readers have opened on each disk, oldest first. */
+const openSealed = new WeakMap<object, Set<Segment>>();
 /** Sealed segments whose index stays in memory. */
 const LOADED_INDEXES_MAX = 64;
 
@@ -107,6 +111,13 @@ export class SegmentList {
   limitOpen(): void {
     const open = this.all.filter((segment) => segment.sealed && segment.isOpen && !segment.isBusy);
     if (open.length > OPEN_SEALED_MAX) leastUsed(open).closeSync();
+    const ofNode = openSealed.get(this.place.fs) ?? new Set();
+    openSealed.set(this.place.fs, ofNode);
+    for (const segment of this.all) if (segment.sealed && segment.isOpen) ofNode.add(segment);
+    for (const segment of ofNode) {
+      if (ofNode.size > OPEN_SEALED_OF_NODE_MAX && !segment.isBusy) segment.closeSync();
+      if (!segment.isOpen) ofNode.delete(segment);
+    }
   }
 
   /** Removes the files of segments that are no longer in the list, in the order given. */

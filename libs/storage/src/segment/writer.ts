@@ -11,6 +11,9 @@ const ZEROS = Buffer.alloc(256 * 1024);
 /** Above this a write costs more than growing the file does, and writing everything twice costs more than it saves. */
 const PREALLOCATED_WRITE_BYTES_MAX = 256 * 1024;
 
+/** Nothing is preallocated until the data have this share of the first step, so that an unused partition takes one block. */
+const FIRST_STEP_SHARE = 1 / 32;
+
 export interface PreallocationOptions {
   readonly segmentBytes: number;
   /** Bytes of a segment's first step. Later steps grow with the data written. */
@@ -112,6 +115,7 @@ export class SegmentWriter {
   private fillAhead(dataEnd: number): void {
     const { segmentBytes, preallocateFirstBytes, preallocateBytes } = this.options;
     if (this.fillingFrom >= 0 || this.fillStopped || this.closed || this.filledTo >= segmentBytes) return;
+    if (dataEnd < preallocateFirstBytes * FIRST_STEP_SHARE) return;
     const step = Math.min(preallocateBytes, Math.max(preallocateFirstBytes, dataEnd));
     if (step === 0 || this.filledTo - dataEnd > step / 2) return;
     const to = this.wholeBlocks(Math.min(segmentBytes, this.filledTo + step));

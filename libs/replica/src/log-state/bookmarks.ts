@@ -1,0 +1,40 @@
+import type { ByteReader, ByteWriter } from '#kernel';
+import { NO_BOOKMARK, batchBookmark, batchWriter, type Bookmark } from '#wire';
+
+/** Beyond this number, the bookmark that has not moved for longest is dropped. Only the writers of deleted topics can add up to it. */
+const BOOKMARKS_MAX = 100_000;
+
+/**
+ * The bookmark of each writer in one log (libs/wire bookmark.ts). Serialised:
+ *
+ *     u32 bookmarks, least recently moved first:  u64 writer · u32 sequence · u64 time · u64 rank
+ */
+export class Bookmarks {
+  private readonly byWriter = new Map<number, Bookmark>();
+
+  get size(): number {
+    return this.byWriter.size;
+  }
+
+  of(writer: number): Bookmark {
+    return this.byWriter.get(writer) ?? NO_BOOKMARK;
+  }
+
+  apply(header: Uint8Array): void {
+    const { byWriter } = this;
+    const writer = batchWriter(header);
+    byWriter.delete(writer);
+    byWriter.set(writer, batchBookmark(header));
+    if (byWriter.size > BOOKMARKS_MAX) byWriter.delete(byWriter.keys().next().value!);
+  }
+
+  write(to: ByteWriter): void {
+    to.u32(this.size);
+    for (const [writer, { sequence, time, rank }] of this.byWriter) to.u64(writer).u32(sequence).u64(time).u64(rank);
+  }
+
+  read(from: ByteReader): void {
+    for (let left = from.u32(); left > 0; left--)
+      this.byWriter.set(from.u64(), { sequence: from.u32(), time: from.u64(), rank: from.u64() });
+  }
+}
