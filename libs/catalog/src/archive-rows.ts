@@ -1,5 +1,5 @@
-import type BetterSqlite3 from 'better-sqlite3';
 import { asOffset } from '#kernel';
+import type { SqliteDatabase } from '#sqlite';
 import { keyDigest, type ArchiveEntry, type RefusedEntry } from './archive.js';
 import { wholeNumber } from './whole-number.js';
 
@@ -98,8 +98,8 @@ export const isContentRefused = (error: unknown): boolean =>
 /** Writes lists of rows in one transaction, which is synced when it returns. Returns one result per list. */
 export type SqliteInsert = (lists: readonly (readonly ArchiveParameters[])[]) => Inserted[];
 
-export const sqliteInsert = (database: BetterSqlite3.Database): SqliteInsert => {
-  const statement = database.prepare<ArchiveParameters>(SQLITE_INSERT);
+export const sqliteInsert = (database: SqliteDatabase): SqliteInsert => {
+  const statement = database.prepare(SQLITE_INSERT);
   const insertList = (rows: readonly ArchiveParameters[]): Inserted => {
     let written = 0;
     const refused: RefusedEntry[] = [];
@@ -112,6 +112,5 @@ export const sqliteInsert = (database: BetterSqlite3.Database): SqliteInsert => 
     }
     return { written, refused };
   };
-  const insert = database.transaction((lists: Parameters<SqliteInsert>[0]) => lists.map(insertList));
-  return (lists) => insert.immediate(lists);
+  return (lists) => database.inTransaction(() => lists.map(insertList));
 };

@@ -6,24 +6,25 @@
  * closes the file and ends the thread.
  */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
-import BetterSqlite3 from 'better-sqlite3';
+import { SqliteDatabase } from '#sqlite';
 import { entriesOf, type ArchiveAnswer, type ArchiveMessage } from './archive-message.js';
 import { parametersOf, sqliteInsert, type SqliteInsert } from './archive-rows.js';
-import { prepareSqlite, SQLITE_BUSY_TIMEOUT_MS } from './sqlite-database.js';
+import { prepareSqlite, SQLITE_ARCHIVE_PRAGMA, SQLITE_BUSY_TIMEOUT_MS } from './sqlite-settings.js';
 
 /** A transaction ends at about this size, which bounds SQLite's WAL and the time that other writers wait. */
 const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024;
 
 const path = workerData as string;
 const port = parentPort!;
-let database: BetterSqlite3.Database | null = null;
+let database: SqliteDatabase | null = null;
 let insert: SqliteInsert | null = null;
 
 /** Opens the database on first use, and again after a failure, so that the error reaches the caller in an answer. */
 const opened = (): SqliteInsert => {
   if (insert !== null) return insert;
-  database ??= new BetterSqlite3(path, { timeout: SQLITE_BUSY_TIMEOUT_MS, fileMustExist: true });
+  database ??= new SqliteDatabase(path, { timeout: SQLITE_BUSY_TIMEOUT_MS, fileMustExist: true });
   prepareSqlite(database);
+  database.pragma(SQLITE_ARCHIVE_PRAGMA);
   return (insert = sqliteInsert(database));
 };
 

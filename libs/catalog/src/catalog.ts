@@ -5,6 +5,7 @@ import { dialectOf, openDataSource, sqliteFileOf, withoutPassword } from './data
 import type { SnapshotCatalog } from './snapshot-catalog.js';
 import { SqlArchive } from './sql-archive.js';
 import { SqlSnapshotCatalog } from './sql-snapshot-catalog.js';
+import { SQLITE_ARCHIVE_PRAGMA } from './sqlite-settings.js';
 import { ThreadedArchiveRows } from './threaded-archive-rows.js';
 
 /** An open database of snapshots and archived entries. */
@@ -22,7 +23,9 @@ export interface Catalog {
 export async function openCatalog(url: string, clock?: Clock): Promise<Catalog> {
   const dataSource: DataSource = await openDataSource(url);
   const file = sqliteFileOf(url);
-  const thread = file === null ? null : new ThreadedArchiveRows(file);
+  // The checkpoints of the archive's long log must not fall to this thread.
+  const lengthenLog = (): void => void dataSource.query(`PRAGMA ${SQLITE_ARCHIVE_PRAGMA}`).catch(() => undefined);
+  const thread = file === null ? null : new ThreadedArchiveRows(file, lengthenLog);
   return {
     url: withoutPassword(url),
     snapshots: new SqlSnapshotCatalog(dataSource),

@@ -3,12 +3,12 @@
  *
  *   sqlite:/var/lib/tideline/catalog.sqlite    sqlite::memory:    postgres://user:password@host:5432/tideline
  */
-import BetterSqlite3 from 'better-sqlite3';
 import { DataSource, MigrationExecutor, type DataSourceOptions, type EntitySchema, type Migration } from 'typeorm';
-import { TidelineError, isTidelineError, missingSqliteDriver } from '#kernel';
+import { TidelineError, isTidelineError } from '#kernel';
+import { SqliteDatabase } from '#sqlite';
 import { archiveSchema, snapshotSchema, type Dialect } from './entities.js';
 import { Initial1798000000000 } from './migrations/1798000000000-initial.js';
-import { prepareSqlite, SQLITE_BUSY_TIMEOUT_MS } from './sqlite-database.js';
+import { prepareSqlite, SQLITE_BUSY_TIMEOUT_MS } from './sqlite-settings.js';
 
 const MIGRATIONS = [Initial1798000000000];
 const MIGRATIONS_TABLE = 'tideline_migrations';
@@ -45,7 +45,7 @@ export function dataSourceOptions(url: string): DataSourceOptions {
     return {
       ...shared,
       type: 'better-sqlite3',
-      driver: BetterSqlite3,
+      driver: SqliteDatabase,
       database: sqlitePathOf(url),
       timeout: SQLITE_BUSY_TIMEOUT_MS,
       enableWAL: true,
@@ -122,8 +122,6 @@ function rejectUnknownTables({ migrations }: DataSource, made: readonly Migratio
 
 function unusable(url: string, error: unknown): unknown {
   const code = (error as NodeJS.ErrnoException).code;
-  const missing = missingSqliteDriver(error);
-  if (missing !== null) return missing;
   const reason = error instanceof Error ? error.message || code || error.name : String(error);
   const unsupported = isTidelineError(error, 'unsupported-version');
   const untrusted = /CERT|VERIFY|ISSUER/.test(code ?? '') ? '; sslrootcert=FILE in the URL names the authority' : '';

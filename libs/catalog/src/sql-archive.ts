@@ -1,6 +1,6 @@
-import type BetterSqlite3 from 'better-sqlite3';
 import type { DataSource, Repository, SelectQueryBuilder } from 'typeorm';
 import { TidelineError, ConcurrencyLimit, isTidelineError, systemClock, type Clock } from '#kernel';
+import type { SqliteDatabase } from '#sqlite';
 import {
   checkLimit,
   decodeCursor,
@@ -231,7 +231,7 @@ async function withArchiveErrors<T>(done: 'read' | 'written', work: () => Promis
 }
 
 function sqliteRows(dataSource: DataSource): ArchiveRows {
-  const { databaseConnection } = dataSource.driver as unknown as { databaseConnection: BetterSqlite3.Database };
+  const { databaseConnection } = dataSource.driver as unknown as { databaseConnection: SqliteDatabase };
   const insert = sqliteInsert(databaseConnection);
   return {
     entriesMax: TRANSACTION_ENTRIES_MAX,

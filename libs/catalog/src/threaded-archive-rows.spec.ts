@@ -2,9 +2,9 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import BetterSqlite3 from 'better-sqlite3';
+import { SqliteDatabase } from '#sqlite';
 import fc from 'fast-check';
-import { asLogTime, asOffset, asPartitionId } from '#kernel';
+import { asLogTime, asOffset, asPartitionId, asTerm } from '#kernel';
 import type { ArchiveEntry } from './archive.js';
 import { entriesOf, messageOf } from './archive-message.js';
 import { openCatalog, type Catalog } from './catalog.js';
@@ -57,8 +57,8 @@ describe('the thread that writes the archive', () => {
     expect(await Promise.all(writes)).toEqual([2, 2, 2]);
     await closed;
     await expect(catalog.archive.write([entry(9)])).rejects.toMatchObject({ code: 'not-ready' });
-    const database = new BetterSqlite3(path);
-    expect(database.prepare('SELECT count(*) AS n FROM tideline_archive').get()).toEqual({ n: 6 });
+    const database = new SqliteDatabase(path);
+    expect(database.prepare('SELECT count(*) AS n FROM tideline_archive').all()).toEqual([{ n: 6 }]);
     // The database file is intact after the close.
     expect(database.pragma('integrity_check')).toEqual([{ integrity_check: 'ok' }]);
     database.close();
@@ -66,7 +66,7 @@ describe('the thread that writes the archive', () => {
 
   test("fails a whole batch with the database's reason, and accepts it once the cause is gone", async () => {
     await catalog.archive.write([entry(1)]);
-    const database = new BetterSqlite3(path);
+    const database = new SqliteDatabase(path);
     database.exec(`CREATE TRIGGER refuse BEFORE INSERT ON tideline_archive WHEN NEW."offset" = 3
       BEGIN SELECT RAISE(ABORT, 'not this one'); END`);
     await expect(catalog.archive.write([entry(2), entry(3)])).rejects.toMatchObject({
@@ -81,7 +81,7 @@ describe('the thread that writes the archive', () => {
 
   test('commits queued writes in one transaction, but a failing write fails alone', async () => {
     const rows = new ThreadedArchiveRows(path);
-    const database = new BetterSqlite3(path);
+    const database = new SqliteDatabase(path);
     database.exec(`CREATE TRIGGER refuse BEFORE INSERT ON tideline_archive WHEN NEW."offset" = 3
       BEGIN SELECT RAISE(ABORT, 'not this one'); END`);
     // All inserts are posted before the thread has started.
@@ -125,6 +125,27 @@ describe('the thread that writes the archive', () => {
     expect((await rows.insert([entry(1), entry(2), entry(3)], 1)).written).toBeGreaterThanOrEqual(1);
     expect((await catalog.archive.query(query)).entries).toHaveLength(3);
     await rows.close();
+  });
+
+  test('is the only reason for a long write-ahead log, so the list of snapshots reuses a short one', async () => {
+    const snapshot = {
+      view: 'v',
+      partition: asPartitionId(0),
+      slot: 0,
+      host: 'here',
+      path: 'p',
+      digest: '',
+      bytes: 1,
+      term: asTerm(0),
+      logTime: asLogTime(1),
+      createdAt: 1,
+      verified: true,
+      slotTable: Buffer.alloc(400_000),
+      archivedUntil: null,
+      archiveIncomplete: false,
+    };
+    for (let n = 1; n <= 12; n++) await catalog.snapshots.add({ ...snapshot, offset: asOffset(n) });
+    expect((await readFile(`${path}-wal`)).length).toBeLessThan(2_000_000);
   });
 
   test('lets the snapshots in the same file be listed during a large write', async () => {

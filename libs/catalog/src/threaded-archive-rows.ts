@@ -20,13 +20,16 @@ interface Waiting {
 export class ThreadedArchiveRows implements ArchiveRows {
   readonly entriesMax = TRANSACTION_ENTRIES_MAX;
   readonly #path: string;
+  readonly #onStart: () => void;
   readonly #waiting = new Map<number, Waiting>();
   #thread: Worker | null = null;
   #lastId = 0;
   #closed = false;
 
-  constructor(path: string) {
+  /** `onStart` is called whenever a thread starts. */
+  constructor(path: string, onStart: () => void = () => undefined) {
     this.#path = path;
+    this.#onStart = onStart;
   }
 
   /** Writes one transaction, which is synced when it resolves. Transactions are written in the order of the calls. */
@@ -44,6 +47,7 @@ export class ThreadedArchiveRows implements ArchiveRows {
   }
 
   #start(): Worker {
+    this.#onStart();
     // A thread runs the compiled file, also where the tests run from the source.
     const thread = new Worker(new URL(import.meta.resolve('#catalog/archive-thread')), {
       name: 'archive',

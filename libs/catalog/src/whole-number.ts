@@ -1,7 +1,7 @@
 import { AssertionFailure } from '#kernel';
 
 /**
- * Checks every BIGINT that is written or read. Such a column holds more than a JS number: better-sqlite3 rounds silently above 2^53 − 1,
+ * Checks every BIGINT that is written or read. Such a column holds more than a JS number: SQLite returns a bigint above 2^53 − 1,
  * and pg returns text. A value that does not fit is a defect, and is never rounded.
  */
 export function wholeNumber(value: unknown): number {

@@ -1,0 +1,1 @@
+export { SqliteDatabase, type SqliteOptions, type SqliteStatement } from './sqlite-database.js';
