@@ -6,26 +6,31 @@ import {
   asPartitionId,
   type Clock,
   nodeOfCopy,
+  withConfigs,
   type GroupId,
   type LogTime,
   type NodeId,
   type Offset,
+  type PartitionId,
   type Scheduler,
 } from '#kernel';
 import { viewHostsOf, type ClusterMetadata, type MetadataLeader, type TopicEntry } from '#cluster';
 import {
+  type ReadOptions,
   ChannelHub,
-  hostedGroups,
-  hostedRecovery,
-  hostedScripts,
+  GroupRelay,
+  Roster,
+  lateGroups,
+  lateRecovery,
+  lateScripts,
   type ChannelCalls,
+  type PartitionDescription,
+  type RosterCalls,
   type ClusterDescription,
   type ControllerCalls,
   type FetchResult,
   type GroupCalls,
-  type ScriptCalls,
-  type ScriptHost,
-  type GroupHost,
+  type LocalNode,
   type LogExtent,
   type LogNode,
   type NodeAppendOptions,
@@ -33,14 +38,20 @@ import {
   type NodeBarrier,
   type NodeDescription,
   type PartitionLeader,
-  type RecoveryCalls,
   type TailChunk,
   type TopicDescription,
 } from '#command-log';
-import { serviceClient } from '#net';
+import { forwarded } from '#net';
 import type { Group, MembersChange, ReplicaNode } from '#replica';
 import type { Membership } from '#storage';
-import { clusterServiceV1, type Beat } from '#wire';
+import {
+  clusterServiceV1,
+  type ActiveProducer,
+  type Beat,
+  type Bookmark,
+  type FencePoint,
+  type SplitStep,
+} from '#wire';
 import { Observable } from 'rxjs';
 
 /** Bytes of one chunk of a tail, unless a single batch is larger. */
@@ -63,35 +74,65 @@ export interface LocalLogNodeOptions {
   readonly leaderOf: (group: GroupId) => PartitionLeader;
 }
 
+interface DescribedPartition {
+  readonly configuration: Group['configuration'] | undefined;
+  readonly description: PartitionDescription;
+}
+
 /** The groups of this process as a log node: what the raft-log service serves and what the standalone process calls directly. */
-export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
+export class LocalLogNode implements LogNode, LocalNode {
   readonly id: NodeId;
-  readonly isWholeNode: boolean;
   private followers = 0;
+  /** The last descriptions of partitions, for one offset of the metadata. */
+  private described = { offset: NO_OFFSET, partitions: new Map<GroupId, DescribedPartition>() };
   readonly controller: ControllerCalls;
   /** Answers the calls of `controller`; null until the log of group 0 is open. */
   leader: MetadataLeader | null = null;
   readonly channels: ChannelCalls;
-  groupCoordinator: GroupCalls | null = null;
-  readonly groups = hostedGroups(this);
-  scriptRunner: ScriptCalls | null = null;
-  readonly scripts = hostedScripts(this);
-  recoverer: RecoveryCalls | null = null;
-  readonly recovery = hostedRecovery(this);
+  readonly groupService: LocalNode['groupService'];
+  readonly groups: GroupCalls;
+  readonly roster: RosterCalls;
+  readonly scriptService = lateScripts();
+  readonly scripts = this.scriptService.calls;
+  readonly recoveryService = lateRecovery();
+  readonly recovery = this.recoveryService.calls;
   /** The metrics of this process; null until it has begun. */
   metricsHistory: { read(): object } | null = null;
 
   constructor(private readonly options: LocalLogNodeOptions) {
     this.id = options.node.nodeId;
-    this.isWholeNode = options.holds.includes('views');
-    this.controller = serviceClient(clusterServiceV1, async (_call, request, name) => {
-      const leader = this.openedLeader();
-      if (name !== 'describe') return (leader[name] as (request: unknown) => Promise<unknown>)(request);
-      await leader.catchUp();
-      return this.describe();
-    });
+    const relay = new GroupRelay(options.scheduler);
+    const roster = new Roster(this);
+    this.groupService = lateGroups(this.id);
+    this.groups = options.holds.includes('views') ? this.groupService.calls : relay.calls;
+    this.roster = {
+      announce: async (request) => roster.announce(request),
+      take: (request) => relay.take(request),
+      answer: (request) => relay.answer(request),
+    };
+    const { describe: _describe, ...callsOfLeader } = clusterServiceV1;
+    this.controller = {
+      ...forwarded(callsOfLeader, async (callOn) => callOn(this.openedLeader())),
+      describe: async () => {
+        await this.openedLeader().catchUp();
+        return this.describe();
+      },
+    };
     const { clock, scheduler } = options;
-    this.channels = new ChannelHub({ clock, scheduler, assertLeads: () => this.openedLeader().assertLeads() });
+    this.channels = new ChannelHub({ clock, scheduler, assertLeads: () => this.assertLeads() });
+  }
+
+  get clock(): Clock {
+    return this.options.clock;
+  }
+
+  get region(): string {
+    return this.options.nodes().find(({ id }) => id === this.id)?.region ?? '';
+  }
+
+  /** @throws TidelineError `not-leader` unless this node leads group 0 */
+  assertLeads(): void {
+    this.openedLeader().assertLeads();
   }
 
   async history(): Promise<Buffer> {
@@ -109,8 +150,34 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
   }
 
   extent(group: GroupId): Promise<LogExtent> {
-    const { logStartOffset: firstOffset, readableOffset: lastOffset } = this.group(group);
-    return Promise.resolve({ firstOffset, lastOffset });
+    const { readableOffset: lastOffset, reads, state, currentLogTime: now } = this.group(group);
+    const { logStartOffset: firstOffset, trimmedRecordsEnd } = reads.start;
+    return Promise.resolve({
+      firstOffset,
+      lastOffset,
+      now,
+      ...(trimmedRecordsEnd < firstOffset && { trimmedRecordsEnd }),
+      ...(state.deletedBefore > 0 && { deletedBefore: state.deletedBefore }),
+    });
+  }
+
+  async base(group: GroupId): ReturnType<LogNode['base']> {
+    const { checkpoints } = this.group(group);
+    const { offset, logTime } = checkpoints.base;
+    return { offset, logTime, snapshot: Buffer.from(checkpoints.snapshot().state) };
+  }
+
+  async deleteBefore(group: GroupId, offset: Offset): Promise<void> {
+    await toPromise<NodeAppendResult>((done) => this.group(group).appends.deleteBefore(offset, done));
+  }
+
+  async producers(group: GroupId): Promise<readonly ActiveProducer[]> {
+    const { state, currentLogTime } = this.group(group);
+    return state.sessions.producersAt(currentLogTime);
+  }
+
+  split(group: GroupId, step: SplitStep): Promise<FencePoint> {
+    return toPromise((done) => this.group(group).appends.split(step, done));
   }
 
   async openSession(group: GroupId): Promise<number> {
@@ -118,8 +185,12 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
     return firstOffset;
   }
 
-  barrier(group: GroupId): Promise<NodeBarrier> {
-    return toPromise((done) => this.group(group).barrier(done));
+  async bookmark(group: GroupId, writer: number): Promise<Bookmark> {
+    return this.group(group).state.sessions.bookmarks.of(writer);
+  }
+
+  barrier(group: GroupId, isUntimed?: boolean): Promise<NodeBarrier> {
+    return toPromise((done) => this.group(group).reads.barrier(done, isUntimed));
   }
 
   offsetAtTime(group: GroupId, time: LogTime): Promise<Offset> {
@@ -138,12 +209,12 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
   fetch(
     group: GroupId,
     from: Offset,
-    options: { readonly maxBytes: number; readonly maxWaitMs: number },
+    options: { readonly maxBytes: number; readonly maxWaitMs: number } & ReadOptions,
   ): Promise<FetchResult> {
     return new Promise((resolve, reject) => {
       const hosted = this.group(group);
       const read = (): void =>
-        hosted.read({ from, maxBytes: options.maxBytes }, (error, result) =>
+        readerOf(hosted, options)({ from, maxBytes: options.maxBytes }, (error, result) =>
           error ? reject(error) : resolve(result!),
         );
       const { readableOffset } = hosted;
@@ -174,7 +245,7 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
     });
   }
 
-  tail(group: GroupId, from: Offset, options: { readonly creditBytes: number }): Observable<TailChunk> {
+  tail(group: GroupId, from: Offset, options: { readonly creditBytes: number } & ReadOptions): Observable<TailChunk> {
     return new Observable((subscriber) => {
       const hosted = this.group(group);
       let position = from;
@@ -192,7 +263,8 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
         pumping = false;
         if (reading || subscriber.closed || credit <= 0 || atEnd()) return;
         reading = true;
-        hosted.read({ from: position, maxBytes: Math.min(credit, TAIL_CHUNK_BYTES) }, (error, result) => {
+        const request = { from: position, maxBytes: Math.min(credit, TAIL_CHUNK_BYTES), reader: subscriber };
+        readerOf(hosted, options)(request, (error, result) => {
           reading = false;
           if (subscriber.closed) return;
           if (error) {
@@ -237,8 +309,23 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
   }
 
   private describeTopic(
-    { name, partitions, copies, retention, regions, spread, reads, view }: TopicEntry,
-    { places, members }: ClusterMetadata,
+    {
+      name,
+      partitions,
+      copies,
+      retention,
+      regions,
+      spread,
+      reads,
+      view,
+      configs,
+      compact,
+      expiredTo,
+      expiredSince,
+      splits,
+      growth,
+    }: TopicEntry,
+    metadata: ClusterMetadata,
   ): TopicDescription {
     return {
       name,
@@ -248,21 +335,50 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
       spread,
       reads,
       view,
-      partitions: partitions.map((group, i) => {
-        const status = this.options.node.group(group)?.status();
-        const place = places.get(group);
-        const leading = status ? { node: status.leader, term: status.term } : this.options.leaderOf(group);
-        return {
-          partition: asPartitionId(i),
-          group,
-          leader: leading.node,
-          term: leading.term,
-          ...(place === undefined ? { hosts: [], nextHosts: [] } : viewHostsOf(place, members.nodes)),
-          replicas: (status?.configuration.voters ?? place?.voters ?? []).map(nodeOfCopy),
-          learners: (status?.configuration.learners ?? []).map(nodeOfCopy),
-        };
-      }),
+      ...withConfigs(configs),
+      ...(compact && { compact }),
+      ...(expiredTo !== undefined && { expiredTo }),
+      ...(expiredSince !== undefined && { expiredSince }),
+      ...(splits && { splits }),
+      ...(growth && { nextPartitions: partitions.length + growth.children.length }),
+      partitions: partitions.map((group, i) => this.describePartition(group, asPartitionId(i), metadata)),
     };
+  }
+
+  /** Returns the same object for as long as nothing in it changes, which makes descriptions quick to build and to compare. */
+  private describePartition(
+    id: GroupId,
+    partition: PartitionId,
+    { places, members, offset }: ClusterMetadata,
+  ): PartitionDescription {
+    if (offset !== this.described.offset) this.described = { offset, partitions: new Map() };
+    const group = this.options.node.group(id);
+    const { node: leader, term } = group ? { node: group.leader, term: group.term } : this.options.leaderOf(id);
+    const configuration = group?.configuration;
+    const last = this.described.partitions.get(id);
+    if (
+      last !== undefined &&
+      last.configuration === configuration &&
+      last.description.leader === leader &&
+      last.description.term === term
+    )
+      return last.description;
+    const place = places.get(id);
+    const description = {
+      partition,
+      group: id,
+      leader,
+      term,
+      ...(place === undefined ? { hosts: [], nextHosts: [] } : viewHostsOf(place, members.nodes)),
+      replicas: (configuration?.voters ?? place?.voters ?? []).map(nodeOfCopy),
+      learners: (configuration?.learners ?? []).map(nodeOfCopy),
+    };
+    this.described.partitions.set(id, { configuration, description });
+    return description;
+  }
+
+  opening(id: GroupId): Promise<void> | null {
+    return this.leader?.follower.opening(id) ?? null;
   }
 
   /**
@@ -293,6 +409,9 @@ export class LocalLogNode implements LogNode, GroupHost, ScriptHost {
     };
   }
 }
+
+const readerOf = ({ reads }: Group, { isForReader }: ReadOptions): Group['read'] =>
+  isForReader ? reads.readKept.bind(reads) : reads.read.bind(reads);
 
 /** Adapts a call with a callback to a promise. */
 const toPromise = <T>(call: (done: (error: TidelineError | null, value?: T | null) => void) => void): Promise<T> =>

@@ -63,6 +63,10 @@ const DIAL_EVERY_MS = 1_000;
 const GREET_TIMEOUT_MS = 2_000;
 /** The longest wait for other nodes to take over this node's leaderships. */
 const HAND_OVER_MS = 1_000;
+/** After a change of leader, the next description waits a millisecond for every four groups, or for each while more are opened. */
+const GROUPS_PER_PAUSE_MS = 4;
+/** A shorter pause is skipped. */
+const REFRESH_PAUSE_MS_MIN = 5;
 
 /** The machine that a log node runs on; simulations have one of their own. */
 export interface LogEnvironment {
@@ -71,6 +75,8 @@ export interface LogEnvironment {
   readonly rng: Rng;
   readonly fs: FileSystem;
   readonly transport: Transport;
+  /** The limit on open files, if there is one. */
+  readonly filesMax?: number;
 }
 
 export interface LogProcessOptions {
@@ -108,7 +114,7 @@ export interface LogProcessOptions {
   readonly onDamage?: (group: GroupId, state: DamageState | 'lost', error?: TidelineError) => void;
   /** Replaces `openPartitionLog`, so that a test can observe the logs. */
   readonly openLog?: typeof openPartitionLog;
-  /** Sizes that simulations make smaller, so that more happens in less time. */
+  /** Sizes that are smaller on small machines, and in simulations, so that more happens in less time. */
   readonly scale?: LogScale;
 }
 
@@ -119,6 +125,8 @@ export interface LogScale {
   readonly countDirectoriesEveryMs?: number;
   /** False: copies stay where an operator puts them. */
   readonly movesCopies?: boolean;
+  /** The least time between two splits of a topic. */
+  readonly splitPauseMs?: number;
 }
 
 /**
@@ -137,13 +145,16 @@ export class LogProcess implements LogCopies, LogNodes {
   readonly network: TcpPeerNetwork;
   private readonly membership: Membership;
   private readonly known: KnownNodes;
-  private readonly recovery: RegionRecovery;
+  readonly recovery: RegionRecovery;
   /** See `LogCopies`. */
   metadataOffset = NO_OFFSET;
   private readonly hello: Omit<Hello, 'service'>;
   /** The leaders of all partitions, as of the last beat. */
   private leaders: ReadonlyMap<GroupId, PartitionLeader> = new Map();
   private cancelGreeting: () => void = () => undefined;
+  private cancelRefreshPause: (() => void) | null = null;
+  /** Whether a leader has changed during the pause. */
+  private hasNewLeaders = false;
   private closed = false;
   private logListener: Listener | null = null;
   /** Rejections that have been logged. Each is logged once, though it recurs with every attempt to connect. */
@@ -212,7 +223,7 @@ export class LogProcess implements LogCopies, LogNodes {
         ),
       ...(parts.onSync ? { onSync: parts.onSync } : {}),
       // Requests that wait for a leader resume at once, without waiting for the next periodic refresh.
-      onLeaderChange: () => void this.commandLog.refresh(),
+      onLeaderChange: () => this.refreshLeaders(),
       onDamage: (group, state) => {
         parts.onDamage?.(group, state);
         const log = `the log of group ${group} in ${this.directory.groupDirectory(group)}`;
@@ -249,7 +260,7 @@ export class LogProcess implements LogCopies, LogNodes {
       timeoutMs: options.requestTimeoutMs,
     });
     this.recovery = new RegionRecovery(this);
-    this.local.recoverer = this.recovery;
+    this.local.recoveryService.provide(this.recovery);
     const viewMemory = new ViewMemory(options.memory, parts.say);
     this.beats = new Beats({
       controller: this.commandLog.controller,
@@ -262,6 +273,7 @@ export class LogProcess implements LogCopies, LogNodes {
         zone: options.zone,
         holds: parts.holds,
         program: THIS_PROGRAM,
+        ...(environment.filesMax !== undefined && { filesMax: environment.filesMax }),
       },
       room: (viewBytes) => ({ disk: fs.roomSync(options.dataDir), memory: viewMemory.room(viewBytes) }),
       logs: this,
@@ -290,6 +302,19 @@ export class LogProcess implements LogCopies, LogNodes {
     // This runs even if the peers are known, in order to detect a `join` option that names another cluster.
     void this.greetAll();
     this.discoverPeers();
+  }
+
+  /** Describes the cluster again. A description costs time for every group, so on a node with many, further changes share a later one. */
+  private refreshLeaders(): void {
+    this.hasNewLeaders = this.cancelRefreshPause !== null;
+    if (this.hasNewLeaders || this.closed) return;
+    void this.commandLog.refresh();
+    const pauseMs = Math.floor(this.node.groupCount / (this.follower?.isOpening ? 1 : GROUPS_PER_PAUSE_MS));
+    if (pauseMs < REFRESH_PAUSE_MS_MIN) return;
+    this.cancelRefreshPause = this.environment.scheduler.after(pauseMs, () => {
+      this.cancelRefreshPause = null;
+      if (this.hasNewLeaders) this.refreshLeaders();
+    });
   }
 
   /** Applies the answer of the leader of group 0 to a beat. */
@@ -380,6 +405,7 @@ export class LogProcess implements LogCopies, LogNodes {
         ? { replaceAfterMs: options.replaceAfter, moveRateBytes: options.moveRate, home: null }
         : null,
       nodes: scale?.movesCopies === false ? null : this,
+      splits: { nodes: this, pauseMs: scale?.splitPauseMs },
     });
     if (isFounder) this.local.leader.ensureTopics(options.topics);
   }
@@ -505,6 +531,7 @@ export class LogProcess implements LogCopies, LogNodes {
   async close(): Promise<void> {
     this.closed = true;
     this.cancelGreeting();
+    this.cancelRefreshPause?.();
     this.beats.close();
     this.local.leader?.close();
     await this.commandLog.close();

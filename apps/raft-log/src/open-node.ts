@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { THIS_PROGRAM, systemClock, systemRng, systemScheduler } from '#kernel';
-import { tcpTransportWith } from '#net';
-import { formatAddress, peerTlsOf, type TidelineOptions } from '#platform';
+import type { Transport } from '#net';
+import { formatAddress, type TidelineOptions } from '#platform';
 import { nodeFileSystem, openDataDirectory, unsyncedFileSystem, type DataDirectory, type FileSystem } from '#storage';
 import { enterCluster } from './enter-cluster.js';
 
@@ -37,6 +37,7 @@ export const partsOf = ({ app }: TidelineOptions): ('log' | 'views')[] =>
  */
 export const openNode = async (
   options: TidelineOptions,
+  transport: Transport,
   say: (message: string) => void,
 ): Promise<{ readonly fs: FileSystem; readonly directory: DataDirectory }> => {
   const { region, zone, join } = options;
@@ -57,7 +58,7 @@ export const openNode = async (
         holds: partsOf(options),
         program: THIS_PROGRAM,
       },
-      transport: tcpTransportWith(peerTlsOf(options)),
+      transport,
       clock: systemClock,
       scheduler: systemScheduler,
       rng: systemRng,
@@ -73,7 +74,7 @@ export const openNode = async (
   say(
     isFounder
       ? `founded cluster ${clusterId}, this is node ${nodeId}`
-      : `joined cluster ${clusterId} as node ${nodeId}; which copies it gets: tideline cluster status`,
+      : `joined cluster ${clusterId} as node ${nodeId}; which replicas it gets: tideline cluster status`,
   );
   return { fs, directory };
 };

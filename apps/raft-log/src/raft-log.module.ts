@@ -1,189 +1,67 @@
-import {
-  Inject,
-  Module,
-  type BeforeApplicationShutdown,
-  type DynamicModule,
-  type OnApplicationShutdown,
-  type OnModuleInit,
-} from '@nestjs/common';
-import { META_GROUP, NO_NODE, systemClock, systemRng, systemScheduler, type GroupId } from '#kernel';
-import { tcpTransportWith } from '#net';
-import {
-  HealthRegistry,
-  Metrics,
-  MetricsHistory,
-  PlatformModule,
-  exitRejected,
-  fatal,
-  peerTlsOf,
-  rejectPeers,
-  type TidelineLogger,
-  type TidelineOptions,
-} from '#platform';
-import type { Group } from '#replica';
+import { Module, type DynamicModule } from '@nestjs/common';
+import { systemRng, systemScheduler } from '#kernel';
+import type { Transport } from '#net';
+import { exitRejected, fatal, machineMemory, systemOpenFiles, type Platform } from '#platform';
+import { REPLICA_LIMITS } from '#replica';
 import { LogProcess } from './log-process.js';
+import { LogService, partitionOf } from './log-service.js';
 import { addressesOf, openNode, partsOf } from './open-node.js';
 
 /** Injection token of the LogPorts of this process. */
 export const COMMAND_LOG = Symbol('CommandLog');
 
-const METADATA = '__meta';
-
-/** Functions that read the metrics of a partition from its group. */
-const PARTITION_METRICS = {
-  tideline_raft_has_leader: ({ leader }: Group) => (leader === NO_NODE ? 0 : 1),
-  tideline_raft_is_leader: (group: Group) => Number(group.isLeader),
-  tideline_raft_leader_changes_total: ({ counters }: Group) => counters.leaderChanges,
-  tideline_raft_term: (group: Group) => group.status().term,
-  tideline_raft_commit_offset: (group: Group) => group.status().commitOffset,
-  tideline_raft_proposals_committed_total: ({ counters }: Group) => counters.proposalsCommitted,
-  tideline_raft_proposals_failed_total: ({ counters }: Group) => counters.proposalsFailed,
-  tideline_raft_proposals_committed: ({ counters }: Group) => counters.proposalsCommitted,
-  tideline_raft_proposals_failed: ({ counters }: Group) => counters.proposalsFailed,
-  tideline_raft_proposals_pending: (group: Group) => group.status().pendingAppends,
-  tideline_storage_bytes_written_total: ({ counters }: Group) => counters.bytesPersisted,
-  tideline_storage_segments: (group: Group) => group.status().segments,
-};
-
-/** Starts and stops the log with the app, and reports on it. */
-class LogService implements OnModuleInit, OnApplicationShutdown, BeforeApplicationShutdown {
-  private readonly stopReporting: (() => void)[] = [];
-
-  constructor(
-    @Inject(LogProcess) private readonly log: LogProcess,
-    @Inject(HealthRegistry) private readonly health: HealthRegistry,
-    @Inject(Metrics) private readonly metrics: Metrics,
-    @Inject(MetricsHistory) private readonly history: MetricsHistory,
-  ) {}
-
-  async onModuleInit(): Promise<void> {
-    const { log } = this;
-    this.health.register('leader', () => {
-      if (log.topics.length === 0) return { ok: false, detail: 'the topics are not known yet' };
-      const groups = this.groups().filter(({ id }) => log.isVoter(id));
-      const without = groups.filter(({ id }) => (log.node.group(id)?.leader ?? NO_NODE) === NO_NODE);
-      return {
-        ok: without.length === 0,
-        detail:
-          without.length === 0
-            ? `${groups.length} partitions`
-            : `no leader of ${without.map(({ topic, partition }) => `${topic}/${partition}`).join(', ')}`,
-      };
-    });
-    this.health.register('storage', () => {
-      const repairing = new Set(log.node.damagedCopies.map(({ group }) => group));
-      const names = (picked: (id: GroupId) => boolean): string =>
-        this.groups()
-          .filter(({ id }) => picked(id))
-          .map(({ topic, partition }) => `${topic}/${partition}`)
-          .join(', ');
-      const unopened = names((id) => log.lostCopies.has(id));
-      if (unopened !== '') return { ok: false, detail: `cannot be opened: ${unopened}` };
-      if (repairing.size > 0)
-        return { ok: false, detail: `damaged, being repaired from peers: ${names((id) => repairing.has(id))}` };
-      const failing = (id: GroupId): boolean => (log.node.group(id)?.status().checkpointError ?? null) !== null;
-      const unsaved = names(failing);
-      if (unsaved !== '') return { ok: false, detail: `checkpoints cannot be written, tried again: ${unsaved}` };
-      const { diskProblem } = log.node;
-      if (diskProblem !== null) return { ok: false, detail: diskProblem.message };
-      return { ok: true, detail: 'no damage found' };
-    });
-    // This check never fails, because expiry depends on log time alone.
-    this.health.register('clock', () => ({ ok: true, detail: log.clocks.difference ?? 'log time agrees with it' }));
-    this.report();
-    log.local.metricsHistory = this.history;
-    await log.start();
-  }
-
-  private groups(): { id: GroupId; topic: string; partition: string }[] {
-    const topics = this.log.topics.flatMap(({ name, partitions }) =>
-      partitions.map((id, partition) => ({ id, topic: name, partition: String(partition) })),
-    );
-    return [{ id: META_GROUP, topic: METADATA, partition: '0' }, ...topics];
-  }
-
-  private report(): void {
-    const { metrics, log } = this;
-    for (const [name, valueOf] of Object.entries(PARTITION_METRICS)) {
-      this.stopReporting.push(
-        metrics.collect(name as keyof typeof PARTITION_METRICS, (series) => {
-          for (const { id, topic, partition } of this.groups()) {
-            const group = log.node.group(id);
-            if (group) series.set({ topic, partition }, valueOf(group));
-          }
-        }),
-      );
-    }
-    this.stopReporting.push(
-      metrics.collect('tideline_raft_peer_rtt_seconds', (series) => {
-        for (const peer of log.node.peerIds) {
-          const rttMs = log.node.peerRttMs(peer);
-          if (rttMs !== null) series.set({ peer: String(peer) }, rttMs / 1000);
-        }
-      }),
-      metrics.collect('tideline_raft_frames_dropped_total', (series) => series.set({}, log.network.framesDropped)),
-      metrics.collect('tideline_cluster_problems', (series) => {
-        for (const { code } of log.local.leader?.problems ?? []) series.set({ code }, 1);
-      }),
-    );
-  }
-
-  async beforeApplicationShutdown(): Promise<void> {
-    for (const stop of this.stopReporting) stop();
-    await this.log.handOver();
-  }
-
-  /** Nest calls this after the gateway and the views have stopped asking. */
-  async onApplicationShutdown(): Promise<void> {
-    await this.log.close();
-  }
-}
+/** The share of a small machine's memory that the logs may take for recent entries. */
+const CACHE_SHARE = 1 / 16;
 
 /** The replicated log of this process. Exports COMMAND_LOG and LogProcess. */
 @Module({})
 export class RaftLogModule {
-  static forRoot(options: TidelineOptions, logger: TidelineLogger): DynamicModule {
+  static forRoot(platform: Platform, transport: Transport): DynamicModule {
+    const { options, logger, metrics } = platform;
     return {
       module: RaftLogModule,
-      imports: [PlatformModule.forRoot(options)],
+      imports: [platform.module],
       providers: [
         {
           provide: LogProcess,
-          inject: [Metrics],
-          useFactory: async (metrics: Metrics) => {
+          useFactory: async () => {
             const say = (message: string): void => logger.log(message);
-            const { fs, directory } = await openNode(options, say);
+            const { fs, directory } = await openNode(options, transport, say);
             const { nodeId } = directory.membership!;
             logger.setNode(nodeId);
             metrics.setNode(nodeId);
             const seconds = metrics.histogram('tideline_storage_sync_seconds');
-            const labels = new Map<GroupId, { observe(value: number): void }>();
+            const labels = new WeakMap<object, { observe(value: number): void }>();
             const environment = {
-              clock: systemClock,
+              clock: platform.clock,
               scheduler: systemScheduler,
               rng: systemRng,
               fs,
-              transport: tcpTransportWith(peerTlsOf(options)),
+              transport,
+              ...(systemOpenFiles.max < Infinity && { filesMax: systemOpenFiles.max }),
             };
             const log: LogProcess = new LogProcess(environment, {
               options,
               directory,
               addresses: addressesOf(options),
               holds: partsOf(options),
+              scale: { limits: { nodeBytesMax: Math.min(REPLICA_LIMITS.nodeBytesMax, machineMemory() * CACHE_SHARE) } },
               say,
               onFatal: fatal,
               onRefused: exitRejected,
-              onSync: (group, elapsedMs) => {
+              onSync: (id, elapsedMs) => {
+                const group = log.node.group(id);
+                if (!group) return;
                 let series = labels.get(group);
                 if (!series) {
-                  const partition = partitionOf(log, group);
+                  const partition = partitionOf(log, id);
                   if (!partition) return;
                   labels.set(group, (series = seconds.labels(partition)));
                 }
                 series.observe(elapsedMs / 1000);
               },
             });
-            if (options.app === 'standalone') rejectPeers(options, () => log.rejectionOfStrangers);
+            if (options.app === 'standalone') platform.rejectPeers(() => log.rejectionOfStrangers);
             return log;
           },
         },
@@ -194,12 +72,3 @@ export class RaftLogModule {
     };
   }
 }
-
-const partitionOf = (log: LogProcess, group: GroupId): { topic: string; partition: string } | null => {
-  if (group === META_GROUP) return { topic: METADATA, partition: '0' };
-  for (const { name, partitions } of log.topics) {
-    const partition = partitions.indexOf(group);
-    if (partition >= 0) return { topic: name, partition: String(partition) };
-  }
-  return null;
-};

@@ -1,4 +1,5 @@
 import 'reflect-metadata';
+import { tcpTransportWith } from '#net';
 import { runServer } from '#platform';
 import { RaftLogModule } from './raft-log.module.js';
 
@@ -6,8 +7,8 @@ await runServer({
   app: 'raft-log',
   usage: 'node dist/apps/raft-log/src/main.js [--join host-1,host-2,host-3] [options]',
   argv: process.argv.slice(2),
-  module: (options, logger) => RaftLogModule.forRoot(options, logger),
-  started: (options, logger) =>
+  module: (platform) => RaftLogModule.forRoot(platform, tcpTransportWith(platform.peerTls())),
+  started: ({ options, logger }) =>
     logger.log(
       `log service on ${options.bind}:${options.logPort}, peers on ${options.bind}:${options.peerPort}, health on http://${options.bind}:${options.httpPort}/readyz`,
     ),

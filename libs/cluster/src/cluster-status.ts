@@ -1,14 +1,26 @@
-import { NO_NODE, asPartitionId, nodeOfCopy, type GroupId, type NodeId } from '#kernel';
+import {
+  LEVEL_OF,
+  MEMORY_REMEDY,
+  allowsTrimming,
+  roughByteSize,
+  isReservedName,
+  NO_NODE,
+  asPartitionId,
+  nodeOfCopy,
+  type GroupId,
+  type NodeId,
+} from '#kernel';
 import type { Beat, ClusterStatus, ViewCopy } from '#wire';
 import { clockProblems } from './clock-difference.js';
-import { allowsTrimming, type LogNeed } from './log-needs.js';
+import type { LogNeed } from './log-needs.js';
 import { lostNodes } from './membership.js';
 import type { ClusterMetadata, Members } from './metadata.js';
 import { exchangesOf } from './places.js';
 import type { NodeRecord } from './records.js';
 import { regionsOf } from './regions.js';
 import type { Reports } from './reports.js';
-import { filledText, isDiskNearlyFull, isMemoryNearlyFull, mostToFree } from './room.js';
+import { filledText, isDiskNearlyFull, isMemoryNearlyFull, mostToFree, reportedBytesOf, viewBytesOf } from './room.js';
+import { splitStatuses } from './splits.js';
 
 const SERVING: readonly ViewCopy['state'][] = ['ready', 'archiving'];
 
@@ -42,6 +54,7 @@ export const clusterStatus = ({
   const beats = reports.beats(members);
   const leaders = reports.lastLeaders(members);
   const places = new Map<GroupId, string>();
+  const splits = splitStatuses({ metadata, beats });
   const topics = [...metadata.topics.values()].map(({ name, copies, partitions }) => ({
     name,
     copies,
@@ -83,7 +96,7 @@ export const clusterStatus = ({
         leads: partitions.filter(({ leader }) => leader === id).length,
         copies: partitions.filter(({ replicas, learners, hosts }) => [...replicas, ...learners, ...hosts].includes(id))
           .length,
-        viewBytes: beat ? sum(beat.views.flatMap(({ copies }) => copies.map(({ bytes }) => bytes))) : null,
+        viewBytes: beat ? reportedBytesOf(beat.views) : null,
         memory: beat?.memory ?? null,
         disk: beat?.disk ?? null,
         fullInDays: beat ? reports.daysUntilFull(directory) : null,
@@ -91,6 +104,7 @@ export const clusterStatus = ({
     }),
     topics,
     moves: movesOf(metadata, beats),
+    ...(splits.length > 0 && { splits }),
     problems: [
       ...nodes.filter(({ id }) => refused.has(id)).map(({ id }) => outdatedProblem(id)),
       ...nodes
@@ -103,6 +117,7 @@ export const clusterStatus = ({
       ...fullDiskProblems(metadata, beats),
       ...clockProblems(beats),
       ...heldLogProblems(metadata, needs),
+      ...trimmedKeyProblems(metadata),
     ],
     events: metadata.events,
     ...members.cluster,
@@ -127,7 +142,9 @@ const movesOf = ({ partitions }: ClusterMetadata, beats: ReadonlyMap<NodeId, Bea
 const missingCopyProblems = ({ partitions }: ClusterMetadata, lost: ReadonlySet<NodeId>): Problem[] => {
   const missing = partitions.flatMap(({ name, place: { voters, move } }) => {
     const left = voters.filter((copy) => !lost.has(nodeOfCopy(copy))).length;
-    return move === null && left > 0 && left < voters.length ? [`${name} has ${left} of ${voters.length} copies`] : [];
+    return move === null && left > 0 && left < voters.length
+      ? [`${name} has ${left} of ${voters.length} replicas`]
+      : [];
   });
   if (missing.length === 0) return [];
   const more = missing.length > 1 ? `, and ${missing.length - 1} more partitions lack some` : '';
@@ -148,13 +165,11 @@ const farVoterProblems = ({ partitions, members }: ClusterMetadata): Problem[] =
   return [...names].map(([home, [first, ...more]]) => {
     const [which, vote] = more.length === 0 ? [first, 'votes'] : [`${first} and ${more.length} more`, 'vote'];
     const detail =
-      `${which} ${vote} in other regions, too, which makes writes slower: region ${home} has too few nodes for all copies; ` +
+      `${which} ${vote} in other regions, too, which makes writes slower: region ${home} has too few nodes for all replicas; ` +
       `start more there with --region ${home}; with three regions a topic may stay so: tideline topic alter ${first} --spread`;
     return { code: 'home-too-small', detail };
   });
 };
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
 
 const outdatedProblem = (id: NodeId): Problem => ({
   code: 'directory-outdated',
@@ -170,10 +185,10 @@ const awayProblem = ({ id, directory, since }: NodeRecord, metadata: ClusterMeta
   const hasCopies = [...metadata.places.values()].some(({ voters }) => voters.map(nodeOfCopy).includes(id));
   const minutes = Math.ceil((since + replaceAfterMs - wallMs) / 60_000);
   const replace = `tideline cluster replace ${id}`;
-  let copies = `others get its copies in ${minutes} ${minutes === 1 ? 'minute' : 'minutes'}; at once: ${replace}`;
-  if (!hasCopies) copies = `others have its copies; if it will not come back: ${replace}`;
+  let copies = `others get its replicas in ${minutes} ${minutes === 1 ? 'minute' : 'minutes'}; at once: ${replace}`;
+  if (!hasCopies) copies = `others have its replicas; if it will not come back: ${replace}`;
   else if (replaceAfterMs === 0) copies = `if its disk is lost: ${replace}`;
-  else if (minutes <= 0) copies = 'others are to have its copies now';
+  else if (minutes <= 0) copies = 'others are to have its replicas now';
   const start = `start it again with its data directory, or look at its machine and its network`;
   return { code, detail: `node ${id} does not answer: ${start}; ${copies}` };
 };
@@ -203,7 +218,11 @@ const noLeaderProblems = (
     const lost = replicas.filter(isLost);
     const ways = [
       ...(away.length > 0 ? [`start node ${away.join(' or ')}`] : []),
-      ...(lost.length > 0 ? ['delete the topic, create it again and import what was exported'] : []),
+      ...(lost.length > 0
+        ? [
+            'create the topic anew, restore a backup, or make the disk with the last replica a new cluster: tideline salvage',
+          ]
+        : []),
     ];
     const help = (away.length + lost.length) * 2 < replicas.length ? '' : ways.join(', or ');
     // The partition was created a moment ago, and its nodes have not reported it yet.
@@ -216,14 +235,14 @@ const noLeaderProblems = (
     const detail =
       help === ''
         ? `${which} ${has} no leader: one is being elected`
-        : `${which} ${takes} no writes: most copies are missing; ${help}`;
+        : `${which} ${takes} no writes: most replicas are missing; ${help}`;
     return { code: 'no-leader', detail };
   });
 };
 
 const problemsOf = (
   id: NodeId,
-  { disk, memory, logs, views }: Beat,
+  { disk, memory, logs, views, viewBytesMax = Infinity }: Beat,
   places: ReadonlyMap<GroupId, string>,
 ): Problem[] => {
   const problems: Problem[] = [];
@@ -233,9 +252,14 @@ const problemsOf = (
     const detail = `the disk of node ${id} is ${usedPercent} % full, ${room}: give it more room`;
     problems.push({ code: 'disk-nearly-full', detail });
   }
-  if (isMemoryNearlyFull(memory)) {
+  const viewBytes = viewBytesOf({ views, memory });
+  const filled = `the views of node ${id} fill ${filledText(viewBytes, memory.size)}`;
+  if (viewBytes >= viewBytesMax) {
+    const refused = `writes that would grow them are refused at ${roughByteSize(viewBytesMax)} (--memory-max)`;
+    problems.push({ code: 'memory-full', detail: `${filled}, and ${refused}. ${MEMORY_REMEDY}` });
+  } else if (isMemoryNearlyFull(memory)) {
     const helps = 'start another node with --join, or give them more';
-    const detail = `the views of node ${id} fill ${filledText(memory)}: it takes no copies of others; ${helps}`;
+    const detail = `${filled}: it takes no replicas of others; ${helps}`;
     problems.push({ code: 'memory-nearly-full', detail });
   }
   for (const { group, state } of logs) {
@@ -278,4 +302,16 @@ const heldLogProblems = ({ partitions }: ClusterMetadata, needs: ReadonlyMap<Gro
     const logs = more.length === 0 ? `the log of ${first} is` : `the logs of ${first} and ${more.length} more are`;
     return { code: 'log-held', detail: `${logs} not trimmed further, for 7 days at most: ${by}` };
   });
+};
+
+/** One problem for all topics that earlier releases described as compacted. It waits for the level at which its remedy is kept. */
+const trimmedKeyProblems = ({ topics, members }: ClusterMetadata): Problem[] => {
+  const names = [...topics.values()].flatMap(({ name, wasCalledCompact }) =>
+    wasCalledCompact && !isReservedName(name) ? [name] : [],
+  );
+  if (names.length === 0 || members.level < LEVEL_OF.kafkaTopics) return [];
+  const detail =
+    `Kafka clients were told that these topics are compacted, but retention removes the records of their live keys: ${names.join(', ')}. ` +
+    `If a consumer restores state from one: tideline topic alter ${names[0]} --compact; otherwise set its present retention again`;
+  return [{ code: 'keys-trimmed', detail }];
 };

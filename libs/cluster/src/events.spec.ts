@@ -59,13 +59,13 @@ describe('recent events', () => {
       'node 2 does not answer any more',
       'node 2 is back',
       'node 2 is being drained',
-      'node 2 may have copies again',
-      'node 2 is to be removed when others have its copies',
-      'node 2 has no copies left and was removed',
+      'node 2 may have replicas again',
+      'node 2 is to be removed when others have its replicas',
+      'node 2 has no replicas left and was removed',
     ]);
     expect(
       eventsAfter((events) => [node(3), node(3, { state: 'gone' })].forEach((record) => events.noteMember(record, at))),
-    ).toEqual(['node 3 joined', 'node 3 was given up: others get its copies']);
+    ).toEqual(['node 3 joined', 'node 3 was given up: others get its replicas']);
   });
 
   test('report changes of topics and settings', () => {
@@ -101,12 +101,12 @@ describe('recent events', () => {
         events.notePlace('orders/1', moving, moved, asLogTime(at + 3_600_000));
       }),
     ).toEqual([
-      'orders/0 and 2 more: a copy is on its way from node 2 to node 4',
-      'orders/0 and 1 more: a copy has moved from node 2 to node 4',
-      'orders/2: a move of copies was given up',
-      'orders/0: a copy has moved from node 2 to node 4',
+      'orders/0 and 2 more: a replica is on its way from node 2 to node 4',
+      'orders/0 and 1 more: a replica has moved from node 2 to node 4',
+      'orders/2: a move of replicas was given up',
+      'orders/0: a replica has moved from node 2 to node 4',
       'topic orders was created',
-      'orders/1: a copy has moved from node 2 to node 4',
+      'orders/1: a replica has moved from node 2 to node 4',
     ]);
   });
 
@@ -123,10 +123,10 @@ describe('recent events', () => {
       for (const move of moves) events.notePlace('orders/0', place, { ...place, move }, at);
     });
     expect(details.slice(2)).toEqual([
-      'orders/0: the lost copy of node 2 is being replaced on node 2',
-      'orders/0: the lost copy of node 3 is being replaced on node 4',
-      'orders/0: node 4 is to have a copy, too',
-      'orders/0: node 1 is to have no copy',
+      'orders/0: the lost replica of node 2 is being replaced on node 2',
+      'orders/0: the lost replica of node 3 is being replaced on node 4',
+      'orders/0: node 4 is to have a replica, too',
+      'orders/0: node 1 is to have no replica',
     ]);
   });
 

@@ -31,14 +31,14 @@ const nodeEvents = (before: NodeRecord | undefined, node: NodeRecord): ClusterEv
     if (before.state === 'gone') return [];
     if (leaving === 'lost') return [{ code: 'node-lost', detail: `node ${id} was given up with its region` }];
     return leaving === 'removed'
-      ? [{ code: 'node-removed', detail: `node ${id} has no copies left and was removed` }]
-      : [{ code: 'node-replaced', detail: `node ${id} was given up: others get its copies` }];
+      ? [{ code: 'node-removed', detail: `node ${id} has no replicas left and was removed` }]
+      : [{ code: 'node-replaced', detail: `node ${id} was given up: others get its replicas` }];
   }
   const events: ClusterEvent[] = [];
   if (leaving !== before.leaving) {
-    if (leaving === null) events.push({ code: 'node-kept', detail: `node ${id} may have copies again` });
+    if (leaving === null) events.push({ code: 'node-kept', detail: `node ${id} may have replicas again` });
     else if (leaving === 'drained') events.push({ code: 'node-draining', detail: `node ${id} is being drained` });
-    else events.push({ code: 'node-leaving', detail: `node ${id} is to be removed when others have its copies` });
+    else events.push({ code: 'node-leaving', detail: `node ${id} is to be removed when others have its replicas` });
   }
   if (state === 'away' && before.state !== 'away')
     events.push({ code: 'node-away', detail: `node ${id} does not answer any more` });
@@ -66,6 +66,7 @@ const topicEvents = (before: TopicEntry | undefined, topic: TopicEntry | null): 
   const { name } = topic;
   if (before === undefined) return [{ code: 'topic-created', detail: `topic ${name} was created` }];
   const changed = differencesOf(settingsOf(before), settingsOf(topic));
+  if (!isDeepStrictEqual(before.configs, topic.configs)) changed.push('configs');
   return changed.length === 0
     ? []
     : [{ code: 'topic-altered', detail: `topic ${name} was altered: ${changed.join(', ')}` }];
@@ -74,7 +75,9 @@ const topicEvents = (before: TopicEntry | undefined, topic: TopicEntry | null): 
 /** Events of a partition's new place, without the partition's name. `isLost` says whether a node's copies count as lost. */
 const placeEvents = (before: Place, place: Place, isLost: (node: NodeId) => boolean): ClusterEvent[] => {
   if (place.revived !== undefined && place.revived.copy !== before.revived?.copy)
-    return [{ code: 'partition-revived', detail: `goes on from the copy of node ${nodeOfCopy(place.revived.copy)}` }];
+    return [
+      { code: 'partition-revived', detail: `goes on from the replica of node ${nodeOfCopy(place.revived.copy)}` },
+    ];
   if (isDeepStrictEqual(before.move, place.move)) return [];
   if (place.move !== null)
     return exchangesOf(place.move).map((exchange) => ({
@@ -82,7 +85,7 @@ const placeEvents = (before: Place, place: Place, isLost: (node: NodeId) => bool
       detail: exchangeText(exchange, isLost).begun,
     }));
   if (isDeepStrictEqual(before.voters, place.voters))
-    return [{ code: 'move-given-up', detail: 'a move of copies was given up' }];
+    return [{ code: 'move-given-up', detail: 'a move of replicas was given up' }];
   return exchangesOf(before.move!).map((exchange) => ({
     code: 'copy-moved',
     detail: exchangeText(exchange, isLost).done,
@@ -93,14 +96,14 @@ const exchangeText = (
   { from, to }: ReturnType<typeof exchangesOf>[number],
   isLost: (node: NodeId) => boolean,
 ): { readonly begun: string; readonly done: string } => {
-  if (from === null) return { begun: `node ${to} is to have a copy, too`, done: `node ${to} has a copy, too` };
-  if (to === null) return { begun: `node ${from} is to have no copy`, done: `node ${from} has no copy any more` };
+  if (from === null) return { begun: `node ${to} is to have a replica, too`, done: `node ${to} has a replica, too` };
+  if (to === null) return { begun: `node ${from} is to have no replica`, done: `node ${from} has no replica any more` };
   if (from === to || isLost(from)) {
-    const copy = `the lost copy of node ${from}`;
+    const copy = `the lost replica of node ${from}`;
     return { begun: `${copy} is being replaced on node ${to}`, done: `${copy} was replaced on node ${to}` };
   }
   const way = `from node ${from} to node ${to}`;
-  return { begun: `a copy is on its way ${way}`, done: `a copy has moved ${way}` };
+  return { begun: `a replica is on its way ${way}`, done: `a replica has moved ${way}` };
 };
 
 interface KeptEvent extends ClusterEvent {

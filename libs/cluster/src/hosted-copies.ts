@@ -61,6 +61,8 @@ export class HostedCopies {
   /** Names of copies that are being closed. */
   private readonly closing = new Map<GroupId, NodeId>();
   private readonly waiting: Opening[] = [];
+  /** The callers that wait for each group in `waiting`. */
+  private readonly openListeners = new Map<GroupId, (() => void)[]>();
   /** Whether a new copy is waiting for an earlier copy of its partition to close. */
   private isBehind = false;
   /** The copies that the metadata name up to this offset are open or wait to be. */
@@ -81,6 +83,17 @@ export class HostedCopies {
     return this.waiting.length > 0;
   }
 
+  /** Resolves once this node has tried to open the group, or stops. Returns null if the group is not waiting to be opened. */
+  opening(group: GroupId): Promise<void> | null {
+    const listeners = this.openListeners.get(group);
+    return listeners === undefined ? null : new Promise((resolve) => listeners.push(resolve));
+  }
+
+  private endWaitFor(group: GroupId): void {
+    for (const listener of this.openListeners.get(group) ?? []) listener();
+    this.openListeners.delete(group);
+  }
+
   /** Opens and closes copies after a change of the metadata, which must include every change that this node has acted on before. */
   follow(): void {
     const { places, offset } = this.metadata;
@@ -94,6 +107,7 @@ export class HostedCopies {
       if (this.closing.has(group)) this.isBehind = true;
       else {
         this.opened.set(group, name);
+        if (!this.openListeners.has(group)) this.openListeners.set(group, []);
         this.waiting.push({ group, name, first: place.first });
       }
     }
@@ -137,6 +151,7 @@ export class HostedCopies {
     const next = this.waiting.at(0);
     // The copy may have been closed meanwhile.
     if (next !== undefined && this.opened.get(next.group) === next.name) this.open(next);
+    if (next !== undefined) this.endWaitFor(next.group);
     this.waiting.shift();
     if (this.isOpening) this.parts.scheduler.defer(this.openNext);
     else {
@@ -225,6 +240,7 @@ export class HostedCopies {
   close(): void {
     this.closed = true;
     this.cancelRetry?.();
+    for (const group of this.openListeners.keys()) this.endWaitFor(group);
   }
 }
 
@@ -232,6 +248,6 @@ export class HostedCopies {
 const lost = (path: string): TidelineError =>
   new TidelineError(
     'storage-damaged',
-    `${path} is missing. What this node acknowledged of the partition and how it voted was there, so it takes no part in it: it is replaced by a new copy`,
+    `${path} is missing. What this node acknowledged of the partition and how it voted was there, so it takes no part in it: it is replaced by a new replica`,
     { details: { directory: path } },
   );

@@ -56,13 +56,19 @@ const memberOf = ({ end = 1000, snapshots, view, projection, ...host }: Host, i:
 const needs = new LogNeeds();
 const needOf = (
   hosts: readonly Host[],
-  { nowMs = 0, log = needs, mapView = 'orders' as string | null, replaceAfterMs = REPLACE_AFTER_MS } = {},
+  {
+    nowMs = 0,
+    log = needs,
+    mapView = 'orders' as string | null,
+    replaceAfterMs = REPLACE_AFTER_MS,
+    keepsKeys = false,
+  } = {},
 ) => {
   const placed = hosts.flatMap(({ end, snapshots, projection }, i) =>
     end === null || snapshots || projection ? [asNodeId(i + 1)] : [],
   );
   return log
-    .update([{ group: GROUP, mapView, hosts: placed, hostsAfter: placed }], hosts.map(memberOf), {
+    .update([{ group: GROUP, mapView, keepsKeys, hosts: placed, hostsAfter: placed }], hosts.map(memberOf), {
       nowMs,
       replaceAfterMs,
     })
@@ -82,6 +88,14 @@ describe('a log is needed', () => {
     expect(needOf([{ snapshots: [900] }, { snapshots: [100] }, { snapshots: [500] }]).from).toBe(501);
     expect(needOf([{ snapshots: [900] }, { snapshots: [800] }]).from).toBe(801);
     expect(needOf([{ snapshots: [900] }, { snapshots: [] }, { snapshots: [] }]).from).toBe(1);
+  });
+
+  test('whole by a compacted topic, until most hosts have a snapshot of the rebuilt view', () => {
+    const [old, rebuilt] = [{ snapshots: [900, 700] }, { snapshots: [900, 700], view: { isConverted: true } }];
+    const froms = [[old], [rebuilt], [rebuilt, old, old], [rebuilt, rebuilt, old]].map(
+      (hosts) => needOf(hosts, { keepsKeys: true }).from,
+    );
+    expect(froms).toEqual([1, 701, 1, 901]);
   });
 
   test('from the end of the shortest copy whose node is up, or away for less than replace-after', () => {

@@ -1,11 +1,22 @@
-import { asOffset, nodeOfCopy, segmentAgeMsOf, type GroupId, type NodeId, type Offset, type Retention } from '#kernel';
+import {
+  CLEANUP_POLICY,
+  policiesOf,
+  allowsTrimming,
+  asOffset,
+  nodeOfCopy,
+  segmentAgeMsOf,
+  type GroupId,
+  type NodeId,
+  type Offset,
+} from '#kernel';
 import type { ReplicaNode } from '#replica';
 import type { Beat, LogCopy } from '#wire';
 import type { ClusterMetadata, Members } from './metadata.js';
 import { viewHostsAfter, viewHostsOf } from './places.js';
-import type { TopicEntry } from './records.js';
+import { groupsOf, type TopicEntry } from './records.js';
 import { regionsOf } from './regions.js';
 import { ReportedCopies, type Reports } from './reports.js';
+import { topicsBeingSplit } from './splits.js';
 
 /** The longest time for which a full disk, a halted view or a silent node keeps a log from being trimmed. */
 export const STUCK_HOLD_MS = 7 * 24 * 3_600_000;
@@ -24,6 +35,8 @@ interface NeededLog {
   readonly group: GroupId;
   /** Name of the map view of its topic; null: the topic has none. */
   readonly mapView: string | null;
+  /** True if the map view's snapshots count only once they are converted, because readers rely on the topic for every key's record. */
+  readonly keepsKeys?: boolean;
   readonly hosts: readonly NodeId[];
   /** The hosts when the partition's move is done; the same while no copy moves. */
   readonly hostsAfter: readonly NodeId[];
@@ -51,6 +64,7 @@ interface Holder {
  *     each view with one host                                         the older of its two snapshots
  *     either of these, while copies move                              the lower of the old and the new hosts' offsets
  *     each view that is being built, or has halted                    its position
+ *     the map view of a topic that has become compacted                all of the log, until it is rebuilt and has a snapshot
  *
  * Each node applies the topic's retention itself, see `trimLogs`. Trimmed records survive only in snapshots.
  */
@@ -61,7 +75,15 @@ export class LogNeeds {
   /** Computes the needs from the metadata and the nodes' reports. */
   follow(metadata: ClusterMetadata, reports: Reports, nowMs: number): Map<GroupId, LogNeed> {
     const { replaceAfterMs } = metadata.members.cluster;
-    return this.update(neededLogs(metadata), memberReports(metadata.members, reports), { nowMs, replaceAfterMs });
+    const needs = this.update(neededLogs(metadata), memberReports(metadata.members, reports), {
+      nowMs,
+      replaceAfterMs,
+    });
+    // A child's views are built from its parent's log until they have snapshots.
+    for (const topic of topicsBeingSplit(metadata))
+      if (topic.isSettling || topic.growth?.isFencing)
+        for (const group of groupsOf(topic)) needs.set(group, { from: asOffset(1), heldBy: null });
+    return needs;
   }
 
   /** `replaceAfterMs` is 0 if nodes that are away are never replaced. */
@@ -95,6 +117,10 @@ export class LogNeeds {
   }
 }
 
+/** A topic that may yet become compacted counts too, so that no answer from before that change lets its new history be trimmed. */
+const keepsKeys = ({ compact, retention, configs }: TopicEntry): boolean =>
+  compact === true || (!allowsTrimming(retention) && !policiesOf(configs?.[CLEANUP_POLICY] ?? '').includes('delete'));
+
 const neededLogs = ({ partitions, members }: ClusterMetadata): NeededLog[] =>
   partitions.map(({ group, topic, place }) => {
     const { home } = regionsOf(topic, members);
@@ -107,6 +133,7 @@ const neededLogs = ({ partitions, members }: ClusterMetadata): NeededLog[] =>
     return {
       group,
       mapView: topic.view.kind === 'map' ? topic.name : null,
+      keepsKeys: keepsKeys(topic),
       hosts: countedOf(viewHostsOf(place, members.nodes).hosts),
       hostsAfter: countedOf(viewHostsAfter(place, members.nodes)),
     };
@@ -143,10 +170,14 @@ const viewHolders = (log: NeededLog, members: readonly MemberReport[], copies: R
   return [...names].flatMap((name): Holder[] => {
     // The view belongs to another topic.
     if (name !== mapView && members.every(({ id }) => copies.view(id, name, group) === undefined)) return [];
-    const holders = [hosts, hostsAfter].map((each): Holder => {
-      const snapshots = each.map(({ id }) => copies.view(id, name, group)?.snapshotOffsets ?? []);
-      return { from: snapshotsReach(snapshots) + 1, stuck: null };
-    });
+    const snapshotsOf = ({ id }: MemberReport): readonly Offset[] => {
+      const { snapshotOffsets = [], isConverted = false } = copies.view(id, name, group) ?? {};
+      return name === mapView && log.keepsKeys === true && !isConverted ? [] : snapshotOffsets;
+    };
+    const holders = [hosts, hostsAfter].map((each): Holder => ({
+      from: snapshotsReach(each.map(snapshotsOf)) + 1,
+      stuck: null,
+    }));
     // A node that hosts the view only when a move is done builds it now.
     for (const { id, awaySinceMs } of members) {
       const copy = copies.view(id, name, group);
@@ -167,11 +198,10 @@ const snapshotsReach = (hosts: readonly (readonly Offset[])[]): number => {
 
 /* ---- trimming ---- */
 
-export const allowsTrimming = (retention: Retention): boolean =>
-  retention === 'state' || retention.ms !== null || retention.bytes !== null;
-
 /** The most segments sealed in one call. Topics that were created together come due together, and a seal takes several synced writes. */
 const CLOSED_AT_ONCE_MAX = 8;
+/** The least age at which a segment is sealed for its deleted records, so that frequent deletions make few files. */
+const DELETED_SEGMENT_AGE_MS = 5_000;
 
 /**
  * Trims this node's logs by whole segments, keeping what is needed and what the topic's retention keeps. It is called once a second.
@@ -179,25 +209,32 @@ const CLOSED_AT_ONCE_MAX = 8;
  */
 export const trimLogs = (
   node: ReplicaNode,
-  topics: Iterable<Pick<TopicEntry, 'partitions' | 'retention'>>,
+  topics: Iterable<Pick<TopicEntry, 'partitions' | 'retention' | 'splits'>>,
   neededFrom: ReadonlyMap<GroupId, Offset>,
 ): void => {
   let closed = 0;
-  for (const { partitions, retention } of topics) {
-    if (!allowsTrimming(retention)) continue;
-    for (const id of partitions) {
+  for (const { partitions, retention, splits = [] } of topics) {
+    for (const [partition, id] of partitions.entries()) {
       const group = node.group(id);
       const needed = neededFrom.get(id);
       if (group === undefined || needed === undefined) continue;
-      const segmentAgeMs = segmentAgeMsOf(retention);
+      const { deletableBefore } = group.checkpoints;
+      if (deletableBefore === 0 && !allowsTrimming(retention)) continue;
+      // Deleted records in the only segment can leave the disk once that segment is sealed.
+      const isSealDue = deletableBefore > 0 && group.log.oldestSegmentEnd === null;
+      const segmentAgeMs = isSealDue ? DELETED_SEGMENT_AGE_MS : segmentAgeMsOf(retention);
       if (segmentAgeMs !== null && closed < CLOSED_AT_ONCE_MAX && group.closeSegmentAfter(segmentAgeMs)) closed++;
       if (retention === 'state') group.trimBefore(needed);
       else {
-        const retained = group.retainedFrom({
-          ageMs: retention.ms,
-          bytes: retention.bytes === null ? null : Math.floor(retention.bytes / partitions.length),
-        });
-        group.trimBefore(asOffset(Math.min(needed, retained)));
+        const retainedAmong = (count: number): Offset =>
+          group.retainedFrom({
+            ageMs: retention.ms,
+            bytes: retention.bytes === null ? null : Math.floor(retention.bytes / count),
+          });
+        // Segments from before a fence keep the allowance that they had, or a split would delete most of the history at once.
+        const earlier = splits.find(({ from, fences }) => partition < from && retainedAmong(from) <= fences[partition]);
+        const retained = retainedAmong(earlier?.from ?? partitions.length);
+        group.trimBefore(asOffset(Math.min(needed, Math.max(retained, deletableBefore))));
       }
     }
   }

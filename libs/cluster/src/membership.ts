@@ -259,7 +259,7 @@ export const decideNodeChange = (id: NodeId, wish: NodeWish, now: NodesNow): Nod
   }
   if (wish === 'replace') {
     if (now.beats.has(id)) {
-      const message = `node ${id} is up, so its disk is not lost: tideline cluster remove ${id} takes its copies away first`;
+      const message = `node ${id} is up, so its disk is not lost: tideline cluster remove ${id} takes its replicas away first`;
       throw new TidelineError('node-up', message);
     }
     checkMajorities(id, now);
@@ -268,7 +268,7 @@ export const decideNodeChange = (id: NodeId, wish: NodeWish, now: NodesNow): Nod
   const leaving = { stay: null, drain: 'drained', remove: 'removed' } as const;
   if (node.leaving === leaving[wish]) return null;
   if (wish === 'remove' && !now.beats.has(id)) {
-    const message = `node ${id} does not answer: start it, so that its copies can be moved; if its disk is lost: tideline cluster replace ${id}`;
+    const message = `node ${id} does not answer: start it, so that its replicas can be moved; if its disk is lost: tideline cluster replace ${id}`;
     throw new TidelineError('node-away', message);
   }
   if (wish !== 'stay') checkRoom(id, now);
@@ -292,7 +292,7 @@ const checkMajorities = (id: NodeId, now: NodesNow): void => {
   const more = without.length > names.length ? ` and ${without.length - names.length} more` : '';
   throw new TidelineError(
     'majority-lost',
-    `most copies of ${names.join(', ')}${more} would be given up: start the other nodes that are away first`,
+    `most replicas of ${names.join(', ')}${more} would be given up: start the other nodes that are away first`,
     { details: { partitions: without.map(({ name }) => name).slice(0, LISTED_MAX) } },
   );
 };
@@ -319,8 +319,8 @@ const checkRoom = (id: NodeId, now: NodesNow): void => {
     const needed = homeless.nodes.length;
     const where = voting === null ? '' : ` in ${voting.length === 1 ? 'region' : 'regions'} ${voting.join(', ')}`;
     const message =
-      `${name} has ${needed} copies, and without node ${id} there ${takers.length === 1 ? 'is 1 node' : `are ${takers.length} nodes`}${where}: ` +
-      `start another node with --join, or: tideline topic alter ${topic.name} --copies ${needed > 3 ? 3 : 1}`;
+      `${name} has ${needed} replicas, and without node ${id} there ${takers.length === 1 ? 'is 1 node' : `are ${takers.length} nodes`}${where}: ` +
+      `start another node with --join, or: tideline topic alter ${topic.name} --replicas ${needed > 3 ? 3 : 1}`;
     throw new TidelineError('no-room', message, { details: { missing: 'nodes' } });
   }
   const others = [...new Set(copies.flatMap(({ takers }) => takers))];
@@ -331,7 +331,7 @@ const checkRoom = (id: NodeId, now: NodesNow): void => {
   const check = (missing: 'disk' | 'memory', bytes: number): void => {
     if (bytes <= free(missing)) return;
     const sizes = `${(bytes / GIB).toFixed(1)} GiB, and the other nodes have ${(free(missing) / GIB).toFixed(1)} GiB`;
-    const message = `the copies of node ${id} need ${sizes} of ${missing}: start another node with --join`;
+    const message = `the replicas of node ${id} need ${sizes} of ${missing}: start another node with --join`;
     throw new TidelineError('no-room', message, { details: { missing } });
   };
   // Snapshots of views are about as large as the views.

@@ -68,6 +68,16 @@ export class MetadataFollower {
     return this.until(() => !this.isReading && !this.hosted.isOpening);
   }
 
+  /** Whether copies wait to be opened on this node. */
+  get isOpening(): boolean {
+    return this.hosted.isOpening;
+  }
+
+  /** See `HostedCopies.opening`. */
+  opening(group: GroupId): Promise<void> | null {
+    return this.hosted.opening(group);
+  }
+
   private until(condition: () => boolean): Promise<void> {
     if (condition()) return Promise.resolve();
     return new Promise((resolve) => {
@@ -135,6 +145,7 @@ export class MetadataFollower {
     }
     if (this.level === members.level) return;
     this.level = members.level;
+    node.level = members.level;
     scheduler.defer(() => {
       try {
         if (!this.closed) directory.noteLevel(this.level);

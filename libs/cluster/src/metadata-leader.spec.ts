@@ -163,7 +163,7 @@ describe('the metadata leader, managing topics,', () => {
       { name: 'a', partitions: 2 },
       { name: 'with space' },
       { name: 'line\n' },
-      { name: '__own' },
+      { name: '__meta' },
       { name: '..' },
       { name: 'A' },
       { name: 'b', partitions: 0 },
@@ -254,6 +254,17 @@ describe('the metadata leader, managing topics,', () => {
     const { partitions } = await meta.create({ name: 'many', partitions: 20 });
     expect(partitions.every((group) => replica!.group(group) !== undefined)).toBe(true);
     expect(mostInTurn).toBe(1);
+  });
+
+  test('lets a view wait for a partition until it is open', async () => {
+    const meta = new TopicCluster();
+    const { replica } = meta.cluster.elect(0);
+    const { follower } = meta.leading;
+    const third = asGroupId(3);
+    let waited: Promise<boolean> | undefined;
+    replica!.onOpened(() => (waited ??= follower.opening(third)?.then(() => replica!.group(third) !== undefined)));
+    await meta.create({ name: 'many', partitions: 3 });
+    expect([await waited, follower.opening(third)]).toEqual([true, null]);
   });
 
   test('notifies a listener of every change until it unsubscribes', async () => {

@@ -1,5 +1,14 @@
 import { decideUser } from '#access';
-import { NO_OFFSET, TidelineError, asOffset, type GroupId, type NodeId, type Offset, type TopicChanges } from '#kernel';
+import {
+  NO_OFFSET,
+  OLD_COUNT_MS,
+  TidelineError,
+  asOffset,
+  type ConfiguredTopicChanges,
+  type GroupId,
+  type NodeId,
+  type Offset,
+} from '#kernel';
 import {
   encodeBatch,
   type Admission,
@@ -42,6 +51,8 @@ import {
 import { regionLossRecords, revivals } from './recovery.js';
 import { ReportedCopies } from './reports.js';
 import { checkRegions, decideHome, regionStatuses } from './regions.js';
+import { checkBesideSplit, decideSplit } from './split-rules.js';
+import { Splitter, splitSteps, topicsBeingSplit, type SplitLeader, type SplitNodes } from './splits.js';
 import { NEXT_BEAT_MS, TermState } from './term-state.js';
 import { alterTopic, assertDistinctName, createTopic, deleteTopic, type TopicSpec } from './topics.js';
 
@@ -59,6 +70,8 @@ export interface MetadataLeaderOptions {
   readonly settings: ClusterRecord | null;
   /** null: partitions stay where they are. */
   readonly nodes: LogNodes | null;
+  /** Without it, no topic gains partitions. `pauseMs` is the least time between two splits of a topic. */
+  readonly splits?: { readonly nodes: SplitNodes; readonly pauseMs?: number | undefined };
 }
 
 interface Command {
@@ -75,10 +88,11 @@ interface Command {
  *
  *     call, or upkeep once a second → queue → decide → append → applied → answer
  */
-export class MetadataLeader {
+export class MetadataLeader implements SplitLeader {
   private readonly parts: MetadataParts;
   private readonly metadata: ClusterMetadata;
   private readonly mover: Mover | null;
+  private readonly splitter: Splitter | undefined;
   private state: TermState | null = null;
   private readonly queue: Command[] = [];
   private isAppending = false;
@@ -97,6 +111,8 @@ export class MetadataLeader {
     this.parts = follower.parts;
     this.metadata = follower.metadata;
     this.mover = options.nodes && new Mover(options.nodes);
+    this.splitter =
+      options.splits && new Splitter(this, { ...this.parts, metadata: this.metadata, nodes: options.splits.nodes });
     this.stops = [follower.onProgress(() => this.next()), this.parts.group.onRoleChange(() => this.next())];
     this.scheduleUpkeep();
   }
@@ -111,7 +127,7 @@ export class MetadataLeader {
   /* ---- decide, append, applied ---- */
 
   /** Resolves when the records are in the metadata of this node. */
-  private async commit(decide: Command['decide']): Promise<void> {
+  async commit(decide: Command['decide']): Promise<void> {
     if (this.closed) throw new TidelineError('shutting-down', 'the node is stopping');
     this.assertLeads();
     if (this.queue.length >= COMMANDS_MAX)
@@ -125,6 +141,7 @@ export class MetadataLeader {
 
   private next(): void {
     while (this.canDecide()) {
+      this.splitter?.resume();
       const command = this.levelCommand() ?? this.upkeepCommand() ?? this.queue.shift() ?? this.wantedCommand();
       if (command === null) return;
       this.execute(command);
@@ -171,6 +188,10 @@ export class MetadataLeader {
     return new TidelineError('not-leader', `node ${node.nodeId} does not lead the metadata`, { details });
   }
 
+  get leads(): boolean {
+    return !this.closed && this.parts.group.isLeader;
+  }
+
   /** @throws TidelineError `not-leader` */
   assertLeads(): void {
     if (!this.parts.group.isLeader) throw this.notLeader();
@@ -212,8 +233,41 @@ export class MetadataLeader {
     await this.follower.opened();
   }
 
-  alterTopic({ group, ...changes }: { readonly group: GroupId } & TopicChanges): Promise<void> {
-    return this.commit(() => alterTopic(group, changes, this.metadata));
+  /** Resolves when the changes are recorded. A split is then only announced. */
+  async alterTopic({
+    group,
+    partitions,
+    unordered,
+    isTrial,
+    ...changes
+  }: { readonly group: GroupId } & ConfiguredTopicChanges): Promise<void> {
+    const { metadata, parts } = this;
+    const split = (): readonly RecordInput[] => {
+      const topic = metadata.topicOf(group);
+      if (topic === undefined) throw new TidelineError('unknown-topic', 'the topic is deleted');
+      checkBesideSplit(topic, { ...changes, ...(partitions !== undefined && { partitions }) });
+      if (partitions === undefined) return [];
+      const now = {
+        ...this.splitsNow,
+        wallMs: parts.clock.wallMs(),
+        pauseMs: this.options.splits?.pauseMs ?? OLD_COUNT_MS,
+      };
+      const records = decideSplit(topic, { partitions, unordered }, now);
+      const full = records.length > 1 ? parts.group.storageFull() : null;
+      if (full !== null) throw full;
+      return records;
+    };
+    // The beats tell which views the topic has, and how large they are.
+    if (partitions !== undefined) await this.firstBeats();
+    await this.commit(() => {
+      split();
+      return isTrial ? [] : alterTopic(group, changes, metadata, parts.clock.wallMs());
+    });
+    if (partitions !== undefined && !isTrial) await this.commit(split);
+  }
+
+  private get splitsNow() {
+    return { metadata: this.metadata, beats: this.leading().reports.beats(this.metadata.members) };
   }
 
   /** Resolves when the topic is deleted and its log is closed on this node, also if it was deleted earlier. */
@@ -254,7 +308,8 @@ export class MetadataLeader {
   private decideTopic(topic: TopicSpec): readonly RecordInput[] {
     const { group } = this.parts;
     const { voters, learners } = group.configuration;
-    const records = createTopic(topic, this.metadata, [...voters, ...learners]);
+    const beats = this.leading().reports.beats(this.metadata.members);
+    const records = createTopic(topic, this.metadata, [...voters, ...learners], beats);
     const full = records.length === 0 ? null : group.storageFull();
     if (full !== null) throw full;
     return records;
@@ -275,6 +330,7 @@ export class MetadataLeader {
     if (outdated !== null) throw outdated;
     reports.renew(beat);
     if (members.cluster.home !== null) lags.note(beat, this.parts.clock.monotonicMs());
+    lags.keepOnly(this.metadata.places);
     this.upkeepSoon();
     return {
       nodes: [...members.nodes.values()].map((node) => ({ id: node.id, state: node.state })),
@@ -449,10 +505,11 @@ export class MetadataLeader {
     if (successor !== undefined) group.transferLeadership(successor, () => undefined);
   }
 
-  /** Schedules an early upkeep while copies move, since each beat may allow a move's next step. */
+  /** Schedules an early upkeep while copies move or a topic is split, since each beat may allow the next step. */
   private upkeepSoon(): void {
-    if (this.mover === null || this.cancelSoon !== null) return;
-    if ([...this.metadata.places.values()].every(({ move }) => move === null)) return;
+    if (this.cancelSoon !== null) return;
+    const isMoving = this.mover !== null && [...this.metadata.places.values()].some(({ move }) => move !== null);
+    if (!isMoving && topicsBeingSplit(this.metadata).length === 0) return;
     this.cancelSoon = this.parts.scheduler.after(UPKEEP_SOON_MS, () => {
       this.cancelSoon = null;
       this.isUpkeepDue = true;
@@ -470,22 +527,27 @@ export class MetadataLeader {
     return { decide: () => this.decideUpkeep(), done: () => undefined };
   }
 
-  /** Records changes of nodes first, then revivals, then the next steps of moves. When none is due, it adjusts the members of group 0. */
+  /** Records changes of nodes first, then revivals, then the next steps of splits and moves. When none is due, it adjusts the members of group 0. */
   private decideUpkeep(): readonly RecordInput[] {
     const { group, clock } = this.parts;
     const { metadata } = this;
     const state = this.leading();
-    state.needs = state.logNeeds.follow(metadata, state.reports, clock.monotonicMs());
+    // A pass over all partitions would slow down the opening of many, whose reports are incomplete until then.
+    const isSettled = this.follower.isOpening || state.settled.holds(metadata, state.reports.beats(metadata.members));
+    if (!isSettled) state.needs = state.logNeeds.follow(metadata, state.reports, clock.monotonicMs());
     const nodes = this.decideNodes();
     const home = decideHome(metadata.members);
     const isFirst = this.options.settings !== null && !metadata.members.isSet;
     if (isFirst || home !== null)
       nodes.push(recordOfCluster({ ...this.settingsNow, home: home ?? this.settingsNow.home }));
     if (nodes.length > 0) return nodes;
-    const revived = revivals(metadata, new ReportedCopies(state.reports.beats(metadata.members)));
+    const revived = isSettled ? [] : revivals(metadata, new ReportedCopies(state.reports.beats(metadata.members)));
     if (revived.length > 0) return revived.map(([id, place]) => recordOf(placeKey(id), place));
+    const steps = splitSteps(this.splitsNow);
+    if (steps.length > 0) return steps;
     const { configuration } = group;
-    const places = [...(this.mover?.decide(this.movesNow) ?? [])];
+    const places = isSettled ? [] : [...(this.mover?.decide(this.movesNow) ?? [])];
+    if (!isSettled && places.length === 0 && this.mover?.isAsking !== true) state.settled.settle();
     const emptied = emptiedNodes(metadata, [...configuration.voters, ...configuration.outgoing]);
     if (places.length === 0 && emptied.length === 0) {
       const lost = lostNodes(metadata.members, clock.wallMs());

@@ -18,6 +18,7 @@ import {
   LEVEL_KEY,
   TOPIC_KEY_PREFIX,
   groupOfPlaceKey,
+  groupsOf,
   parseClusterRecord,
   parseLevel,
   parseNodeRecord,
@@ -55,6 +56,8 @@ export class ClusterMetadata {
   private readonly placed = new Map<GroupId, Place>();
   /** The copies of each partition, each with the offset of the first record that named it. */
   private readonly namings = new Map<GroupId, Map<NodeId, Offset>>();
+  /** The value of `partitions` until the next record is applied. */
+  private listed: readonly Partition[] | null = null;
   private lastGroup = 0;
   private appliedOffset = NO_OFFSET;
   private readonly recent = new RecentEvents();
@@ -79,13 +82,13 @@ export class ClusterMetadata {
   }
 
   /** The partitions of all topics. */
-  get partitions(): Partition[] {
-    return [...this.entries.values()].flatMap((topic) =>
+  get partitions(): readonly Partition[] {
+    return (this.listed ??= [...this.entries.values()].flatMap((topic) =>
       topic.partitions.flatMap((group, number) => {
         const place = this.placed.get(group);
         return place === undefined ? [] : [{ group, topic, name: `${topic.name}/${number}`, place }];
       }),
-    );
+    ));
   }
 
   /** The topic whose first partition is this group. */
@@ -125,6 +128,7 @@ export class ClusterMetadata {
     forEachBatch(batches, (at) => {
       const lastOffset = batchLastOffset(batches, at);
       if (lastOffset <= this.appliedOffset) return;
+      this.listed = null;
       const position = { offset: asOffset(lastOffset), logTime: batchLogTime(batches, at) };
       for (const { key, value } of decodeRecords(batches, at)) {
         if (key !== null && this.applyRecord(key.toString(), value, position)) changed = true;
@@ -147,11 +151,7 @@ export class ClusterMetadata {
     const before = this.entries.get(name);
     if (value === null) {
       this.recent.noteTopic(before, null, logTime);
-      for (const partition of before?.partitions ?? []) {
-        this.creations.delete(partition);
-        this.placed.delete(partition);
-        this.namings.delete(partition);
-      }
+      this.dropGroups(before, []);
       return this.entries.delete(name);
     }
     const entry = parseTopicEntry(value.toString());
@@ -159,11 +159,21 @@ export class ClusterMetadata {
     this.recent.noteTopic(before, entry, logTime);
     this.entries.set(name, entry);
     this.names.add(name);
-    for (const partition of entry.partitions) {
+    this.dropGroups(before, groupsOf(entry));
+    for (const partition of groupsOf(entry)) {
       if (!this.creations.has(partition)) this.creations.set(partition, offset);
       this.lastGroup = Math.max(this.lastGroup, partition);
     }
     return true;
+  }
+
+  /** Forgets the groups of a deleted topic or of a cancelled split. */
+  private dropGroups(before: TopicEntry | undefined, kept: readonly GroupId[]): void {
+    for (const group of before === undefined ? [] : groupsOf(before).slice(kept.length)) {
+      this.creations.delete(group);
+      this.placed.delete(group);
+      this.namings.delete(group);
+    }
   }
 
   private applyPlace(group: GroupId, value: Buffer | null, { offset, logTime }: Position): boolean {
@@ -178,8 +188,8 @@ export class ClusterMetadata {
   }
 
   private partitionName(group: GroupId): string {
-    const { name, partitions } = [...this.entries.values()].find((topic) => topic.partitions.includes(group))!;
-    return `${name}/${partitions.indexOf(group)}`;
+    const topic = [...this.entries.values()].find((each) => groupsOf(each).includes(group))!;
+    return `${topic.name}/${groupsOf(topic).indexOf(group)}`;
   }
 }
 

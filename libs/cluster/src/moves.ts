@@ -3,12 +3,13 @@ import { sameMembers, type ConfigurationTarget } from '#raft';
 import type { Beat, LogCopy, ViewCopy } from '#wire';
 import { balance, spreadLeaders, type BalancedNode, type BalancedPartition } from './balance.js';
 import { lostNodes } from './membership.js';
-import type { ClusterMetadata } from './metadata.js';
-import { copiesIn, decideHosts, keptCopies } from './places.js';
-import type { Place } from './records.js';
+import type { ClusterMetadata, Partition } from './metadata.js';
+import { copiesIn, decideHosts, keptCopies, viewHostsOf } from './places.js';
+import { groupsOf, type Place } from './records.js';
 import { FarPlaces, regionsOf } from './regions.js';
 import { ReportedCopies, leadersIn, type LeadingCopy, type Reports } from './reports.js';
 import { isDiskNearlyFull, isMemoryNearlyFull } from './room.js';
+import { topicsBeingSplit } from './splits.js';
 
 /** A partition whose copies may move, with what the nodes have reported of it. */
 export interface MovingPartition {
@@ -140,6 +141,14 @@ export class Mover {
     const beats = reports.beats(metadata.members);
     const copies = new ReportedCopies(beats);
     const lost = lostNodes(metadata.members, wallMs);
+    const { nodes } = metadata.members;
+    // A node without views relies on the partition's hosts without logs.
+    const viewFor = (node: NodeId, { group, topic, place }: Omit<Partition, 'name'>): ViewCopy | undefined => {
+      if (nodes.get(node)?.holds.includes('views') !== false) return copies.view(node, topic.name, group);
+      const hosts = viewHostsOf(place, nodes).hosts.filter((id) => nodes.get(id)?.holds.includes('log') === false);
+      const ready = hosts.map((id) => copies.view(id, topic.name, group)).filter((view) => view?.state === 'ready');
+      return ready.find((view) => view!.snapshotOffsets.length > 0) ?? ready[0];
+    };
     const changed = new Map<GroupId, Place>();
     for (const { group, topic, place } of metadata.partitions) {
       if (this.asked.has(group)) continue;
@@ -148,7 +157,7 @@ export class Mover {
         place,
         leading,
         log: (node) => copies.log(node, group),
-        view: topic.view.kind === 'map' ? (node) => copies.view(node, topic.name, group) : null,
+        view: topic.view.kind === 'map' ? (node) => viewFor(node, { group, topic, place }) : null,
         isLeaving: (node) => lost.has(node) || (metadata.members.nodes.get(node)?.leaving ?? null) !== null,
       });
       if (step?.kind === 'place') changed.set(group, step.place);
@@ -160,15 +169,23 @@ export class Mover {
     const isKnown = [...metadata.members.nodes.values()].every(({ id, state }) => state !== 'up' || beats.has(id));
     if (!isKnown || changed.size > 0) return changed;
     const far = new FarPlaces(metadata, copies, lost);
-    for (const [group, place] of far.decide()) changed.set(group, place);
+    // A child begins beside its parent, and needs the parent's views until it has snapshots.
+    const staying = new Set(topicsBeingSplit(metadata).flatMap(groupsOf));
+    for (const [group, place] of far.decide()) if (!staying.has(group)) changed.set(group, place);
     if (changed.size > 0) return changed;
     for (const move of balance(nodesOf(metadata, beats, lost), partitionsOf(metadata, copies))) {
+      if (staying.has(move.group)) continue;
       const place = metadata.places.get(move.group)!;
       const learning = copiesIn(place.far);
       const added = place.added + move.in.filter((name) => !learning.includes(name)).length;
       changed.set(move.group, { ...place, added, move: { in: move.in, out: move.out, ...far.after(move) } });
     }
     return changed;
+  }
+
+  /** Whether a step of a move is under way, which may fail and need to be repeated. */
+  get isAsking(): boolean {
+    return this.asked.size > 0;
   }
 
   /** Chooses hosts of views among the nodes without logs. No data moves between such hosts: each builds its views from the log. */
@@ -213,6 +230,7 @@ export class Mover {
     this.spreadAtMs = wallMs;
     const beats = reports.beats(metadata.members);
     const nodes = [...metadata.members.nodes.values()].filter(({ id, state }) => state === 'up' && beats.has(id));
+    if (nodes.length < 2) return;
     const homes = new Map(
       metadata.partitions.map(({ group, topic }) => [group, regionsOf(topic, metadata.members).home]),
     );

@@ -55,7 +55,7 @@ describe('the metadata leader, tracking nodes,', () => {
     crashOne();
     await beatFor(LEASE_MS + 5000);
     const { problems } = await leading().leader.status();
-    const detail = 'orders/0 has 2 of 3 copies: no node has room for another; start one more with --join';
+    const detail = 'orders/0 has 2 of 3 replicas: no node has room for another; start one more with --join';
     expect(problems).toContainEqual({ code: 'copy-missing', detail });
   });
 
@@ -80,7 +80,7 @@ describe('the metadata leader, tracking nodes,', () => {
     const status = await leading().leader.status();
     expect(status.nodes.filter(({ state }) => state === 'away').map(({ id }) => id)).toEqual([dead.id]);
     const awayText = new RegExp(
-      `^node ${dead.id} does not answer: start it again .* others get its copies in 10 minutes; at once: tideline cluster replace ${dead.id}$`,
+      `^node ${dead.id} does not answer: start it again .* others get its replicas in 10 minutes; at once: tideline cluster replace ${dead.id}$`,
     );
     expect(status.problems).toEqual([{ code: 'node-away', detail: expect.stringMatching(awayText) }]);
     expect(status.events[0].detail).toBe(`node ${dead.id} does not answer any more`);
@@ -174,7 +174,7 @@ describe('the metadata leader, tracking nodes,', () => {
     expect(problems.map(({ code, detail }) => `${code}: ${detail}`)).toEqual([
       'no-leader: orders/0 has no leader: one is being elected',
       'disk-nearly-full: the disk of node 1 is 99 % full, 1.0 GiB are free: give it more room',
-      'memory-nearly-full: the views of node 1 fill 95 % of the memory that they may take (--memory): it takes no copies of others; start another node with --join, or give them more',
+      'memory-nearly-full: the views of node 1 fill 95 % of the memory that they may take (--memory): it takes no replicas of others; start another node with --join, or give them more',
       expect.stringMatching(/^copy-lost: node 1 cannot open its log of orders\/0/),
       expect.stringMatching(/^view-halted: view totals@1 has halted on node 1 at events of orders\/0/),
     ]);
@@ -221,7 +221,7 @@ describe('the metadata leader, tracking nodes,', () => {
     expect((await leading().leader.status()).problems).toContainEqual({
       code: 'no-leader',
       detail:
-        'orders/0 takes no writes: most copies are missing; delete the topic, create it again and import what was exported',
+        'orders/0 takes no writes: most replicas are missing; create the topic anew, restore a backup, or make the disk with the last replica a new cluster: tideline salvage',
     });
   });
 
@@ -250,7 +250,7 @@ describe('the metadata leader, tracking nodes,', () => {
     cluster.time.runUntil(() => cluster.leader(0) === cluster.others(machine)[0]);
     const rejection = leader.changeNode({ node: asNodeId(1), wish: 'drain' }).catch((error: Error) => error.message);
     await beatFor(2000);
-    expect(await passing(cluster, rejection)).toContain('has 3 copies, and without node 1 there are 2 nodes');
+    expect(await passing(cluster, rejection)).toContain('has 3 replicas, and without node 1 there are 2 nodes');
   });
 
   test('keeps the last leader of a partition for a while before it reports no-leader', async () => {

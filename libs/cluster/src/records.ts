@@ -1,15 +1,22 @@
 import {
   FIRST_PROGRAM,
+  SPLIT_KEYS,
   TOPIC_NAME_PATTERN,
+  allowsTrimming,
   asGroupId,
   asNodeId,
   asTerm,
   topicSettingsOf,
+  withConfigs,
   type GroupId,
   type NodeId,
   type Program,
+  type Split,
   type Term,
+  type TopicConfigs,
   type TopicSettings,
+  type WithConfigs,
+  type WithSplits,
 } from '#kernel';
 import type { Beat, NodeState, RecordInput } from '#wire';
 import { isDeepStrictEqual } from 'node:util';
@@ -43,11 +50,42 @@ const isNumberUpTo = (value: unknown, max: number): value is number => isCount(v
 
 /* ---- topics ---- */
 
-export interface TopicEntry extends Omit<TopicSettings, 'partitions'> {
+/** A split that is announced and not published yet (splits.ts). */
+export interface Growth {
+  /** The groups of the new partitions, which clients do not see yet. */
+  readonly children: readonly GroupId[];
+  readonly keys: Split['keys'];
+  /** True once parents may have fences, so that the split can only go forward. */
+  readonly isFencing: boolean;
+}
+
+export interface TopicEntry extends Omit<TopicSettings, 'partitions'>, WithConfigs, WithSplits {
   readonly name: string;
   /** The Raft group of each partition. Groups are never reused, so the first one distinguishes the topic from a later one of its name. */
   readonly partitions: readonly GroupId[];
+  /**
+   * Present if an earlier release wrote the record of a topic that `isTrimmedMap`. Kafka's clients were told that such a topic keeps every
+   * key, and may have asked for that. Setting its retention again clears the mark.
+   */
+  readonly wasCalledCompact?: true;
+  /** When `expiredTo` got its value, ms since 1970; absent if that was at the topic's creation. */
+  readonly expiredSince?: number;
+  readonly growth?: Growth;
+  /** Present from the publication of a split until its views have snapshots. */
+  readonly isSettling?: true;
 }
+
+/** Returns the groups of a topic, those of an announced split included. */
+export const groupsOf = ({ partitions, growth }: TopicEntry): readonly GroupId[] =>
+  growth === undefined ? partitions : [...partitions, ...growth.children];
+
+/** Whether the topic's copies must stay where they are, and its logs must not be trimmed. */
+export const isBeingSplit = ({ growth, isSettling }: TopicEntry): boolean =>
+  growth !== undefined || isSettling === true;
+
+/** Whether the topic has a view, and a log from which the records of live keys may be trimmed. */
+export const isTrimmedMap = ({ view, retention }: Pick<TopicSettings, 'view' | 'retention'>): boolean =>
+  view.kind === 'map' && allowsTrimming(retention);
 
 export const TOPIC_KEY_PREFIX = 'topic/';
 const GROUP_MAX = 0xffff_ffff;
@@ -62,7 +100,11 @@ export const settingsOf = ({
   spread,
   reads,
   view,
+  expiredTo,
+  compact,
 }: TopicEntry): TopicSettings => ({
+  ...(compact && { compact }),
+  ...(expiredTo !== undefined && { expiredTo }),
   partitions: partitions.length,
   copies,
   retention,
@@ -74,14 +116,40 @@ export const settingsOf = ({
 
 /** Names of the settings in which two topics differ. */
 export const differencesOf = (one: TopicSettings, other: TopicSettings): string[] =>
-  (Object.keys(one) as (keyof TopicSettings)[]).filter((name) => !isDeepStrictEqual(one[name], other[name]));
+  (Object.keys({ ...one, ...other }) as (keyof TopicSettings)[]).filter(
+    (name) => !isDeepStrictEqual(one[name], other[name]),
+  );
+
+const isSplit = (value: unknown): value is Split => {
+  const { from, to, fences, atMs, keys } = (value ?? {}) as Record<string, unknown>;
+  const hasFences = Array.isArray(fences) && fences.length === from && fences.every(isCount);
+  return hasFences && isCount(to) && isCount(atMs) && SPLIT_KEYS.includes(keys as 'free');
+};
+
+const isGrowth = (value: unknown): value is Growth => {
+  const { children, keys, isFencing } = (value ?? {}) as Record<string, unknown>;
+  const hasChildren = Array.isArray(children) && children.every((group) => isNumberUpTo(group, GROUP_MAX));
+  return hasChildren && typeof isFencing === 'boolean' && SPLIT_KEYS.includes(keys as 'free');
+};
 
 export const parseTopicEntry = (json: string): TopicEntry | null => {
-  const { name, partitions, ...given } = parseObject(json) ?? {};
+  const { name, partitions, configs, expiredSince, splits, growth, isSettling, ...given } = parseObject(json) ?? {};
   if (typeof name !== 'string' || !TOPIC_NAME_PATTERN.test(name)) return null;
   if (!Array.isArray(partitions) || !partitions.every((group) => isNumberUpTo(group, GROUP_MAX))) return null;
   const settings = topicSettingsOf({ ...given, partitions: partitions.length });
-  return typeof settings === 'string' ? null : { ...settings, name, partitions: partitions.map(asGroupId) };
+  if (typeof settings === 'string') return null;
+  const texts = Object.entries(configs ?? {}).filter(([, value]) => typeof value === 'string');
+  return {
+    ...settings,
+    name,
+    partitions: partitions.map(asGroupId),
+    ...(isCount(expiredSince) && { expiredSince }),
+    ...(Array.isArray(splits) && splits.every(isSplit) && { splits }),
+    ...(isGrowth(growth) && { growth }),
+    ...(isSettling === true && { isSettling }),
+    ...withConfigs(Object.fromEntries(texts) as TopicConfigs),
+    ...(configs === undefined && isTrimmedMap(settings) && { wasCalledCompact: true }),
+  };
 };
 
 /* ---- places ---- */

@@ -5,7 +5,7 @@ import type { ClusterMetadata, Members, Partition } from './metadata.js';
 import { copiesIn, copiesOf } from './places.js';
 import type { NodeRecord, Place, TopicEntry } from './records.js';
 import type { ReportedCopies } from './reports.js';
-import { isDiskNearlyFull, isMemoryNearlyFull } from './room.js';
+import { isDiskNearlyFull, isMemoryNearlyFull, logsLeftByFiles } from './room.js';
 
 /* The regions of a topic's copies. Those in its home region vote; every other region has one learner per partition, the far copy. Pure. */
 
@@ -179,7 +179,8 @@ export class FarPlaces {
     const isLeaving = (id: NodeId): boolean => lost.has(id) || (nodes.get(id)?.leaving ?? null) !== null;
     const hasRoom = (id: NodeId): boolean => {
       const beat = reported.beats.get(id);
-      return beat !== undefined && !isDiskNearlyFull(beat.disk) && !isMemoryNearlyFull(beat.memory);
+      if (beat === undefined || logsLeftByFiles(beat, beat.logs.length) <= 0) return false;
+      return !isDiskNearlyFull(beat.disk) && !isMemoryNearlyFull(beat.memory);
     };
     return {
       regionOf: (id) => nodes.get(id)?.region ?? '',
@@ -226,6 +227,12 @@ export class CopyLags {
       this.ends.set(group, [...kept, { end, atMs: nowMs }]);
     }
     this.lagMs.set(node, lagMs);
+  }
+
+  /** Forgets the partitions of deleted topics. */
+  keepOnly(places: ReadonlyMap<GroupId, unknown>): void {
+    if (this.ends.size <= places.size + 1) return;
+    for (const group of this.ends.keys()) if (!places.has(group)) this.ends.delete(group);
   }
 
   of(node: NodeId): number {

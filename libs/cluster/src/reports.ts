@@ -117,6 +117,9 @@ export class Reports {
     const leaders = leadersIn(this.beats(members));
     const atMs = this.clock.monotonicMs();
     for (const [group, copy] of leaders) this.reportedLeaders.set(group, { copy, atMs });
+    if (this.reportedLeaders.size > leaders.size)
+      for (const [group, last] of this.reportedLeaders)
+        if (atMs - last.atMs >= NEXT_LEADER_MS) this.reportedLeaders.delete(group);
     return leaders;
   }
 
@@ -130,20 +133,20 @@ export class Reports {
   }
 }
 
+const byGroup = <Copy extends { readonly group: GroupId }>(copies: readonly Copy[]): ReadonlyMap<GroupId, Copy> =>
+  new Map(copies.map((copy) => [copy.group, copy]));
+
 /** The copies of logs and views in the last beats, by node and partition. */
 export class ReportedCopies {
   readonly leaders: ReadonlyMap<GroupId, LeadingCopy>;
   private readonly logs = new Map<NodeId, ReadonlyMap<GroupId, LogCopy>>();
-  private readonly views = new Map<NodeId, ReadonlyMap<string, ViewCopy>>();
+  private readonly views = new Map<NodeId, ReadonlyMap<string, ReadonlyMap<GroupId, ViewCopy>>>();
 
   constructor(readonly beats: ReadonlyMap<NodeId, Beat>) {
     this.leaders = leadersIn(beats);
     for (const [node, { logs, views }] of beats) {
-      this.logs.set(node, new Map(logs.map((log) => [log.group, log])));
-      const copies = views.flatMap(({ name, copies: of }) =>
-        of.map((copy) => [`${name}/${copy.group}`, copy] as const),
-      );
-      this.views.set(node, new Map(copies));
+      this.logs.set(node, byGroup(logs));
+      this.views.set(node, new Map(views.map(({ name, copies }) => [name, byGroup(copies)])));
     }
   }
 
@@ -152,13 +155,13 @@ export class ReportedCopies {
   }
 
   view(node: NodeId, name: string, group: GroupId): ViewCopy | undefined {
-    return this.views.get(node)?.get(`${name}/${group}`);
+    return this.views.get(node)?.get(name)?.get(group);
   }
 
   /** Bytes of all views of the partition on the node. */
   viewBytes(node: NodeId, group: GroupId): number {
     let bytes = 0;
-    for (const copy of this.views.get(node)?.values() ?? []) if (copy.group === group) bytes += copy.bytes;
+    for (const copies of this.views.get(node)?.values() ?? []) bytes += copies.get(group)?.bytes ?? 0;
     return bytes;
   }
 }
@@ -168,7 +171,7 @@ type CopyName = Pick<LogCopy, 'group' | 'name'>;
 
 /** While a change of members is under way, the copies that it removes still vote: their logs are needed until it is over. */
 const membersOf = ({ voters, outgoing, learners }: Configuration) => ({
-  voters: [...new Set([...voters, ...outgoing])],
+  voters: outgoing.length === 0 ? voters : [...new Set([...voters, ...outgoing])],
   learners,
 });
 
@@ -182,8 +185,9 @@ export const logCopiesOf = (node: ReplicaNode, lost: Iterable<CopyName>): LogCop
   return [
     ...node.groupIds().map((group): LogCopy => {
       const open = node.group(group)!;
-      const { role, term, logStartOffset, lastOffset, bytes } = open.status();
-      const leads = role === 'leader' ? { term, ...membersOf(open.committedConfiguration) } : null;
+      const { term, logStartOffset, lastOffset } = open;
+      const bytes = open.log.byteLength;
+      const leads = open.isLeader ? { term, ...membersOf(open.committedConfiguration) } : null;
       const { voters, outgoing } = open.configuration;
       const orphaned = open.leader === NO_NODE ? { term, lastTerm: open.lastTerm, voters, outgoing } : null;
       const state = node.diskProblem === null ? 'ready' : 'full';

@@ -1,5 +1,14 @@
-import { formatByteSize, type GroupId, type Room } from '#kernel';
-import type { TopicEntry } from './records.js';
+import {
+  TidelineError,
+  formatByteSize,
+  keepsEveryKey,
+  nodeOfCopy,
+  type GroupId,
+  type NodeId,
+  type Room,
+} from '#kernel';
+import type { Beat } from '#wire';
+import type { Place, TopicEntry } from './records.js';
 
 /* How full the disks and the memory of the nodes are, when a disk will be full, and what helps. Sizes are in bytes. */
 
@@ -15,10 +24,45 @@ export const isDiskNearlyFull = ({ free, size }: Room): boolean =>
 /** A node whose views nearly fill their memory takes no more copies. */
 export const isMemoryNearlyFull = ({ free, size }: Room): boolean => free < size * (1 - MEMORY_USED_MAX);
 
-export const filledText = ({ free, size }: Room): string =>
-  `${Math.floor((1 - free / size) * 100)} % of the memory that they may take (--memory)`;
+export const reportedBytesOf = (views: Beat['views']): number =>
+  views.flatMap(({ copies }) => copies).reduce((sum, { bytes }) => sum + bytes, 0);
 
-/** The memory that this node's views may fill. The limit is not enforced; a message is logged when the views come close to it. */
+/** Returns what the views of a node take, with what they have not reported yet. */
+export const viewBytesOf = ({ views, memory }: Pick<Beat, 'views' | 'memory'>): number =>
+  Math.max(reportedBytesOf(views), memory.size - memory.free);
+
+/** A log keeps its state file and its newest segment open, the segment for several kinds of access. */
+const FILES_PER_LOG = 4;
+/** Open files that a node needs besides its logs: older segments, snapshots, the catalog, other nodes and a few clients. */
+const OTHER_FILES = 256;
+
+/** Returns the number of further logs that the node's limit on open files allows. */
+export const logsLeftByFiles = ({ filesMax = Infinity }: Pick<Beat, 'filesMax'>, logs: number): number =>
+  Math.floor((filesMax - OTHER_FILES) / FILES_PER_LOG) - logs;
+
+/** Checks that the nodes can open the logs of new partitions. @throws TidelineError `no-room` */
+export const assertFilesFor = (
+  added: readonly Place[],
+  existing: Iterable<Place>,
+  beats: ReadonlyMap<NodeId, Pick<Beat, 'filesMax'>>,
+): void => {
+  const nodesOf = ({ voters, far }: Place): NodeId[] => [...voters, ...Object.values(far).flat()].map(nodeOfCopy);
+  const wanted = added.flatMap(nodesOf);
+  const all = [...[...existing].flatMap(nodesOf), ...wanted];
+  for (const [node, beat] of beats) {
+    const logs = all.filter((id) => id === node).length;
+    if (!wanted.includes(node) || logsLeftByFiles(beat, logs) >= 0) continue;
+    const needed = logs * FILES_PER_LOG + OTHER_FILES;
+    const message = `node ${node} would have ${logs} partitions, which need ${needed} open files, and its limit is ${beat.filesMax}: raise it (ulimit -n)`;
+    throw new TidelineError('no-room', message, { details: { missing: 'files' } });
+  }
+};
+
+/** The share may be above 100 %, since only `--memory-max` is enforced. */
+export const filledText = (viewBytes: number, size: number): string =>
+  `${Math.floor((viewBytes / size) * 100)} % of the memory that they may take (--memory)`;
+
+/** The memory that is planned for this node's views. A message is logged when they come close to it. */
 export class ViewMemory {
   private wasNearlyFull = false;
 
@@ -30,7 +74,8 @@ export class ViewMemory {
   room(viewBytes: number): Room {
     const room = { free: Math.max(0, this.size - viewBytes), size: this.size };
     const isFull = isMemoryNearlyFull(room);
-    if (isFull !== this.wasNearlyFull) this.say(`the views fill ${isFull ? filledText(room) : 'less memory again'}`);
+    if (isFull !== this.wasNearlyFull)
+      this.say(`the views fill ${isFull ? filledText(viewBytes, this.size) : 'less memory again'}`);
     this.wasNearlyFull = isFull;
     return room;
   }
@@ -73,7 +118,9 @@ export class DiskTrend {
   }
 }
 
-type StoredTopic = Pick<TopicEntry, 'name' | 'partitions' | 'retention'> & { readonly view: { readonly kind: string } };
+type StoredTopic = Pick<TopicEntry, 'name' | 'partitions' | 'retention' | 'configs' | 'compact'> & {
+  readonly view: { readonly kind: string };
+};
 
 /**
  * Advice for a full disk: first a larger disk, which loses no records, then the change of retention that frees most, with its command.
@@ -81,8 +128,8 @@ type StoredTopic = Pick<TopicEntry, 'name' | 'partitions' | 'retention'> & { rea
  */
 export const mostToFree = (topics: Iterable<StoredTopic>, bytesOf: (group: GroupId) => number): string => {
   let most = { frees: 0, topic: '', kept: '' };
-  for (const { name, partitions, retention, view } of topics) {
-    if (retention === 'state') continue;
+  for (const { name, partitions, retention, view, configs, compact } of topics) {
+    if (retention === 'state' || compact || keepsEveryKey(configs)) continue;
     const bytes = partitions.reduce((sum, group) => sum + bytesOf(group), 0);
     // A map needs no old records; of other topics the older half goes.
     const isMap = view.kind === 'map';

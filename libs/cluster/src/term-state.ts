@@ -3,6 +3,7 @@ import { LogNeeds, type LogNeed } from './log-needs.js';
 import type { NodeRecord } from './records.js';
 import { CopyLags } from './regions.js';
 import { Reports } from './reports.js';
+import { SettledState } from './settled-state.js';
 
 /** A node that is up sends its next beat within this time. */
 export const NEXT_BEAT_MS = 2_500;
@@ -10,6 +11,7 @@ export const NEXT_BEAT_MS = 2_500;
 /** State that the leader of group 0 keeps for one term. The next leader begins anew. */
 export class TermState {
   readonly reports: Reports;
+  readonly settled: SettledState;
   readonly logNeeds = new LogNeeds();
   readonly lags = new CopyLags();
   /** Updated once a second. */
@@ -19,6 +21,7 @@ export class TermState {
     readonly term: number,
     private readonly clock: Pick<Clock, 'monotonicMs'>,
   ) {
+    this.settled = new SettledState(clock);
     this.reports = new Reports(clock);
   }
 

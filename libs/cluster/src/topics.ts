@@ -1,4 +1,22 @@
 import {
+  CLEANUP_POLICY,
+  COMPACTION_LAG_MS_MAX,
+  COMPACTION_LAG_MS_MIN,
+  HISTORY_DEFAULT,
+  LEVEL_OF,
+  policiesOf,
+  type TopicConfigs,
+  RETENTION_BYTES,
+  RETENTION_MS,
+  allowsTrimming,
+  assertLevel,
+  changedConfigs,
+  keepsEveryKey,
+  topicNameProblem,
+  withConfigs,
+  type ConfigChanges,
+  type Retention,
+  type WithConfigs,
   LINEARIZABLE_READS,
   TidelineError,
   asGroupId,
@@ -9,21 +27,23 @@ import {
   type GivenTopicSettings,
   type GroupId,
   type NodeId,
-  type TopicChanges,
+  type ConfiguredTopicChanges,
   type TopicReads,
   type TopicSettings,
 } from '#kernel';
-import type { RecordInput } from '#wire';
+import type { Beat, RecordInput } from '#wire';
 import { isDeepStrictEqual } from 'node:util';
+import { assertNoExpiryTarget, checkExpiryTarget } from './expiry-targets.js';
 import type { ClusterMetadata, Members } from './metadata.js';
 import { choosePlaces } from './places.js';
-import { differencesOf, placeKey, recordOf, settingsOf, topicKey, type TopicEntry } from './records.js';
+import { differencesOf, isTrimmedMap, placeKey, recordOf, settingsOf, topicKey, type TopicEntry } from './records.js';
 import { SPREAD_REGIONS, assertRegionsKnown, checkRegions, regionsOf } from './regions.js';
+import { assertFilesFor } from './room.js';
 
 /* The records that create, alter and delete a topic; none if nothing would change. Pure. */
 
 /** A topic with the settings that are given for it. */
-export interface TopicSpec extends GivenTopicSettings {
+export interface TopicSpec extends GivenTopicSettings, WithConfigs {
   readonly name: string;
 }
 
@@ -33,13 +53,24 @@ const validSettings = (given: GivenTopicSettings): TopicSettings => {
   return settings;
 };
 
-/** Returns the record of a topic. Settings that programs before level 3 do not know are left out where they are not set. */
-export const recordOfTopic = ({ regions, spread, reads, ...topic }: TopicEntry): RecordInput =>
+/**
+ * Returns the record of a topic. Settings that programs before level 3 do not know are left out where they are not set. Even empty configs
+ * tell a record from those of earlier releases, which ignore the member.
+ */
+export const recordOfTopic = ({
+  regions,
+  spread,
+  reads,
+  configs = {},
+  wasCalledCompact,
+  ...topic
+}: TopicEntry): RecordInput =>
   recordOf(topicKey(topic.name), {
     ...topic,
     ...(regions.length > 0 && { regions }),
     ...(spread && { spread }),
     ...(!isDeepStrictEqual(reads, LINEARIZABLE_READS) && { reads }),
+    ...(isTrimmedMap(topic) && !wasCalledCompact ? { configs } : withConfigs(configs)),
   });
 
 /** Errors: `unsupported-version`, `bad-request`. */
@@ -48,7 +79,7 @@ const checkSpread = (settings: TopicSettings, members: Members): void => {
   assertRegionsKnown(members.level);
   const { home, far } = regionsOf(settings, members);
   if (far.length >= SPREAD_REGIONS - 1) return;
-  const message = `a topic that is spread has copies in three regions, and there are ${[home ?? [], ...far].flat().join(', ') || 'none'}`;
+  const message = `a topic that is spread has replicas in three regions, and there are ${[home ?? [], ...far].flat().join(', ') || 'none'}`;
   throw new TidelineError('bad-request', message);
 };
 
@@ -65,14 +96,44 @@ export const assertDistinctName = (name: string, { topics }: ClusterMetadata): v
   throw new TidelineError('bad-request', message);
 };
 
-/** `configured`: voters and learners of group 0. Errors: `bad-request`, `topic-exists`. */
-export const createTopic = (
-  { name, ...given }: TopicSpec,
-  { topics, members, places, nextGroup }: ClusterMetadata,
-  configured: readonly NodeId[],
-): readonly RecordInput[] => {
-  const problem = name === GROUPS_TOPIC ? null : nameProblem(name);
+/** Errors: `bad-request`, `unsupported-version`, `not-ready`. */
+const checkName = (name: string, { level, nodes }: Members): void => {
+  if (name === GROUPS_TOPIC || nameProblem(name) === null) return;
+  const problem = topicNameProblem(name);
   if (problem !== null) throw new TidelineError('bad-request', problem);
+  const present = [...nodes.values()].filter(({ state }) => state !== 'gone');
+  assertLevel({ level, nodes: present }, LEVEL_OF.kafkaTopics, 'names that begin with __ or have over 128 characters');
+};
+
+/**
+ * The view keeps a tombstone for the time of the history and more. A history that is limited only by size could outlast it.
+ * Errors: `bad-request`, `unsupported-version`, `not-ready`.
+ */
+const checkCompaction = (
+  { compact, retention }: TopicSettings,
+  configs: TopicConfigs,
+  { level, nodes }: Members,
+): void => {
+  if (!compact) return;
+  const present = [...nodes.values()].filter(({ state }) => state !== 'gone');
+  assertLevel({ level, nodes: present }, LEVEL_OF.compaction, 'compacted topics');
+  const mayDelete = policiesOf(configs[CLEANUP_POLICY] ?? '').includes('delete');
+  if (retention !== 'state' && retention.ms === null && retention.bytes !== null && !mayDelete)
+    throw new TidelineError(
+      'bad-request',
+      'the retention of a compacted topic is its history: give a time beside the size',
+    );
+};
+
+/** `configured`: voters and learners of group 0. Errors: `bad-request`, `topic-exists`, `no-room`. */
+export const createTopic = (
+  { name, configs, ...given }: TopicSpec,
+  metadata: ClusterMetadata,
+  configured: readonly NodeId[],
+  beats: ReadonlyMap<NodeId, Beat> = new Map(),
+): readonly RecordInput[] => {
+  const { topics, members, places, nextGroup } = metadata;
+  checkName(name, members);
   const settings = validSettings(given);
   const existing = topics.get(name);
   if (existing === undefined) {
@@ -80,17 +141,21 @@ export const createTopic = (
     checkRegions(settings.regions, members);
     checkReads(settings.reads, members);
     checkSpread(settings, members);
+    checkCompaction(settings, configs ?? {}, members);
+    if (settings.expiredTo !== undefined) checkExpiryTarget(name, settings.expiredTo, metadata);
     const wanted = { ...settings, ...regionsOf(settings, members) };
     const chosen = choosePlaces(wanted, members.withConfigured(configured), places.values());
     if (chosen.some(({ voters }) => voters.length === 0)) {
       throw new TidelineError('bad-request', `no node in region ${wanted.home} holds logs: start one there first`);
     }
+    assertFilesFor(chosen, places.values(), beats);
     return [
-      recordOfTopic({ ...settings, name, partitions }),
+      recordOfTopic({ ...settings, name, partitions, ...withConfigs(configs) }),
       ...chosen.map((place, i) => recordOf(placeKey(partitions[i]), place)),
     ];
   }
   const differing = differencesOf(settingsOf(existing), settings);
+  if (configs !== undefined && !isDeepStrictEqual(configs, existing.configs)) differing.push('configs');
   if (differing.length === 0) return [];
   const way = `this shows them: tideline topic describe ${name}`;
   throw new TidelineError('topic-exists', `topic ${name} exists, and its ${differing.join(', ')} differ; ${way}`, {
@@ -98,33 +163,73 @@ export const createTopic = (
   });
 };
 
+/** Removes the configs that no longer hold when a retention is set without them. */
+const configsReplacedBy = ({ retention, compact }: TopicSettings): ConfigChanges => ({
+  ...(compact ? { [COMPACTION_LAG_MS_MIN]: null, [COMPACTION_LAG_MS_MAX]: null } : { [RETENTION_MS]: null }),
+  [RETENTION_BYTES]: null,
+  ...(retention === 'state' && { [CLEANUP_POLICY]: null }),
+});
+
+/** A topic that becomes compacted keeps a retention that has a time. */
+const historyOf = (retention: Retention): Retention =>
+  retention === 'state' || retention.ms === null ? HISTORY_DEFAULT : retention;
+
+const trimsCompacted = (name: string): TidelineError =>
+  new TidelineError(
+    'bad-request',
+    `topic ${name} has ${CLEANUP_POLICY}=compact, and with a retention alone its Kafka consumers would lose keys: ` +
+      `say --compact too, or first set ${CLEANUP_POLICY} to compact,delete or delete with a Kafka client`,
+  );
+
 /** `group` is the first partition of the topic. Errors: `unknown-topic`, `bad-request`. */
 export const alterTopic = (
   group: GroupId,
-  { copies, retention, regions, spread, reads }: TopicChanges,
+  { copies, retention, regions, spread, reads, expiredTo, compact, configs: configChanges }: ConfiguredTopicChanges,
   metadata: ClusterMetadata,
+  wallMs: number,
 ): readonly RecordInput[] => {
   const topic = metadata.topicOf(group);
   if (topic === undefined) throw new TidelineError('unknown-topic', 'the topic is deleted');
   const before = settingsOf(topic);
+  const becomesCompacted = compact === true && !before.compact;
   const settings = validSettings({
     ...before,
+    ...(compact !== undefined && { compact }),
     copies: copies ?? before.copies,
-    retention: retention ?? before.retention,
+    retention: retention ?? (becomesCompacted ? historyOf(before.retention) : before.retention),
     regions: regions ?? before.regions,
     spread: spread ?? before.spread,
     reads: reads ?? before.reads,
+    ...(expiredTo !== undefined && { expiredTo }),
   });
-  if (differencesOf(before, settings).length === 0) return [];
+  const isPromised = keepsEveryKey(changedConfigs(topic.configs, configChanges ?? {}));
+  // A log that was compacted has lost records already, whatever its retention is now.
+  if (isPromised && !settings.compact && (before.compact || allowsTrimming(settings.retention)))
+    throw trimsCompacted(topic.name);
+  const configs = changedConfigs(topic.configs, {
+    ...(configChanges ?? (retention ? configsReplacedBy(settings) : {})),
+    ...(becomesCompacted && !isPromised && { [CLEANUP_POLICY]: null, [RETENTION_MS]: null }),
+  });
+  const { wasCalledCompact, compact: _compact, ...unmarked } = topic;
+  const isSame = differencesOf(before, settings).length === 0 && isDeepStrictEqual(configs, topic.configs ?? {});
+  if (isSame && !(wasCalledCompact && retention)) return [];
   if (regions) checkRegions(settings.regions, metadata.members);
   if (reads) checkReads(settings.reads, metadata.members);
   checkSpread(settings, metadata.members);
+  checkCompaction(settings, configs, metadata.members);
   const { partitions: _partitions, view: _view, ...changed } = settings;
-  return [recordOfTopic({ ...topic, ...changed })];
+  const mark = retention || becomesCompacted ? {} : { wasCalledCompact };
+  const altered = { ...unmarked, ...mark, ...changed, configs };
+  if (settings.expiredTo === before.expiredTo) return [recordOfTopic(altered)];
+  if (expiredTo) checkExpiryTarget(topic.name, expiredTo, metadata);
+  const { expiredTo: _expiredTo, expiredSince: _expiredSince, ...rest } = altered;
+  return [recordOfTopic({ ...rest, ...(expiredTo && { expiredTo, expiredSince: wallMs }) })];
 };
 
-/** `group` is the first partition of the topic. */
+/** `group` is the first partition of the topic. Errors: `bad-request`. */
 export const deleteTopic = (group: GroupId, metadata: ClusterMetadata): readonly RecordInput[] => {
   const topic = metadata.topicOf(group);
-  return topic === undefined ? [] : [{ key: Buffer.from(topicKey(topic.name)), value: null }];
+  if (topic === undefined) return [];
+  assertNoExpiryTarget(topic.name, metadata);
+  return [{ key: Buffer.from(topicKey(topic.name)), value: null }];
 };

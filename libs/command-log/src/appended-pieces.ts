@@ -24,7 +24,7 @@ export class AppendedPieces {
     for (const [other, { lastAtMs }] of this.appends) if (lastAtMs + IDLE_MS_MAX < nowMs) this.remove(other);
     if (this.bytes + piece.length > BYTES_MAX) {
       this.remove(id);
-      throw new TidelineError('overloaded', 'too many long transactions are on their way to this node');
+      throw new TidelineError('overloaded', `the long transactions on their way to this node fill ${BYTES_MAX} bytes`);
     }
     let pieces = this.appends.get(id);
     if (pieces === undefined) this.appends.set(id, (pieces = { list: [], bytes: 0, lastAtMs: nowMs }));

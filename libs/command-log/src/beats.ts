@@ -1,11 +1,14 @@
 import { NO_OFFSET, toTidelineError, type NodeId, type Offset, type Scheduler, type TidelineError } from '#kernel';
-import type { Beat, BeatAnswer, LogCopy, ViewReport } from '#wire';
+import type { Beat, BeatAnswer, LogCopy, SplitObstacle, ViewReport } from '#wire';
 import type { ControllerCalls } from './cluster-admin.js';
 
 export const BEAT_EVERY_MS = 1_000;
 
 /** The facts about a node that do not change while it runs. */
-export type NodeIdentity = Pick<Beat, 'holds' | 'node' | 'directory' | 'addresses' | 'region' | 'zone' | 'program'>;
+export type NodeIdentity = Pick<
+  Beat,
+  'holds' | 'node' | 'directory' | 'addresses' | 'region' | 'zone' | 'program' | 'filesMax'
+>;
 
 /** The copies of the cluster's logs and views that a node has. */
 export interface LogCopies {
@@ -15,6 +18,9 @@ export interface LogCopies {
 }
 export interface ViewCopies {
   viewCopies(): readonly ViewReport[];
+  splitObstacles?(): readonly SplitObstacle[];
+  /** The bytes of all views at which writes are refused; absent if there is no limit. */
+  readonly viewBytesMax?: number | undefined;
 }
 export interface ClockReport {
   readonly wrongClock: Beat['wrongClock'];
@@ -84,6 +90,17 @@ export class Beats {
     for (const { copies } of views) for (const { bytes } of copies) viewBytes += bytes;
     const wrongClock = clocks?.wrongClock ?? null;
     const metadataOffset = logs?.metadataOffset ?? NO_OFFSET;
-    return { ...identity, ...room(viewBytes), logs: logs?.logCopies() ?? [], views, wrongClock, metadataOffset };
+    const splitObstacles = this.views?.splitObstacles?.() ?? [];
+    const { viewBytesMax } = this.views ?? {};
+    return {
+      ...identity,
+      ...room(viewBytes),
+      ...(viewBytesMax !== undefined && { viewBytesMax }),
+      ...(splitObstacles.length > 0 && { splitObstacles }),
+      logs: logs?.logCopies() ?? [],
+      views,
+      wrongClock,
+      metadataOffset,
+    };
   }
 }

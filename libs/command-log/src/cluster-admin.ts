@@ -1,6 +1,16 @@
-import { NO_NODE, NO_TERM, type NodeId, type Term, type TopicChanges, type TopicSettings } from '#kernel';
+import {
+  NO_NODE,
+  NO_TERM,
+  type NodeId,
+  type Offset,
+  type Term,
+  type ConfiguredTopicChanges,
+  type TopicSettings,
+  type WithConfigs,
+} from '#kernel';
 import type { ServiceClient } from '#net';
 import type {
+  ActiveProducer,
   ClusterDescriptionMessage,
   Recovery,
   RecoveryRequest,
@@ -41,11 +51,15 @@ export interface ClusterAdmin {
    * Resolves when the topic accepts writes. It also succeeds if the topic exists with the same settings, so it can be retried.
    * Errors: `topic-exists` (with other settings) · `bad-request` · `timeout` …
    */
-  createTopic(name: string, settings: TopicSettings): Promise<void>;
+  createTopic(name: string, settings: TopicSettings & WithConfigs): Promise<void>;
   /** Errors: `unknown-topic` · `bad-request` */
-  alterTopic(name: string, changes: TopicChanges): Promise<void>;
+  alterTopic(name: string, changes: ConfiguredTopicChanges): Promise<void>;
   /** Errors: `unknown-topic` */
   deleteTopic(name: string): Promise<void>;
+  /** Deletes the records below an offset for readers. They leave the disk when no view needs them. Errors: `offset-out-of-range` … */
+  deleteBefore(target: Target, offset: Offset): Promise<void>;
+  /** Lists the producers that number their records and have written to the partition lately. */
+  producersOf(target: Target): Promise<readonly ActiveProducer[]>;
   /** Errors: `not-a-member` · `timeout` */
   transferLeadership(target: Target, to: NodeId): Promise<void>;
   /** Tails the log of group 0 from its beginning. It moves to another node if its source fails. */

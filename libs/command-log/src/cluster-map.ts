@@ -1,11 +1,14 @@
 import {
   FIRST_PROGRAM,
+  META_GROUP,
   NO_NODE,
   NO_OFFSET,
   NO_TERM,
   TidelineError,
   asGroupId,
   unknownTopic,
+  compactionOf,
+  withConfigs,
   type GroupId,
   type NodeId,
   type Rng,
@@ -26,6 +29,9 @@ import type { LogTopic, Target } from './command-log.js';
 import type { LogNodeDirectory } from './log-node-directory.js';
 import type { LogNode } from './log-node.js';
 
+/** The leaders of deleted partitions are forgotten when there are this many more than twice the partitions. */
+const SPARE_LEADERS = 64;
+
 export const NO_CLUSTER: ClusterDescription = {
   clusterId: '',
   level: FIRST_PROGRAM.level,
@@ -41,7 +47,8 @@ export const REFRESH_PAUSE_MS = 50;
 
 /** Returns whether two descriptions are equal apart from offsets, which move with every append and do not affect routing. */
 const differOnlyInOffsets = (one: unknown, other: unknown): boolean => {
-  if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return one === other;
+  if (one === other) return true;
+  if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return false;
   const names = Object.keys(one);
   return (
     names.length === Object.keys(other).length &&
@@ -63,23 +70,37 @@ export const isCutOff = ({ node: own, nodes }: ClusterDescription): boolean => {
   return others.length > 0 && others.every(({ alive }) => !alive);
 };
 
-/** The id is unique, because no later topic gets the same first group. */
-export const topicIdOf = (clusterId: string, firstGroup: GroupId): string => `${clusterId}-${firstGroup}`;
+/** A cluster that continues another one, after a restore or a salvage, has the id `ORIGIN.SUFFIX`. */
+const originOf = (clusterId: string): string => clusterId.split('.', 1)[0];
 
-export const logTopicOf = (
-  clusterId: string,
-  { name, partitions, view, reads, sharedId }: TopicDescription,
-): LogTopic => ({
-  name,
-  id: sharedId ?? topicIdOf(clusterId, partitions[0].group),
-  partitions: partitions.length,
-  view,
-  ...(reads.consistency !== 'linearizable' && { reads }),
-});
+export const successorIdOf = (clusterId: string, rng: Rng): string =>
+  `${originOf(clusterId)}.${rng.nextU32().toString(16).padStart(8, '0')}`;
+
+/**
+ * The id is unique, because no later topic gets the same first group. It stays the same in a successor of the cluster, since groups'
+ * offsets, snapshots and archives are stored under it.
+ */
+export const topicIdOf = (clusterId: string, firstGroup: GroupId): string => `${originOf(clusterId)}-${firstGroup}`;
+
+export const logTopicOf = (clusterId: string, topic: TopicDescription): LogTopic => {
+  const { name, partitions, view, reads, configs, sharedId, splits, nextPartitions } = topic;
+  const compaction = sharedId === undefined ? compactionOf(topic) : null;
+  return {
+    name,
+    id: sharedId ?? topicIdOf(clusterId, partitions[0].group),
+    partitions: partitions.length,
+    view,
+    ...(reads.consistency !== 'linearizable' && { reads }),
+    ...withConfigs(configs),
+    ...(compaction && { compaction }),
+    ...(splits && { splits }),
+    ...(nextPartitions && { nextPartitions }),
+  };
+};
 
 /** Returns whether the topic with this id was deleted. A topic too new for the describing node has a group of `nextGroup` or above. */
 export const wasDeleted = (id: string, { clusterId, nextGroup, topics }: ClusterDescription): boolean => {
-  const prefix = `${clusterId}-`;
+  const prefix = `${originOf(clusterId)}-`;
   const group = id.startsWith(prefix) ? Number(id.slice(prefix.length)) : Number.NaN;
   return group < nextGroup && topics.every(({ partitions }) => partitions[0].group !== group);
 };
@@ -96,7 +117,10 @@ export class ClusterMap {
   private readonly topicSubject = new BehaviorSubject<readonly LogTopic[]>([]);
   readonly topicChanges: Observable<readonly LogTopic[]> = this.topicSubject.asObservable();
   /** The topics by name. */
-  private described = new Map<string, { readonly id: string; readonly partitions: readonly PartitionDescription[] }>();
+  private described = new Map<
+    string,
+    { readonly topic: LogTopic; readonly partitions: readonly PartitionDescription[] }
+  >();
   private readonly leaders = new Map<GroupId, PartitionLeader>();
   private refreshing: Promise<void> | null = null;
   /** Resolves when the next refresh may start. */
@@ -211,7 +235,7 @@ export class ClusterMap {
     this.known = description;
     const logTopics = topics.map((topic) => logTopicOf(description.clusterId, topic));
     this.described = new Map(
-      topics.map(({ name, partitions }, i) => [name, { id: logTopics[i].id, partitions }] as const),
+      topics.map(({ name, partitions }, i) => [name, { topic: logTopics[i], partitions }] as const),
     );
     if (differOnlyInOffsets(description, this.subject.value)) return;
     this.subject.next(description);
@@ -253,6 +277,11 @@ export class ClusterMap {
   }
 
   private learnLeaders(description: ClusterDescription): void {
+    const groups = description.topics.flatMap(({ partitions }) => partitions.map(({ group }) => group));
+    if (this.leaders.size > 2 * groups.length + SPARE_LEADERS) {
+      const existing = new Set([META_GROUP, ...groups]);
+      for (const group of this.leaders.keys()) if (!existing.has(group)) this.leaders.delete(group);
+    }
     for (const topic of description.topics) {
       for (const { group, leader, term } of topic.partitions) this.learnLeader(group, { node: leader, term });
     }
@@ -341,7 +370,11 @@ export class ClusterMap {
   /** Returns undefined if there is no such topic, or the topic of that name has another id. */
   private partitionsOf({ topic, id }: Target): readonly PartitionDescription[] | undefined {
     const found = this.described.get(topic);
-    return id === undefined || found?.id === id ? found?.partitions : undefined;
+    return id === undefined || found?.topic.id === id ? found?.partitions : undefined;
+  }
+
+  topicIfKnown(name: string): LogTopic | undefined {
+    return this.described.get(name)?.topic;
   }
 
   has(target: Target): boolean {
@@ -350,7 +383,7 @@ export class ClusterMap {
 
   /** Returns the target with the id of the topic that has the name now. */
   identified(target: Target): Target {
-    const id = target.id ?? this.described.get(target.topic)?.id;
+    const id = target.id ?? this.topicIfKnown(target.topic)?.id;
     return id === undefined ? target : { ...target, id };
   }
 

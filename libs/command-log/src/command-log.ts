@@ -1,5 +1,5 @@
-import type { LogTime, Offset, TopicReads, ViewSettings } from '#kernel';
-import type { Appended, BarrierPoint, FetchResult, LogExtent, Tailed } from '#wire';
+import type { Compaction, LogTime, Offset, TopicReads, ViewSettings, WithConfigs, WithSplits } from '#kernel';
+import type { Appended, BarrierPoint, Bookmark, FetchResult, LogExtent, Tailed } from '#wire';
 import type { Observable } from 'rxjs';
 
 export type { FetchResult, LogExtent } from '#wire';
@@ -17,14 +17,18 @@ export interface Target {
   readonly partition: number;
 }
 
-export interface LogTopic {
+export interface LogTopic extends WithConfigs, WithSplits {
   readonly name: string;
   /** The id is never used again, not even for a topic of the same name. */
   readonly id: string;
   readonly partitions: number;
+  /** Present while the topic grows to this count. */
+  readonly nextPartitions?: number;
   readonly view: { readonly kind: 'map' | 'none' } & ViewSettings;
   /** The consistency of reads that name none; linearizable unless the topic says otherwise. */
   readonly reads?: TopicReads;
+  /** Present if the map view stands in for the older part of the log. */
+  readonly compaction?: Compaction;
   /** Present if other programs write the topic by their own rules. */
   readonly shared?: SharedTopic;
 }
@@ -38,15 +42,60 @@ export interface SharedTopic {
   readonly snapshotAgeMsMax: number | null;
   /** True if a key may be in any partition; else it is where `partitionOf` says. */
   readonly hasKeysInAnyPartition: boolean;
+  readonly findings: readonly SharedFinding[];
+}
+
+/**
+ * What a shared topic's records have shown: a key in another partition than `partitionOf` gives, a record that was decoded, or a change
+ * whose key is JSON without a schema. A log learns this only from the records that it reads, so snapshots keep it.
+ */
+export type SharedFinding = 'misplaced-keys' | 'decoded' | 'bare-keys';
+
+export interface TailOptions {
+  readonly creditBytes?: number;
+  /**
+   * For a shared topic: the term of the batch before the tail's start, and what was found up to there. If the log has lost that batch,
+   * the tail fails with `offset-out-of-range` and the detail `divergedAfter`.
+   */
+  readonly resumed?: { readonly term: number; readonly findings: readonly SharedFinding[] };
+}
+
+export interface AppendOptions {
+  readonly timeoutMs?: number;
+  /** The count of partitions by which the batch was made. If the topic has more, the batch is only answered as a repeat of an earlier one. */
+  readonly partitions?: number;
+  /** True if the batch is worth storing compressed. Readers get it back as it was given. */
+  readonly packs?: boolean;
+}
+
+export interface LogPage extends FetchResult {
+  /** Present if some of the batches are stored compressed. */
+  readonly wasPacked?: true;
 }
 
 export type AppendResult = Omit<Appended, 'term' | 'node'>;
-export type Barrier = Pick<BarrierPoint, 'offset' | 'time'>;
+export type Barrier = Pick<BarrierPoint, 'offset' | 'time' | 'unloggedTime'>;
+
+export interface BarrierOptions {
+  readonly timeoutMs?: number;
+  /** True if the caller can do without the present time. An idle log then appends no time record, which would take an offset. */
+  readonly isUntimed?: boolean;
+}
 
 /** A piece of a tail. The source sends no more than the credit allows until chunks are released. */
 export interface TailChunk extends Tailed {
   /** Returns the chunk's bytes as credit. Call it once the chunk is processed. */
   release(): void;
+}
+
+export interface ReadOptions {
+  /**
+   * True for a reader of records, and not for a view, which needs every offset. Such a reader gets no deleted records. If it reads from
+   * below the log's start, and only control batches were trimmed in between, it begins at the start.
+   */
+  readonly isForReader?: boolean;
+  /** True if a fetch asks the leader first, because its caller takes the answer's end for the end of the partition. */
+  readonly prefersLeader?: boolean;
 }
 
 /** Errors of every call that names a partition: `unknown-topic` · `unknown-partition` · `shutting-down`. */
@@ -57,11 +106,14 @@ export interface CommandLog {
   readonly topicChanges: Observable<readonly LogTopic[]>;
   /** Refreshes the topics before it rejects with `unknown-topic`. */
   topic(name: string): Promise<LogTopic>;
+  /** Resolves when `topics` has this count or a higher one. It is absent if the log has no splits. A timeout rejects with `not-ready`. */
+  untilPartitions?(topic: string, partitions: number, timeoutMs?: number): Promise<void>;
   /**
    * Appends one encoded batch (see libs/wire), all of it or nothing, at consecutive offsets; resolves when it is committed. Rejects with
+   * `repartitioned` if its keys belong in other partitions since a split; `topics` then has the new count. Rejects with
    * `method-not-allowed` where the log can only be read. After an outcome `unknown` it may be in the log.
    */
-  append(target: Target, batch: Buffer, options?: { readonly timeoutMs?: number }): Promise<AppendResult>;
+  append(target: Target, batch: Buffer, options?: AppendOptions): Promise<AppendResult>;
   /**
    * Reads committed batches, starting with the one that holds `from`. They may be divided differently than they were appended.
    * `offset-out-of-range` has the detail `logStartOffset`.
@@ -69,12 +121,12 @@ export interface CommandLog {
   fetch(
     target: Target,
     from: Offset,
-    options: { readonly maxBytes: number; readonly maxWaitMs: number },
-  ): Promise<FetchResult>;
+    options: { readonly maxBytes: number; readonly maxWaitMs: number } & ReadOptions,
+  ): Promise<LogPage>;
   /** Resumes after disconnects, without loss or duplicates. At most about `creditBytes` are unreleased. */
-  tail(target: Target, from: Offset, options?: { readonly creditBytes?: number }): Observable<TailChunk>;
+  tail(target: Target, from: Offset, options?: TailOptions & ReadOptions): Observable<TailChunk>;
   /** Covers every append acknowledged before the call. */
-  barrier(target: Target, options?: { readonly timeoutMs?: number }): Promise<Barrier>;
+  barrier(target: Target, options?: BarrierOptions): Promise<Barrier>;
   /** Fetches the partition's current first and last offsets. */
   extent(target: Target, options?: { readonly timeoutMs?: number }): Promise<LogExtent>;
   /** Returns the offset of the first batch not before `time`, else one past the end. */
@@ -85,4 +137,10 @@ export interface CommandLog {
 /** A log that recognises a repeated batch by the session in its header. */
 export interface ProducerSessions {
   openSession(target: Target): Promise<number>;
+}
+
+/** A log that keeps the bookmarks of the cluster's own writers (libs/wire bookmark.ts). */
+export interface BookmarkedLog {
+  /** Returns the writer's committed bookmark. It may be outdated, and an append after it then fails with `condition-failed`. */
+  bookmark(target: Target, writer: number): Promise<Bookmark>;
 }

@@ -1,6 +1,6 @@
 import { TidelineError, retryDelayMs, toTidelineError, type Offset, type Rng, type Scheduler } from '#kernel';
 import { Observable, Subscription } from 'rxjs';
-import type { TailChunk } from './command-log.js';
+import type { ReadOptions, TailChunk } from './command-log.js';
 import type { LogNode } from './log-node.js';
 
 /** The replicas of one log, for a tail that knows nothing of groups and topics. */
@@ -18,6 +18,12 @@ export interface TailSource {
   readonly scheduler: Scheduler;
 }
 
+/** Returns the log's start if the error says that no record lies between `from` and it, else null. */
+export const startAfterControl = ({ details }: TidelineError, from: Offset): Offset | null => {
+  const { logStartOffset, trimmedRecordsEnd } = details;
+  return typeof trimmedRecordsEnd === 'number' && from >= trimmedRecordsEnd ? (logStartOffset as Offset) : null;
+};
+
 /** Records that one replica has removed may still be on another one that is starting. The tail waits this long for it. */
 const OTHER_REPLICAS_WAIT_MS = 5_000;
 
@@ -28,7 +34,12 @@ const OTHER_REPLICAS_WAIT_MS = 5_000;
  * ¶ A new replica is asked only while fewer than `creditBytes` are unreleased. So at most twice `creditBytes` plus one chunk are held,
  * however often the tail moves.
  */
-export const followTail = (source: TailSource, from: Offset, creditBytes: number): Observable<TailChunk> =>
+export const followTail = (
+  source: TailSource,
+  from: Offset,
+  creditBytes: number,
+  { isForReader = false }: ReadOptions = {},
+): Observable<TailChunk> =>
   new Observable((subscriber) => {
     let position = from;
     let heldBytes = 0;
@@ -98,11 +109,17 @@ export const followTail = (source: TailSource, from: Offset, creditBytes: number
       const onReplicaError = (thrown: unknown): void => {
         inner = null;
         const error = toTidelineError(thrown);
+        const start = isForReader ? startAfterControl(error, position) : null;
+        if (start !== null) {
+          position = start;
+          connect();
+          return;
+        }
         avoided.add(node);
         if (error.code === 'offset-out-of-range') {
           refusedBy.add(node);
           cancelRejection ??= source.scheduler.after(OTHER_REPLICAS_WAIT_MS, () => fail(error));
-          if (replicas.every((replica) => refusedBy.has(replica))) fail(error);
+          if (error.details['isDeleted'] === true || replicas.every((replica) => refusedBy.has(replica))) fail(error);
           else connect();
         } else if (error.retriable || error.code === 'storage-damaged') {
           retry();

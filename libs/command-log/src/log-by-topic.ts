@@ -13,6 +13,7 @@ import {
 import { combineLatest, map, type Observable } from 'rxjs';
 import type { ClusterAdmin, ClusterDescription, TopicDescription } from './cluster-admin.js';
 import type {
+  AppendOptions,
   AppendResult,
   Barrier,
   CommandLog,
@@ -21,6 +22,7 @@ import type {
   LogTopic,
   ProducerSessions,
   TailChunk,
+  TailOptions,
   Target,
 } from './command-log.js';
 import { NO_SESSIONS, type LogPorts } from './log-ports.js';
@@ -65,7 +67,11 @@ class LogByTopic implements CommandLog, ProducerSessions {
     }
   }
 
-  append(target: Target, batch: Buffer, options?: { readonly timeoutMs?: number }): Promise<AppendResult> {
+  async untilPartitions(topic: string, partitions: number, timeoutMs?: number): Promise<void> {
+    await this.own.untilPartitions?.(topic, partitions, timeoutMs);
+  }
+
+  append(target: Target, batch: Buffer, options?: AppendOptions): Promise<AppendResult> {
     return this.logOf(target.topic).append(target, batch, options);
   }
 
@@ -82,7 +88,7 @@ class LogByTopic implements CommandLog, ProducerSessions {
     return this.logOf(target.topic).fetch(target, from, options);
   }
 
-  tail(target: Target, from: Offset, options?: { readonly creditBytes?: number }): Observable<TailChunk> {
+  tail(target: Target, from: Offset, options?: TailOptions): Observable<TailChunk> {
     return this.logOf(target.topic).tail(target, from, options);
   }
 
@@ -155,6 +161,8 @@ const clusterBeside = (cluster: ClusterAdmin, shared: CommandLog): ClusterAdmin 
     createTopic: (name, settings) => assertOwn(name).then(() => cluster.createTopic(name, settings)),
     alterTopic: (name, changes) => assertOwn(name).then(() => cluster.alterTopic(name, changes)),
     deleteTopic: (name) => assertOwn(name).then(() => cluster.deleteTopic(name)),
+    deleteBefore: (target, offset) => assertOwn(target.topic).then(() => cluster.deleteBefore(target, offset)),
+    producersOf: (target) => assertOwn(target.topic).then(() => cluster.producersOf(target)),
     transferLeadership: (target, to) => assertOwn(target.topic).then(() => cluster.transferLeadership(target, to)),
     historyOf: (node) => cluster.historyOf(node),
     recover: (request) => cluster.recover(request),

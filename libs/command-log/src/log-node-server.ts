@@ -6,6 +6,7 @@ import {
   groupServiceV1,
   logServiceV1,
   recoveryServiceV1,
+  rosterServiceV1,
   scriptServiceV1,
 } from '#wire';
 import { AppendedPieces } from './appended-pieces.js';
@@ -21,23 +22,30 @@ export const serveLogNode = (node: LogNode, clock: Clock = systemClock): Connect
     ...servedCalls(clusterServiceV1, node.controller),
     ...servedCalls(channelServiceV1, node.channels),
     ...servedCalls(groupServiceV1, node.groups),
+    ...servedCalls(rosterServiceV1, node.roster),
     ...servedCalls(scriptServiceV1, node.scripts),
     ...servedCalls(recoveryServiceV1, node.recovery),
     ...servedCalls(logServiceV1, {
       describe: () => node.describe(),
       history: async () => ({ json: await node.history() }),
-      append: ({ group, batch }) => node.append(group, batch, { notifyFollowers: true }),
+      append: ({ group, batch, partitions }) => node.append(group, batch, { notifyFollowers: true, partitions }),
       sendPiece: async ({ id, bytes }) => pieces.add(id, bytes),
-      appendPieces: async ({ group, id }) => node.append(group, pieces.take(id), { notifyFollowers: true }),
+      appendPieces: async ({ group, id, partitions }) =>
+        node.append(group, pieces.take(id), { notifyFollowers: true, partitions }),
       fetch: ({ group, from, ...options }) => node.fetch(group, from, options),
-      barrier: ({ group }) => node.barrier(group),
+      barrier: ({ group, isUntimed }) => node.barrier(group, isUntimed),
       extent: ({ group }) => node.extent(group),
+      base: ({ group }) => node.base(group),
       openSession: ({ group }) => node.openSession(group),
+      bookmark: ({ group, writer }) => node.bookmark(group, writer),
       offsetAtTime: ({ group, time }) => node.offsetAtTime(group, time),
+      deleteBefore: ({ group, offset }) => node.deleteBefore(group, offset),
+      split: ({ group, ...step }) => node.split(group, step),
+      producers: ({ group }) => node.producers(group),
       transferLeadership: ({ group, to }) => node.transferLeadership(group, to),
       changeMembers: ({ group, ...change }) => node.changeMembers(group, change),
-      tail: ({ group, from }, producer) => {
-        const chunks = node.tail(group, from, { creditBytes: TAIL_READ_AHEAD_BYTES });
+      tail: ({ group, from, ...options }, producer) => {
+        const chunks = node.tail(group, from, { ...options, creditBytes: TAIL_READ_AHEAD_BYTES });
         sendChunks(producer, chunks, logServiceV1.tail.encodeItem);
       },
     }),

@@ -1,12 +1,13 @@
 import type { GroupId, LogTime, NodeId, Offset } from '#kernel';
-import type { GroupMembers } from '#wire';
+import type { ActiveProducer, Bookmark, FencePoint, GroupMembers, LogBaseMessage, SplitStep } from '#wire';
 import type { Observable } from 'rxjs';
 import type { ChannelCalls } from './channels.js';
 import type { GroupCalls } from './groups.js';
 import type { RecoveryCalls } from './recovery.js';
+import type { RosterCalls } from './roster.js';
 import type { ScriptCalls } from './scripts.js';
 import type { ClusterDescription, ControllerCalls, PartitionLeader } from './cluster-admin.js';
-import type { AppendResult, Barrier, FetchResult, LogExtent, TailChunk } from './command-log.js';
+import type { AppendResult, Barrier, FetchResult, LogExtent, ReadOptions, TailChunk } from './command-log.js';
 
 /** `node` is the leader of `term`. For a duplicate, `term` is the term in which the batch was first appended. */
 export type NodeAppendResult = AppendResult & PartitionLeader;
@@ -15,6 +16,8 @@ export type NodeBarrier = Barrier & PartitionLeader;
 export interface NodeAppendOptions {
   /** True if the caller is on another node and may read its write there. Followers are then notified of the commit at once. */
   readonly notifyFollowers?: boolean;
+  /** The count of partitions that the batch's keys were checked against; 0 or absent if the topic was never split. */
+  readonly partitions?: number;
 }
 
 /**
@@ -28,14 +31,21 @@ export interface LogNode {
   fetch(
     group: GroupId,
     from: Offset,
-    options: { readonly maxBytes: number; readonly maxWaitMs: number },
+    options: { readonly maxBytes: number; readonly maxWaitMs: number } & ReadOptions,
   ): Promise<FetchResult>;
-  tail(group: GroupId, from: Offset, options: { readonly creditBytes: number }): Observable<TailChunk>;
-  barrier(group: GroupId): Promise<NodeBarrier>;
+  tail(group: GroupId, from: Offset, options: { readonly creditBytes: number } & ReadOptions): Observable<TailChunk>;
+  barrier(group: GroupId, isUntimed?: boolean): Promise<NodeBarrier>;
   /** Opens a session; resolves with its id when that is committed. */
   openSession(group: GroupId): Promise<number>;
+  /** The writer's bookmark as of the batches that are committed on this node. */
+  bookmark(group: GroupId, writer: number): Promise<Bookmark>;
   extent(group: GroupId): Promise<LogExtent>;
+  base(group: GroupId): Promise<LogBaseMessage>;
   offsetAtTime(group: GroupId, time: LogTime): Promise<Offset>;
+  deleteBefore(group: GroupId, offset: Offset): Promise<void>;
+  /** Appends a fence or a birth, unless the log has it, and resolves once it is committed. */
+  split(group: GroupId, step: SplitStep): Promise<FencePoint>;
+  producers(group: GroupId): Promise<readonly ActiveProducer[]>;
   transferLeadership(group: GroupId, to: NodeId): Promise<void>;
   /**
    * Changes the group's members, given as copy names. Resolves once they are `to`, also if they were already.
@@ -51,6 +61,8 @@ export interface LogNode {
   readonly channels: ChannelCalls;
   /** Answers `not-leader` unless this node leads the topic of consumer groups. */
   readonly groups: GroupCalls;
+  /** `announce` answers `not-leader` unless this node leads group 0. */
+  readonly roster: RosterCalls;
   readonly scripts: ScriptCalls;
   /** Any node answers these calls. */
   readonly recovery: RecoveryCalls;

@@ -1,10 +1,13 @@
 import { TidelineError } from '#kernel';
+import type { BackupLogCalls } from './backup-log.js';
 import type { Beats } from './beats.js';
 import type { ChannelCalls } from './channels.js';
 import type { ClusterAdmin } from './cluster-admin.js';
-import type { CommandLog, ProducerSessions } from './command-log.js';
-import type { GroupCalls, GroupHost } from './groups.js';
-import type { ScriptCalls, ScriptHost } from './scripts.js';
+import type { BookmarkedLog, CommandLog, ProducerSessions } from './command-log.js';
+import type { GroupCalls } from './groups.js';
+import type { LocalNode } from './late-services.js';
+import type { RosterCalls } from './roster.js';
+import type { ScriptCalls } from './scripts.js';
 
 /** A log and its optional capabilities. */
 export interface LogPorts {
@@ -17,12 +20,18 @@ export interface LogPorts {
   readonly channels?: ChannelCalls;
   /** Consumer group calls, routed to the coordinator. Present if the log is a Tideline cluster. */
   readonly groups?: GroupCalls;
+  /** The roster of gateways, and the calls that log nodes relay to the coordinator. Present if the log is a Tideline cluster. */
+  readonly roster?: RosterCalls;
   /** Redis scripts, routed to the leader of their partition. Present if the log is a Tideline cluster. */
   readonly scripts?: ScriptCalls;
   /** The log node of this process, if any. The gateway coordinates groups and runs scripts for it. */
-  readonly localNode?: GroupHost & ScriptHost;
+  readonly localNode?: LocalNode;
   /** Present if the log recognises repeated batches. */
   readonly sessions?: ProducerSessions;
+  /** Present if the log is a Tideline cluster. */
+  readonly bookmarks?: BookmarkedLog;
+  /** Present if the log is a Tideline cluster. */
+  readonly backups?: BackupLogCalls;
 }
 
 /** The sessions of a log that does not recognise repeated batches. A producer then has one batch in flight and repeats none in doubt. */

@@ -15,13 +15,17 @@ import {
   groupServiceV1,
   logServiceV1,
   recoveryServiceV1,
+  rosterServiceV1,
   scriptServiceV1,
+  type Bookmark,
+  type FencePoint,
   type RequestCall,
+  type SplitStep,
 } from '#wire';
 import { Observable, defer, map, switchMap } from 'rxjs';
 import type { ClusterDescription } from './cluster-admin.js';
 import type { FetchResult, LogExtent, TailChunk } from './command-log.js';
-import type { LogNode, NodeAppendResult, NodeBarrier } from './log-node.js';
+import type { LogNode, NodeAppendOptions, NodeAppendResult, NodeBarrier } from './log-node.js';
 
 export const CONNECT_TIMEOUT_MS = 2_000;
 /** Time after which an abandoned request is dropped. Callers have shorter timeouts of their own. */
@@ -42,6 +46,7 @@ export class RemoteLogNode implements LogNode {
   readonly controller = serviceClient(clusterServiceV1, (call, request) => this.call(call, request));
   readonly channels = serviceClient(channelServiceV1, (call, request) => this.call(call, request));
   readonly groups = serviceClient(groupServiceV1, (call, request) => this.call(call, request));
+  readonly roster = serviceClient(rosterServiceV1, (call, request) => this.call(call, request));
   readonly scripts = serviceClient(scriptServiceV1, (call, request) => this.call(call, request));
   readonly recovery = serviceClient(recoveryServiceV1, (call, request) => this.call(call, request));
 
@@ -63,18 +68,18 @@ export class RemoteLogNode implements LogNode {
     return this.nodeId;
   }
 
-  append(group: GroupId, batch: Buffer): Promise<NodeAppendResult> {
-    if (batch.length <= BATCH_BYTES_MAX) return this.call(logServiceV1.append, { group, batch });
-    return this.appendInPieces(group, batch);
+  append(group: GroupId, batch: Buffer, { partitions = 0 }: NodeAppendOptions = {}): Promise<NodeAppendResult> {
+    if (batch.length <= BATCH_BYTES_MAX) return this.call(logServiceV1.append, { group, partitions, batch });
+    return this.appendInPieces(group, batch, partitions);
   }
 
   /** Pieces are sent one at a time, so that other requests are not blocked behind them. */
-  private async appendInPieces(group: GroupId, batches: Buffer): Promise<NodeAppendResult> {
+  private async appendInPieces(group: GroupId, batches: Buffer, partitions: number): Promise<NodeAppendResult> {
     const id = randomInt(1, PIECES_ID_MAX);
     for (let at = 0; at < batches.length; at += PIECE_BYTES) {
       await this.call(logServiceV1.sendPiece, { id, bytes: batches.subarray(at, at + PIECE_BYTES) });
     }
-    return this.call(logServiceV1.appendPieces, { group, id });
+    return this.call(logServiceV1.appendPieces, { group, id, partitions });
   }
 
   fetch(
@@ -85,20 +90,40 @@ export class RemoteLogNode implements LogNode {
     return this.call(logServiceV1.fetch, { group, from, ...options }, options.maxWaitMs);
   }
 
-  barrier(group: GroupId): Promise<NodeBarrier> {
-    return this.call(logServiceV1.barrier, { group });
+  barrier(group: GroupId, isUntimed?: boolean): Promise<NodeBarrier> {
+    return this.call(logServiceV1.barrier, { group, isUntimed });
   }
 
   extent(group: GroupId): Promise<LogExtent> {
     return this.call(logServiceV1.extent, { group });
   }
 
+  base(group: GroupId): ReturnType<LogNode['base']> {
+    return this.call(logServiceV1.base, { group });
+  }
+
   openSession(group: GroupId): Promise<number> {
     return this.call(logServiceV1.openSession, { group });
   }
 
+  bookmark(group: GroupId, writer: number): Promise<Bookmark> {
+    return this.call(logServiceV1.bookmark, { group, writer });
+  }
+
   offsetAtTime(group: GroupId, time: LogTime): Promise<Offset> {
     return this.call(logServiceV1.offsetAtTime, { group, time });
+  }
+
+  deleteBefore(group: GroupId, offset: Offset): Promise<void> {
+    return this.call(logServiceV1.deleteBefore, { group, offset });
+  }
+
+  split(group: GroupId, step: SplitStep): Promise<FencePoint> {
+    return this.call(logServiceV1.split, { group, ...step });
+  }
+
+  producers(group: GroupId): ReturnType<LogNode['producers']> {
+    return this.call(logServiceV1.producers, { group });
   }
 
   transferLeadership(group: GroupId, to: NodeId): Promise<void> {
@@ -117,9 +142,13 @@ export class RemoteLogNode implements LogNode {
     return this.call(logServiceV1.describe, undefined);
   }
 
-  tail(group: GroupId, from: Offset, { creditBytes }: { readonly creditBytes: number }): Observable<TailChunk> {
+  tail(
+    group: GroupId,
+    from: Offset,
+    { creditBytes, ...options }: Parameters<LogNode['tail']>[2],
+  ): Observable<TailChunk> {
     return defer(() => this.connect()).pipe(
-      switchMap((to) => new Observable(readChunks(to, logServiceV1.tail, { group, from }, creditBytes))),
+      switchMap((to) => new Observable(readChunks(to, logServiceV1.tail, { group, from, ...options }, creditBytes))),
       map(({ item, release }) => ({ ...item, release })),
     );
   }

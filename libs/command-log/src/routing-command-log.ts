@@ -15,43 +15,53 @@ import {
   type Offset,
   type Rng,
   type Scheduler,
-  type TopicChanges,
+  type ConfiguredTopicChanges,
+  type WithConfigs,
   type TopicSettings,
 } from '#kernel';
-import { DeadlineWheel, serviceClient } from '#net';
+import { DeadlineWheel, forwarded } from '#net';
 import {
-  batchSessionHigh,
-  batchSessionLow,
   channelServiceV1,
   clusterServiceV1,
   groupServiceV1,
+  rosterServiceV1,
+  logBackupServiceV1,
   scriptServiceV1,
+  type Bookmark,
+  type ActiveProducer,
   type Recovery,
   type RecoveryRequest,
   type ScriptRunRequest,
-  isProducer,
 } from '#wire';
 import { ignoreElements, merge, tap, type Observable } from 'rxjs';
+import { backupLogCalls, type BackupLogCalls } from './backup-log.js';
 import { BarrierGate } from './barrier-gate.js';
 import { ClusterMap } from './cluster-map.js';
 import type { ClusterAdmin, ClusterDescription, PartitionDescription, PartitionLeader } from './cluster-admin.js';
 import type {
+  AppendOptions,
   AppendResult,
   Barrier,
+  BarrierOptions,
+  BookmarkedLog,
   CommandLog,
   FetchResult,
   LogExtent,
   LogTopic,
   ProducerSessions,
+  ReadOptions,
   TailChunk,
   Target,
 } from './command-log.js';
-import { followTail, type TailSource } from './following-tail.js';
+import { PageUnpacker, unpackedTail } from './unpacked-reads.js';
+import { followTail, startAfterControl, type TailSource } from './following-tail.js';
+import { LeaderAppends } from './leader-appends.js';
 import { LeaderCalls, METADATA } from './leader-calls.js';
 import type { LogNodeDirectory } from './log-node-directory.js';
 import type { LogNode } from './log-node.js';
 import type { LogPorts } from './log-ports.js';
 import { REQUEST_TIMEOUT_MS } from './remote-log-node.js';
+import { TopicMap } from './topic-map.js';
 
 export const APPEND_TIMEOUT_MS = 10_000;
 /** Time limit of one attempt at a repeatable call, ms. After it the leader is looked up again. */
@@ -82,7 +92,7 @@ export interface RoutingCommandLogOptions {
 }
 
 /** The command log over log nodes, in this process or across TCP. */
-export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterAdmin {
+export class RoutingCommandLog implements CommandLog, ProducerSessions, BookmarkedLog, ClusterAdmin {
   private readonly clock: Clock;
   private readonly scheduler: Scheduler;
   private readonly rng: Rng;
@@ -92,37 +102,49 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
   private readonly deadlines: DeadlineWheel;
   private readonly map: ClusterMap;
   /** The gates by topic (by its id, where that is given), then by partition. */
-  private readonly gates = new Map<string, BarrierGate[]>();
+  private readonly gates = new TopicMap<BarrierGate[]>(this);
+  private readonly untimedGates = new TopicMap<BarrierGate[]>(this);
+  private readonly unpacker = new PageUnpacker();
   private readonly calls: LeaderCalls;
+  private readonly appends: LeaderAppends;
 
-  readonly controller = serviceClient(clusterServiceV1, (_call, request, name) =>
+  readonly controller = forwarded(clusterServiceV1, (callOn, name) =>
     this.calls.onLeader(METADATA, {
       timeoutMs: CONTROLLER_TIMEOUTS_MS[name] ?? this.timeoutMs,
       repeatable: true,
-      run: (node) => (node.controller[name] as (request: unknown) => Promise<unknown>)(request),
+      run: (node) => callOn(node.controller),
     }),
   );
 
   /** A message that may have been delivered is not sent again. */
-  readonly channels = serviceClient(channelServiceV1, (_call, request, name) =>
+  readonly channels = forwarded(channelServiceV1, (callOn, name) =>
     this.calls.onLeader(METADATA, {
       timeoutMs: ATTEMPT_TIMEOUT_MS,
       repeatable: name !== 'publish',
-      run: (node) => (node.channels[name] as (request: unknown) => Promise<unknown>)(request),
+      run: (node) => callOn(node.channels),
     }),
   );
 
   /** Group calls are safe to repeat, because the coordinator recognises a member by its id. */
-  readonly groups = serviceClient(groupServiceV1, (_call, request, name) =>
+  readonly groups = forwarded(groupServiceV1, (callOn) =>
     this.calls.onLeader(GROUPS, {
       timeoutMs: this.timeoutMs,
       repeatable: true,
-      run: (node) => (node.groups[name] as (request: unknown) => Promise<unknown>)(request),
+      run: (node) => callOn(node.groups),
+    }),
+  );
+
+  /** An announcement is useless once the next one is due, like a beat. */
+  readonly roster = forwarded(rosterServiceV1, (callOn, name) =>
+    this.calls.onLeader(name === 'announce' ? METADATA : GROUPS, {
+      timeoutMs: name === 'announce' ? BEAT_TIMEOUT_MS : ATTEMPT_TIMEOUT_MS,
+      repeatable: true,
+      run: (node) => callOn(node.roster),
     }),
   );
 
   /** A script that may have run is not sent again. Its attempt gets a long timeout, because it may queue behind many scripts. */
-  readonly scripts = serviceClient(scriptServiceV1, (_call, request, name) => {
+  readonly scripts = forwarded(scriptServiceV1, (callOn, _name, request) => {
     const { view: topic, partition } = request as ScriptRunRequest;
     return this.calls.onLeader(
       { topic, partition },
@@ -130,7 +152,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
         timeoutMs: this.timeoutMs,
         attemptMs: REQUEST_TIMEOUT_MS,
         repeatable: false,
-        run: (node) => (node.scripts[name] as (request: unknown) => Promise<unknown>)(request),
+        run: (node) => callOn(node.scripts),
       },
     );
   });
@@ -139,9 +161,14 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     log: this,
     cluster: this,
     sessions: this,
+    bookmarks: this,
     channels: this.channels,
     groups: this.groups,
+    roster: this.roster,
     scripts: this.scripts,
+    backups: forwarded(logBackupServiceV1, (callOn) =>
+      callOn(backupLogCalls(this, this.calls, this.map)),
+    ) as BackupLogCalls,
   };
 
   constructor(options: RoutingCommandLogOptions) {
@@ -170,6 +197,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
       attemptTimeoutMs: this.attemptTimeoutMs,
       describe: () => this.controller.describe(),
     });
+    this.appends = new LeaderAppends({ map: this.map, calls: this.calls, clock: this.clock });
   }
 
   get changes(): Observable<ClusterDescription> {
@@ -201,7 +229,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     return this.map.topic(name);
   }
 
-  async createTopic(name: string, settings: TopicSettings): Promise<void> {
+  async createTopic(name: string, settings: TopicSettings & WithConfigs): Promise<void> {
     await this.controller.createTopic({ name, ...settings });
     await this.calls.refreshTopics();
     // A partition takes writes when its first leader has proved that it leads.
@@ -213,15 +241,17 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     });
   }
 
-  async alterTopic(name: string, changes: TopicChanges): Promise<void> {
-    const { copies = null, retention = null, regions = null, spread = null, reads = null } = changes;
+  async alterTopic(name: string, changes: ConfiguredTopicChanges): Promise<void> {
+    const { copies = null, retention = null, regions = null, spread = null, reads = null, configs } = changes;
     await this.controller.alterTopic({
+      ...changes,
       group: await this.firstGroupOf(name),
       copies,
       retention,
       regions,
       spread,
       reads,
+      ...(configs && { configs }),
     });
     await this.calls.refreshTopics();
   }
@@ -258,18 +288,12 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     return this.map.partition(target).group;
   }
 
-  append(target: Target, batch: Buffer, options: { readonly timeoutMs?: number } = {}): Promise<AppendResult> {
-    return this.calls.onLeader(target, {
-      timeoutMs: options.timeoutMs ?? this.timeoutMs,
-      repeatable: batchSessionLow(batch) !== 0 || batchSessionHigh(batch) !== 0,
-      retriesSequenceGaps: !isProducer(batchSessionHigh(batch)),
-      // A leader stamps the batch in place, and a log or socket may still hold the last attempt's bytes. So retries get a copy.
-      run: async (node, group, attempt) => {
-        const appended = await node.append(group, attempt === 0 ? batch : Buffer.from(batch));
-        if (!appended.duplicate) this.map.learnLeader(group, appended);
-        return appended;
-      },
-    });
+  append(target: Target, batch: Buffer, options: AppendOptions = {}): Promise<AppendResult> {
+    return this.appends.append(target, batch, { ...options, timeoutMs: options.timeoutMs ?? this.timeoutMs });
+  }
+
+  untilPartitions(topic: string, partitions: number, timeoutMs = this.timeoutMs): Promise<void> {
+    return this.appends.untilPartitions(topic, partitions, timeoutMs);
   }
 
   openSession(target: Target): Promise<number> {
@@ -278,6 +302,14 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
       timeoutMs: this.timeoutMs,
       repeatable: true,
       run: (node, group) => node.openSession(group),
+    });
+  }
+
+  bookmark(target: Target, writer: number): Promise<Bookmark> {
+    return this.calls.onLeader(target, {
+      timeoutMs: this.timeoutMs,
+      repeatable: true,
+      run: (node, group) => node.bookmark(group, writer),
     });
   }
 
@@ -297,6 +329,22 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     });
   }
 
+  deleteBefore(target: Target, offset: Offset): Promise<void> {
+    return this.calls.onLeader(target, {
+      timeoutMs: this.timeoutMs,
+      repeatable: true,
+      run: (node, group) => node.deleteBefore(group, offset),
+    });
+  }
+
+  producersOf(target: Target): Promise<readonly ActiveProducer[]> {
+    return this.calls.onLeader(target, {
+      timeoutMs: this.timeoutMs,
+      repeatable: true,
+      run: (node, group) => node.producers(group),
+    });
+  }
+
   transferLeadership(target: Target, to: NodeId): Promise<void> {
     return this.calls.onLeader(target, {
       timeoutMs: this.timeoutMs,
@@ -305,34 +353,34 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
     });
   }
 
-  barrier(target: Target, options: { readonly timeoutMs?: number } = {}): Promise<Barrier> {
-    const timeoutMs = options.timeoutMs ?? this.timeoutMs;
+  barrier(target: Target, { timeoutMs = this.timeoutMs, isUntimed = false }: BarrierOptions = {}): Promise<Barrier> {
     // A read of a known topic costs one promise only.
-    if (!this.calls.isClosed && this.map.has(target)) return this.gate(target).wait(timeoutMs);
-    return this.lookUpBarrier(target, timeoutMs);
+    if (!this.calls.isClosed && this.map.has(target)) return this.gate(target, isUntimed).wait(timeoutMs);
+    return this.lookUpBarrier(target, timeoutMs, isUntimed);
   }
 
-  private async lookUpBarrier(target: Target, timeoutMs: number): Promise<Barrier> {
+  private async lookUpBarrier(target: Target, timeoutMs: number, isUntimed: boolean): Promise<Barrier> {
     this.calls.assertOpen();
     await this.calls.lookUp(target);
-    return this.gate(target).wait(timeoutMs);
+    return this.gate(target, isUntimed).wait(timeoutMs);
   }
 
-  private gate(target: Target): BarrierGate {
+  private gate(target: Target, isUntimed: boolean): BarrierGate {
     const topic = target.id ?? target.topic;
-    let gates = this.gates.get(topic);
-    if (gates === undefined) this.gates.set(topic, (gates = []));
-    return (gates[target.partition] ??= this.gateFor(target));
+    const ofKind = isUntimed ? this.untimedGates : this.gates;
+    let gates = ofKind.get(topic);
+    if (gates === undefined) ofKind.set(topic, (gates = []));
+    return (gates[target.partition] ??= this.gateFor(target, isUntimed));
   }
 
-  private gateFor(target: Target): BarrierGate {
+  private gateFor(target: Target, isUntimed: boolean): BarrierGate {
     return new BarrierGate({
       clock: this.clock,
       scheduler: this.scheduler,
       deadlines: this.deadlines,
       ask: () =>
         this.calls.attempt(target, this.attemptTimeoutMs, async (node, group) => {
-          const barrier = await node.barrier(group);
+          const barrier = await node.barrier(group, isUntimed);
           this.map.learnLeader(group, barrier);
           return barrier;
         }),
@@ -344,7 +392,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
   async fetch(
     asked: Target,
     from: Offset,
-    options: { readonly maxBytes: number; readonly maxWaitMs: number },
+    options: { readonly maxBytes: number; readonly maxWaitMs: number } & ReadOptions,
   ): Promise<FetchResult> {
     this.calls.assertOpen();
     const target = await this.calls.lookUp(asked);
@@ -355,23 +403,32 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
       const partition = this.map.has(target) ? this.map.partition(target) : null;
       // Each replica trims its own log, so an offset is gone only when all replicas have trimmed it.
       const replicas = (partition ? this.map.replicasOf(partition) : []).filter((replica) => !refusedBy.has(replica));
-      const node = replicas.length > 0 ? replicas[attempt % replicas.length] : null;
+      const leader = options.prefersLeader && attempt === 0 && partition ? this.map.leaderOf(target).node : null;
+      const node = replicas.find(({ id }) => id === leader) ?? replicas.at(attempt % replicas.length) ?? null;
       let error: TidelineError;
       if (node === null || partition === null) {
         error = new TidelineError('not-ready', `no replica of ${target.topic}/${target.partition} can be reached`);
       } else {
         try {
-          return await this.calls.within(
-            options.maxWaitMs + FETCH_SLACK_MS,
-            node.fetch(partition.group, from, options),
+          const { group } = partition;
+          const stored = node.fetch(group, from, {
+            ...options,
+            maxBytes: this.unpacker.storedBytesFor(group, options.maxBytes),
+          });
+          return this.unpacker.unpack(
+            group,
+            await this.calls.within(options.maxWaitMs + FETCH_SLACK_MS, stored),
+            options.maxBytes,
           );
         } catch (thrown) {
           error = toTidelineError(thrown);
         }
+        const start = options.isForReader ? startAfterControl(error, from) : null;
+        if (start !== null) return this.fetch(target, start, options);
         if (error.code === 'offset-out-of-range') {
           refusedBy.add(node);
           rejection = error;
-          if (replicas.length === 1) throw error;
+          if (replicas.length === 1 || error.details['isDeleted'] === true) throw error;
           continue;
         } else if (!error.retriable && error.code !== 'storage-damaged') {
           throw error;
@@ -385,7 +442,11 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
   }
 
   /** Tails the log of the topic that has the name now, and stays with it if a later topic gets the name. */
-  tail(asked: Target, from: Offset, options: { readonly creditBytes?: number } = {}): Observable<TailChunk> {
+  tail(
+    asked: Target,
+    from: Offset,
+    options: { readonly creditBytes?: number } & ReadOptions = {},
+  ): Observable<TailChunk> {
     let target: Target | null = null;
     const partition = (): PartitionDescription => this.map.partition(target!);
     // The tail fails as soon as its topic is deleted.
@@ -397,15 +458,16 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, ClusterA
       {
         ...this.tailSource,
         replicas: () => this.map.replicasOf(partition()),
-        open: (node, position, creditBytes) => node.tail(partition().group, position, { creditBytes }),
+        open: (node, position, creditBytes) => node.tail(partition().group, position, { ...options, creditBytes }),
         prepare: async () => {
           target = await this.calls.lookUp(asked);
         },
       },
       from,
       options.creditBytes ?? TAIL_CREDIT_BYTES,
+      options,
     );
-    return merge(tail, deletion);
+    return merge(unpackedTail(tail, options.creditBytes ?? TAIL_CREDIT_BYTES), deletion);
   }
 
   get metadata(): Observable<TailChunk> {

@@ -1,6 +1,9 @@
 import { TidelineError } from '#kernel';
 import type { RecordInput } from '#wire';
 
+/** Has a JSON array of the members of a record's document that stand for those of the key's former value. */
+export const UNCHANGED_HEADER = 'tideline-unchanged';
+
 export const rejectOnSharedTopic = (what: string): never => {
   throw new TidelineError('method-not-allowed', `${what}: others read this topic of Kafka, and would not see it so`);
 };

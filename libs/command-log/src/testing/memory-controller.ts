@@ -6,7 +6,9 @@ import {
   type GroupId,
   type NodeId,
   type Offset,
-  type TopicChanges,
+  changedConfigs,
+  type ConfiguredTopicChanges,
+  type WithConfigs,
   type TopicSettings,
 } from '#kernel';
 import {
@@ -115,7 +117,7 @@ export class MemoryController implements ControllerCalls {
     return this.node.describe();
   }
 
-  async createTopic({ name, ...settings }: { readonly name: string } & TopicSettings): Promise<void> {
+  async createTopic({ name, ...settings }: { readonly name: string } & TopicSettings & WithConfigs): Promise<void> {
     this.leading();
     const existing = this.cluster.topics.find((topic) => topic.name === name);
     if (existing === undefined) this.cluster.createTopic({ name, ...settings });
@@ -129,7 +131,8 @@ export class MemoryController implements ControllerCalls {
     regions,
     spread,
     reads,
-  }: { readonly group: GroupId } & TopicChanges): Promise<void> {
+    configs,
+  }: { readonly group: GroupId } & ConfiguredTopicChanges): Promise<void> {
     const metadata = this.leading();
     const { topics } = this.cluster;
     const index = topics.findIndex(({ groups }) => groups[0] === group);
@@ -142,6 +145,7 @@ export class MemoryController implements ControllerCalls {
       regions: regions ?? topic.regions,
       spread: spread ?? topic.spread,
       reads: reads ?? topic.reads,
+      ...(configs && { configs: changedConfigs(topic.configs, configs) }),
     };
     metadata.offset++;
   }

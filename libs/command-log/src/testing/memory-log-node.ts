@@ -23,28 +23,32 @@ import {
   type Scheduler,
   type TopicReads,
   type TopicSettings,
+  type WithConfigs,
+  withConfigs,
 } from '#kernel';
-import { batchLastOffset, forEachBatch } from '#wire';
+import { batchLastOffset, forEachBatch, type Bookmark, rosterServiceV1 } from '#wire';
 import { Observable } from 'rxjs';
+import { LateService } from '#net';
 import { ChannelHub } from '../channels.js';
 import type { ClusterDescription, TopicDescription } from '../cluster-admin.js';
 import type { FetchResult, LogExtent, TailChunk } from '../command-log.js';
-import { hostedRecovery } from '../recovery.js';
-import { hostedScripts, type ScriptCalls, type ScriptHost } from '../scripts.js';
-import { hostedGroups, type GroupCalls, type GroupHost } from '../groups.js';
+import type { GroupCalls } from '../groups.js';
+import { lateGroups, lateRecovery, lateScripts, type LocalNode } from '../late-services.js';
 import type { LogNode, NodeAppendResult, NodeBarrier } from '../log-node.js';
 import { MemoryController, MemoryMetadata } from './memory-controller.js';
 import { MemoryLog } from './memory-log.js';
 
 const CHUNK_BYTES = 64 * 1024;
 
-export interface MemoryTopic {
+export interface MemoryTopic extends WithConfigs {
   readonly name: string;
   readonly partitions?: number;
   readonly copies?: number;
   readonly retention?: Retention;
   readonly regions?: readonly string[];
   readonly reads?: TopicReads;
+  readonly expiredTo?: string;
+  readonly compact?: boolean;
   /** Settings that are left out have their defaults. */
   readonly view?: Partial<TopicSettings['view']>;
 }
@@ -56,7 +60,8 @@ export class MemoryLogCluster {
   readonly nodes: readonly MemoryLogNode[];
   readonly metadata = new MemoryMetadata();
   readonly logs = new Map<GroupId, MemoryLog>();
-  topics: (Omit<TopicSettings, 'partitions'> & { readonly name: string; readonly groups: readonly GroupId[] })[] = [];
+  topics: (Omit<TopicSettings, 'partitions'> &
+    WithConfigs & { readonly name: string; readonly groups: readonly GroupId[] })[] = [];
   nextGroup = 1;
 
   constructor(
@@ -75,7 +80,18 @@ export class MemoryLogCluster {
     for (const topic of options.topics ?? []) this.createTopic(topic);
   }
 
-  createTopic({ name, partitions = 1, copies, retention, regions, reads, view }: MemoryTopic): void {
+  createTopic({
+    name,
+    partitions = 1,
+    copies,
+    retention,
+    regions,
+    reads,
+    view,
+    configs,
+    compact,
+    expiredTo,
+  }: MemoryTopic): void {
     assert(partitions >= 1 && partitions <= PARTITIONS_MAX, `a topic has 1 to ${PARTITIONS_MAX} partitions`);
     const groups = Array.from({ length: partitions }, () => {
       const group = asGroupId(this.nextGroup++);
@@ -91,6 +107,9 @@ export class MemoryLogCluster {
       spread: false,
       reads: reads ?? LINEARIZABLE_READS,
       view: { kind: 'map', ...VIEW_DEFAULTS, ...view },
+      ...withConfigs(configs),
+      ...(compact && { compact }),
+      ...(expiredTo !== undefined && { expiredTo }),
     });
     this.metadata.offset++;
   }
@@ -113,7 +132,7 @@ export class MemoryLogCluster {
 }
 
 /** A log node in memory, with real batches, offsets, log times and sessions, and with injectable faults. */
-export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
+export class MemoryLogNode implements LogNode, LocalNode {
   /** While true, calls and tails fail with `connection-lost`, as if the process were gone. */
   private down = false;
   /** Number of coming appends that take effect but lose their answer. */
@@ -130,24 +149,32 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
   readonly addresses: Record<string, string> = {};
   readonly controller: MemoryController;
   readonly channels: ChannelHub;
-  readonly isWholeNode = true;
-  groupCoordinator: GroupCalls | null = null;
-  readonly groups = hostedGroups(this);
-  scriptRunner: ScriptCalls | null = null;
-  readonly scripts = hostedScripts(this);
-  readonly recoverer = null;
-  readonly recovery = hostedRecovery(this);
+  readonly groupService: LocalNode['groupService'];
+  readonly groups: GroupCalls;
+  readonly roster = new LateService(
+    rosterServiceV1,
+    () => new TidelineError('method-not-allowed', 'these nodes keep no roster'),
+  ).calls;
+  readonly scriptService = lateScripts();
+  readonly scripts = this.scriptService.calls;
+  readonly recovery = lateRecovery().calls;
 
   constructor(
     readonly id: NodeId,
     private readonly cluster: MemoryLogCluster,
   ) {
+    this.groupService = lateGroups(id);
+    this.groups = this.groupService.calls;
     this.controller = new MemoryController(this, cluster);
     this.channels = new ChannelHub({
       clock: cluster.clock,
       scheduler: cluster.scheduler,
       assertLeads: () => void this.controller.leading(),
     });
+  }
+
+  split(): Promise<never> {
+    return Promise.reject(new TidelineError('method-not-allowed', 'logs in memory are not split'));
   }
 
   history(): Promise<Buffer> {
@@ -203,6 +230,23 @@ export class MemoryLogNode implements LogNode, GroupHost, ScriptHost {
     const time = asLogTime(Math.max(now, log.lastLogTime));
     await this.committed(log, log.commitOffset);
     return { offset: log.commitOffset, time, term: log.term, node: this.id };
+  }
+
+  async bookmark(group: GroupId, writer: number): Promise<Bookmark> {
+    return this.leading(group).bookmark(writer);
+  }
+
+  /** These nodes have no views to wait for, so whole batches are trimmed at once. */
+  async deleteBefore(group: GroupId, offset: Offset): Promise<void> {
+    this.leading(group).trimBefore(offset);
+  }
+
+  base(): Promise<never> {
+    return Promise.reject(new TidelineError('method-not-allowed', 'these nodes take no backups'));
+  }
+
+  producers(): Promise<never> {
+    return Promise.reject(new TidelineError('method-not-allowed', 'these nodes do not list their producers'));
   }
 
   async offsetAtTime(group: GroupId, time: LogTime): Promise<Offset> {

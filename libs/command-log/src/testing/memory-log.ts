@@ -11,7 +11,10 @@ import {
 } from '#kernel';
 import {
   ControlKind,
+  NO_BOOKMARK,
+  batchBookmark,
   batchFirstOffset,
+  batchHasBookmark,
   batchLastOffset,
   batchLogTime,
   batchPayloadCrc,
@@ -20,6 +23,8 @@ import {
   batchSessionHigh,
   batchSessionLow,
   batchTerm,
+  batchWriter,
+  bookmarkRefusal,
   checkBatch,
   encodeControlBatch,
   followsProducer,
@@ -28,6 +33,7 @@ import {
   producerPlace,
   sessionTableKey,
   stampBatch,
+  type Bookmark,
 } from '#wire';
 import type { NodeAppendResult } from '../log-node.js';
 
@@ -52,6 +58,7 @@ export class MemoryLog {
   /** Highest offset that may be committed: a test's way to let appends hang. */
   commitLimit = Number.POSITIVE_INFINITY;
   private readonly sessions = new Map<number | string, RememberedBatch[]>();
+  private readonly bookmarks = new Map<number, Bookmark>();
   private readonly listeners = new Set<() => void>();
 
   constructor(
@@ -91,6 +98,12 @@ export class MemoryLog {
     const low = batchSessionLow(batch);
     const high = batchSessionHigh(batch);
     if (low === 0 && high === 0) return this.write(batch);
+    if (batchHasBookmark(batch)) {
+      const refusal = bookmarkRefusal(batch, this.bookmark(batchWriter(batch)));
+      if (refusal !== null) throw refusal;
+      this.bookmarks.set(batchWriter(batch), batchBookmark(batch));
+      return this.write(batch);
+    }
     const key = sessionTableKey(low, high);
     const sequence = batchSequence(batch);
     const payloadCrc = batchPayloadCrc(batch);
@@ -100,7 +113,8 @@ export class MemoryLog {
       if (known !== undefined && newest !== undefined && !followsProducer(batch, producerPlace(newest))) {
         const same = known.find((candidate) => candidate.sequence === sequence && candidate.payloadCrc === payloadCrc);
         if (same !== undefined && batchSessionHigh(same.batch) === high) return this.answer(same.batch, true);
-        throw new TidelineError('sequence-gap', `record ${sequence - 1} of a producer does not come next`);
+        const details = high < batchSessionHigh(newest) ? { isOldEpoch: true } : {};
+        throw new TidelineError('sequence-gap', `record ${sequence - 1} of a producer does not come next`, { details });
       }
       if (known === undefined) this.sessions.set(key, (known = []));
     } else if (isIdempotencyKey(high)) {
@@ -124,6 +138,10 @@ export class MemoryLog {
     known.push({ sequence, payloadCrc, batch });
     if (known.length > SESSION_BATCHES_KEPT) known.shift();
     return this.write(batch);
+  }
+
+  bookmark(writer: number): Bookmark {
+    return this.bookmarks.get(writer) ?? NO_BOOKMARK;
   }
 
   openSession(): number {

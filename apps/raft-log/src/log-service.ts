@@ -1,0 +1,142 @@
+import { Inject, type BeforeApplicationShutdown, type OnApplicationShutdown, type OnModuleInit } from '@nestjs/common';
+import { META_GROUP, NO_NODE, type GroupId, type Offset } from '#kernel';
+import { HealthRegistry, Metrics, MetricsHistory } from '#platform';
+import type { Group } from '#replica';
+import { LogProcess } from './log-process.js';
+
+const METADATA = '__meta';
+
+interface NamedGroup {
+  readonly id: GroupId;
+  readonly topic: string;
+  readonly partition: string;
+}
+
+/** Functions that read the metrics of a partition from its group. */
+const PARTITION_METRICS = {
+  tideline_raft_has_leader: ({ leader }: Group) => (leader === NO_NODE ? 0 : 1),
+  tideline_raft_is_leader: (group: Group) => Number(group.isLeader),
+  tideline_raft_leader_changes_total: ({ counters }: Group) => counters.leaderChanges,
+  tideline_raft_term: (group: Group) => group.term,
+  tideline_raft_commit_offset: (group: Group) => group.commitOffset,
+  tideline_raft_proposals_committed_total: ({ counters }: Group) => counters.proposalsCommitted,
+  tideline_raft_proposals_failed_total: ({ counters }: Group) => counters.proposalsFailed,
+  tideline_raft_proposals_committed: ({ counters }: Group) => counters.proposalsCommitted,
+  tideline_raft_proposals_failed: ({ counters }: Group) => counters.proposalsFailed,
+  tideline_raft_proposals_pending: (group: Group) => group.appends.pending,
+  tideline_storage_bytes_written_total: ({ counters }: Group) => counters.bytesPersisted,
+  tideline_storage_segments: (group: Group) => group.log.segmentCount,
+};
+
+/** Starts and stops the log with the app, and reports on it. */
+export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeApplicationShutdown {
+  private readonly stopReporting: (() => void)[] = [];
+  /** The groups as of an offset of the metadata. */
+  private named: { readonly offset: Offset | undefined; readonly groups: readonly NamedGroup[] } | null = null;
+
+  constructor(
+    @Inject(LogProcess) private readonly log: LogProcess,
+    @Inject(HealthRegistry) private readonly health: HealthRegistry,
+    @Inject(Metrics) private readonly metrics: Metrics,
+    @Inject(MetricsHistory) private readonly history: MetricsHistory,
+  ) {}
+
+  async onModuleInit(): Promise<void> {
+    const { log } = this;
+    this.health.register('leader', () => {
+      if (log.topics.length === 0) return { ok: false, detail: 'the topics are not known yet' };
+      const groups = this.groups().filter(({ id }) => log.isVoter(id));
+      const without = groups.filter(({ id }) => (log.node.group(id)?.leader ?? NO_NODE) === NO_NODE);
+      return {
+        ok: without.length === 0,
+        detail:
+          without.length === 0
+            ? `${groups.length} partitions`
+            : `no leader of ${without.map(({ topic, partition }) => `${topic}/${partition}`).join(', ')}`,
+      };
+    });
+    this.health.register('storage', () => {
+      const repairing = new Set(log.node.damagedCopies.map(({ group }) => group));
+      const names = (picked: (id: GroupId) => boolean): string =>
+        this.groups()
+          .filter(({ id }) => picked(id))
+          .map(({ topic, partition }) => `${topic}/${partition}`)
+          .join(', ');
+      const unopened = names((id) => log.lostCopies.has(id));
+      if (unopened !== '') return { ok: false, detail: `cannot be opened: ${unopened}` };
+      if (repairing.size > 0)
+        return { ok: false, detail: `damaged, being repaired from peers: ${names((id) => repairing.has(id))}` };
+      const failing = (id: GroupId): boolean => (log.node.group(id)?.checkpoints.saveError ?? null) !== null;
+      const unsaved = names(failing);
+      if (unsaved !== '') return { ok: false, detail: `checkpoints cannot be written, tried again: ${unsaved}` };
+      const { diskProblem } = log.node;
+      if (diskProblem !== null) return { ok: false, detail: diskProblem.message };
+      return { ok: true, detail: 'no damage found' };
+    });
+    // This check never fails, because expiry depends on log time alone.
+    this.health.register('clock', () => ({
+      ok: true,
+      detail: log.clocks.difference ?? 'log time agrees with the clock',
+    }));
+    this.report();
+    log.local.metricsHistory = this.history;
+    await log.start();
+  }
+
+  private groups(): readonly NamedGroup[] {
+    const offset = this.log.follower?.metadata.offset;
+    if (this.named !== null && this.named.offset === offset) return this.named.groups;
+    const topics = this.log.topics.flatMap(({ name, partitions }) =>
+      partitions.map((id, partition) => ({ id, topic: name, partition: String(partition) })),
+    );
+    this.named = { offset, groups: [{ id: META_GROUP, topic: METADATA, partition: '0' }, ...topics] };
+    return this.named.groups;
+  }
+
+  private report(): void {
+    const { metrics, log } = this;
+    metrics.keepWhileExisting('topic', () => this.groups().map(({ topic }) => topic));
+    for (const [name, valueOf] of Object.entries(PARTITION_METRICS)) {
+      this.stopReporting.push(
+        metrics.collect(name as keyof typeof PARTITION_METRICS, (series) => {
+          for (const { id, topic, partition } of this.groups()) {
+            const group = log.node.group(id);
+            if (group) series.set({ topic, partition }, valueOf(group));
+          }
+        }),
+      );
+    }
+    this.stopReporting.push(
+      metrics.collect('tideline_raft_peer_rtt_seconds', (series) => {
+        for (const peer of log.node.peerIds) {
+          const rttMs = log.node.peerRttMs(peer);
+          if (rttMs !== null) series.set({ peer: String(peer) }, rttMs / 1000);
+        }
+      }),
+      metrics.collect('tideline_raft_frames_dropped_total', (series) => series.set({}, log.network.framesDropped)),
+      metrics.collect('tideline_cluster_problems', (series) => {
+        for (const { code } of log.local.leader?.problems ?? []) series.set({ code }, 1);
+      }),
+    );
+  }
+
+  async beforeApplicationShutdown(): Promise<void> {
+    for (const stop of this.stopReporting) stop();
+    await this.log.handOver();
+  }
+
+  /** Nest calls this after the gateway and the views have stopped asking. */
+  async onApplicationShutdown(): Promise<void> {
+    await this.log.close();
+  }
+}
+
+/** Returns the labels of a group's metrics, or null if its topic is not known. */
+export const partitionOf = (log: LogProcess, group: GroupId): { topic: string; partition: string } | null => {
+  if (group === META_GROUP) return { topic: METADATA, partition: '0' };
+  for (const { name, partitions } of log.topics) {
+    const partition = partitions.indexOf(group);
+    if (partition >= 0) return { topic: name, partition: String(partition) };
+  }
+  return null;
+};

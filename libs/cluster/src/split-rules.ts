@@ -1,0 +1,160 @@
+import {
+  GROUPS_TOPIC,
+  LEVEL_OF,
+  PARTITIONS_MAX,
+  TidelineError,
+  asGroupId,
+  assertLevel,
+  formatByteSize,
+  formatDurationMs,
+  nodeOfCopy,
+  type NodeId,
+  type TopicChanges,
+} from '#kernel';
+import type { Beat, RecordInput } from '#wire';
+import { ClusterMetadata } from './metadata.js';
+import { copiesIn } from './places.js';
+import { groupsOf, isBeingSplit, placeKey, recordOf, type Place, type TopicEntry } from './records.js';
+import { regionsOf } from './regions.js';
+import { assertFilesFor, viewBytesOf } from './room.js';
+import { recordOfTopic } from './topics.js';
+
+/* Which topics may gain partitions, and the records that announce or cancel that. Pure. */
+
+export interface SplitWish {
+  readonly partitions: number;
+  readonly unordered?: boolean | undefined;
+}
+
+export interface SplitContext {
+  readonly metadata: ClusterMetadata;
+  /** The last beats of the nodes that are up. */
+  readonly beats: ReadonlyMap<NodeId, Beat>;
+  readonly wallMs: number;
+  /** The least time between two splits of a topic. */
+  readonly pauseMs: number;
+}
+
+const refusal = (message: string, details: Readonly<Record<string, unknown>> = {}): TidelineError =>
+  new TidelineError('bad-request', message, { details: { parameter: 'partitions', ...details } });
+
+const COMPACTION_NEEDS_ONE_COUNT = 'the readers of a compacted topic could miss keys that move, or keep deleted ones';
+
+/** Returns the names of the views that nodes build from the topic's logs. */
+export const viewsOf = ({ name, view, partitions }: TopicEntry, beats: ReadonlyMap<NodeId, Beat>): Set<string> => {
+  const reports = [...beats.values()].flatMap(({ views }) => views);
+  const ofTopic = reports.filter(({ copies }) => copies.some(({ group }) => partitions.includes(group)));
+  return new Set([...(view.kind === 'map' ? [name] : []), ...ofTopic.map((report) => report.name)]);
+};
+
+/** Returns why the topic cannot be split as things are, or null. */
+export const obstacleTo = (
+  topic: TopicEntry,
+  { metadata, beats }: Pick<SplitContext, 'metadata' | 'beats'>,
+): string | null => {
+  const { name, partitions, view } = topic;
+  if (name === GROUPS_TOPIC) return 'it belongs to the system';
+  if (view.kind === 'map' && name.endsWith('-changelog'))
+    return 'Kafka Streams places the records of a changelog by task, not by key';
+  if (topic.compact === true) return COMPACTION_NEEDS_ONE_COUNT;
+  const source = [...metadata.topics.values()].find(({ expiredTo }) => expiredTo === name);
+  if (source !== undefined)
+    return `the expired entries of ${source.name} go to it, and could arrive twice: first run tideline topic alter ${source.name} --no-expired-to`;
+  const hasFarCopies = partitions.some((group) => copiesIn(metadata.places.get(group)?.far ?? {}).length > 0);
+  const { home, far } = regionsOf(topic, metadata.members);
+  if (hasFarCopies || (far.length > 0 && !topic.spread))
+    return `its replicas in other regions may lag behind the split, and a recovery could not use them: first run tideline topic alter ${name} --regions ${home}, and add the regions again afterwards`;
+  const reported = [...beats.values()].flatMap(({ splitObstacles = [] }) => splitObstacles);
+  return reported.find((each) => each.topic === name)?.reason ?? null;
+};
+
+const checkCount = ({ name, partitions: { length } }: TopicEntry, count: number, takesAny: boolean): void => {
+  if (!Number.isInteger(count) || count > PARTITIONS_MAX)
+    throw refusal(`partitions is a whole number up to ${PARTITIONS_MAX}`);
+  if (count > length && (takesAny || count % length === 0)) return;
+  const below = Math.max(2 * length, count - (count % length));
+  const nearest = [below, ...(below < count ? [below + length] : [])].filter((each) => each <= PARTITIONS_MAX);
+  const rule = count < length ? 'cannot have fewer' : 'grows only to a multiple, so that each key keeps its order';
+  const way = nearest.length === 0 ? `no multiple is within ${PARTITIONS_MAX}` : `${nearest.join(' or ')} would work`;
+  throw refusal(`topic ${name} has ${length} partitions and ${rule}: ${way}`, { nearest });
+};
+
+const checkPause = ({ name, splits, isSettling }: TopicEntry, { wallMs, pauseMs }: SplitContext): void => {
+  const leftMs = (splits?.at(-1)?.atMs ?? -Infinity) + pauseMs - wallMs;
+  if (leftMs > 0) {
+    const left = formatDurationMs(Math.ceil(leftMs / 1000) * 1000);
+    throw refusal(
+      `topic ${name} has just gained partitions, and clients may still use the old count: try again in ${left}`,
+    );
+  }
+  if (isSettling)
+    throw refusal(`the last split of ${name} has not settled: tideline cluster status says what it waits for`);
+};
+
+/** Each host holds the topic's views twice for a moment. Errors: `no-room` */
+const checkRoom = ({ name, partitions }: TopicEntry, beats: ReadonlyMap<NodeId, Beat>): void => {
+  for (const [node, { views, memory, viewBytesMax = memory.size }] of beats) {
+    const free = Math.max(0, viewBytesMax - viewBytesOf({ views, memory }));
+    const copies = views.flatMap((view) => view.copies).filter(({ group }) => partitions.includes(group));
+    const bytes = copies.reduce((sum, copy) => sum + copy.bytes, 0);
+    if (bytes <= free) continue;
+    const sizes = `${formatByteSize(bytes)} on node ${node}, which has ${formatByteSize(free)} left for views (--memory-max)`;
+    throw new TidelineError('no-room', `a split copies the views of ${name}, and they take ${sizes}`, {
+      details: { node, bytes, free },
+    });
+  }
+};
+
+/** A child begins on the nodes of its parent, whose hosts then have its share of the views. */
+const placeBeside = ({ voters, hosts }: Place): Place => {
+  const nodes = voters.map(nodeOfCopy);
+  return { first: nodes, added: 0, voters: nodes, far: {}, hosts, move: null };
+};
+
+/**
+ * Returns the records that announce a split, or that cancel one if the present count is asked for. They are none if the split is announced
+ * already. Errors: `bad-request`, `no-room`, `unsupported-version`, `not-ready`.
+ */
+export const decideSplit = (
+  topic: TopicEntry,
+  { partitions: count, unordered = false }: SplitWish,
+  now: SplitContext,
+): readonly RecordInput[] => {
+  const { metadata, beats } = now;
+  const { growth, ...unchanged } = topic;
+  const { name, partitions } = topic;
+  if (count === groupsOf(topic).length) return [];
+  if (growth !== undefined) {
+    if (count === partitions.length && !growth.isFencing) return [recordOfTopic(unchanged)];
+    const way = growth.isFencing ? 'that can no longer be cancelled' : `ask for ${partitions.length} to cancel that`;
+    throw refusal(`topic ${name} is growing to ${groupsOf(topic).length} partitions: ${way}`);
+  }
+  const hasViews = viewsOf(topic, beats).size > 0;
+  checkCount(topic, count, unordered && !hasViews);
+  const nodes = [...metadata.members.nodes.values()].filter(({ state }) => state !== 'gone');
+  assertLevel({ level: metadata.members.level, nodes }, LEVEL_OF.splits, 'topics that gain partitions');
+  const obstacle = obstacleTo(topic, now);
+  if (obstacle !== null) throw refusal(`topic ${name} cannot gain partitions: ${obstacle}`);
+  checkPause(topic, now);
+  checkRoom(topic, beats);
+  const children = Array.from({ length: count - partitions.length }, (_, i) => asGroupId(metadata.nextGroup + i));
+  const places = children.map((_, i) => placeBeside(metadata.places.get(partitions[i % partitions.length])!));
+  assertFilesFor(places, metadata.places.values(), beats);
+  const keys = hasViews ? 'hashed' : count % partitions.length === 0 ? 'free' : 'unordered';
+  return [
+    recordOfTopic({ ...topic, growth: { children, keys, isFencing: false } }),
+    ...children.map((group, i) => recordOf(placeKey(group), places[i])),
+  ];
+};
+
+/** Refuses settings that do not go with a split. Errors: `bad-request` */
+export const checkBesideSplit = (topic: TopicEntry, { regions, spread, compact, partitions }: TopicChanges): void => {
+  const grows = topic.growth !== undefined || topic.splits !== undefined || (partitions ?? 0) > topic.partitions.length;
+  if (compact === true && grows)
+    throw new TidelineError(
+      'bad-request',
+      `topic ${topic.name} cannot be both split and compacted: ${COMPACTION_NEEDS_ONE_COUNT}`,
+    );
+  if (isBeingSplit(topic) && (regions || typeof spread === 'boolean'))
+    throw new TidelineError('bad-request', `topic ${topic.name} is gaining partitions: change its regions afterwards`);
+};

@@ -1,0 +1,105 @@
+import { expect, test } from '@jest/globals';
+import { LEVEL_OF, asGroupId, asLogTime, asNodeId, asOffset, asTerm, type ConfiguredTopicChanges } from '#kernel';
+import { encodeBatch, stampBatch, type RecordInput } from '#wire';
+import { clusterStatus } from './cluster-status.js';
+import { ClusterMetadata } from './metadata.js';
+import { recordOf } from './records.js';
+import { Reports } from './reports.js';
+import { alterTopic, createTopic, type TopicSpec } from './topics.js';
+
+const WEEK = { ms: 7 * 86_400_000, bytes: null };
+const NODE = asNodeId(1);
+
+const start = (level: number = LEVEL_OF.kafkaTopics) => {
+  const metadata = new ClusterMetadata();
+  const apply = (records: readonly RecordInput[]): void => {
+    const batch = encodeBatch(records, { createTime: 0 });
+    const firstOffset = asOffset(metadata.offset + 1);
+    stampBatch(batch, { firstOffset, term: asTerm(1), logTime: asLogTime(1), group: asGroupId(0) });
+    metadata.apply(batch);
+  };
+  apply([recordOf('level', { level })]);
+  const known = {
+    clusterId: 'c',
+    node: NODE,
+    metadata,
+    needs: new Map(),
+    regions: [],
+    refused: new Set([]),
+    wallMs: 0,
+  };
+  return {
+    apply,
+    topic: (name: string) => metadata.topics.get(name),
+    create: (spec: TopicSpec) => apply(createTopic(spec, metadata, [NODE])),
+    alter: (changes: ConfiguredTopicChanges) => apply(alterTopic(asGroupId(1), changes, metadata, 0)),
+    warnings: () =>
+      clusterStatus({ ...known, reports: new Reports({ monotonicMs: () => 0 }) })
+        .problems.filter(({ code }) => code === 'keys-trimmed')
+        .map(({ detail }) => detail),
+  };
+};
+
+test('a change of some configs keeps the others, and a retention of its own replaces those of retention', () => {
+  const { create, alter, topic } = start();
+  create({
+    name: 'a',
+    retention: WEEK,
+    configs: { 'retention.ms': String(WEEK.ms), 'segment.ms': '1', 'flush.ms': '1' },
+  });
+  alter({ configs: { 'flush.ms': null, 'segment.ms': '2' } });
+  expect(topic('a')?.configs).toEqual({ 'retention.ms': String(WEEK.ms), 'segment.ms': '2' });
+  alter({ retention: 'state' });
+  expect(topic('a')?.configs).toEqual({ 'segment.ms': '2' });
+});
+
+test('a topic whose policy is compact alone gets a retention only together with another policy', () => {
+  const { create, alter, topic } = start();
+  create({ name: 'a', configs: { 'cleanup.policy': 'compact' } });
+  for (const retention of [WEEK, 'state'] as const) expect(() => alter({ retention })).toThrow('would lose keys');
+  alter({ retention: WEEK, configs: { 'cleanup.policy': 'compact,delete' } });
+  expect(topic('a')?.retention).toEqual(WEEK);
+});
+
+test('the status names the trimmed views of earlier releases until their retention is set again', () => {
+  const { apply, create, alter, warnings } = start();
+  apply([
+    recordOf('topic/old', { name: 'old', partitions: [1], retention: WEEK }),
+    recordOf('topic/whole', { name: 'whole', partitions: [2] }),
+    recordOf('topic/__groups', { name: '__groups', partitions: [3], retention: 'state' }),
+  ]);
+  create({ name: 'new', retention: WEEK });
+  alter({ copies: 1 });
+  expect(warnings()).toEqual([expect.stringContaining('live keys: old. ')]);
+  alter({ retention: WEEK });
+  expect(warnings()).toEqual([]);
+});
+
+test.each(['__heartbeats', 'n'.repeat(249)])('the name %s waits for the level at which all nodes know it', (name) => {
+  expect(() => start(LEVEL_OF.kafkaTopics - 1).create({ name })).toThrow('not all nodes');
+  const { create, topic } = start();
+  create({ name });
+  expect(topic(name)?.name).toBe(name);
+});
+
+test('a topic that becomes compacted gets an hour of history, and stays compacted while its policy promises every key', () => {
+  const { create, alter, topic } = start();
+  create({ name: 'a', configs: { 'cleanup.policy': 'compact' } });
+  alter({ compact: true });
+  expect(topic('a')).toMatchObject({ compact: true, retention: { ms: 3_600_000, bytes: null } });
+  alter({ retention: WEEK });
+  expect(topic('a')).toMatchObject({ compact: true, retention: WEEK });
+  expect(() => alter({ retention: 'state' })).toThrow('a time, not state');
+  expect(() => alter({ retention: { ms: null, bytes: 1 } })).toThrow('give a time beside the size');
+  expect(() => alter({ compact: false, retention: { ms: null, bytes: null } })).toThrow('would lose keys');
+  alter({ compact: false, configs: { 'cleanup.policy': 'delete' } });
+  expect(topic('a')).not.toHaveProperty('compact');
+});
+
+test('compaction needs a view, and a cluster whose nodes all know it', () => {
+  expect(() => start().create({ name: 'a', compact: true, view: { kind: 'none' } })).toThrow('needs its view');
+  expect(() => start(LEVEL_OF.compaction - 1).create({ name: 'a', compact: true })).toThrow('compacted topics');
+  const early = start(LEVEL_OF.compaction - 1);
+  early.create({ name: 'a' });
+  expect(() => early.alter({ compact: true })).toThrow('compacted topics');
+});
