@@ -31,14 +31,18 @@ interface PartitionEvent {
 
 /** An event that a host of views reports, for metrics and logs. */
 export type HostEvent =
-  /** `count` entries expired, were evicted, or were copied from another host's archive. */
-  | (PartitionEvent & { readonly type: 'expired' | 'evicted' | 'archive-copied'; readonly count: number })
+  /** `count` entries expired, were evicted, were appended to the topic of `expiredTo`, or were copied from another host's archive. */
+  | (PartitionEvent & { readonly type: 'expired' | 'evicted' | 'forwarded' | 'archive-copied'; readonly count: number })
   /** An archive write failed and is retried; or a snapshot could not be written or read, or no source could build a view. */
   | (PartitionEvent & { readonly type: 'archive-failed' | 'snapshot-failed'; readonly error: TidelineError })
+  /** An append to the topic of `expiredTo`, or to that of `publishTo`, failed and is retried. */
+  | (PartitionEvent & { readonly type: 'forward-failed' | 'publish-failed'; readonly error: TidelineError })
   /** The archive's database refuses these entries for their content; they are in no archive. */
   | (PartitionEvent & { readonly type: 'archive-refused'; readonly entries: readonly RefusedEntry[] })
   /** The copying of entries that the archive lacks has begun, or ended. */
   | (PartitionEvent & { readonly type: 'archive-copying'; readonly text: string })
+  /** The topic has become compacted after its log was trimmed, so its earlier entries and deletions stay without details and tombstones. */
+  | (PartitionEvent & { readonly type: 'converted-without-log' })
   /** Commands have made an entry grow beyond four fifths of its size limit. */
   | (PartitionEvent & {
       readonly type: 'nearly-full';
@@ -48,5 +52,14 @@ export type HostEvent =
     })
   /** A new version of a projection serves from now on. */
   | { readonly type: 'version-served'; readonly view: string; readonly version: number }
+  /** A projection is not hosted. `missingTopic` is set if that is only because its topic does not exist. */
+  | {
+      readonly type: 'view-rejected';
+      readonly view: string;
+      readonly reason: string;
+      readonly missingTopic: string | null;
+    }
+  /** A derived view was stopped, and its memory freed. */
+  | { readonly type: 'derived-halted'; readonly view: string; readonly reason: string }
   | Defect
   | DigestMismatch;

@@ -2,6 +2,8 @@ import type { CommandLog } from '#command-log';
 import { TidelineError, type Clock } from '#kernel';
 import type { PartitionHealth, ViewStats } from '#views';
 import type { ArchiveCopy } from './archive/archive-copy.js';
+import { derivedGaugesOf, derivedStatsOf } from './derived/derived-reports.js';
+import type { DerivedViews } from './derived/derived-views.js';
 import type { HostedPartition } from './partition/hosted-partition.js';
 import type { HostedView } from './partition/hosted-view.js';
 import type { PartitionStart } from './partition/partition-start.js';
@@ -12,6 +14,9 @@ import { partitionStatsOf, statsOf, type PartitionStats } from './reads/view-sta
 export class HostedViews extends Map<string, HostedView> {
   /** Decides which version of a projection is served. ViewHost sets it. */
   projected!: ProjectionVersions;
+  /** The derived views, which are not in this map because they have no log. ViewHost sets it. */
+  derived!: DerivedViews;
+  private readonly loaded = new WeakSet<HostedView>();
 
   constructor(
     private readonly log: CommandLog,
@@ -34,6 +39,7 @@ export class HostedViews extends Map<string, HostedView> {
   partition(name: string, partition: number): HostedPartition {
     const view = this.named(name);
     const hosted = view.partitions[partition];
+    if (hosted && !this.isLoaded(view)) return this.partition(name, view.partitions.indexOf(null));
     if (hosted) return hosted;
     if (hosted === undefined) {
       throw new TidelineError('unknown-partition', `view ${name} has no partition ${partition}`, {
@@ -46,6 +52,21 @@ export class HostedViews extends Map<string, HostedView> {
     }
     const problem = start.health?.problem;
     throw new TidelineError('not-ready', problem ?? `view ${name}, partition ${partition} is being restored`);
+  }
+
+  /** Whether a split is about to give this host the partition, so that a read should wait for it. */
+  isInheriting(name: string, partition: number): boolean {
+    const view = this.get(name) ?? this.projected.serving(name);
+    if (view === null) return false;
+    if (partition >= view.partitions.length) return partition < (view.layout.nextPartitions ?? 0);
+    return view.starts.get(partition)?.isInheriting === true;
+  }
+
+  /** Until all partitions of a shared topic have been loaded once, it is not known where its keys are, and none of them answers. */
+  isLoaded(view: HostedView): boolean {
+    if (view.shared === null || this.loaded.has(view)) return true;
+    if (!view.partitions.includes(null)) this.loaded.add(view);
+    return this.loaded.has(view);
   }
 
   /** Whether the partition is in its first build, so that its states reflect only a part of the log. */
@@ -63,7 +84,7 @@ export class HostedViews extends Map<string, HostedView> {
 
   /** The archive copies that are still incomplete. */
   get archiveCopies(): readonly ArchiveCopy[] {
-    return this.starts.flatMap(({ copy }) => (copy === null || copy.isComplete ? [] : [copy]));
+    return this.starts.filter(({ copy }) => copy?.isComplete === false).map(({ copy }) => copy!);
   }
 
   /** Largest number of committed records a view is behind by; null before all are open. */
@@ -83,7 +104,7 @@ export class HostedViews extends Map<string, HostedView> {
 
   /** Bytes of all views, including those that are being built. */
   get bytes(): number {
-    return this.starts.reduce((sum, start) => sum + start.bytes, 0);
+    return this.starts.reduce((sum, start) => sum + start.bytes, this.derived.bytes);
   }
 
   /** Health of every partition that is not simply served. */
@@ -92,21 +113,25 @@ export class HostedViews extends Map<string, HostedView> {
   }
 
   private get starts(): PartitionStart[] {
-    return [...this.values()].flatMap(({ starts }) => [...starts.values()]);
+    const all: PartitionStart[] = [];
+    for (const { starts } of this.values()) for (const start of starts.values()) all.push(start);
+    return all;
   }
 
   /** Figures of each partition of each view, for the metrics. */
   partitionStats(): readonly PartitionStats[] {
     const now = this.clock.wallMs();
-    return [...this.values()].flatMap((view) => partitionStatsOf(view, now));
+    const derived = [...this.derived.byName.values()].flatMap((view) => derivedGaugesOf(view, now));
+    return [...[...this.values()].flatMap((view) => partitionStatsOf(view, now)), ...derived];
   }
 
   /** Returns the figures of the served views, under the names by which clients read them. */
   stats(): readonly ViewStats[] {
-    return [...this.values()].flatMap((view) => {
+    const ofLogs = [...this.values()].flatMap((view) => {
       const { name, definition } = view;
       if (definition === null) return [statsOf(name, view)];
       return this.projected.serving(definition.name) === view ? [statsOf(definition.name, view)] : [];
     });
+    return [...ofLogs, ...[...this.derived.byName.values()].map(derivedStatsOf)];
   }
 }

@@ -1,13 +1,35 @@
 import { NO_OFFSET } from '#kernel';
-import { sendChunks, serveCalls, servedCalls, type ConnectionHandler } from '#net';
+import { sendChunks, serveCalls, servedCalls, type ConnectionHandler, type ServedCall } from '#net';
 import type { ViewQuery } from '#views';
-import { archiveServiceV1, projectionServiceV1, snapshotServiceV1, viewServiceV1 } from '#wire';
+import {
+  archiveServiceV1,
+  feedServiceV1,
+  memoryServiceV1,
+  projectionServiceV1,
+  snapshotServiceV1,
+  viewBackupServiceV1,
+  viewServiceV1,
+} from '#wire';
+import type { DerivedViews } from './derived/derived-views.js';
 import type { HostUpkeep } from './maintenance/host-upkeep.js';
+import type { ViewMemoryMax } from './view-memory-max.js';
 
 const { watch, resumableWatch, ...reads } = viewServiceV1;
 
+const servedFeeds = (derived: DerivedViews): ServedCall[] =>
+  servedCalls(feedServiceV1, {
+    feed: (request, producer) => sendChunks(producer, derived.feed(request), feedServiceV1.feed.encodeItem),
+    derivedDigests: () => derived.digests(),
+  });
+
 /** Serves the materializer's calls (libs/wire/src/messages) from a ViewQuery and its `upkeep`. */
-export const serveViewQuery = (query: ViewQuery & { readonly upkeep?: HostUpkeep }): ConnectionHandler =>
+export const serveViewQuery = (
+  query: ViewQuery & {
+    readonly upkeep?: HostUpkeep;
+    readonly hosted?: { readonly derived: DerivedViews };
+    readonly memoryMax?: ViewMemoryMax;
+  },
+): ConnectionHandler =>
   serveCalls('materializer', [
     ...servedCalls({ ...reads, ...projectionServiceV1 }, query),
     ...servedCalls(
@@ -22,4 +44,7 @@ export const serveViewQuery = (query: ViewQuery & { readonly upkeep?: HostUpkeep
       },
     ),
     ...(query.upkeep === undefined ? [] : servedCalls({ ...snapshotServiceV1, ...archiveServiceV1 }, query.upkeep)),
+    ...(query.backups === undefined ? [] : servedCalls(viewBackupServiceV1, query.backups)),
+    ...(query.hosted === undefined ? [] : servedFeeds(query.hosted.derived)),
+    ...servedCalls(memoryServiceV1, { fullness: async () => query.memoryMax?.fullness() ?? null }),
   ]);

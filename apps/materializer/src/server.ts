@@ -1,33 +1,50 @@
 import 'reflect-metadata';
 import { ViewMemory, membershipOf } from '#cluster';
 import { Beats, RemoteLogNodeDirectory, RoutingCommandLog, type LogPorts } from '#command-log';
-import { THIS_PROGRAM, NO_NODE, systemRng, systemScheduler, toTidelineError, pause } from '#kernel';
-import { tcpTransportWith } from '#net';
 import {
-  diskRoom,
-  exitRejected,
-  formatAddress,
-  peerTlsOf,
-  runServer,
-  type TidelineLogger,
-  type TidelineOptions,
-} from '#platform';
+  THIS_PROGRAM,
+  NO_NODE,
+  TidelineError,
+  isTidelineError,
+  systemRng,
+  systemScheduler,
+  toTidelineError,
+  pause,
+} from '#kernel';
+import { tcpTransportWith, type Hello, type Transport } from '#net';
+import { diskRoom, exitRejected, formatAddress, runServer, type Platform } from '#platform';
 import { nodeFileSystem, openDataDirectory } from '#storage';
 import { MaterializerModule } from './materializer.module.js';
 import { ViewFiles } from './projections/view-files.js';
 
 const JOIN_PAUSE_MS = 1_000;
 
+/** Ends the process if all nodes of the `join` option belong to another cluster than its data directory. */
+const exitIfAllForeign = async (transport: Transport, hello: Hello, seeds: readonly string[]): Promise<void> => {
+  const isForeign = (address: string): Promise<boolean> =>
+    transport.connect(address, hello, null).then(
+      (connection) => {
+        connection.close();
+        return false;
+      },
+      (error: unknown) => isTidelineError(error, 'cluster-mismatch'),
+    );
+  if (!(await Promise.all(seeds.map(isForeign))).every(Boolean)) return;
+  const message = `the data directory belongs to cluster ${hello.clusterId}, and ${seeds.join(', ')} to another: join it with an empty --data-dir`;
+  exitRejected(new TidelineError('cluster-mismatch', message));
+};
+
 /** Connects to the log on other nodes. A new data directory first joins the cluster to get its node id. */
-const joinLog = async (options: TidelineOptions, logger: TidelineLogger): Promise<LogPorts> => {
+const joinLog = async ({ options, logger }: Platform, transport: Transport): Promise<LogPorts> => {
   const { region, zone } = options;
-  const directory = new RemoteLogNodeDirectory({
-    transport: tcpTransportWith(peerTlsOf(options)),
-    hello: { nodeId: NO_NODE, clusterId: '', software: 'tideline', addresses: {} },
-    seeds: options.join.map(formatAddress),
-  });
-  const log = new RoutingCommandLog({ directory, rng: systemRng, region });
   const data = openDataDirectory({ fs: nodeFileSystem, directory: options.dataDir });
+  // The id keeps a host with snapshots out of a cluster that continues its own from a backup or from one disk.
+  const clusterId = data.membership?.clusterId ?? '';
+  const hello = { nodeId: NO_NODE, clusterId, software: 'tideline', addresses: {} };
+  const seeds = options.join.map(formatAddress);
+  if (clusterId !== '') void exitIfAllForeign(transport, { ...hello, service: 'log' }, seeds);
+  const directory = new RemoteLogNodeDirectory({ transport, hello, seeds });
+  const log = new RoutingCommandLog({ directory, rng: systemRng, region });
   const addresses = {
     view: `${options.advertiseHost}:${options.viewPort}`,
     http: `${options.advertiseHost}:${options.httpPort}`,
@@ -61,12 +78,13 @@ await runServer({
   app: 'materializer',
   usage: 'node dist/apps/materializer/src/main.js --join host,… [options]',
   argv: process.argv.slice(2),
-  module: async (options, logger) => {
-    const viewFiles = await ViewFiles.of(options);
-    const ports = await joinLog(options, logger);
-    return MaterializerModule.forRoot({ options, viewFiles, commandLog: { useFactory: () => ports } });
+  module: async (platform) => {
+    const transport = tcpTransportWith(platform.peerTls());
+    const viewFiles = await ViewFiles.of(platform.options);
+    const ports = await joinLog(platform, transport);
+    return MaterializerModule.forRoot({ platform, transport, viewFiles, commandLog: { useFactory: () => ports } });
   },
-  started: (options, logger) =>
+  started: ({ options, logger }) =>
     logger.log(
       `views on ${options.bind}:${options.viewPort}, health on http://${options.bind}:${options.httpPort}/readyz`,
     ),

@@ -2,9 +2,11 @@ import type { Archive } from '#catalog';
 import {
   logTopicOf,
   wasDeleted,
+  type BookmarkedLog,
   type ClusterAdmin,
   type ClusterDescription,
   type CommandLog,
+  type LocalNode,
   type LogTopic,
   type NodeDescription,
   type PartitionDescription,
@@ -12,45 +14,59 @@ import {
   type ViewCopies,
 } from '#command-log';
 import {
-  TurnBudget,
   ConcurrencyLimit,
+  TidelineError,
+  TurnBudget,
   asPartitionId,
   assert,
+  birthOf,
   toTidelineError,
   unknownTopic,
   type Clock,
+  type Layout,
   type NodeId,
   type Scheduler,
-  TidelineError,
 } from '#kernel';
 import {
   BUILT_IN_TYPES,
-  definitionOf,
+  PlannedViews,
+  ownerOfPartials,
+  viewDefinitionOf,
   projectionMapOptions,
   type MapViewOptions,
   type ProjectionDefinition,
-  type ViewType,
+  type ViewDeclaration,
+  type ViewDefinition,
 } from '#views';
-import type { ViewReport } from '#wire';
+import type { SplitObstacle, ViewReport } from '#wire';
 import { Subject, Subscription } from 'rxjs';
 import { ArchiveCopy } from './archive/archive-copy.js';
 import { ArchiveReader } from './archive/archive-reader.js';
+import { DerivedViews, type DerivedViewsOptions } from './derived/derived-views.js';
 import { HostUpkeep } from './maintenance/host-upkeep.js';
+import { ViewMemoryMax } from './view-memory-max.js';
 import { HostedViews } from './hosted-views.js';
-import { expireEntries } from './maintenance/expiry.js';
+import { Expiry } from './maintenance/expiry.js';
+import { OutcomeUpkeep } from './maintenance/outcome-upkeep.js';
+import type { ExpiryTarget } from './maintenance/expiry-forwarder.js';
+import { hostsBefore } from './partition/bookmarked-writer.js';
 import { DigestCheck } from './maintenance/digest-check.js';
 import { REPLACED, type HostedPartition, type PartitionHost } from './partition/hosted-partition.js';
 import { closePartition, closeView, type HostedView } from './partition/hosted-view.js';
+import { forgetDeletions } from './partition/key-places.js';
 import { MemoryLimit } from './partition/memory-limit.js';
 import { PartitionStart } from './partition/partition-start.js';
 import { StartSources } from './partition/start-sources.js';
 import type { PeerHosts } from './other-hosts/peer-hosts.js';
 import { ProjectionVersions, type VersionHost } from './projections/projection-versions.js';
 import { ViewReader } from './reads/view-reader.js';
+import { HostBackups } from './snapshots/host-backups.js';
 import { SnapshotRounds } from './maintenance/snapshot-rounds.js';
 import { archiveNameOf, type SnapshotSource, type SnapshotStore } from './snapshots/snapshot-store.js';
 import type { HostEvent } from './host-events.js';
 import { viewReportOf } from './reads/view-stats.js';
+import { awaitsChildren, prepareShares, splitObstaclesOf } from './split/host-splits.js';
+import { Inheritance } from './split/inheritance.js';
 
 /**
  * The budget per turn of the event loop for background work: applying, expiring and sorting keys. All views share it, so a request waits at
@@ -58,10 +74,14 @@ import { viewReportOf } from './reads/view-stats.js';
  */
 const TURN_BUDGET_MS = 4;
 
-export interface ViewHostOptions {
+export interface ViewHostOptions extends Pick<DerivedViewsOptions, 'network' | 'heapBytes'> {
   readonly log: CommandLog;
   /** Describes the other hosts and their partitions, if the log is a Tideline cluster. */
   readonly cluster?: Pick<ClusterAdmin, 'changes' | 'describe'>;
+  /** Without it, no entry goes to the topic of `expiredTo`. */
+  readonly bookmarks?: BookmarkedLog;
+  /** The log node of this process, if it has one. */
+  readonly localNode?: Pick<LocalNode, 'opening'> | undefined;
   /** This node's id. Without it, all partitions are hosted. */
   readonly node?: NodeId;
   readonly clock: Clock;
@@ -70,6 +90,8 @@ export interface ViewHostOptions {
   readonly resultsMax?: number;
   /** Bytes of all views above which views of shared topics stop applying. Default: no limit. */
   readonly memoryBytes?: number;
+  /** The bytes of all views at which gateways refuse writes, and the log for that. Default: no limit. */
+  readonly memoryMax?: { readonly bytes: number; readonly say: (line: string) => void };
   /** Receives expired entries. It is required if any view has an archive. */
   readonly archive?: Archive;
   /** Without snapshots, every start reads the log from its beginning. */
@@ -83,8 +105,8 @@ export interface ViewHostOptions {
     /** Time between two comparisons of digests with other hosts. Without it, digests are not checked. */
     readonly digestIntervalMs?: number;
   };
-  /** Classes marked with `@View`. The constructor throws `bad-option` for an invalid one. */
-  readonly projections?: readonly ViewType[];
+  /** Classes marked with `@View`, and derived views. The constructor throws `bad-option` for an invalid one. */
+  readonly projections?: readonly ViewDeclaration[];
 }
 
 /**
@@ -94,6 +116,9 @@ export interface ViewHostOptions {
 export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   readonly events = new Subject<HostEvent>();
   readonly upkeep: HostUpkeep;
+  readonly memoryMax: ViewMemoryMax;
+  readonly viewBytesMax: number | undefined;
+  readonly backups: HostBackups;
   private readonly subscription: Subscription;
   private readonly digestCheck: DigestCheck | null;
   private readonly parts: PartitionHost;
@@ -110,16 +135,37 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   private closed = false;
 
   constructor(private readonly options: ViewHostOptions) {
-    const { log, archive, snapshots, clock, scheduler } = options;
+    const { log, cluster, archive, snapshots, clock, scheduler } = options;
     const { peers = null } = snapshots ?? {};
     const share = new TurnBudget(options, TURN_BUDGET_MS);
     const views = new HostedViews(log, clock);
     super(views, { clock, scheduler, share, archive: new ArchiveReader(archive) });
+    this.memoryMax = new ViewMemoryMax(views, clock, options.memoryMax);
+    this.viewBytesMax = options.memoryMax?.bytes;
     const { events } = this;
-    views.projected = new ProjectionVersions((options.projections ?? []).map(definitionOf), this, options);
+    const planned = new PlannedViews((options.projections ?? []).map((view) => viewDefinitionOf(view)));
+    views.projected = new ProjectionVersions([...planned.projections, ...planned.hidden], this, options);
+    views.derived = new DerivedViews({ ...options, share, digestIntervalMs: snapshots?.digestIntervalMs }, this);
+    views.derived.change(planned);
+    events.subscribe((event) => {
+      if (event.type === 'version-served' && views.derived.byName.has(event.view))
+        void this.discardPartials(event.view);
+    });
     const served = new Subject<HostedPartition>();
     const memory = new MemoryLimit(clock, options.memoryBytes ?? Infinity, views);
-    const parts: PartitionHost = { log, clock, scheduler, share, events, served, memory, ...(archive && { archive }) };
+    const parts: PartitionHost = {
+      log,
+      cluster,
+      clock,
+      scheduler,
+      share,
+      events,
+      served,
+      memory,
+      maps: this,
+      ...(options.bookmarks && { bookmarks: options.bookmarks }),
+      ...(archive && { archive }),
+    };
     this.parts = parts;
     this.rounds = snapshots
       ? new SnapshotRounds({
@@ -127,13 +173,24 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
           logBytes: snapshots.logBytes ?? Infinity,
           clock,
           scheduler,
+          isHeld: (hosted) => {
+            const view = views.get(hosted.source.view);
+            return view !== undefined && awaitsChildren(view, hosted, snapshots.store);
+          },
           retentionOf: (topicId) => this.described.get(topicId)?.retention ?? null,
           events,
         })
       : null;
+    const expiry = new Expiry(parts);
+    const outcomes = new OutcomeUpkeep(parts);
     served.subscribe((partition) => {
-      partition.subscriptions.add(expireEntries(partition, parts).subscribe());
+      if (partition.projection === null && partition.shared === null)
+        outcomes.follow(partition, views.named(partition.source.view).settings);
+      expiry.follow(partition);
+      if (partition.origin !== null)
+        partition.subscriptions.add(forgetDeletions(partition, views.named(partition.source.view), parts).subscribe());
       this.rounds?.follow(partition);
+      if (partition.shared === null) prepareShares(views.named(partition.source.view));
     });
     // The hosts are learned before the topics, because a new view may start from another host's snapshot.
     this.subscription = new Subscription();
@@ -145,6 +202,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
         if (options.node !== undefined)
           peers?.follow(this.otherHostsOf(topics.flatMap(({ partitions }) => partitions)));
         for (const view of views.values()) this.place(view);
+        views.derived.followCluster(description);
       }),
     );
     this.subscription.add(log.topicChanges.subscribe((topics) => this.follow(topics)));
@@ -168,6 +226,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
       archive: archive ?? null,
       views,
     });
+    this.backups = new HostBackups(this.upkeep);
   }
 
   private follow(topics: readonly LogTopic[]): void {
@@ -183,20 +242,37 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
         void this.removeFilesAndArchive({ ...view, view: view.name, partition: asPartitionId(partition) });
     }
     for (const [name, topic] of wanted) {
+      this.closeIfRetentionChanged(topic);
       const open = views.get(name);
-      if (open !== undefined) this.addPartitions(open, topic);
+
       if (open !== undefined) continue;
       const { resultsMax } = this.options;
       const settings = { ...viewOptionsOf(topic), ...(resultsMax !== undefined && { resultsMax }) };
       this.openView({ name, definition: null }, topic, settings);
     }
+    for (const view of views.values()) {
+      const topic = topics.find(({ id }) => id === view.topicId);
+      if (topic !== undefined && (view.definition === null || view.shared === null)) this.addPartitions(view, topic);
+    }
     views.projected.follow(topics);
+    views.derived.follow(topics);
+  }
+
+  /** The settings of a shared topic can change, and then its map view is built again. */
+  private closeIfRetentionChanged({ name, view, shared }: LogTopic): void {
+    const open = this.hosted.get(name);
+    if (open === undefined || open.shared === null) return;
+    if (open.settings.defaultTtlMs !== view.defaultTtlMs || open.shared.snapshotAgeMsMax !== shared?.snapshotAgeMsMax)
+      this.closeView(open, new TidelineError('not-ready', `the retention of topic ${name} has changed`));
   }
 
   /** Opens the partitions that a topic has been given since its view was opened. */
-  private addPartitions(view: HostedView, { partitions }: LogTopic): void {
-    if (view.partitions.length === partitions) return;
-    while (view.partitions.length < partitions) view.partitions.push(null);
+  private addPartitions(view: HostedView, topic: LogTopic): void {
+    const isChanged = view.layout.nextPartitions !== topic.nextPartitions;
+    view.layout = topic;
+    if (isChanged) prepareShares(view);
+    if (view.partitions.length === topic.partitions) return;
+    while (view.partitions.length < topic.partitions) view.partitions.push(null);
     this.place(view);
   }
 
@@ -233,7 +309,10 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   }
 
   openVersion(definition: ProjectionDefinition, topic: LogTopic): HostedView {
-    return this.openView({ name: definition.id, definition }, topic, projectionMapOptions(definition));
+    return this.openView({ name: definition.id, definition }, topic, {
+      ...projectionMapOptions(definition),
+      partitions: firstCountOf(topic),
+    });
   }
 
   private openView(
@@ -244,7 +323,18 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     assert(settings.archive !== true || this.parts.archive !== undefined, 'a view has an archive, its host has none');
     const partitions = Array.from({ length: topic.partitions }, () => null);
     const { name: topicName, id: topicId, shared = null } = topic;
-    const view = { name, definition, settings, topic: topicName, topicId, shared, partitions, starts: new Map() };
+    const view = {
+      name,
+      definition,
+      settings,
+      topic: topicName,
+      topicId,
+      shared,
+      partitions,
+      layout: topic,
+      starts: new Map(),
+      shares: new Map(),
+    };
     this.hosted.set(name, view);
     this.place(view);
     return view;
@@ -253,14 +343,18 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   /** Opens the partitions that the cluster places on this host, and closes those that it places elsewhere. */
   private place(view: HostedView): void {
     for (const partition of view.partitions.keys()) {
-      const place = this.placeOf({ ...view, partition });
+      const place = this.placeOf({ topicId: view.topicId, partition });
       const start = view.starts.get(partition) ?? null;
+      if (place === 'elsewhere') view.shares.delete(partition);
       if (place === 'elsewhere' && start !== null) {
         closePartition(view, partition, elsewhere(view.name, partition));
         void this.discardMoved(start.source);
       } else if (place === 'here' || place === 'coming') {
         if (start === null) this.openPartition(view, partition);
-        else start.isMovingHere = place === 'coming';
+        else {
+          start.isMovingHere = place === 'coming';
+          start.forwardTo(this.expiryTargetOf(view, partition));
+        }
       }
     }
   }
@@ -271,18 +365,29 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     if (cluster === undefined || node === undefined) return 'here';
     const topic = this.described.get(topicId);
     if (topic === undefined) return 'unknown';
+    if (partition >= topic.partitions.length) return 'unknown';
     const { hosts, nextHosts } = topic.partitions[partition];
     return hosts.includes(node) ? 'here' : nextHosts.includes(node) ? 'coming' : 'elsewhere';
+  }
+
+  private expiryTargetOf({ topicId, definition }: HostedView, partition: number): ExpiryTarget | null {
+    const topic = this.described.get(topicId);
+    if (definition !== null || topic?.expiredTo === undefined || this.parts.bookmarks === undefined) return null;
+    return {
+      topic: topic.expiredTo,
+      since: topic.expiredSince ?? 0,
+      writer: topic.partitions[partition].group,
+      hostsBefore: () => hostsBefore(this.options.node, this.described.get(topicId)?.partitions[partition].hosts),
+    };
   }
 
   /** Returns the addresses of the other hosts of those partitions that this node hosts too. */
   private otherHostsOf(partitions: readonly PartitionDescription[]): string[] {
     const { node } = this.options;
     if (node === undefined) return [];
-    const ids = partitions
-      .map(({ hosts, nextHosts }) => [...hosts, ...nextHosts])
-      .filter((each) => each.includes(node));
-    const others = new Set(ids.flat());
+    const others = new Set<NodeId>();
+    for (const { hosts, nextHosts } of partitions)
+      if (hosts.includes(node) || nextHosts.includes(node)) for (const id of hosts.concat(nextHosts)) others.add(id);
     others.delete(node);
     return this.nodes.flatMap(({ id, addresses }) => (others.has(id) ? (addresses['view'] ?? []) : []));
   }
@@ -315,7 +420,22 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     };
     const report = (error: TidelineError): void =>
       events.next({ type: 'snapshot-failed', view: name, partition, error });
-    const sources = new StartSources({ ...parts, topic, shared, source, mapOptions, store, peers, loads, report });
+    const birth = birthOf(hosted.layout, partition);
+    const inheritance =
+      birth &&
+      new Inheritance(hosted, partition, birth, { host: parts, views: this.hosted, sources: { store, peers, loads } });
+    const sources = new StartSources({
+      ...parts,
+      topic,
+      shared,
+      source,
+      mapOptions,
+      store,
+      peers,
+      loads,
+      report,
+      inheritance,
+    });
     const { archive, ...rest } = parts;
     const hosts = (): string[] => this.otherHostsOf([this.described.get(source.topicId)!.partitions[partition]]);
     const copy =
@@ -324,13 +444,30 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
         : null;
     const start = new PartitionStart({ host: parts, hosted, source, sources, store, copy });
     start.isMovingHere = this.placeOf(source) === 'coming';
+    start.forwardTo(this.expiryTargetOf(hosted, partition));
     hosted.starts.set(partition, start);
-    void start.open();
+    // The retries of a thousand views would cost more than opening their logs does.
+    const group = this.described.get(source.topicId)?.partitions[partition]?.group;
+    void (
+      (group === undefined ? null : this.options.localNode?.opening?.(group))?.then(() => start.open()) ?? start.open()
+    );
   }
 
-  /** Replaces all projections with these. @throws TidelineError `bad-option`; nothing has changed then */
-  changeProjections(definitions: readonly ProjectionDefinition[]): void {
-    this.hosted.projected.change(definitions);
+  /** Replaces all projections and derived views with these. @throws TidelineError `bad-option`; nothing has changed then */
+  changeProjections(definitions: readonly ViewDefinition[]): void {
+    const planned = new PlannedViews(definitions);
+    this.hosted.projected.change([...planned.projections, ...planned.hidden]);
+    this.hosted.derived.change(planned);
+  }
+
+  /** Removes the snapshots of the hidden projections that earlier versions of a derived view have left. */
+  private async discardPartials(name: string): Promise<void> {
+    const { store } = this.options.snapshots ?? {};
+    await this.rounds?.settled();
+    for (const source of store?.sources() ?? []) {
+      const isLeft = ownerOfPartials(source.view)?.view === name && !this.hosted.has(source.view);
+      if (isLeft && !this.closed) await store!.discardAll(source);
+    }
   }
 
   closeVersion(view: HostedView, hasSuccessor: boolean): void {
@@ -351,7 +488,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     await rounds?.settled();
     const editions = snapshots.store.sources().filter(({ view }) => isEditionOf(view, by.definition!.name));
     for (const id of new Set([...ids, ...editions.map(({ view }) => view)])) {
-      for (let partition = 0; partition < topic.partitions; partition++) {
+      for (const partition of by.partitions.keys()) {
         if (this.closed || this.hosted.has(id)) return;
         await snapshots.store.discardAll(sourceOf(topic, id, partition));
       }
@@ -360,7 +497,13 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
 
   /** Whether this host has the partition and can answer as well as any other. */
   isReady(view: string, partition: number): boolean {
+    const derived = this.hosted.derived.byName.get(view);
+    if (derived !== undefined) return derived.serving(partition)?.isReady === true;
     return (this.hosted.get(view) ?? this.hosted.projected.serving(view))?.starts.get(partition)?.isReady === true;
+  }
+
+  isShared(view: string): boolean {
+    return ((this.hosted.get(view) ?? this.hosted.projected.serving(view))?.shared ?? null) !== null;
   }
 
   /** Returns the reports for the leader of group 0. They cover only topics of this cluster, not shared ones. */
@@ -375,6 +518,10 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     });
   }
 
+  splitObstacles(): readonly SplitObstacle[] {
+    return splitObstaclesOf(this.hosted);
+  }
+
   /** Takes snapshots of the changed partitions before a stop, as many as the time allows. */
   async finish(withinMs: number): Promise<void> {
     await this.rounds?.finish(withinMs);
@@ -387,6 +534,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     this.digestCheck?.close();
     this.options.snapshots?.peers?.close();
     this.subscription.unsubscribe();
+    this.hosted.derived.close();
     this.hosted.projected.close();
     for (const view of this.hosted.values()) closeView(view);
     this.hosted.clear();
@@ -409,16 +557,15 @@ const sourceOf = ({ id }: LogTopic, view: string, partition: number): SnapshotSo
   partition: asPartitionId(partition),
 });
 
-/** A partition's share of a limit, rounded up. Keys are spread evenly by their hash, so partitions fill evenly. */
-const shareOf = (limit: number | null, partitions: number): number | null =>
-  limit === null ? null : Math.ceil(limit / partitions);
+const firstCountOf = ({ splits, partitions }: Layout): number => splits?.[0].from ?? partitions;
 
 /** Returns the options for a partition of the topic's map view, which are the same on every host. */
-const viewOptionsOf = ({ view, partitions }: LogTopic): MapViewOptions => ({
+const viewOptionsOf = ({ view, ...topic }: LogTopic): MapViewOptions => ({
+  partitions: firstCountOf(topic),
   dataTypes: BUILT_IN_TYPES,
   archive: view.archive,
   defaultTtlMs: view.defaultTtlMs,
   maxIdleMs: view.maxIdleMs,
-  maxEntries: shareOf(view.maxEntries, partitions),
-  maxBytes: shareOf(view.maxBytes, partitions),
+  maxEntries: view.maxEntries,
+  maxBytes: view.maxBytes,
 });

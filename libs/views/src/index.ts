@@ -1,7 +1,10 @@
 export type * from './state/view-query.js';
 export * from './types/data-type.js';
 export { commandsOfCollection } from './types/collection-commands.js';
+export { collectionPage } from './types/collection-page.js';
 export { CommandTable } from './types/command-table.js';
+export { answerBytesOf } from './state/answer-bytes.js';
+export { mayGrowView } from './types/growth.js';
 export { wordsOfUsage } from './types/usage.js';
 export {
   BUILT_IN_COMMANDS,
@@ -13,11 +16,12 @@ export {
   otherKeysOf,
   validateCommand,
 } from './types/built-in-types.js';
-export { EntryCopies, MissingCopy, copiedState } from './types/steps/entry-copies.js';
+export { EntryCopies, type CopiesSize, MissingCopy, copiedState } from './types/steps/entry-copies.js';
 export { type ViewChange, type ViewChangeListener } from './map/change-listeners.js';
+export { READER_HOLD_MS } from './map/compacted-log.js';
 export * from './map/map-view.js';
-export { blocksOf } from './state/view-state.js';
-export { RESULTS_MAX } from './state/result-ring.js';
+export { blocksOf, ViewState } from './state/view-state.js';
+export { RESULT_AWAITED_MS, RESULTS_MAX } from './state/result-ring.js';
 export {
   Apply,
   INDEX_VALUES_MAX,
@@ -27,6 +31,7 @@ export {
   View,
   definitionOf,
   expiring,
+  isReservedKey,
   isView,
   type Expiring,
   type IndexFunction,
@@ -46,8 +51,24 @@ export {
   type LookupRequest,
 } from './projection/projection.js';
 export { REPLAY_TYPE, encodeReplay, type ReplayCommand } from './projection/replay-command.js';
+export type { SortFunction, SortedRange } from './projection/sorted-range.js';
 export { type ViewEvent } from './projection/view-event.js';
+export { expiryRecordOf } from './map/expiry-record.js';
+export type { Removal, RemovalOutbox, RemovalRound } from './removal/removal-outbox.js';
+export { comparePlaces } from './removal/removal-place.js';
 export { DIGEST_MARK_RECORDS, type DigestMark } from './snapshots/digest-marks.js';
 export { decodeSnapshotTable } from './snapshots/snapshot-v2.js';
 export { SnapshotEntries, SnapshotReader } from './snapshots/snapshot-reader.js';
 export { SNAPSHOT_BLOCK_BYTES, SnapshotWriter } from './snapshots/snapshot-writer.js';
+export { snapshotVersionAt } from './snapshots/snapshot-v3.js';
+export { Dataflow, OPERATOR_ROWS_MAX, type DataflowLayout } from './derived/dataflow.js';
+export { type Work } from './derived/operator.js';
+export { isSelected, ownerOfPartials } from './derived/partials.js';
+export * from './derived/plan.js';
+export { type SourcePartition } from './derived/source-rows.js';
+export { type DerivedViewOptions, type WindowOptions } from './derived/steps.js';
+export * from './derived/table.js';
+export * from './derived/test-views.js';
+export { TopicDifferences } from './derived/topic-differences.js';
+export type { SharedRecords } from './map/map-view.js';
+export { type SharePlace, ViewShares, sharePartitionOf } from './map/view-shares.js';

@@ -15,7 +15,7 @@ import type { HostEvent } from '../host-events.js';
 /** Entries of one write to the archive, and their bytes. */
 export const ARCHIVE_BATCH_ENTRIES_MAX = 1000;
 const ARCHIVE_BATCH_BYTES_MAX = 4 * 1024 * 1024;
-/** When this many bytes wait for the archive, the view stops applying until some are archived. */
+/** When this many bytes wait for the archive or for `expiredTo`, the view stops applying until some have left. */
 export const ARCHIVE_QUEUE_BYTES_MAX = 64 * 1024 * 1024;
 const RETRY = { minMs: 100, maxMs: 30_000 };
 
@@ -48,11 +48,6 @@ export class ArchiveWriter {
   private closed = false;
 
   constructor(private readonly options: ArchiveWriterOptions) {}
-
-  /** True when the view must not be given more to apply. */
-  get full(): boolean {
-    return this.options.view.archiveQueueBytes >= ARCHIVE_QUEUE_BYTES_MAX;
-  }
 
   /** Writes what is due, in turns of the event loop in which there is time for it. */
   work(): void {
@@ -87,7 +82,7 @@ export class ArchiveWriter {
     });
     if (batch.length === 0) {
       // The heap items examined were stale: their entries were overwritten before they expired, or are archived.
-      if ((view.nextExpiry() ?? Infinity) <= view.logTime) this.work();
+      if ((view.nextExpiry() ?? Infinity) <= view.removals.removableUntil) this.work();
       return;
     }
     this.isWriting = true;

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import { TurnBudget, asLogTime, asOffset, type LogTime, type Offset } from '#kernel';
-import { Subject } from 'rxjs';
+import { Subject, Subscription } from 'rxjs';
 import { VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { HostEvent } from '../host-events.js';
-import { expireEntries } from './expiry.js';
+import { Expiry } from './expiry.js';
 
 const SHARE_MS = 4;
 
@@ -13,9 +13,12 @@ const fakePartition = () => {
   const time = new VirtualTime();
   const state = { expired: 0, dead: 0, timeRequests: 0, dueAt: null as LogTime | null, reclaimCalls: 0 };
   const applied = new Subject<Offset>();
+  const subscription = new Subscription();
   const view = {
+    compacted: { tidy: () => false },
     offset: asOffset(1),
     logTime: asLogTime(1),
+    removals: { removableUntil: asLogTime(1) },
     nextExpiry: () => (state.expired > 0 ? asLogTime(1) : state.dueAt),
     expire: ({ max }: { readonly max: number }) => {
       const removed = Math.min(max, state.expired);
@@ -30,6 +33,7 @@ const fakePartition = () => {
   const partition = {
     view,
     applied,
+    subscriptions: subscription,
     archiver: null,
     source: { view: 'sessions', partition: 0 },
     askForTime: () => {
@@ -43,7 +47,7 @@ const fakePartition = () => {
   events.subscribe((event) => event.type === 'expired' && (removed += event.count));
   const share = new TurnBudget({ clock: time, scheduler: time }, SHARE_MS);
   const host = { clock: time, scheduler: time, share, events } as unknown as PartitionHost;
-  const subscription = expireEntries(partition, host).subscribe();
+  new Expiry(host).follow(partition);
   return { time, state, applied, subscription, removed: () => removed };
 };
 

@@ -31,7 +31,7 @@ export interface HostUpkeepOptions {
 
 /** Serves the requests of operators and of other hosts about this host's views. */
 export class HostUpkeep implements ViewUpkeep {
-  constructor(private readonly options: HostUpkeepOptions) {}
+  constructor(readonly options: HostUpkeepOptions) {}
 
   async snapshots(request: Parameters<ViewUpkeep['snapshots']>[0]): Promise<SnapshotInfo[]> {
     const { snapshots, views } = this.options;
@@ -155,7 +155,7 @@ const partitionsOf = ({ name, partitions, starts }: HostedView, wanted: number |
 
 const reasonOf = ({ view }: HostedPartition): string => {
   if (view.offset === 0) return 'nothing is applied yet';
-  return 'entries that were overwritten wait for the archive, or the host is stopping';
+  return 'entries that were overwritten wait for the archive or for expiredTo, or the host is stopping';
 };
 
 /** Returns a page for another host's ArchiveCopy. Rejects with `not-ready` while entries of the range still wait for this archive. */

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { ClusterDescription } from '#command-log';
 import { asPartitionId, type Retention } from '#kernel';
-import { encodeBatch } from '#wire';
+import { encodeBatch, encodeOp, type RecordInput } from '#wire';
 import { BehaviorSubject } from 'rxjs';
 import { InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
@@ -10,9 +10,17 @@ import { SnapshotStore } from '../snapshots/snapshot-store.js';
 import { ViewHost } from '../view-host.js';
 
 const TOPIC = 'people';
+const RECORD = { key: Buffer.from('ann'), value: Buffer.from('her address') };
 
-/** Appends one record, and returns the snapshot offsets and the log's end after 20 and after 60 minutes. */
-const afterOneRecord = async (retention: Retention): Promise<{ snapshots: readonly number[]; end: number }[]> => {
+interface Seen {
+  readonly snapshots: readonly number[];
+  readonly end: number;
+  /** Whether any snapshot has the value of RECORD. */
+  readonly hasValue: boolean;
+}
+
+/** Appends one batch, and returns what is seen after 20 and after 60 minutes. */
+const afterOneRecord = async (retention: Retention, records: RecordInput[] = [RECORD]): Promise<Seen[]> => {
   const time = new VirtualTime();
   const log = new MemoryCommandLog({ topics: [{ name: TOPIC }], clock: time, scheduler: time });
   const topic = await time.until(log.topic(TOPIC));
@@ -40,14 +48,18 @@ const afterOneRecord = async (retention: Retention): Promise<{ snapshots: readon
     scheduler: time,
     snapshots: { store, intervalMs: 5 * 60_000 },
   });
-  const record = { key: Buffer.from('ann'), value: Buffer.from('her address') };
-  await time.until(log.append({ topic: TOPIC, partition: 0 }, encodeBatch([record], { createTime: 1 })));
-  const seen: { snapshots: readonly number[]; end: number }[] = [];
+  await time.until(log.append({ topic: TOPIC, partition: 0 }, encodeBatch(records, { createTime: 1 })));
+  const seen: Seen[] = [];
   for (const minutes of [20, 40]) {
     await time.advance(minutes * 60_000);
-    const snapshots = store.offsets({ topicId: topic.id, view: TOPIC, partition: asPartitionId(0) });
+    const source = { topicId: topic.id, view: TOPIC, partition: asPartitionId(0) };
+    const snapshots = store.offsets(source);
+    const files = await time.until(
+      Promise.all(snapshots.map((offset) => store.piece(source, { offset, position: 0, length: 65_536 }))),
+    );
+    const hasValue = files.some(({ bytes }) => bytes.includes(RECORD.value));
     const [{ partitions }] = await host.stats();
-    seen.push({ snapshots, end: partitions[0].offset });
+    seen.push({ snapshots, end: partitions[0].offset, hasValue });
   }
   host.close();
   await log.close();
@@ -66,4 +78,11 @@ test('an idle topic with unlimited retention gets only one snapshot', async () =
   const [first, later] = await afterOneRecord({ ms: null, bytes: null });
   expect(first.snapshots).toHaveLength(1);
   expect(later).toEqual(first);
+});
+
+test('the value that GETDEL returned leaves the snapshots of an idle partition after the retention', async () => {
+  const getdel = { key: RECORD.key, value: null, op: encodeOp('getdel', []) };
+  const [within, after] = await afterOneRecord({ ms: 30 * 60_000, bytes: null }, [RECORD, getdel]);
+  expect([within.hasValue, after.hasValue]).toEqual([true, false]);
+  expect(after.end).toBe(within.end + 2);
 });

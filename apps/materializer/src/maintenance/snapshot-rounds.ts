@@ -1,6 +1,7 @@
 import type { SnapshotEntry } from '#catalog';
 import {
   asLogTime,
+  asOffset,
   segmentAgeMsOf,
   toTidelineError,
   pause,
@@ -9,6 +10,7 @@ import {
   type Retention,
   type Scheduler,
 } from '#kernel';
+import { RESULT_AWAITED_MS, snapshotVersionAt } from '#views';
 import { filter, type Subject } from 'rxjs';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { SnapshotPace } from '../snapshots/snapshot-pace.js';
@@ -29,6 +31,8 @@ const LOG_PART_WHILE_PACED = 1 / 2;
 
 /** Interval of the check for snapshots that still hold data which retention must remove. */
 const RETENTION_POLL_MS = 5_000;
+/** With the retention `state`, results are kept for as long as a retry is recognised. */
+const STATE_RESULTS_MS = 3_600_000;
 
 export interface SnapshotRoundsOptions {
   readonly store: SnapshotStore;
@@ -39,6 +43,8 @@ export interface SnapshotRoundsOptions {
   readonly scheduler: Scheduler;
   /** The retention of the topic with this id; null while it is not known. */
   readonly retentionOf: (topicId: string) => Retention | null;
+  /** Whether a parent's snapshot must wait for those of its children. */
+  readonly isHeld?: (hosted: HostedPartition) => boolean;
   readonly events: Subject<HostEvent>;
 }
 
@@ -61,6 +67,8 @@ export class SnapshotRounds {
   private cancelRetentionCheck: () => void = () => undefined;
   /** Monotonic time at which a snapshot or a time record was last requested for a partition's retention. */
   private readonly retentionRequestedAtMs = new WeakMap<HostedPartition, number>();
+  /** The offset from which a partition's snapshots lack the results that were last evicted for its retention. */
+  private readonly resultsEvictedBefore = new WeakMap<HostedPartition, number>();
   private closed = false;
 
   constructor(private readonly options: SnapshotRoundsOptions) {
@@ -72,8 +80,14 @@ export class SnapshotRounds {
     if (this.closed) return;
     this.cancelRetentionCheck = this.options.scheduler.after(RETENTION_POLL_MS, () => {
       for (const hosted of this.partitions) this.checkRetention(hosted);
+      this.requestFirstSnapshots();
       this.scheduleRetentionCheck();
     });
+  }
+
+  /** Requests a snapshot of each share that has none yet. */
+  private requestFirstSnapshots(): void {
+    for (const hosted of this.partitions) if (hosted.view.isSplit && hosted.snapshotOffset === 0) this.request(hosted);
   }
 
   private checkRetention(hosted: HostedPartition): void {
@@ -81,8 +95,10 @@ export class SnapshotRounds {
     const { source, backlog, view } = hosted;
     const retention = retentionOf(source.topicId);
     const ageMs = retention === null ? null : segmentAgeMsOf(retention);
-    if (ageMs === null || hosted.haltedError !== null || store.allSnapshotsInclude(source, backlog.recordsOffset))
-      return;
+    if (retention === null || ageMs === null || hosted.haltedError !== null) return;
+    this.evictResults(hosted, retention, ageMs);
+    const cleanFrom = Math.max(backlog.recordsOffset, this.resultsEvictedBefore.get(hosted) ?? 0);
+    if (store.allSnapshotsInclude(source, asOffset(cleanFrom))) return;
     const nowMs = clock.monotonicMs();
     const lastMs = this.retentionRequestedAtMs.get(hosted);
     if (lastMs !== undefined && nowMs - lastMs < Math.min(intervalMs, ageMs)) return;
@@ -90,6 +106,16 @@ export class SnapshotRounds {
     if (view.offset > hosted.snapshotOffset) this.request(hosted);
     // There is only one snapshot per offset, so a time record must advance the offset first.
     else if (backlog.commitOffset === view.offset) hosted.askForTimeRecord();
+  }
+
+  /** The result of a command such as GETDEL holds a deleted value. Old results go together, once in `ageMs`, since that takes snapshots. */
+  private evictResults(hosted: HostedPartition, retention: Retention, ageMs: number): void {
+    const { keptResults, offset } = hosted.view;
+    const keptMs = Math.max(RESULT_AWAITED_MS, retention === 'state' ? STATE_RESULTS_MS : (retention.ms ?? Infinity));
+    const keptFrom = hosted.estimatedTime - keptMs;
+    if (keptResults.oldestTime >= keptFrom - ageMs) return;
+    keptResults.evictBefore(keptFrom);
+    this.resultsEvictedBefore.set(hosted, offset + 1);
   }
 
   private schedule(): void {
@@ -156,11 +182,12 @@ export class SnapshotRounds {
     const { store, clock, scheduler } = this.options;
     const { view, source, backlog, archiver } = hosted;
     // A view that was withdrawn may hold wrong entries.
-    const cancelled = (): boolean => this.closed || hosted.isClosed || clock.monotonicMs() >= this.untilMs;
+    const cancelled = (): boolean =>
+      this.closed || hosted.isClosed || hosted.lacksRemovals || clock.monotonicMs() >= this.untilMs;
     // A completed archive also needs a new snapshot, or a restart would copy the archive again.
     const hasChanged =
       view.offset > hosted.snapshotOffset || hosted.isArchiveComplete !== hosted.snapshotArchiveComplete;
-    if (cancelled() || !hasChanged) return null;
+    if (cancelled() || !hasChanged || this.options.isHeld?.(hosted) === true) return null;
     // Entries in the archive queue are in no snapshot, so the queue must be empty before the log may be trimmed. Under constant eviction it
     // empties only if applying is paused.
     backlog.pause('snapshot');
@@ -191,13 +218,17 @@ export class SnapshotRounds {
           })
         : undefined;
     const { isArchiveComplete } = hosted;
+    hosted.origin?.writeNotes();
     const entry = await store.write(source, view, {
       cancelled,
       pace: between,
+      version: snapshotVersionAt(hosted.level),
       archivedUntil: archivedUntil(hosted),
       archiveIncomplete: !isArchiveComplete,
     });
     if (entry === null) return null;
+    // The last child's first snapshot is what its parent has waited for.
+    if (hosted.snapshotOffset === 0 && view.isSplit) scheduler.defer(() => this.requestFirstSnapshots());
     hosted.snapshotArchiveComplete = isArchiveComplete;
     hosted.snapshotOffset = offset;
     hosted.snapshotLogBytes = appliedBytes;

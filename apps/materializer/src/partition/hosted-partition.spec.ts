@@ -20,7 +20,7 @@ test('a view that waits for memory does not accumulate the timers of its retries
   };
   const memory: { error: TidelineError | null } = { error: new TidelineError('not-ready', 'the views take too much') };
   const host = {
-    log: { tail: () => NEVER },
+    log: { topics: [], topicChanges: NEVER, tail: () => NEVER },
     clock: time,
     scheduler,
     share: new TurnBudget({ clock: time, scheduler }, 4),
@@ -28,7 +28,7 @@ test('a view that waits for memory does not accumulate the timers of its retries
     memory,
   } as unknown as PartitionHost;
   const source = { topicId: 'orders', view: 'orders', partition: asPartitionId(0) };
-  const shared = { snapshotAgeMsMax: null, hasKeysInAnyPartition: false };
+  const shared = { snapshotAgeMsMax: null, hasKeysInAnyPartition: false, findings: [] };
   const view = new MapView({ dataTypes: BUILT_IN_TYPES });
   const partition = new HostedPartition(host, { topic: 'orders', partition: 0 }, source, view, null, null, shared);
   await time.advance(600_000);

@@ -1,17 +1,29 @@
 import type { Archive } from '#catalog';
-import type { CommandLog, SharedTopic, Target } from '#command-log';
-import { TidelineError, type Clock, type LogTime, type TurnBudget, type Offset, type Scheduler } from '#kernel';
+import type { BookmarkedLog, ClusterAdmin, CommandLog, SharedTopic, Target } from '#command-log';
+import {
+  LEVEL_OF,
+  THIS_PROGRAM,
+  TidelineError,
+  type Clock,
+  type LogTime,
+  type TurnBudget,
+  type Offset,
+  type Scheduler,
+} from '#kernel';
 import type { MapView, Position, Projection } from '#views';
 import { Subject, Subscription } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
-import { ArchiveWriter } from '../archive/archive-writer.js';
+import { ProjectionInput, type MapViews } from '../projections/projection-input.js';
+import { ARCHIVE_QUEUE_BYTES_MAX, ArchiveWriter } from '../archive/archive-writer.js';
 import { RecentChanges } from '../reads/recent-changes.js';
 import type { SnapshotSource } from '../snapshots/snapshot-store.js';
 import type { HostEvent } from '../host-events.js';
+import { PartitionSplit } from '../split/partition-split.js';
 import { Backlog, applyLog, type LogReader } from './log-pipeline.js';
 import type { MemoryLimit } from './memory-limit.js';
 import { PositionWaiters } from './position-waiters.js';
 import { after } from './scheduled.js';
+import { SharedOrigin } from './shared-origin.js';
 
 /** Minimum time between barriers prompted by the wall clock, which may stay ahead of log time. Each barrier may write to the log. */
 const ASK_BY_CLOCK_EVERY_MS = 10_000;
@@ -21,6 +33,10 @@ const MEMORY_RETRY_MS = 5_000;
 /** The parts of a host that all its partitions share. */
 export interface PartitionHost {
   readonly log: CommandLog;
+  /** Present if the log is a Tideline cluster. */
+  readonly bookmarks?: BookmarkedLog;
+  /** Absent if the log is not a Tideline cluster. */
+  readonly cluster?: Pick<ClusterAdmin, 'describe'> | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** The budget for background work in each turn of the event loop. */
@@ -29,6 +45,7 @@ export interface PartitionHost {
   readonly archive?: Archive;
   readonly events: Subject<HostEvent>;
   readonly memory: MemoryLimit;
+  readonly maps: MapViews;
   /** Emits each partition when it begins to serve reads. Snapshots and expiry start for it then. */
   readonly served: Subject<HostedPartition>;
 }
@@ -48,8 +65,15 @@ export class HostedPartition implements LogReader {
   /** Emits the view's offset after each turn of applying. Completes when the partition is closed. */
   readonly applied = new Subject<Offset>();
   readonly trimmed = new Subject<void>();
+  /** Emits the last good offset if a projection finds that it has applied other records than the other hosts. */
+  readonly diverged = new Subject<Offset>();
+  /** Null unless this is a projection of a topic that takes conditions. */
+  readonly input: ProjectionInput | null;
   /** Null if the view has no archive. */
   readonly archiver: ArchiveWriter | null;
+  /** Null for a topic of this cluster. */
+  readonly origin: SharedOrigin | null;
+  readonly split: PartitionSplit;
   /** Offset of the snapshot that the view started from; 0: the beginning of the log. */
   readonly startOffset: Offset;
   /** The end of the log according to the first barrier; null before that. */
@@ -69,6 +93,8 @@ export class HostedPartition implements LogReader {
   readonly subscriptions = new Subscription();
   /** Set while the view is paused by the memory limit. */
   memoryError: TidelineError | null = null;
+  /** True if the view has dropped entries that `expiredTo` turned out to need. It is being replaced, and gets no more snapshots. */
+  lacksRemovals = false;
   private isAskingTime = false;
   /** The view's log time, and when it was first seen to be that, by the monotonic clock. */
   private lastTime: { readonly logTime: LogTime; readonly atMs: number };
@@ -91,16 +117,21 @@ export class HostedPartition implements LogReader {
     this.partition = source.partition;
     this.view = view;
     this.content = projection ?? view;
+    const hasMap = host.log.topics.some(({ id, view: { kind } }) => id === target.id && kind === 'map');
+    this.input = projection !== null && shared === null && hasMap ? new ProjectionInput(this, host) : null;
+    if (projection === null) this.followCompaction();
     this.backlog = new Backlog(this.content);
+    this.split = new PartitionSplit(this, host);
     this.snapshotArchiveComplete = this.isArchiveComplete;
     this.startOffset = this.snapshotOffset = view.offset;
+    this.origin = shared && new SharedOrigin(host.log, target, view);
     this.snapshotViewBytes = view.bytes;
     this.evictedCount = view.evictedCount;
     this.lastTime = { logTime: view.logTime, atMs: clock.monotonicMs() };
     this.waiters = new PositionWaiters(clock, scheduler);
     this.recentChanges = new RecentChanges(this.content, scheduler);
     this.archiver = view.archives ? new ArchiveWriter({ ...host, archive: host.archive!, source, view }) : null;
-    this.archiver?.written.subscribe(() => this.archiver!.full || this.backlog.resume('archive'));
+    this.archiver?.written.subscribe(() => this.resumeWithRoom());
     this.pauseWhenFull();
     this.applied.subscribe((offset) => {
       if (view.logTime !== this.lastTime.logTime) this.lastTime = { logTime: view.logTime, atMs: clock.monotonicMs() };
@@ -111,14 +142,34 @@ export class HostedPartition implements LogReader {
     });
   }
 
+  /** A topic may become compacted, or change its history, while its view is open. */
+  private followCompaction(): void {
+    const changes = this.host.log.topicChanges.subscribe((topics) => {
+      const topic = topics.find(({ id }) => id === this.target.id);
+      if (topic !== undefined) this.view.compacted.configure(topic.compaction ?? null);
+    });
+    this.subscriptions.add(changes);
+  }
+
   /** Begins to apply the log. */
   open(): void {
-    this.subscriptions.add(applyLog(this, this.host).subscribe(this.applied));
+    this.subscriptions.add(applyLog(this, { ...this.host, log: this.origin ?? this.host.log }).subscribe(this.applied));
+    void this.input?.changeRule();
+  }
+
+  get isQueueFull(): boolean {
+    return this.view.archiveQueueBytes >= ARCHIVE_QUEUE_BYTES_MAX;
+  }
+
+  /** Applies the log again, if enough removed entries have left the view's queue. */
+  resumeWithRoom(): void {
+    if (!this.isQueueFull) this.backlog.resume('archive');
   }
 
   private pauseWhenFull(): void {
-    if (this.archiver?.full === true) this.backlog.pause('archive');
+    if (this.isQueueFull) this.backlog.pause('archive');
     if (this.projection?.halt) this.backlog.pause('halt');
+    if (this.view.fence !== null) this.backlog.pause('fence');
     if (this.shared !== null && this.memoryError === null) this.pauseWithoutMemory();
   }
 
@@ -144,6 +195,18 @@ export class HostedPartition implements LogReader {
   /** False while the archive is being copied from other hosts, and so cannot prove that an entry is absent. */
   get isArchiveComplete(): boolean {
     return this.copy?.isComplete ?? true;
+  }
+
+  /** The last known level of the cluster. */
+  get level(): number {
+    const { level } = this.host.cluster?.describe() ?? THIS_PROGRAM;
+    // After a restart, the description may be older than the view.
+    return this.view.provesOutcomesLevel ? Math.max(level, LEVEL_OF.outcomes) : level;
+  }
+
+  /** The view's log time, plus the time that has passed here since it last advanced. */
+  get estimatedTime(): number {
+    return this.view.logTime + this.host.clock.monotonicMs() - this.lastTime.atMs;
   }
 
   get position(): Position {
@@ -172,15 +235,12 @@ export class HostedPartition implements LogReader {
    * the entry at the same offset. Returns the milliseconds until an entry may be due.
    */
   askForTime(): number {
-    const { view, host, lastTime } = this;
+    const { view, host } = this;
     const due = view.nextExpiry();
     if (due === null || (due > view.logTime && this.shared !== null)) return Infinity;
     if (due <= view.logTime) return 0;
     const nowMs = host.clock.monotonicMs();
-    const dueMs = Math.min(
-      due - view.logTime - (nowMs - lastTime.atMs),
-      Math.max(due - host.clock.wallMs(), this.askByClockAtMs - nowMs),
-    );
+    const dueMs = Math.min(due - this.estimatedTime, Math.max(due - host.clock.wallMs(), this.askByClockAtMs - nowMs));
     if (dueMs <= 0) {
       this.askForTimeRecord(() => {
         this.askByClockAtMs = nowMs + ASK_BY_CLOCK_EVERY_MS;

@@ -1,12 +1,13 @@
+import type { LogTopic } from '#command-log';
 import { TidelineError } from '#kernel';
-import type { MapViewOptions } from '#views';
 import type { HostedPartition } from './hosted-partition.js';
 import type { PartitionStart, PartitionedView } from './partition-start.js';
 
 export interface HostedView extends PartitionedView {
   /** The topic's name for a map view; name and version, such as `totals@2`, for a projection. */
   readonly name: string;
-  readonly settings: MapViewOptions;
+  /** The topic's partitions as last described. */
+  layout: Pick<LogTopic, 'partitions' | 'nextPartitions' | 'splits'>;
   /** One for each partition that this host has. */
   readonly starts: Map<number, PartitionStart>;
 }

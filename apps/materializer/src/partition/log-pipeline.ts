@@ -9,24 +9,8 @@ import {
 } from '#kernel';
 import type { CommandLog, TailChunk, Target } from '#command-log';
 import { WholeTransactions, batchIsContinued, batchIsControl, batchLength, BATCH_HEADER_BYTES } from '#wire';
-import {
-  BehaviorSubject,
-  EMPTY,
-  defer,
-  exhaustMap,
-  expand,
-  finalize,
-  first,
-  map,
-  of,
-  repeat,
-  retry,
-  switchMap,
-  tap,
-  type Observable,
-  type Observer,
-} from 'rxjs';
-import { after, turnOf } from './scheduled.js';
+import { BehaviorSubject, Observable, defer, map, repeat, retry, tap, type Observer } from 'rxjs';
+import { after } from './scheduled.js';
 
 /** Bytes in flight from the log. A slow view slows only its own tail. */
 export const LOG_CREDIT_BYTES = 8 * 1024 * 1024;
@@ -46,8 +30,8 @@ export interface AppliedView {
   applyWithin?(batches: Buffer, overdue: () => boolean): boolean;
 }
 
-/** Reasons to stop applying: the archive queue is full, the projection halted, a snapshot begins, or the memory limit is reached. */
-export type PauseReason = 'archive' | 'halt' | 'snapshot' | 'memory';
+/** Reasons to stop applying: the archive queue is full, the projection halted, a snapshot begins, memory is full, or a fence is met. */
+export type PauseReason = 'archive' | 'halt' | 'snapshot' | 'memory' | 'fence';
 
 /** The committed chunks that a view has not applied yet. */
 export class Backlog {
@@ -63,6 +47,8 @@ export class Backlog {
   appliedBytes = 0;
   /** The offset reached by the last applied records; only control batches follow it. It starts at the view's first offset. */
   recordsOffset: Offset;
+  /** Whether the view ran out of time within its last batches, and so may have applied a part of a transaction. */
+  isWithinStep = false;
 
   constructor(private readonly view: AppliedView) {
     this.recordsOffset = view.offset;
@@ -105,7 +91,8 @@ export class Backlog {
     const batches = chunk.batches.subarray(this.at, until);
     if (batches.length > 0) {
       if (!this.view.applyWithin) this.view.applyBatches(batches);
-      else if (!this.view.applyWithin(batches, () => left() <= 0)) return false;
+      else this.isWithinStep = !this.view.applyWithin(batches, () => left() <= 0);
+      if (this.isWithinStep) return false;
       this.appliedBytes += batches.length;
       if (hasRecords(batches)) this.recordsOffset = this.view.offset;
     }
@@ -138,6 +125,8 @@ export interface LogReader {
   readonly waiters: { readonly size: number };
   /** Notified when the log no longer has the next offset. The tail is retried regardless. */
   readonly trimmed: Observer<void>;
+  /** Stands between the log and a view that does not apply every record. */
+  readonly input?: { filter(chunks: Observable<TailChunk>): Observable<TailChunk> } | null;
 }
 
 /**
@@ -147,35 +136,56 @@ export interface LogReader {
  * saves a linearizable read one turn of the event loop. Larger ones share the turn budget with the host's other work.
  */
 export const applyLog = (
-  { target, content, backlog, waiters, trimmed }: LogReader,
-  { log, share, scheduler }: { readonly log: CommandLog; readonly share: TurnBudget; readonly scheduler: Scheduler },
+  { target, content, backlog, waiters, trimmed, input }: LogReader,
+  {
+    log,
+    share,
+    scheduler,
+  }: { readonly log: Pick<CommandLog, 'tail'>; readonly share: TurnBudget; readonly scheduler: Scheduler },
 ): Observable<Offset> => {
   const isUrgent = ({ batches }: TailChunk): boolean => batches.length <= AT_ONCE_BYTES_MAX || waiters.size > 0;
-  const nextTurn = backlog.isPaused.pipe(
-    first((isPaused) => !isPaused),
-    switchMap(() => turnOf(share)),
-  );
   const chunks = defer(() => {
     backlog.clear();
     const transactions = new WholeTransactions();
-    return log
+    const whole = log
       .tail(target, asOffset(content.offset + 1), { creditBytes: LOG_CREDIT_BYTES })
       .pipe(map((chunk) => withBatches(chunk, transactions.take(chunk.batches))));
+    return input?.filter(whole) ?? whole;
   }).pipe(
     tap({ error: (error) => toTidelineError(error).code === 'offset-out-of-range' && trimmed.next() }),
     retry({ delay: () => after(scheduler, RESTART_DELAY_MS) }),
     repeat({ delay: () => after(scheduler, RESTART_DELAY_MS) }),
   );
-  return chunks.pipe(
-    tap((chunk) => backlog.add(chunk)),
-    exhaustMap((chunk) =>
-      (isUrgent(chunk) ? of(share.begin()) : nextTurn).pipe(
-        map((left) => backlog.apply(left)),
-        expand(() => (backlog.isEmpty ? EMPTY : nextTurn.pipe(map((left) => backlog.apply(left))))),
-      ),
-    ),
-    finalize(() => backlog.clear()),
-  );
+  // A small batch costs less than the observables that operators would build for it, so this part is written by hand.
+  return new Observable((subscriber) => {
+    /** Whether the backlog is being applied, or waits for its turn. */
+    let isBusy = false;
+    let waitsForResume = false;
+    const apply = (left: MsLeft): void => {
+      if (subscriber.closed) return;
+      try {
+        subscriber.next(backlog.apply(left));
+      } catch (error) {
+        subscriber.error(error);
+      }
+      isBusy = !backlog.isEmpty;
+      if (isBusy) applyInTurn();
+    };
+    const applyInTurn = (): void => {
+      waitsForResume = backlog.isPaused.value;
+      if (!waitsForResume) share.run(apply);
+    };
+    subscriber.add(backlog.isPaused.subscribe(() => waitsForResume && applyInTurn()));
+    const next = (chunk: TailChunk): void => {
+      backlog.add(chunk);
+      if (isBusy) return;
+      isBusy = true;
+      if (isUrgent(chunk)) apply(share.begin());
+      else applyInTurn();
+    };
+    subscriber.add(chunks.subscribe({ next, error: (error) => subscriber.error(error) }));
+    return () => backlog.clear();
+  });
 };
 
 const hasRecords = (batches: Buffer): boolean => {

@@ -1,15 +1,30 @@
-import { TidelineError, asLogTime, asOffset, toTidelineError, type Clock, type Offset, type Scheduler } from '#kernel';
+import {
+  TidelineError,
+  asLogTime,
+  asOffset,
+  childrenOf,
+  toTidelineError,
+  type Clock,
+  type Offset,
+  type Scheduler,
+} from '#kernel';
 import {
   Projection,
+  ViewState,
+  type MapViewOptions,
   type PartitionHealth,
   type PartitionProgress,
   type ProjectionDefinition,
   type SnapshotRestored,
 } from '#views';
 import type { SharedTopic } from '#command-log';
+import { first } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
+import { ExpiryForwarder, type ExpiryTarget } from '../maintenance/expiry-forwarder.js';
+import { awaitsShare } from '../split/host-splits.js';
 import { REPLACED, HostedPartition, type PartitionHost } from './hosted-partition.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
+import type { HostedView } from './hosted-view.js';
 import { StartSources, type Start, type StartRequest, type Wanted } from './start-sources.js';
 
 /** Delay after a start has failed for lack of a source. A host with a snapshot may appear meanwhile. */
@@ -24,11 +39,14 @@ export interface PartitionedView {
   readonly shared: SharedTopic | null;
   /** The served partitions. An element is null while that partition is being built, or is on other nodes. */
   readonly partitions: (HostedPartition | null)[];
+  readonly settings: MapViewOptions;
+  /** The shares that parents have made at their fences, until their children take them. */
+  readonly shares: Map<number, ViewState>;
 }
 
 export interface PartitionStartOptions {
   readonly host: PartitionHost;
-  readonly hosted: PartitionedView;
+  readonly hosted: HostedView;
   readonly source: SnapshotSource;
   readonly sources: StartSources;
   /** Null: every start reads the log from its beginning. */
@@ -119,6 +137,12 @@ export class PartitionStart {
   private closed = false;
   /** True while the partition is moving to this host. Other hosts answer meanwhile, so its lag does not affect readiness. */
   isMovingHere = false;
+  /** The partition that is being replaced by its share. */
+  private crossing: HostedPartition | null = null;
+  /** True while a view that was made at a fence has its indexes built. */
+  private isTakingShare = false;
+  private expiryTarget: ExpiryTarget | null = null;
+  private readonly forwarders = new WeakMap<HostedPartition, ExpiryForwarder>();
 
   constructor(private readonly options: PartitionStartOptions) {}
 
@@ -147,7 +171,7 @@ export class PartitionStart {
     const { sources, store, hosted } = this.options;
     const build = this.begin();
     try {
-      if (store === null && hosted.shared === null && wanted.after === undefined)
+      if (store === null && hosted.shared === null && wanted.after === undefined && sources.inheritance === null)
         return this.feed(build, sources.empty(), null);
       await this.prepare(build, await sources.best(wanted, build));
     } catch (error) {
@@ -159,6 +183,26 @@ export class PartitionStart {
         if (!build.cancelled) void this.open(wanted);
       });
     }
+  }
+
+  /** Sets where the view's removed entries go. A view that has applied records beyond `target.since` is rebuilt, to find them all. */
+  forwardTo(target: ExpiryTarget | null): void {
+    const isSame = target?.topic === this.expiryTarget?.topic && target?.since === this.expiryTarget?.since;
+    if (isSame) return;
+    this.expiryTarget = target;
+    const open = [...new Set([this.served, this.build?.partition ?? null])].filter((each) => each !== null);
+    const isLate = target !== null && open.some(({ view }) => view.logTime >= target.since);
+    for (const partition of open) {
+      this.forwarders.get(partition)?.stop();
+      if (isLate) partition.lacksRemovals = true;
+      else this.forward(partition);
+    }
+    if (isLate) void this.open();
+  }
+
+  private forward(partition: HostedPartition): void {
+    const { expiryTarget: target, options } = this;
+    if (target !== null) this.forwarders.set(partition, new ExpiryForwarder(partition, target, options.host));
   }
 
   private begin(): Build {
@@ -174,6 +218,9 @@ export class PartitionStart {
     build.cancelled = true;
     this.build = null;
     if (build.partition !== this.served) build.partition?.close(REPLACED);
+    // The served view may have waited at a fence for this build.
+    const { served } = this;
+    if (served?.view.fence && !this.closed) this.scheduler.defer(() => void this.cross(served));
   }
 
   /** Starts the archive copy and builds the indexes, before the view applies records. */
@@ -186,6 +233,7 @@ export class PartitionStart {
       if (build.cancelled) return;
       copy.begin(archivedUntil, { offset: view.offset, logTime: view.logTime });
     }
+    this.isTakingShare = start.isShare === true;
     const projection = hosted.definition && new Projection(hosted.definition, view, source.partition);
     for (const _ of projection?.buildIndexes() ?? []) {
       await new Promise<void>((resolve) => {
@@ -196,15 +244,22 @@ export class PartitionStart {
     if (!build.cancelled) this.feed(build, start, projection);
   }
 
-  private feed(build: Build, { view, name }: Start, prepared: Projection | null): void {
+  private feed(build: Build, { view, name, isShare }: Start, prepared: Projection | null): void {
     const { host, hosted, source, copy } = this.options;
     const projection = prepared ?? (hosted.definition && new Projection(hosted.definition, view, source.partition));
     const target = { topic: hosted.topic, id: hosted.topicId, partition: source.partition };
     const partition = new HostedPartition(host, target, source, view, projection, copy, hosted.shared);
     this.problem = null;
+    this.isTakingShare = false;
+    hosted.shares.delete(source.partition);
+    if (isShare) partition.snapshotOffset = asOffset(0);
     build.feeding(name, partition);
     partition.applied.subscribe(() => this.applied(partition));
     partition.trimmed.subscribe(() => this.trimmed(partition));
+    partition.diverged.pipe(first()).subscribe((offset) => void this.diverged(partition, offset));
+    if (projection === null) partition.subscriptions.add(host.log.topicChanges.subscribe(() => void this.convert()));
+    this.forward(partition);
+    partition.origin?.diverged.subscribe((offset) => void this.rebuildFrom(partition, offset));
     partition.open();
     if (build.cancelled) return;
     if (hosted.shared !== null) void this.askEnd(build, partition);
@@ -225,6 +280,30 @@ export class PartitionStart {
   private applied(partition: HostedPartition): void {
     const { build } = this;
     if (build !== null && (build.partition === partition || partition === this.served)) this.serveIfReady(build);
+    if (partition.view.fence !== null) void this.cross(partition);
+  }
+
+  /** Whether the partition will be served in a moment, with its share of its parent's view. */
+  get isInheriting(): boolean {
+    return this.served === null && (this.isTakingShare || this.options.sources.inheritance?.isImminent === true);
+  }
+
+  /** Replaces a view that has met a fence by its share, and leaves the other shares to the children. */
+  private async cross(partition: HostedPartition): Promise<void> {
+    const { host, hosted, source, sources } = this.options;
+    // A view that is being built will replace this one, and passes the fence itself.
+    const isNewest = (): boolean => !partition.isClosed && (this.build === null || this.build.partition === partition);
+    if (this.crossing === partition || !isNewest()) return;
+    this.crossing = partition;
+    const fence = partition.view.fence!;
+    // The periodic description could take a second to tell of the children.
+    host.log.untilPartitions?.(hosted.topic, fence.to).catch(() => undefined);
+    const heirs = (): number[] => childrenOf(source.partition, fence).filter((child) => awaitsShare(hosted, child));
+    const shares = await partition.split.finish([source.partition, ...heirs()], hosted.settings);
+    if (this.crossing === partition) this.crossing = null;
+    if (shares === null || !isNewest()) return;
+    for (const child of heirs()) if (shares.has(child)) hosted.shares.set(child, shares.get(child)!);
+    await this.prepare(this.begin(), sources.ofShare(shares.get(source.partition)!));
   }
 
   private serveIfReady(build: Build): void {
@@ -242,7 +321,32 @@ export class PartitionStart {
       }
       this.options.host.served.next(partition);
     }
-    if (build.hasCaughtUp) this.build = null;
+    if (!build.hasCaughtUp) return;
+    this.build = null;
+    void this.convert();
+  }
+
+  /** Rebuilds the view of a topic that has become compacted, so that its older entries get their details and its deletions tombstones. */
+  private async convert(): Promise<void> {
+    const { served, options } = this;
+    if (this.build !== null || this.closed || served?.view.compacted.needsRebuild !== true) return;
+    const build = this.begin();
+    const start = await options.sources.converted(build);
+    if (build.cancelled) return;
+    if (start !== null) return this.prepare(build, start);
+    this.abandon();
+    served.view.compacted.convertAsItIs();
+    options.host.events.next({ type: 'converted-without-log', view: this.source.view, partition: served.partition });
+  }
+
+  /** Withdraws a view at once, and rebuilds it without the snapshots after `offset`, because its shared log has lost those records. */
+  private async rebuildFrom(partition: HostedPartition, offset: Offset): Promise<void> {
+    const reason = `Kafka has lost the records after offset ${offset}`;
+    if (partition === this.served) this.served = null;
+    partition.close(new TidelineError('not-ready', `${this.options.sources.name}: ${reason}`));
+    this.abandon();
+    await this.options.store?.rejectAfter(this.source, offset, reason);
+    await this.open();
   }
 
   /** Rebuilds the view from a later snapshot, because the log no longer has its next offset. */
@@ -250,6 +354,14 @@ export class PartitionStart {
     const { build } = this;
     if (this.closed || (build !== null && build.partition !== partition)) return;
     void this.open({ after: partition.view.offset });
+  }
+
+  /** Rebuilds a projection whose states and snapshots after `offset` differ from those of the other hosts. */
+  private async diverged(partition: HostedPartition, offset: Offset): Promise<void> {
+    const reason = 'other hosts left out rejected writes only from a later offset on';
+    await this.options.store?.rejectAfter(this.source, offset, reason);
+    if (partition === this.served) this.withdraw(reason);
+    else if (partition === this.build?.partition) void this.open();
   }
 
   /** Stops serving a damaged view, and rebuilds it. */
@@ -297,7 +409,11 @@ export class PartitionStart {
   get bytes(): number {
     const { served } = this;
     const built = this.build?.partition ?? null;
-    return (served?.view.bytes ?? 0) + (built === null || built === served ? 0 : built.view.bytes);
+    return (
+      (served?.view.bytes ?? 0) +
+      (served?.split.bytes ?? 0) +
+      (built === null || built === served ? 0 : built.view.bytes)
+    );
   }
 
   /** Null if the view is served, with no build and no problem. */

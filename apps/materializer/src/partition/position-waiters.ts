@@ -47,6 +47,10 @@ export class PositionWaiters {
     this.completeWhere((waiter) => waiter.offset <= offset, null);
   }
 
+  failAt(offset: Offset, error: TidelineError): void {
+    this.completeWhere((waiter) => waiter.offset === offset, error);
+  }
+
   failAll(error: TidelineError): void {
     this.completeWhere(() => true, error);
     this.cancelSweep?.();

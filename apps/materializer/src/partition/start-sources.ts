@@ -11,10 +11,12 @@ import {
   type Offset,
   type Scheduler,
 } from '#kernel';
-import { MapView, type MapViewOptions } from '#views';
+import { MapView, ViewState, type MapViewOptions } from '#views';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
+import type { Inheritance } from '../split/inheritance.js';
+import { outdatedBy } from './shared-origin.js';
 
 const LOG_END_RETRY_MS = 200;
 /** How long a start waits for connections to the other hosts, to learn of their snapshots. */
@@ -32,6 +34,10 @@ export interface Wanted {
   readonly after?: Offset;
   /** Upper bound, because later snapshots may contain a fault. With it, the whole log is preferred, then the oldest snapshot. */
   readonly notAfter?: Offset;
+  /** Exclusive upper bound, because the view is to stop at a fence there. */
+  readonly below?: Offset;
+  /** True takes only a snapshot that has what a compacted topic needs. */
+  readonly isConverted?: true;
 }
 
 /** A view of a partition as of some offset, to be fed from there. */
@@ -41,6 +47,8 @@ export interface Start {
   readonly name: string;
   /** True if entries removed before this offset may be only in other hosts' archives. */
   readonly archiveIncomplete: boolean;
+  /** True for a view that was made at a fence, and so is in no snapshot yet. */
+  readonly isShare?: true;
 }
 
 /** The caller of a start, which receives its progress and may cancel it. */
@@ -79,6 +87,8 @@ export interface StartSourcesOptions {
   /** Allows one snapshot load at a time over all partitions, because loading takes memory. */
   readonly loads: ConcurrencyLimit;
   readonly report: (error: TidelineError) => void;
+  /** Present for a partition that a split has made. */
+  readonly inheritance?: Inheritance | null;
 }
 
 /** Finds where a view of a partition can begin: at a snapshot on this host, at one on another, or at the beginning of the log. */
@@ -97,8 +107,27 @@ export class StartSources {
     return { view: new MapView(this.options.mapOptions), name: 'the beginning of the log', archiveIncomplete: false };
   }
 
-  /** Returns an empty view, positioned just before the log's first offset. */
-  private async beginning(): Promise<Start> {
+  get inheritance(): Inheritance | null {
+    return this.options.inheritance ?? null;
+  }
+
+  ofShare(share: ViewState): Start {
+    return {
+      view: new MapView(this.options.mapOptions, share),
+      name: 'the fence of a split',
+      archiveIncomplete: false,
+      isShare: true,
+    };
+  }
+
+  /** Returns an empty view, positioned just before the log's first offset. A child begins with its share instead. */
+  private async beginning(wanted: Wanted, request: StartRequest): Promise<Start> {
+    const { inheritance } = this;
+    if (inheritance !== null) {
+      const share = await inheritance.awaited(request);
+      if (share === null && inheritance.isExpected && !request.cancelled) return this.best(wanted, request);
+      return this.ofShare(share ?? (await inheritance.computed(request)));
+    }
     const start = this.empty();
     if (this.options.shared === null) return start;
     const { firstOffset } = await this.options.log.extent(this.target);
@@ -108,25 +137,35 @@ export class StartSources {
 
   /** The start that gets a view to the end of the log soonest. Rejects `not-ready` when there is none. */
   async best(wanted: Wanted, request: StartRequest): Promise<Start> {
-    if (wanted.notAfter !== undefined && (await this.isLogWhole(wanted))) return this.beginning();
+    const share =
+      this.inheritance?.isImminent && wanted.after === undefined ? await this.inheritance.awaited(request) : null;
+    if (share !== null) return this.ofShare(share);
+    if (wanted.notAfter !== undefined && (await this.isLogWhole(wanted))) return this.beginning(wanted, request);
     const candidates = await this.candidates();
     const start = await this.snapshot(wanted, request, candidates);
     if (start !== null) return start;
-    if (await this.isLogWhole(wanted)) return this.beginning();
+    if (await this.isLogWhole(wanted)) return this.beginning(wanted, request);
     throw this.cannotBeBuilt(candidates);
+  }
+
+  /** Returns the start for a topic that has become compacted: the whole log, or the snapshot of a host that has read it. Null: neither. */
+  async converted(request: StartRequest): Promise<Start | null> {
+    if (await this.isLogWhole({})) return this.beginning({}, request);
+    const ofOthers = (await this.candidates()).filter(({ own }) => own === null);
+    return this.snapshot({ isConverted: true }, request, ofOthers);
   }
 
   /** Returns the best snapshot; null: none is good. */
   async snapshot(wanted: Wanted, request: StartRequest, among?: readonly Candidate[]): Promise<Start | null> {
-    const { offset: only, after = 0, notAfter = Infinity } = wanted;
+    const { offset: only, after = 0, notAfter = Infinity, below = Infinity } = wanted;
     const fitting = (among ?? (await this.candidates())).filter(
-      ({ offset }) => (only === undefined || offset === only) && offset > after && offset <= notAfter,
+      ({ offset }) => (only === undefined || offset === only) && offset > after && offset <= notAfter && offset < below,
     );
     if (wanted.notAfter !== undefined) fitting.sort((a, b) => a.offset - b.offset);
     for (const candidate of fitting) {
       if (!(await this.logHas(candidate.offset + 1))) continue;
       const view = await this.options.loads.take(() => this.read(candidate, request));
-      if (view === null) continue;
+      if (view === null || (wanted.isConverted && !view.compacted.isConverted)) continue;
       // If the log was lost or replaced, older snapshots do not belong to it either.
       if (!(await this.isWithinLog(candidate, request))) return null;
       return { view, name: candidate.name, archiveIncomplete: candidate.own?.archiveIncomplete ?? true };
@@ -144,7 +183,10 @@ export class StartSources {
    * answer takes a full request timeout, during which hosts may replace their snapshots.
    */
   private async isLogWhole({ after }: Wanted): Promise<boolean> {
-    return this.options.shared !== null || (after === undefined && (await this.logHas(1)));
+    return (
+      this.options.shared !== null ||
+      (after === undefined && (await this.logHas((this.inheritance?.birth.fence ?? 0) + 1)))
+    );
   }
 
   /** Whether a tail may begin at this offset. A log that does not answer counts as yes. */
@@ -199,7 +241,7 @@ export class StartSources {
 
   /** Returns null if the request was cancelled, or if the snapshot is unusable, which is reported. */
   private async read(candidate: Candidate, request: StartRequest): Promise<MapView | null> {
-    const { store, report, mapOptions } = this.options;
+    const { store, report, mapOptions, shared, source, topic } = this.options;
     if (request.cancelled) return null;
     request.reading(candidate.name, candidate.offset);
     let from: SnapshotBytes | null = null;
@@ -207,6 +249,10 @@ export class StartSources {
       from = candidate.open();
       const view = await loadSnapshot(from, mapOptions, request);
       if (view.offset !== candidate.offset) throw new TidelineError('storage-damaged', 'it is of another offset');
+      // A projection keeps its snapshots, because they may hold the effects of records that Kafka has deleted since.
+      const outdated =
+        shared !== null && source.view === topic ? outdatedBy(view, mapOptions.defaultTtlMs ?? null) : null;
+      if (outdated !== null) throw new TidelineError('unsupported-version', outdated);
       return view;
     } catch (error) {
       if (request.cancelled) return null;

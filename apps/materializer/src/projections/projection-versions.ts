@@ -1,6 +1,12 @@
 import { TidelineError, pause, type Clock, type Offset, type Scheduler } from '#kernel';
 import type { CommandLog, LogTopic } from '#command-log';
-import type { PartitionPlace, ProjectionBuilding, ProjectionDefinition, ProjectionDescription } from '#views';
+import {
+  ownerOfPartials,
+  type PartitionPlace,
+  type ProjectionBuilding,
+  type ProjectionDefinition,
+  type ProjectionDescription,
+} from '#views';
 import type { Subject } from 'rxjs';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
@@ -15,6 +21,7 @@ const DISCARDED_VERSIONS_BACK = 8;
 /** The part of ViewHost that opens and closes versions. */
 export interface VersionHost {
   readonly events: Subject<HostEvent>;
+  readonly hosted: ReadonlyMap<string, HostedView>;
   openVersion(definition: ProjectionDefinition, topic: LogTopic): HostedView;
   /** With `hasSuccessor`, reads that wait on the view move to its successor. */
   closeVersion(view: HostedView, hasSuccessor: boolean): void;
@@ -35,6 +42,8 @@ interface ProjectedView {
   /** Time and total offset at which the newest version was open in all partitions, from which its speed is computed. */
   began: { readonly ms: number; readonly offset: number } | null;
   rejection: string;
+  /** The rejection that the host's events have told of. */
+  announced: string;
 }
 
 /**
@@ -94,6 +103,7 @@ export class ProjectionVersions {
       const [definition, previous] = view.definitions;
       const topic = topics.find(({ name }) => name === definition.topic);
       const rejection = rejectionOf(definition, topic, topics);
+      if (topics.length > 0) this.announce(view, rejection, topic === undefined ? definition.topic : null);
       view.rejection = rejection;
       // A topic that was deleted and made again is another one.
       if (rejection !== '' || (view.newest !== null && view.newest.topicId !== topic!.id)) this.closeVersions(view);
@@ -104,6 +114,16 @@ export class ProjectionVersions {
         void this.catchUp(view, topic!);
       }
     }
+  }
+
+  /** Tells of a new rejection. The event is deferred, because the first topics may arrive while the host is being constructed. */
+  private announce(view: ProjectedView, reason: string, missingTopic: string | null): void {
+    if (reason === view.announced) return;
+    view.announced = reason;
+    if (reason === '') return;
+    this.options.scheduler.defer(() =>
+      this.host.events.next({ type: 'view-rejected', view: view.name, reason, missingTopic }),
+    );
   }
 
   private closeVersions(view: ProjectedView): void {
@@ -207,14 +227,22 @@ export class ProjectionVersions {
               : view.caughtUp || view.older !== null
                 ? 'live'
                 : 'building',
-        indexes: definition.indexNames,
+        indexes: definition.lookupNames,
+        ...(definition.sortedNames.length > 0 && { sorted: definition.sortedNames }),
         archive: definition.archive,
         building: view.caughtUp || view.newest === null ? null : this.progressOf(view, partitionsOf(view.newest)),
         halted,
         deadLetters: served === null ? 0 : parkedBy(partitionsOf(served)),
         rejection: view.rejection,
+        missedOutcomes: served !== null && partitionsOf(served).some((hosted) => this.missedOutcomes(hosted)),
       };
     });
+  }
+
+  /** Whether the topic is known to have conditions in the part of its log that the partition applied by the old rule. */
+  private missedOutcomes({ view: { rule }, target }: HostedPartition): boolean {
+    const first = this.host.hosted.get(target.topic)?.partitions[target.partition]?.view.outcomes.firstCondition ?? 0;
+    return first > 0 && (rule.changeOffset > 0 ? first < rule.changeOffset : rule.mayBeOld);
   }
 
   /** The faults of projections, in a few words each; empty when all is well. */
@@ -256,6 +284,7 @@ const projectedView = (name: string, definitions: readonly ProjectionDefinition[
   targets: null,
   began: null,
   rejection: 'the topics are not known yet',
+  announced: '',
 });
 
 /** Returns the earlier versions that may have left snapshots, newest first. */
@@ -297,10 +326,12 @@ const rejectionOf = (
   if (topics.some(({ name, view }) => name === definition.name && view.kind !== 'none'))
     return `topic ${definition.name} has a map view of that name`;
   if (topic === undefined) return `there is no topic ${definition.topic}`;
+  if (topic.splits?.some(({ keys }) => keys === 'unordered') && ownerOfPartials(definition.name) === null)
+    return `topic ${topic.name} has grown to a count that is no multiple, so the events of one key are in several partitions`;
   if (definition.rekeyed && topic.partitions > 1)
     return (
       `its states have other keys than the records of topic ${topic.name}, which has ${topic.partitions} partitions: the events of one state would be in several. ` +
-      'Append the events under the keys of the states, or forward them to a topic where they have those (docs/client.md, Forward by another key)'
+      'Append the events under the keys of the states, or forward them to a topic where they have those'
     );
   return '';
 };

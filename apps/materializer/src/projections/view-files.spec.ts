@@ -35,6 +35,17 @@ describe("projections in a user's files", () => {
     );
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
+  test.each(['mts', 'mjs'])('are loaded from .%s files', async (extension) => {
+    const own = mkdtempSync(join(folder, 'modules-'));
+    writeFileSync(join(own, `version.${extension}`), 'export const version = 3;');
+    writeFileSync(
+      join(own, `views.${extension}`),
+      "import { Apply, View } from 'tideline/views';\nimport { version } from './version.mjs';\n" +
+        "@View({ topic: 'orders', name: 'more', version })\nexport class More { @Apply() any() { return 1; } }\n",
+    );
+    expect((await ViewFiles.open(join(own, `views.${extension}`))).definitions.map(({ id }) => id)).toEqual(['more@3']);
+  });
+
   test('are loaded from a file with its imports, and from a folder', async () => {
     write('money.ts', MONEY);
     write('views.ts', VIEW);

@@ -2,14 +2,14 @@ import { readdirSync, statSync, watch, type FSWatcher } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type typescript from 'typescript';
 import { TidelineError, systemScheduler, toTidelineError } from '#kernel';
-import { ProjectionDefinition, isView, type ViewType } from '#views';
+import { isViewDeclaration, viewDefinitionOf, type ViewDeclaration, type ViewDefinition } from '#views';
 import { ViewModules, editionOf, isModuleFile, type ViewModule } from './view-modules.js';
 
 /** Debounce delay of a reload, since an editor writes a file in several steps. */
 const DEBOUNCE_MS = 100;
 
 export interface ViewFilesFollower {
-  changed(definitions: readonly ProjectionDefinition[]): void;
+  changed(definitions: readonly ViewDefinition[]): void;
   /** Called when the changed files cannot be loaded. */
   failed(error: TidelineError): void;
 }
@@ -19,7 +19,7 @@ export class ViewFiles {
   private watchers = new Map<string, FSWatcher>();
   private cancelReload: () => void = () => undefined;
   private files: readonly string[] = [];
-  definitions: readonly ProjectionDefinition[] = [];
+  definitions: readonly ViewDefinition[] = [];
 
   private constructor(
     private readonly path: string,
@@ -53,16 +53,19 @@ export class ViewFiles {
   private load(): void {
     const modules = new ViewModules(this.compiler);
     try {
-      const found = new Map<ViewType, ViewModule>();
+      const found = new Map<ViewDeclaration, ViewModule>();
       for (const file of filesAt(this.path)) {
         const module = modules.load(file);
         for (const value of Object.values(module.exports))
-          if (isView(value) && !found.has(value)) found.set(value, module);
+          if (isViewDeclaration(value) && !found.has(value)) found.set(value, module);
       }
       if (found.size === 0)
-        throw new TidelineError('bad-option', `views ${this.path}: no class marked with @View is exported`);
-      this.definitions = [...found].map(
-        ([type, module]) => new ProjectionDefinition(type, this.isWatched ? editionOf(module) : ''),
+        throw new TidelineError(
+          'bad-option',
+          `views ${this.path}: no class marked with @View is exported, and no derived view`,
+        );
+      this.definitions = [...found].map(([type, module]) =>
+        viewDefinitionOf(type, this.isWatched ? editionOf(module) : ''),
       );
     } finally {
       this.files = [...modules.files];

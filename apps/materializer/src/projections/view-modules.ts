@@ -5,10 +5,41 @@ import { dirname, join, relative } from 'node:path';
 import { compileFunction } from 'node:vm';
 import type typescript from 'typescript';
 import { TidelineError } from '#kernel';
-import { Apply, View, expiring, foldView } from '#views';
+import {
+  Apply,
+  View,
+  avg,
+  count,
+  countDistinct,
+  events,
+  expiring,
+  foldView,
+  max,
+  min,
+  sum,
+  table,
+  testViews,
+  top,
+} from '#views';
 
 /** The exports of `tideline/views`. They are supplied here, because the package may not be installed beside a view's file. */
-const VIEWS_PACKAGE = { __esModule: true, Apply, View, expiring, foldView };
+const VIEWS_PACKAGE = {
+  __esModule: true,
+  Apply,
+  View,
+  expiring,
+  foldView,
+  avg,
+  count,
+  countDistinct,
+  events,
+  max,
+  min,
+  sum,
+  table,
+  testViews,
+  top,
+};
 
 /** Whether the file is a JavaScript or TypeScript module, and not a declaration file. */
 export const isModuleFile = (name: string): boolean => /\.[cm]?[jt]s$/.test(name) && !/\.d\.[cm]?ts$/.test(name);
@@ -70,7 +101,8 @@ export class ViewModules {
   private compile({ path, source }: ViewModule): { readonly code: string; readonly map: string } {
     const { ModuleKind, ScriptTarget, flattenDiagnosticMessageText, transpileModule } = this.compiler;
     const { outputText, sourceMapText, diagnostics } = transpileModule(source, {
-      fileName: path,
+      // TypeScript would leave the imports of .mjs and .mts files as they are.
+      fileName: path.replace(/\.m([jt]s)$/, '.$1'),
       reportDiagnostics: true,
       compilerOptions: {
         module: ModuleKind.CommonJS,

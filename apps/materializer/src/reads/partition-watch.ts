@@ -2,6 +2,7 @@ import { TidelineError, type Offset, type Scheduler } from '#kernel';
 import { blocksOf, type ViewChange, type WatchChunk, type WatchEvent } from '#views';
 import { Observable } from 'rxjs';
 import type { RecentChanges, WatchedPartition } from './recent-changes.js';
+import type { BacklogShare } from './watch-backlog.js';
 
 /** Changes that may wait for one reader, and their bytes; beyond it the watch ends with `too-slow`. */
 export const WATCH_CHANGES_WAITING_MAX = 65_536;
@@ -34,10 +35,12 @@ export const watchPartition = (
     /** Registers a function that ends the watch, and returns a function that unregisters it. */
     readonly opened: (end: (why: TidelineError) => void) => () => void;
     readonly changesMax?: number;
+    /** Limits the waiting changes together with those of the host's other watches. */
+    readonly backlog?: Pick<BacklogShare, 'keeps'>;
     /** If false, the watch begins with `live`, without the current entries. Default true. */
     readonly current?: boolean;
     /** Set if the reader wants positions: the partition's recent changes, and the reader's last position (null for a new reader). */
-    readonly resume?: { readonly recent: RecentChanges; readonly after: Offset | null };
+    readonly resume?: { readonly recent: Pick<RecentChanges, 'read' | 'since'>; readonly after: Offset | null };
   },
 ): Observable<WatchChunk> =>
   new Observable((subscriber) => {
@@ -74,10 +77,17 @@ export const watchPartition = (
       const event: WatchEvent =
         change.type === 'put'
           ? { type: 'put', partition, entry: change.entry }
-          : { type: change.type, partition, key: change.key, offset: change.offset };
+          : {
+              type: change.type,
+              partition,
+              key: change.key,
+              offset: change.offset,
+              ...(change.type === 'expire' && change.evicted && { evicted: true }),
+            };
       waiting.push({ event, after: view.offset });
       waitingBytes += bytesOf(event);
-      if (waiting.length - head > changesMax || waitingBytes > WATCH_BYTES_WAITING_MAX) {
+      const isKept = waitingBytes <= WATCH_BYTES_WAITING_MAX && options.backlog?.keeps(waitingBytes) !== false;
+      if (waiting.length - head > changesMax || !isKept) {
         failure = new TidelineError('too-slow', `${waiting.length - head} changes wait for this reader; watch again`);
         waiting = [];
         head = waitingBytes = 0;
@@ -140,6 +150,7 @@ export const watchPartition = (
       }
       const events = waiting.slice(from, head).map(({ event }) => event);
       waitingBytes -= bytes;
+      options.backlog?.keeps(waitingBytes);
       // Sent events are dropped in bulk.
       if (head * 2 > waiting.length) {
         waiting = waiting.slice(head);
@@ -192,7 +203,7 @@ export const watchPartition = (
 /** Returns the changes after a reader's position, or null if they are unknown or too many. */
 const missedSince = (
   view: WatchedPartition,
-  recent: RecentChanges,
+  recent: Pick<RecentChanges, 'since'>,
   after: Offset,
   {
     partition,

@@ -1,51 +1,64 @@
-import { ByteWriter, TidelineError } from '#kernel';
-import type {
-  ApplyResult,
-  RemovedEntry,
-  Entry,
-  Position,
-  ReadCommandsRequest,
-  ReadPoint,
-  CopiedStates,
-  CopiesRequest,
+import { ByteWriter, TidelineError, asLogTime, type LogTime } from '#kernel';
+import {
+  isReservedKey,
+  type ApplyResult,
+  type RemovedEntry,
+  type Entry,
+  type MapView,
+  type Position,
+  type ReadCommandsRequest,
+  type ReadPoint,
+  type CopiedStates,
+  type CopiesRequest,
 } from '#views';
 import { writeFound, writeNotAnswered } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 
+/** The part of a partition that reads need, which that of a derived view has too. */
+export type ReadablePartition = Pick<HostedPartition, 'view' | 'projection' | 'position'>;
+
+/** Returns the time by which a read judges expiry. An unlogged time stops short of the next expiry, which a later leader could undo. */
+export const timeAt = (view: MapView, { time, isTimeUnlogged }: ReadPoint): LogTime => {
+  if (time === null) return view.logTime;
+  if (isTimeUnlogged !== true) return time;
+  return asLogTime(Math.max(view.logTime, Math.min(time, (view.nextExpiry() ?? Infinity) - 1)));
+};
+
 export const entryAt = (
-  { view, projection, position }: HostedPartition,
+  { view, projection, position }: ReadablePartition,
   { key, at }: { readonly key: Buffer; readonly at: ReadPoint },
 ): { entry: Entry | null; position: Position } => ({
-  entry: (projection ?? view).get(key, at.time ?? view.logTime),
+  entry: (projection ?? view).get(key, timeAt(view, at)),
   position,
 });
 
 /** Returns the key's expired or evicted entry that is still in memory, for a key without a live entry. */
 export const removedEntryAt = (
-  { view, projection }: HostedPartition,
+  { view, projection }: ReadablePartition,
   { key, partition, at }: { readonly key: Buffer; readonly partition: number; readonly at: ReadPoint },
 ): RemovedEntry | null => {
-  const waiting = (projection ?? view).awaitingArchive(key, at.time ?? view.logTime);
+  const waiting = (projection ?? view).awaitingArchive(key, timeAt(view, at));
   return waiting === null ? null : { ...waiting, partition, archivedAt: null };
 };
 
-export const noDataTypes = (view: string): TidelineError =>
-  new TidelineError('bad-request', `view ${view} is a projection, and has no entries of data types`);
+const noDataTypes = (view: string): TidelineError =>
+  new TidelineError('bad-request', `view ${view} is computed, and has no entries of data types`);
 
 export const answersAt = (
-  { view, projection, position }: HostedPartition,
+  { view, projection, position }: ReadablePartition,
   { view: name, commands, at }: ReadCommandsRequest,
 ): { results: readonly ApplyResult[]; position: Position } => {
-  if (projection !== null) throw noDataTypes(name);
-  return { results: view.readCommands(commands, at.time ?? view.logTime), position };
+  if (projection !== null && commands.some(({ key, args }) => [key, ...args].some(isReservedKey)))
+    throw new TidelineError('bad-request', `the key is one of view ${name}'s own`);
+  return { results: view.readCommands(commands, timeAt(view, at)), position };
 };
 
 export const copiesAt = (
-  { view, projection, position }: HostedPartition,
+  { view, projection, position }: ReadablePartition,
   { view: name, keys, at }: CopiesRequest,
 ): CopiedStates => {
   if (projection !== null) throw noDataTypes(name);
-  return { states: view.copies(keys, at.time ?? view.logTime), position };
+  return { states: view.copies(keys, timeAt(view, at)), position };
 };
 
 /** Estimated bytes of one found entry. The buffer grows if they are larger. */
@@ -53,10 +66,10 @@ const FOUND_BYTES = 192;
 const FOUND_BYTES_AT_FIRST_MAX = 64 * 1024;
 
 export const foundAt = (
-  { view, projection, position }: HostedPartition,
+  { view, projection, position }: ReadablePartition,
   { keys, bytesMax, at }: { readonly keys: readonly Buffer[]; readonly bytesMax: number; readonly at: ReadPoint },
 ): { found: Buffer; position: Position } => {
-  const time = at.time ?? view.logTime;
+  const time = timeAt(view, at);
   const writer = new ByteWriter(Math.min(keys.length * FOUND_BYTES, FOUND_BYTES_AT_FIRST_MAX));
   if (projection === null) view.writeFound(keys, time, bytesMax, writer);
   else {
@@ -66,4 +79,13 @@ export const foundAt = (
     }
   }
   return { found: writer.finish(), position };
+};
+
+/** A stream of one partition would be incomplete if its reader assumed another count. @throws TidelineError `not-ready` */
+export const assertCount = (view: string, stated: number | undefined, partitions: number): void => {
+  if (stated === undefined || stated === partitions) return;
+  throw new TidelineError(
+    'not-ready',
+    `view ${view} has ${partitions} partitions here, not ${stated}: it is being split`,
+  );
 };

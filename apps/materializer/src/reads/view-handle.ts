@@ -1,6 +1,6 @@
 import { Inject } from '@nestjs/common';
-import { TidelineError, partitionOf, type LogTime, type Offset } from '#kernel';
-import type { CommandLog } from '#command-log';
+import { TidelineError, newCountIn, partitionOf, type LogTime, type Offset } from '#kernel';
+import { QuietBarriers, type CommandLog, type LogTopic } from '#command-log';
 import { ItemStream } from '#net';
 import type { Entry, ReadPoint, ViewQuery, WatchEvent } from '#views';
 import { defer, endWith, map, merge, mergeMap, takeWhile, type Observable } from 'rxjs';
@@ -38,6 +38,20 @@ export interface PageOptions extends ReadOptions {
   readonly cursor?: string | null;
 }
 
+export interface RangeOptions extends PageOptions {
+  /** The least value, inclusive. */
+  readonly from?: number | string;
+  /** The greatest value, exclusive. */
+  readonly to?: number | string;
+  /** Default `asc`. */
+  readonly order?: 'asc' | 'desc';
+}
+
+/** An entry of a sorted index has a place, by which its page is ordered and continued. */
+type PageEntry = Entry & { readonly place?: Buffer };
+
+type ViewLayout = Pick<LogTopic, 'partitions' | 'shared'>;
+
 const TIMEOUT_MS = 5_000;
 const PAGE_LIMIT = 100;
 const PAGE_BYTES_MAX = 8 * 1024 * 1024;
@@ -50,30 +64,76 @@ export const InjectView = (name: string): PropertyDecorator & ParameterDecorator
 
 /** A view of JSON states for code in a process that hosts views: a projection, or a map view whose values are JSON. Keys are text. */
 export class ViewHandle<State = unknown> {
+  private readonly barriers: QuietBarriers;
+
   constructor(
     readonly name: string,
     private readonly topic: string,
     private readonly views: ViewQuery,
     private readonly log: CommandLog,
-  ) {}
+    /** Given for a derived view, whose `topic` is that of its first source. */
+    private readonly derived?: { readonly isPartitioned: boolean },
+  ) {
+    this.barriers = new QuietBarriers({ log, views });
+  }
+
+  private async layout(): Promise<ViewLayout> {
+    if (this.derived === undefined) return this.log.topic(this.topic);
+    return { partitions: this.derived.isPartitioned ? (await this.log.topic(this.topic)).partitions : 1 };
+  }
 
   async get(key: string, options: ReadOptions = {}): Promise<State | null> {
     return (await this.entry(key, options))?.state ?? null;
   }
 
   async entry(key: string, options: ReadOptions = {}): Promise<ViewStateEntry<State> | null> {
-    const { partitions } = await this.log.topic(this.topic);
     const bytes = Buffer.from(key);
-    const partition = partitionOf(bytes, partitions);
-    const at = await this.at(partition, options);
     const { timeoutMs = TIMEOUT_MS } = options;
-    const { entry } = await this.views.get({ view: this.name, partition, key: bytes, at, timeoutMs });
+    const { entry } = await this.byLayout(async (layout) => {
+      const partition = await this.placeOf(bytes, layout, options);
+      return this.views.get({
+        view: this.name,
+        partition,
+        key: bytes,
+        at: await this.at(partition, layout, options),
+        timeoutMs,
+      });
+    });
     return entry === null ? null : stateOf<State>(entry);
+  }
+
+  /** Runs a read, and runs it again if the topic has been split meanwhile. */
+  private async byLayout<T>(read: (layout: ViewLayout) => Promise<T>): Promise<T> {
+    const layout = await this.layout();
+    try {
+      return await read(layout);
+    } catch (error) {
+      const count = newCountIn(error) ?? 0;
+      if (count <= layout.partitions) throw error;
+      await this.log.untilPartitions?.(this.topic, count);
+      return this.byLayout(read);
+    }
+  }
+
+  private async placeOf(key: Buffer, layout: ViewLayout, options: ReadOptions): Promise<number> {
+    const { partitions, shared } = layout;
+    if (shared?.hasKeysInAnyPartition !== true) return partitionOf(key, partitions);
+    const points = await Promise.all(
+      Array.from({ length: partitions }, (_, partition) => this.at(partition, layout, options)),
+    );
+    return (await this.views.keyPlaces!({ view: this.name, points, timeoutMs: options.timeoutMs ?? TIMEOUT_MS }))(key);
   }
 
   /** States by a declared index, ascending by key. */
   lookup(index: string, value: string | number | boolean, options: PageOptions = {}): Promise<StatePage<State>> {
     return this.page(options, (asked) => this.views.lookup({ ...asked, index, value: String(value) }));
+  }
+
+  /** States in the order of a sorted index. */
+  range(index: string, options: RangeOptions = {}): Promise<StatePage<State>> {
+    const { from, to, order } = options;
+    const range = { index, from: from?.toString() ?? null, to: to?.toString() ?? null, descending: order === 'desc' };
+    return this.page(options, (asked) => this.views.range({ ...asked, ...range }), range.descending);
   }
 
   /** Returns the states whose keys have this prefix, ascending by key. */
@@ -87,13 +147,15 @@ export class ViewHandle<State = unknown> {
    * over: subscribe again, and start over.
    */
   changes(prefix = ''): Observable<ViewStateChange<State>> & AsyncIterable<ViewStateChange<State>> {
-    const watched = (partition: number) =>
-      this.views.watch({ view: this.name, partition, prefix: Buffer.from(prefix) }).pipe(
+    const watched = (partition: number, partitions: number) =>
+      this.views.watch({ view: this.name, partition, partitions, prefix: Buffer.from(prefix) }).pipe(
         map(({ events, release }) => ({ parts: [events.map((event) => changeOf<State>(event, partition))], release })),
         endWith(null),
       );
-    const batches = defer(() => this.log.topic(this.topic)).pipe(
-      mergeMap(({ partitions }) => merge(...Array.from({ length: partitions }, (_, partition) => watched(partition)))),
+    const batches = defer(() => this.layout()).pipe(
+      mergeMap(({ partitions }) =>
+        merge(...Array.from({ length: partitions }, (_, partition) => watched(partition, partitions))),
+      ),
       // The stream ends when any partition's watch ends, since the view would be incomplete.
       takeWhile((batch) => batch !== null),
     );
@@ -111,44 +173,54 @@ export class ViewHandle<State = unknown> {
       values: boolean;
       at: ReadPoint;
       timeoutMs: number;
-    }) => Promise<{ readonly entries: readonly Entry[]; readonly more: boolean }>,
+    }) => Promise<{ readonly entries: readonly PageEntry[]; readonly more: boolean }>,
+    descending = false,
   ): Promise<StatePage<State>> {
     const { limit = PAGE_LIMIT, cursor = null, timeoutMs = TIMEOUT_MS } = options;
-    const { partitions } = await this.log.topic(this.topic);
-    const pages = await Promise.all(
-      Array.from({ length: partitions }, async (_, partition) =>
-        ask({
-          view: this.name,
-          partition,
-          after: cursor === null ? null : Buffer.from(cursor, 'base64url'),
-          limit,
-          bytesMax: PAGE_BYTES_MAX,
-          values: true,
-          at: await this.at(partition, options),
-          timeoutMs,
-        }),
+    const pages = await this.byLayout((layout) =>
+      Promise.all(
+        Array.from({ length: layout.partitions }, async (_, partition) =>
+          ask({
+            view: this.name,
+            partition,
+            after: cursor === null ? null : Buffer.from(cursor, 'base64url'),
+            limit,
+            bytesMax: PAGE_BYTES_MAX,
+            values: true,
+            at: await this.at(partition, layout, options),
+            timeoutMs,
+          }),
+        ),
       ),
     );
-    // The merged page must end at the lowest last key of the partitions that have more.
+    const cursorOf = ({ place, key }: PageEntry): Buffer => place ?? key;
+    const compare = (a: Buffer, b: Buffer): number => (descending ? Buffer.compare(b, a) : Buffer.compare(a, b));
+    // The merged page must end at the earliest last entry of the partitions that have more.
     const known = pages.reduce<Buffer | null>((least, { entries, more }) => {
-      const last = more ? entries[entries.length - 1].key : null;
-      return last === null || (least !== null && Buffer.compare(least, last) <= 0) ? least : last;
+      const last = more ? cursorOf(entries[entries.length - 1]) : null;
+      return last === null || (least !== null && compare(least, last) <= 0) ? least : last;
     }, null);
     const all = pages
       .flatMap(({ entries }) => entries)
-      .filter(({ key }) => known === null || Buffer.compare(key, known) <= 0)
-      .sort((a, b) => Buffer.compare(a.key, b.key));
+      .filter((entry) => known === null || compare(cursorOf(entry), known) <= 0)
+      .sort((a, b) => compare(cursorOf(a), cursorOf(b)));
     const entries = all.slice(0, limit);
     const more = known !== null || all.length > limit;
     return {
       entries: entries.map((entry) => stateOf<State>(entry)),
-      cursor: more ? entries[entries.length - 1].key.toString('base64url') : null,
+      cursor: more ? cursorOf(entries[entries.length - 1]).toString('base64url') : null,
     };
   }
 
-  private async at(partition: number, { stale = false, timeoutMs = TIMEOUT_MS }: ReadOptions): Promise<ReadPoint> {
-    if (stale) return { offset: 0 as Offset, time: null };
-    return this.log.barrier({ topic: this.topic, partition }, { timeoutMs });
+  private async at(
+    partition: number,
+    { partitions }: ViewLayout,
+    { stale = false, timeoutMs = TIMEOUT_MS }: ReadOptions,
+  ): Promise<ReadPoint> {
+    if (stale) return { offset: 0 as Offset, time: null, partitions };
+    if (this.derived !== undefined) return { offset: 0 as Offset, time: null, maxLagMs: 0, partitions };
+    const topic = await this.log.topic(this.topic);
+    return { ...(await this.barriers.pointOf(topic, partition, () => timeoutMs)), partitions };
   }
 }
 

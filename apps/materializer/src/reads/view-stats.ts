@@ -1,6 +1,6 @@
 import type { PartitionDescription } from '#command-log';
 import { NO_OFFSET, SLOTS, asLogTime, type Offset } from '#kernel';
-import type { MapView, ViewStats } from '#views';
+import type { ViewStats } from '#views';
 import type { ViewCopy, ViewReport } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
@@ -62,23 +62,12 @@ export const statsOf = (name: string, { topic, definition, partitions }: HostedV
   };
 };
 
-/** Caches each view's bytes by its offset, because counting them visits all slots. */
-const countedBytes = new WeakMap<MapView, { readonly offset: Offset; readonly bytes: number }>();
-
-const bytesOf = (view: MapView): number => {
-  const counted = countedBytes.get(view);
-  if (counted?.offset === view.offset) return counted.bytes;
-  const { offset, bytes } = view;
-  countedBytes.set(view, { offset, bytes });
-  return bytes;
-};
-
 const stateOf = (
-  { projection, archiver, isArchiveComplete }: HostedPartition,
+  { projection, isQueueFull, isArchiveComplete }: HostedPartition,
   start: PartitionStart,
 ): ViewCopy['state'] => {
   // A full archive queue stops the view, too.
-  if (projection?.halt || archiver?.full) return 'halted';
+  if (projection?.halt || isQueueFull) return 'halted';
   if (!start.isReady) return 'building';
   return isArchiveComplete ? 'ready' : 'archiving';
 };
@@ -101,7 +90,9 @@ export const viewReportOf = (
       state: stateOf(hosted, start),
       offset: view.offset,
       snapshotOffsets: store?.reportedOffsets(source) ?? [],
-      bytes: bytesOf(view),
+      bytes: view.bytes,
+      ...(view.compacted.isConverted && hosted.snapshotOffset > 0 && { isConverted: true }),
+      ...(hosted.split.to > 0 && { sharedPercent: start.isReady ? hosted.split.percent : 0 }),
     };
   }),
 });

@@ -59,6 +59,8 @@ export class SnapshotStore {
   private readonly lastReadMs = new Map<string, number>();
   /** Offsets of the good snapshots that the catalog named last, newest first, by folder. */
   private readonly known = new Map<string, readonly Offset[]>();
+  /** The paths are kept because every beat looks up every partition. */
+  private readonly folders = new WeakMap<SnapshotSource, string>();
 
   constructor(private readonly options: SnapshotStoreOptions) {}
 
@@ -202,18 +204,21 @@ export class SnapshotStore {
     {
       cancelled,
       pace,
+      version,
       archivedUntil = null,
       archiveIncomplete = false,
     }: {
       readonly cancelled: () => boolean;
       readonly pace?: SnapshotPace;
+      /** The version of the format. Default: the newest. */
+      readonly version?: 2 | 3;
     } & Partial<Pick<SnapshotEntry, 'archivedUntil' | 'archiveIncomplete'>>,
   ): Promise<SnapshotEntry | null> {
     const { fileSystem, catalog, clock } = this.options;
     const folder = this.folder(source);
     this.makeFolder(folder);
     const { digest } = view;
-    const frozen = view.freeze();
+    const frozen = view.freeze(version);
     const { offset, logTime } = frozen;
     const path = join(folder, fileName(offset));
     const temporary = `${path}.tmp`;
@@ -358,8 +363,13 @@ export class SnapshotStore {
     return { view, partition, slot: ALL_SLOTS, host: this.options.host };
   }
 
-  private folder({ topicId, view, partition }: SnapshotSource): string {
-    return join(this.options.directory, topicId, `${view}-${partition}`);
+  private folder(source: SnapshotSource): string {
+    let folder = this.folders.get(source);
+    if (folder === undefined) {
+      folder = join(this.options.directory, source.topicId, `${source.view}-${source.partition}`);
+      this.folders.set(source, folder);
+    }
+    return folder;
   }
 
   private makeFolder(path: string): void {

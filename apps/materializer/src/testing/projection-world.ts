@@ -1,7 +1,8 @@
 import { afterEach } from '@jest/globals';
-import { TidelineError, asOffset, type Clock, type Scheduler } from '#kernel';
+import { THIS_PROGRAM, TidelineError, asOffset, type Clock, type Scheduler } from '#kernel';
 import { Apply, View, type ProjectionDescription, type ViewEvent } from '#views';
 import { encodeBatch, type RecordInput } from '#wire';
+import { NEVER } from 'rxjs';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
 import { MemoryCommandLog, VirtualTime, type MemoryTopic } from '../../../../libs/command-log/src/testing/index.js';
 import { MemoryFileSystem } from '../../../../libs/storage/src/testing/index.js';
@@ -63,6 +64,8 @@ export class World {
   readonly fileSystem = new MemoryFileSystem(this.time);
   readonly catalog = new InMemorySnapshotCatalog();
   readonly archive = new InMemoryArchive(this.time);
+  /** The level of the cluster, as its hosts see it. */
+  level = THIS_PROGRAM.level;
 
   constructor(topics: readonly MemoryTopic[] = [{ name: 'events', partitions: 2 }]) {
     this.log = new MemoryCommandLog({ topics, clock: this.time, scheduler: this.time });
@@ -86,6 +89,7 @@ export class World {
     });
     const host = new ViewHost({
       log: this.log,
+      cluster: { changes: NEVER, describe: () => ({ ...this.log.describe(), level: this.level }) },
       archive: this.archive,
       snapshots: { store, intervalMs: 1_000_000 },
       clock,

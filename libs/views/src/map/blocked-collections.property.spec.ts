@@ -2,8 +2,8 @@
 import { deepStrictEqual, strictEqual } from 'node:assert/strict';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { asLogTime, asOffset } from '#kernel';
-import { ALSO, encodeOp, type RecordInput } from '#wire';
+import { THIS_PROGRAM, asLogTime, asOffset } from '#kernel';
+import { ALSO, encodeOp, flaggedOp, type RecordInput } from '#wire';
 import { BatchSource } from '../testing/batch-source.js';
 import { ONE_BLOCK, TINY_BLOCKS, withBlocks } from '../testing/block-sizes.js';
 import { restoreMapView, snapshotOf } from '../testing/snapshot-bytes.js';
@@ -14,7 +14,7 @@ import { MapView, type MapViewOptions } from './map-view.js';
 const recordsOf = ([name, key, ...args]: readonly string[]): RecordInput[] => {
   const bytes = args.map((arg) => Buffer.from(arg));
   const others = otherKeysOf(name, bytes).map((other) => ({ key: other, op: encodeOp(ALSO, []) }));
-  return [...others, { key: Buffer.from(key), op: encodeOp(name, bytes) }];
+  return [...others, { key: Buffer.from(key), op: flaggedOp(encodeOp(name, bytes), THIS_PROGRAM.level) }];
 };
 
 const collection = (name: string): fc.Arbitrary<string> => fc.constantFrom(`${name}1`, `${name}2`);
@@ -42,7 +42,19 @@ const lexBound = fc.oneof(
   member.map((one) => `(${one}`),
 );
 
+const stream = collection('stream');
+const id = fc.integer({ min: 0, max: 25 }).map((n) => `1-${n}`);
+
 const command = fc.oneof(
+  { weight: 12, arbitrary: call('xadd', stream, word('1-*'), several(member, member)) },
+  call('xadd', stream, word('maxlen'), count, word('1-*'), member, member),
+  call('xtrim', stream, word('minid'), id),
+  call('xdel', stream, several(id)),
+  call('xrange', stream, id, word('+'), word('count'), count),
+  call('xrevrange', stream, id, word('-'), word('count'), count),
+  call('xread', stream, id),
+  call('xinfo', stream),
+  call('copy', stream, stream, word('replace')),
   { weight: 12, arbitrary: call('hset', hash, several(member, member)) },
   { weight: 12, arbitrary: call('sadd', set, several(member)) },
   { weight: 12, arbitrary: call('zadd', sorted, several(score, member)) },
@@ -136,7 +148,7 @@ const removedFrom = (view: MapView): readonly unknown[] => {
   return batch;
 };
 
-const KEYS = ['hash', 'set', 'sorted', 'list']
+const KEYS = ['hash', 'set', 'sorted', 'list', 'stream']
   .flatMap((name) => [`${name}1`, `${name}2`])
   .map((key) => Buffer.from(key));
 

@@ -54,7 +54,7 @@ export const effectOf = (
 ): CommandEffect =>
   run(found, op, record, target, failed, ([state], args) => {
     const { command } = found;
-    if ('apply' in command) return checkEffect(command.apply(state, args, record), state !== null, found, op);
+    if ('apply' in command) return checkEffect(command.apply(state, args, record, op), state !== null, found, op);
     const answer = readWith(found, op, [state], args, { key: record.key, time: record.logTime });
     return 'effect' in answer ? answer : { effect: 'none', result: answer };
   });

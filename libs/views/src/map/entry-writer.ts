@@ -1,10 +1,12 @@
 import { asLogTime, asOffset, assert, slotOf, type LogTime, type Offset } from '#kernel';
+import type { RecordCursor } from '#wire';
 import { SizeLimit } from '../memory/size-limit.js';
 import type { Slot } from '../memory/slot.js';
-import { EntryDraft, EntryFlag } from '../memory/stored-entry.js';
+import { EntryDraft } from '../memory/stored-entry.js';
 import { Removals } from '../removal/removals.js';
 import type { ViewState } from '../state/view-state.js';
 import { ChangeListeners } from './change-listeners.js';
+import { CompactedLog } from './compacted-log.js';
 import type { KeyScans } from './key-scans.js';
 import type { RecordPlace } from './record-place.js';
 
@@ -15,7 +17,7 @@ export interface EntryWriterOptions {
   readonly archive?: boolean;
   /** Time to live of entries that are written without one; null: none. */
   readonly defaultTtlMs?: number | null;
-  /** Live entries above which the least recently used are evicted; null: no limit. */
+  /** Live entries of all partitions above which the least recently used are evicted; null: no limit. */
   readonly maxEntries?: number | null;
   /** Bytes of live entries together (`countedBytes`) above which the least recently used are evicted; null: no limit. */
   readonly maxBytes?: number | null;
@@ -27,6 +29,7 @@ export class EntryWriter {
   readonly draft = new EntryDraft();
   readonly changes = new ChangeListeners();
   readonly removals: Removals;
+  readonly compacted: CompactedLog;
   /** A DataView of the buffer that holds the keys given to `put`, for copying by words; null if there is none. */
   words: DataView | null = null;
   /** Time to live of entries that are written without one; −1: none. */
@@ -39,12 +42,17 @@ export class EntryWriter {
   constructor(
     private readonly state: ViewState,
     private readonly scans: KeyScans,
+    /** The cursor of the records that are applied. */
+    record: RecordCursor,
     { archive = false, defaultTtlMs, maxEntries = null, maxBytes = null }: EntryWriterOptions,
   ) {
     this.removals = new Removals(state, archive, (slot, bucket) => this.removeDue(slot, bucket));
     this.defaultTtlMs = defaultTtlMs ?? -1;
+    this.compacted = new CompactedLog(state, record, this.defaultTtlMs);
     if (maxEntries === null && maxBytes === null) return;
-    this.limit = new SizeLimit(maxEntries ?? Infinity, maxBytes ?? Infinity);
+    // Keys are spread evenly by their hash, so partitions fill evenly.
+    const shareOf = (limit: number | null): number => Math.ceil((limit ?? Infinity) / state.partitions);
+    this.limit = new SizeLimit(shareOf(maxEntries), shareOf(maxBytes));
     this.limit.fill((visit) => {
       for (const slot of state.slots) slot?.forEach(visit);
     });
@@ -54,9 +62,9 @@ export class EntryWriter {
     return this.limit !== null;
   }
 
-  /** Bytes of the use order and of the archive queue. */
+  /** Bytes of the use order, of the archive queue, and of what is kept for readers of the compacted log. */
   get bytes(): number {
-    return (this.limit?.order.bytes ?? 0) + this.removals.queueBytes;
+    return (this.limit?.order.bytes ?? 0) + this.removals.queueBytes + this.compacted.bytes;
   }
 
   /** Stores the draft under the record's key. The draft's value, expiry and data type must be set. `bucket` is from `Slot.find`. */
@@ -71,8 +79,14 @@ export class EntryWriter {
     draft.touchedAt = -1;
     draft.contentType = contentType;
     draft.typeStart = draft.typeEnd = -1;
+    draft.details = this.compacted.isFollowing
+      ? this.compacted.writing(
+          cursor.bytes.subarray(cursor.keyStart, cursor.keyEnd),
+          bucket < 0 ? null : slot.load(bucket),
+        )
+      : null;
     if (cursor.headerCount > 0) this.readContentType(cursor);
-    if (bucket >= 0 && (this.removals.archives || this.changes.any)) this.reportIfExpired(slot, bucket);
+    if (bucket >= 0 && (this.removals.keeps || this.changes.any)) this.reportIfExpired(slot, bucket);
     if (this.limit !== null && bucket >= 0) this.limit.leave(slot.load(bucket));
     const now = slot.put(bucket, draft);
     if (bucket < 0) this.scans.add(cursor);
@@ -92,23 +106,9 @@ export class EntryWriter {
   renew(slot: Slot, bucket: number, hash: number, touchedAt: Offset, expiresAt: LogTime | null | undefined): void {
     const { draft } = this;
     const old = slot.load(bucket);
-    draft.hash = hash;
-    draft.bytes = draft.valueBytes = old.chunk;
-    draft.words = old.words;
-    draft.isInArena = true;
-    draft.keyStart = old.keyStart;
-    draft.keyEnd = old.keyEnd;
-    draft.valueStart = old.valueStart;
-    draft.valueEnd = old.valueEnd;
-    draft.blocks = old.isInBlocks ? this.state.blocked.valueOf(old) : null;
-    draft.offset = old.offset;
+    draft.copy(hash, old, old.isInBlocks ? this.state.blocked.valueOf(old) : null);
     draft.touchedAt = touchedAt;
-    draft.expiresAt = expiresAt === undefined ? (old.ttlEnd === Infinity ? -1 : old.ttlEnd) : (expiresAt ?? -1);
-    draft.contentType = old.contentType;
-    draft.typeStart = old.typeStart;
-    draft.typeEnd = old.typeEnd;
-    draft.dataType = old.dataType;
-    draft.computed = (old.flags & EntryFlag.Computed) !== 0;
+    if (expiresAt !== undefined) draft.expiresAt = expiresAt ?? -1;
     this.limit?.leave(old);
     this.afterStoring(slot, slot.put(bucket, draft), hash);
   }
@@ -116,14 +116,24 @@ export class EntryWriter {
   remove(slot: Slot, bucket: number, offset: Offset): void {
     const old = slot.load(bucket);
     const alive = old.expiresAt > this.draft.logTime;
+    // Whether an expired entry is still in memory differs between hosts.
+    if (this.compacted.isFollowing && alive) this.compacted.deleting(old.key, old, offset);
     this.scans.remove(old);
-    if (!alive && this.removals.archives) this.removals.push(this.state.viewOf(old));
+    if (!alive && this.removals.keeps) this.removals.push(this.state.viewOf(old));
     this.limit?.leave(old);
     if (this.changes.any) {
       if (alive) this.changes.deleted(old.key, offset);
       else this.changes.expired(old.key, asOffset(old.offset));
     }
     slot.remove(bucket, alive);
+  }
+
+  /** Applies a record without a value. Its readers get a tombstone even if the key has no live entry. */
+  applyTombstone(slot: Slot, bucket: number, cursor: RecordCursor): void {
+    const { compacted } = this;
+    const isAbsent = compacted.isFollowing && (bucket < 0 || slot.load(bucket).expiresAt <= this.draft.logTime);
+    if (isAbsent) compacted.deleting(cursor.key!, null, cursor.offset);
+    if (bucket >= 0) this.remove(slot, bucket, cursor.offset);
   }
 
   private removeDue(slot: Slot, bucket: number): void {
@@ -154,7 +164,8 @@ export class EntryWriter {
   private evict(slot: Slot, bucket: number): void {
     const old = slot.load(bucket);
     this.scans.remove(old);
-    if (this.removals.archives) this.removals.push(this.state.viewOf(old), asLogTime(this.draft.logTime));
+    if (this.removals.keeps)
+      this.removals.push(this.state.viewOf(old), { at: asLogTime(this.draft.logTime), usedAt: old.usedAt });
     this.limit!.leave(old);
     if (this.changes.any) this.changes.expired(old.key, asOffset(old.offset), true);
     slot.remove(bucket, true);
@@ -165,7 +176,7 @@ export class EntryWriter {
   private reportIfExpired(slot: Slot, bucket: number): void {
     const old = slot.load(bucket);
     if (old.expiresAt > this.draft.logTime) return;
-    if (this.removals.archives) this.removals.push(this.state.viewOf(old));
+    if (this.removals.keeps) this.removals.push(this.state.viewOf(old));
     if (this.changes.any) this.changes.expired(old.key, asOffset(old.offset));
   }
 

@@ -193,6 +193,14 @@ const plain = (value: unknown): unknown => {
 };
 const text = (value: unknown): string => JSON.stringify(plain(value));
 
+const expectTrueTotals = (view: MapView): void => {
+  const { slots, totals } = view['state'];
+  for (const size of ['bytes', 'liveBytes', 'deadBytes'] as const) {
+    const sum = slots.reduce((total, slot) => total + (slot?.[size] ?? 0), 0);
+    strictEqual(totals.sizes[size], sum);
+  }
+};
+
 const expectSame = (view: MapView, model: ModelView): void => {
   expect(view.offset).toBe(model.offset);
   expect(view.logTime).toBe(model.logTime);
@@ -264,6 +272,7 @@ describe('a map view', () => {
           else for (const view of [eager, lazy]) expectSameScan(view, model, next, model.logTime);
           strictEqual(eager.digest, lazy.digest);
           strictEqual(restarted.digest, lazy.digest);
+          for (const view of [eager, restarted]) expectTrueTotals(view);
         }
         for (const view of [eager, lazy, restarted]) expectSame(view, model);
         expect([eager.evictedCount, lazy.evictedCount]).toEqual([model.evictedCount, model.evictedCount]);

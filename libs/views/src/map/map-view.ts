@@ -12,9 +12,14 @@ import {
 } from '#kernel';
 import {
   BATCH_HEADER_BYTES,
+  ControlKind,
   RecordCursor,
+  batchControlKind,
+  batchCounts,
   batchFirstOffset,
   batchIsContinued,
+  batchIsControl,
+  batchIsFence,
   batchLastOffset,
   batchLength,
   batchLogTime,
@@ -22,20 +27,27 @@ import {
   writeFoundPart,
   writeNotAnswered,
   writeNothingFound,
+  type SplitCounts,
   type EntryToArchive,
 } from '#wire';
 import type { StoredEntry } from '../memory/stored-entry.js';
-import type { ArchiveBatchLimits } from '../removal/removals.js';
+import type { ArchiveBatchLimits, Removals } from '../removal/removals.js';
 import { DigestMarks } from '../snapshots/digest-marks.js';
 import { SnapshotWriter } from '../snapshots/snapshot-writer.js';
+import { OPTIONAL_SECTIONS, VERSION } from '../snapshots/snapshot-v3.js';
+import type { OutcomeRecord } from '../state/outcome-record.js';
+import type { OutcomeRule } from '../state/outcome-rule.js';
+import type { ResultRing } from '../state/result-ring.js';
 import type { ApplyResult, Entry, HashScanPage, KeyCommand, Position, ScanPage } from '../state/view-query.js';
 import { ViewState, type ViewStateOptions } from '../state/view-state.js';
 import type { CommandState } from '../types/data-type.js';
 import type { ViewChangeListener } from './change-listeners.js';
+import type { CompactedLog } from './compacted-log.js';
 import { EntryWriter, type EntryWriterOptions } from './entry-writer.js';
 import { scanHashes, type HashScanRequest } from './hash-scan.js';
 import { KeyScans, type ScanRequest } from './key-scans.js';
 import { RecordCommands, rejected, type RecordCommandsOptions } from './record-commands.js';
+import { ViewShares, type SharePlan } from './view-shares.js';
 
 /** All options but the callbacks and `dataTypes` determine the state, and must be the same on every host and across restarts. */
 export type MapViewOptions = ViewStateOptions & EntryWriterOptions & RecordCommandsOptions;
@@ -47,6 +59,18 @@ export interface MadeValue {
   readonly contentType?: string;
   /** True if the value was computed, not copied from a record. The digest then covers its bytes, since hosts could compute differently. */
   readonly isComputed: boolean;
+}
+
+/** Sees the plain records of a topic that other programs write, before they are applied. */
+export interface SharedRecords {
+  deleted(key: Buffer, time: LogTime): void;
+  /** Returns the value to store in place of the record's, or null. It is called for records with more headers than a content type. */
+  completed(record: RecordCursor, time: LogTime): Buffer | null;
+}
+
+/** A fence in the log, at which a view has stopped. */
+export interface Fence extends SplitCounts {
+  readonly offset: Offset;
 }
 
 /** Bytes applied between two checks for dead bytes. */
@@ -71,6 +95,10 @@ export class MapView {
   private reclaimSlot = 0;
   /** Digests at offsets that are the same on all hosts. */
   readonly marks = new DigestMarks();
+  /** Null for a topic of this cluster. */
+  sharedRecords: SharedRecords | null = null;
+  /** Set once the view has met a fence. It has the fence's log time, stays before its offset, and is replaced by its shares. */
+  fence: Fence | null = null;
 
   /** `state` is empty, or comes from a SnapshotReader. */
   constructor(
@@ -78,7 +106,7 @@ export class MapView {
     private readonly state: ViewState = new ViewState(options),
   ) {
     this.scans = new KeyScans(state);
-    this.writer = new EntryWriter(state, this.scans, options);
+    this.writer = new EntryWriter(state, this.scans, this.cursor, options);
     this.commands = new RecordCommands(state, this.writer, options);
   }
 
@@ -89,6 +117,16 @@ export class MapView {
 
   get logTime(): LogTime {
     return this.state.logTime;
+  }
+
+  /** The topic's count of partitions at the view's offset. */
+  get partitions(): number {
+    return this.state.partitions;
+  }
+
+  /** Whether the view is past a fence, so that keys may have left it. */
+  get isSplit(): boolean {
+    return this.state.isSplit;
   }
 
   /** Entries in memory, including expired ones that are not removed yet. */
@@ -112,9 +150,15 @@ export class MapView {
 
   /** Memory taken by entries (dead ones included), their indexes, and the arenas' idle space. */
   get bytes(): number {
-    let sum = this.state.idleBytes + this.state.blocked.bytes;
-    for (const slot of this.state.slots) if (slot) sum += slot.bytes;
-    return sum + this.scans.bytes + this.writer.bytes;
+    const { totals, idleBytes, blocked, outcomes } = this.state;
+    return (
+      totals.sizes.bytes + idleBytes + blocked.bytes + outcomes.rejected.bytes + this.scans.bytes + this.writer.bytes
+    );
+  }
+
+  /** Time to live of entries that are written without one; null: none. */
+  get defaultTtlMs(): number | null {
+    return this.writer.defaultTtlMs < 0 ? null : this.writer.defaultTtlMs;
   }
 
   /** Whether expired and evicted entries wait for the archive. */
@@ -122,7 +166,7 @@ export class MapView {
     return this.writer.removals.archives;
   }
 
-  /** Bytes of removed entries that wait for the archive. The caller of `applyBatches` must keep this bounded. */
+  /** Bytes of removed entries that wait for the archive or an outbox. The caller of `applyBatches` must keep this bounded. */
   get archiveQueueBytes(): number {
     return this.writer.removals.queueBytes;
   }
@@ -147,6 +191,32 @@ export class MapView {
     return this.state.digest;
   }
 
+  /** Which writes this view has rejected. */
+  get outcomes(): OutcomeRecord {
+    return this.state.outcomes;
+  }
+
+  /** The view as a compacted log. It is not for the map of a projection. */
+  get compacted(): CompactedLog {
+    return this.writer.compacted;
+  }
+
+  /** For the map of a projection: which writes the projection applies. */
+  get rule(): OutcomeRule {
+    return this.state.rule;
+  }
+
+  /** Whether the view has read a snapshot or a record that is written only in a cluster of LEVEL_OF.outcomes. */
+  get provesOutcomesLevel(): boolean {
+    return (
+      this.state.snapshotVersion >= VERSION ||
+      this.state.isSplit ||
+      this.outcomes.ruleChanges.size > 0 ||
+      this.rule.changeOffset > 0 ||
+      this.compacted.isCompacted
+    );
+  }
+
   /* ---- applying ---- */
 
   /**
@@ -164,6 +234,7 @@ export class MapView {
       assert(length >= BATCH_HEADER_BYTES && at + length <= bytes.length, 'a run of batches ends within a batch');
       const lastOffset = batchLastOffset(bytes, at);
       if (lastOffset > state.offset) {
+        if (this.stopsAt(bytes, at)) break;
         const before = state.offset;
         this.applyBatch(bytes, at, lastOffset);
         state.offset = lastOffset;
@@ -173,6 +244,20 @@ export class MapView {
       at += length;
     }
     this.afterApplying();
+  }
+
+  /** Whether the view must not apply the batch, because that is a fence or follows one. */
+  stopsAt(batches: Buffer, at: number): boolean {
+    if (this.fence === null && batchIsFence(batches, at)) {
+      this.fence = { ...batchCounts(batches, at), offset: batchLastOffset(batches, at) };
+      this.advance({ offset: this.offset, logTime: batchLogTime(batches, at) }, null);
+    }
+    return this.fence !== null;
+  }
+
+  /** Begins to divide the view for a split. `options` are those of the view. */
+  share(plan: SharePlan, options: ViewStateOptions): ViewShares {
+    return new ViewShares(this.state, plan, options);
   }
 
   /** Stores a projection's entry for the record at `offset`, or removes it if `made` is null. Only `advance` moves the view's offset. */
@@ -222,6 +307,8 @@ export class MapView {
     state.logTime = asLogTime(logTime);
     state.results.time = state.logTime;
     this.writer.draft.logTime = logTime;
+    if (batchIsControl(bytes, at) && batchControlKind(bytes, at) === ControlKind.Noop)
+      this.rejectCutOff(batchFirstOffset(bytes, at));
     let applied = 0;
     try {
       cursor.reset(bytes, at);
@@ -241,6 +328,11 @@ export class MapView {
     }
   }
 
+  /** A gap before a new leader's first entry is a long transaction that was cut off, and that `WholeTransactions` has dropped. */
+  private rejectCutOff(noop: Offset): void {
+    for (let offset = this.offset + 1; offset < noop; offset++) this.outcomes.rejected.add(asOffset(offset));
+  }
+
   private applyRecord(cursor: RecordCursor, logTime: number): void {
     const { keyStart, keyEnd } = cursor;
     if (cursor.opStart >= 0) {
@@ -250,17 +342,20 @@ export class MapView {
     if (keyStart < 0) return; // A record without a key is an event, and does not change the map.
     const { writer } = this;
     const { bytes } = cursor;
+    const isCompletable = this.sharedRecords !== null && cursor.headerCount > 1 && cursor.valueStart >= 0;
+    const completed = isCompletable ? this.sharedRecords!.completed(cursor, asLogTime(logTime)) : null;
     const hash = hashKey(bytes, keyStart, keyEnd);
     const slot = this.state.slot(slotOf(hash));
     const bucket = slot.find(hash, bytes, keyStart, keyEnd);
     if (cursor.valueStart < 0) {
-      if (bucket >= 0) writer.remove(slot, bucket, cursor.offset);
+      this.sharedRecords?.deleted(cursor.key!, asLogTime(logTime));
+      writer.applyTombstone(slot, bucket, cursor);
       return;
     }
     const { draft } = writer;
-    draft.valueBytes = bytes;
-    draft.valueStart = cursor.valueStart;
-    draft.valueEnd = cursor.valueEnd;
+    draft.valueBytes = completed ?? bytes;
+    draft.valueStart = completed === null ? cursor.valueStart : 0;
+    draft.valueEnd = completed === null ? cursor.valueEnd : completed.length;
     const ttlMs = cursor.ttlMs < 0 ? writer.defaultTtlMs : cursor.ttlMs;
     draft.expiresAt = ttlMs < 0 ? -1 : logTime + ttlMs;
     draft.dataType = -1;
@@ -342,7 +437,17 @@ export class MapView {
     return this.state.results.range(firstOffset, lastOffset);
   }
 
+  /** For the host that removes old results, since these may hold deleted values. */
+  get keptResults(): Pick<ResultRing, 'oldestTime' | 'evictBefore'> {
+    return this.state.results;
+  }
+
   /* ---- expiry ---- */
+
+  /** For the host that forwards removed entries to another topic. */
+  get removals(): Pick<Removals, 'openOutbox' | 'closeOutbox' | 'dropForwarded' | 'removableUntil' | 'isForwarding'> {
+    return this.writer.removals;
+  }
 
   nextExpiry(): LogTime | null {
     return this.writer.removals.nextExpiry();
@@ -384,10 +489,22 @@ export class MapView {
 
   /* ---- snapshots ---- */
 
+  /**
+   * A few bytes by name that the host keeps with the view. Snapshots of version 3 have them, and the digest does not. To change a note,
+   * replace its buffer.
+   */
+  get notes(): Map<string, Buffer> {
+    return this.state.notes;
+  }
+
   /** Returns a writer of the view's present state. The view may keep changing: each slot is captured before it changes or is written. */
-  freeze(): SnapshotWriter {
+  freeze(version: 2 | 3 = VERSION): SnapshotWriter {
     const { state } = this;
+    state.rule.mayBeOld ||= version === 2;
+    const optional = version === 2 ? [] : OPTIONAL_SECTIONS;
     return new SnapshotWriter({
+      version,
+      optional: optional.flatMap((section) => section.freeze(state).map((body) => ({ kind: section.kind, body }))),
       offset: state.offset,
       logTime: state.logTime,
       malformedCount: state.malformedCount,
@@ -405,7 +522,8 @@ export class MapView {
    * returns the bytes scanned, or 0 if nothing is worth reclaiming.
    */
   reclaim(bytesMax: number): number {
-    const { slots } = this.state;
+    const { slots, totals } = this.state;
+    if (totals.sizes.deadBytes === 0) return this.state.compact(bytesMax);
     let scanned = 0;
     for (let idle = 0; idle < slots.length && scanned < bytesMax;) {
       const bytes = slots[this.reclaimSlot]?.reclaim(bytesMax - scanned) ?? 0;
@@ -421,13 +539,7 @@ export class MapView {
   private reclaimOwnGarbage(): void {
     const budget = this.bytesSinceReclaim * RECLAIM_SCANNED_PER_WRITTEN;
     this.bytesSinceReclaim = 0;
-    let dead = 0;
-    let live = 0;
-    for (const slot of this.state.slots) {
-      if (!slot) continue;
-      dead += slot.deadBytes;
-      live += slot.liveBytes;
-    }
-    if (dead > live / 2 + DEAD_BYTES_ALLOWED) this.reclaim(budget);
+    const { deadBytes, liveBytes } = this.state.totals.sizes;
+    if (deadBytes > liveBytes / 2 + DEAD_BYTES_ALLOWED) this.reclaim(budget);
   }
 }

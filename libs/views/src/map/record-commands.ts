@@ -2,7 +2,10 @@ import { TidelineError, asLogTime, asOffset, hashKey, slotOf, type LogTime, type
 import {
   ALSO,
   CLEAR,
+  DEL_IF,
   GUARD,
+  PUT_IF,
+  RULE_CHANGE,
   decodeGuard,
   decodeOp,
   result as commandResult,
@@ -90,7 +93,7 @@ export class RecordCommands {
     private readonly writer: EntryWriter,
     { dataTypes = [], onDefect, onNearlyFull }: RecordCommandsOptions,
   ) {
-    this.commands = new CommandTable(dataTypes);
+    this.commands = CommandTable.of(dataTypes);
     this.onDefect = onDefect;
     this.onNearlyFull = onNearlyFull;
     for (const { name } of dataTypes) if (name !== '') state.dataTypes.numberOf(name);
@@ -116,12 +119,15 @@ export class RecordCommands {
     } catch (error) {
       if (!(error instanceof TidelineError)) throw error;
       state.malformedCount++;
-      state.results.add(offset, offset, rejected('bad-request', error.message));
+      this.reject(offset, rejected('bad-request', error.message));
       return;
     }
+    const hasCondition = op.name === PUT_IF || op.name === DEL_IF;
+    if (hasCondition || op.name === GUARD) state.outcomes.sawCondition(offset);
     if (cursor.keyStart < 0) {
       if (op.name === CLEAR) this.clear(offset);
-      else state.results.add(offset, offset, rejected('bad-request', 'a command needs a key'));
+      else if (op.name === RULE_CHANGE) this.changeRule(String(op.args[0]), offset);
+      else this.reject(offset, rejected('bad-request', 'a command needs a key'));
       return;
     }
     if (op.name === GUARD) {
@@ -158,6 +164,7 @@ export class RecordCommands {
     const target = this.targetOf(live, asLogTime(logTime));
     const effect = effectOf(found, op, record, target, (error) => this.reportDefect(op, offset, error));
     if (effect.effect === 'reject') {
+      if (hasCondition) state.outcomes.rejected.add(offset);
       state.results.add(offset, offset, rejected(effect.code, effect.message, liveOffset));
       return;
     }
@@ -182,7 +189,18 @@ export class RecordCommands {
   skip(offset: Offset): void {
     this.skipped--;
     const message = 'the conditions of its transaction did not hold';
-    this.state.results.add(offset, offset, rejected('condition-failed', message));
+    this.reject(offset, rejected('condition-failed', message));
+  }
+
+  private reject(offset: Offset, result: ApplyResult): void {
+    this.state.outcomes.rejected.add(offset);
+    this.state.results.add(offset, offset, result);
+  }
+
+  /** The first record that names a projection counts. */
+  private changeRule(projection: string, offset: Offset): void {
+    const { ruleChanges } = this.state.outcomes;
+    if (!ruleChanges.has(projection)) ruleChanges.set(projection, offset);
   }
 
   private targetOf(live: StoredEntry | null, time: LogTime): CommandTarget {

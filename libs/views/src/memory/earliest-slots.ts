@@ -1,5 +1,12 @@
 import { SLOTS } from '#kernel';
 
+/** The leftmost slot below each node, which wins while no slot has an expiry. */
+const LEFTMOST_SLOTS = new Uint8Array(2 * SLOTS).map((_, node) => {
+  let at = Math.max(node, 1);
+  while (at < SLOTS) at *= 2;
+  return at - SLOTS;
+});
+
 /**
  * Finds the slot whose entry expires first, with a tournament tree (Knuth, The Art of Computer Programming, volume 3, 5.4.1). Reading costs
  * nothing, and changing a slot costs at most eight comparisons. The lowest slot wins a tie.
@@ -8,7 +15,7 @@ export class EarliestSlots {
   /** The earliest expiry of each slot; Infinity: none. */
   private readonly times = new Float64Array(SLOTS).fill(Infinity);
   /** The winning slot of each node. Node n has the children 2n and 2n + 1, and node SLOTS + s is the leaf of slot s. */
-  private readonly winners = new Uint8Array(2 * SLOTS).map((_, node) => this.leftmost(node));
+  private readonly winners = LEFTMOST_SLOTS.slice();
 
   /** The slot with the earliest expiry. */
   get first(): number {
@@ -32,11 +39,5 @@ export class EarliestSlots {
       if (winner === winners[node] && winner !== slot) return;
       winners[node] = winner;
     }
-  }
-
-  private leftmost(node: number): number {
-    let at = Math.max(node, 1);
-    while (at < SLOTS) at *= 2;
-    return at - SLOTS;
   }
 }

@@ -33,13 +33,18 @@ export class ExpiryHeap {
   /** Returns the hashes of the items up to `time`, including those of stale items. */
   dueHashes(time: number): ReadonlySet<number> {
     const hashes = new Set<number>();
+    this.forEachDue(time, (_time, hash) => hashes.add(hash));
+    return hashes;
+  }
+
+  /** Visits the items up to `time` in no particular order, including stale ones. */
+  forEachDue(time: number, visit: (time: number, hash: number) => void): void {
     const open = [0];
     for (let at = open.pop(); at !== undefined; at = open.pop()) {
       if (at >= this.size || this.times[at] > time) continue;
-      hashes.add(this.hashes[at]);
+      visit(this.times[at], this.hashes[at]);
       open.push(2 * at + 1, 2 * at + 2);
     }
-    return hashes;
   }
 
   push(time: number, hash: number): void {

@@ -32,7 +32,7 @@ export class CapturedBlockedEntry {
   readonly storedBytes: number;
 
   constructor(
-    { chunk, start, keyEnd, valueEnd, typeEnd, flags, end }: StoredEntry,
+    { chunk, start, keyEnd, valueEnd, unpaddedEnd, flags, end }: StoredEntry,
     private readonly value: BlockedValue,
   ) {
     const keyBytes = keyEnd - start;
@@ -40,10 +40,10 @@ export class CapturedBlockedEntry {
     chunk.copy(this.before, 0, start, keyEnd);
     this.before[0] = flags & ~EntryFlag.InBlocks;
     writeVarint(this.before, keyBytes, value.length);
-    const type = typeEnd < 0 ? NO_BYTES : chunk.subarray(valueEnd, typeEnd);
-    const unpadded = this.before.length + value.length + type.length;
-    this.after = Buffer.alloc(type.length + (-unpadded & (ENTRY_ALIGNMENT - 1)));
-    type.copy(this.after);
+    const rest = chunk.subarray(valueEnd, unpaddedEnd);
+    const unpadded = this.before.length + value.length + rest.length;
+    this.after = Buffer.alloc(rest.length + (-unpadded & (ENTRY_ALIGNMENT - 1)));
+    rest.copy(this.after);
     this.storedBytes = end - start;
   }
 

@@ -3,6 +3,7 @@ import { NO_CHUNK, type Arena, type ArenaChunk } from './arena.js';
 import { fillFrom, vacate } from './bucket-table.js';
 import type { BlockedEntries } from './blocked-entries.js';
 import type { EarliestSlots } from './earliest-slots.js';
+import type { SlotTotals } from './slot-totals.js';
 import { ENTRY_ALIGNMENT, KEY_LENGTH_AT, type StoredEntry } from './stored-entry.js';
 
 /** A location is a chunk's number, and in the lowest bits where in the chunk the entry begins, in units of ENTRY_ALIGNMENT. */
@@ -27,6 +28,14 @@ export interface SlotContext {
   readonly indexes: Arena;
   readonly earliestExpiries: EarliestSlots;
   readonly blocked: BlockedEntries;
+  readonly totals: SlotTotals;
+  readonly mirror?: EntryMirror | null;
+}
+
+/** Follows every change of a view's entries. The entry is the view's scratch cursor. */
+export interface EntryMirror {
+  stored(hash: number, entry: StoredEntry): void;
+  removing(hash: number, entry: StoredEntry): void;
 }
 
 /**

@@ -5,6 +5,7 @@ import { bucketOfLocation, emptyBucket } from './bucket-table.js';
 import { ExpiryHeap } from './expiry-heap.js';
 import { CapturedBlockedEntry, EntryStarts, FrozenSlot, type CapturedEntries } from './frozen-slot.js';
 import { POSITION_BITS, POSITION_MASK, SlotIndex, type SlotContext } from './slot-index.js';
+import { NO_SIZES, type SlotSizes } from './slot-totals.js';
 import { type StoredEntry, copyBytes, digestLaneB, ENTRY_ALIGNMENT, type EntryDraft } from './stored-entry.js';
 
 /**
@@ -59,16 +60,25 @@ export class Slot extends SlotIndex {
   removedA = 0;
   removedB = 0;
   readonly expiries: ExpiryHeap;
+  /** The sizes as the view's totals have them. */
+  private counted = NO_SIZES;
+  /** Whether the totals know that the sizes may have changed. */
+  private isChangeNoted = false;
+  private isDisposed = false;
 
   private readonly freeNumbers: number[] = [];
   private readonly blocked: BlockedEntries;
   /** Numbers of this slot's entries in `blocked`. */
   private readonly blockedNumbers = new Set<number>();
 
-  constructor(number: number, view: SlotContext) {
+  constructor(
+    number: number,
+    private readonly view: SlotContext,
+  ) {
     super(number, view);
     this.blocked = view.blocked;
     this.expiries = new ExpiryHeap(view.earliestExpiries, number);
+    this.noteChange();
   }
 
   /** Memory taken by chunks, index and heap, without the part of the newest chunk that was never written to. */
@@ -77,11 +87,36 @@ export class Slot extends SlotIndex {
     return this.chunkBytes - (length - used) + this.indexChunk.length + this.expiries.bytes;
   }
 
+  /** Every method that may change a size calls this first. */
+  private noteChange(): void {
+    if (this.isChangeNoted) return;
+    this.isChangeNoted = true;
+    this.view.totals.noteChange(this);
+  }
+
+  takeGrowth(): SlotSizes {
+    const { counted } = this;
+    const { bytes, liveBytes, deadBytes } = this.isDisposed ? NO_SIZES : this;
+    this.counted = { bytes, liveBytes, deadBytes };
+    this.isChangeNoted = false;
+    return {
+      bytes: bytes - counted.bytes,
+      liveBytes: liveBytes - counted.liveBytes,
+      deadBytes: deadBytes - counted.deadBytes,
+    };
+  }
+
+  protected override resize(buckets: number): void {
+    this.noteChange();
+    super.resize(buckets);
+  }
+
   /**
    * Stores the draft under its key, and returns its bucket. `bucket` is the result of `find`. An old entry whose expiry is at or before the
    * draft's log time counts as expired.
    */
   put(bucket: number, draft: EntryDraft): number {
+    this.noteChange();
     if (this.uncaptured !== null) this.captureAll();
     if (draft.blocks !== null) {
       const number = this.blocked.add(this, draft.blocks, draft);
@@ -95,9 +130,9 @@ export class Slot extends SlotIndex {
     let oldSize = 0;
     if (to >= 0) {
       const old = this.load(to);
-      this.removeFromTotals(draft.hash, old, old.expiresAt > draft.logTime);
       oldExpiry = old.expiresAt;
       oldLocation = this.index[this.indexStart + 2 * to + 1];
+      this.removeFromTotals(draft.hash, oldLocation, old, old.expiresAt > draft.logTime);
       oldSize = old.end - old.start;
     } else {
       this.makeRoom();
@@ -116,7 +151,7 @@ export class Slot extends SlotIndex {
       // The old entry is dropped last, because the draft may lie in its chunk.
       if (oldSize > 0) this.drop(oldLocation, oldSize);
     }
-    if (draft.blocks === null) this.addToDigest(draft.hash, draft.offset, draft.digestLaneA());
+    if (draft.blocks === null) this.addToDigest(draft.hash, location, draft.offset, draft.digestLaneA());
     draft.blocks = null;
     const expiresAt = this.entry.expiryOf(draft);
     if (expiresAt !== Infinity) {
@@ -128,15 +163,19 @@ export class Slot extends SlotIndex {
       }
     }
     if (this.expiriesChanged) this.tidyExpiries();
+    this.view.mirror?.stored(draft.hash, this.load(to));
     return to;
   }
 
   /** Removes the entry. If it is `alive` (not expired), it leaves the digest too. */
   remove(bucket: number, alive: boolean): void {
+    this.noteChange();
     if (this.uncaptured !== null) this.captureAll();
     const old = this.load(bucket);
-    this.removeFromTotals(this.index[this.indexStart + 2 * bucket], old, alive);
-    this.drop(this.index[this.indexStart + 2 * bucket + 1], old.end - old.start);
+    const location = this.index[this.indexStart + 2 * bucket + 1];
+    this.view.mirror?.removing(this.index[this.indexStart + 2 * bucket], old);
+    this.removeFromTotals(this.index[this.indexStart + 2 * bucket], location, old, alive);
+    this.drop(location, old.end - old.start);
     this.vacateBucket(bucket);
     this.expiriesChanged = true;
     if (this.count === 0) this.expiries.clear();
@@ -148,6 +187,7 @@ export class Slot extends SlotIndex {
    */
   reclaim(bytesMax: number): number {
     if (this.deadBytes === 0) return 0;
+    this.noteChange();
     if (this.reclaimingChunk === 0) this.chooseChunkToReclaim();
     return this.reclaimingChunk === 0 ? 0 : this.moveLiveEntries(bytesMax);
   }
@@ -211,6 +251,7 @@ export class Slot extends SlotIndex {
    * there, or −1 if a snapshot still needs the chunk or no other region has room.
    */
   moveOutOfRegion(region: number, bytesMax: number): number {
+    this.noteChange();
     const { arena } = this;
     let bytes = 0;
     for (let number = 1; number < this.chunks.length && bytes < bytesMax; number++) {
@@ -233,6 +274,8 @@ export class Slot extends SlotIndex {
 
   /** Frees the slot's memory. Unfinished snapshots keep their chunks until they are released. */
   dispose(): void {
+    this.noteChange();
+    this.isDisposed = true;
     if (this.uncaptured !== null) this.captureAll();
     for (const number of this.blockedNumbers) this.blocked.remove(number, true);
     for (const chunk of this.chunks) if (chunk !== NO_CHUNK) this.freeChunk(chunk);
@@ -340,6 +383,7 @@ export class Slot extends SlotIndex {
    * entry. A later entry's location is greater by its distance from the first, divided by ENTRY_ALIGNMENT.
    */
   append(entries: Buffer): number {
+    this.noteChange();
     if (entries.length > this.head.length - this.head.used) this.addHead(entries.length);
     const { head } = this;
     const start = head.used;
@@ -350,11 +394,13 @@ export class Slot extends SlotIndex {
 
   /** Discards the last bytes that were appended. */
   discardAppended(bytes: number): void {
+    this.noteChange();
     this.head.used -= bytes;
   }
 
   /** Indexes the scratch entry, which was checked and appended at this location. Returns false if its key is a duplicate. */
   adopt(hash: number, location: number): boolean {
+    this.noteChange();
     const { entry } = this;
     if (this.find(hash, entry.chunk, entry.keyStart, entry.keyEnd) >= 0) return false;
     this.makeRoom();
@@ -368,7 +414,7 @@ export class Slot extends SlotIndex {
       this.expiring++;
       this.expiries.push(entry.expiresAt, hash);
     }
-    this.addToDigest(hash, entry.offset, entry.digestLaneA(hash));
+    this.addToDigest(hash, location, entry.offset, entry.digestLaneA(hash));
     return true;
   }
 
@@ -387,26 +433,31 @@ export class Slot extends SlotIndex {
   }
 
   /** Adds an entry to the digest. */
-  private addToDigest(hash: number, offset: number, laneA: number): void {
+  private addToDigest(hash: number, location: number, offset: number, laneA: number): void {
+    this.entry.newestHash = hash;
+    this.entry.newestLocation = location;
     this.entry.newestOffset = offset;
     this.entry.newestLaneA = laneA;
     this.digestA = (this.digestA + laneA) | 0;
     this.digestB = (this.digestB + digestLaneB(hash, offset, laneA)) | 0;
   }
 
-  private removeFromTotals(hash: number, entry: StoredEntry, alive: boolean): void {
+  private removeFromTotals(hash: number, location: number, entry: StoredEntry, alive: boolean): void {
     if (entry.isInBlocks) {
       this.blockedNumbers.delete(entry.blockedNumber);
       this.blocked.remove(entry.blockedNumber, alive);
-    } else this.removeFromDigest(hash, entry, alive);
+    } else this.removeFromDigest(hash, location, entry, alive);
     if (entry.expiresAt === Infinity) return;
     this.expiring--;
     this.expiriesChanged = true;
   }
 
-  private removeFromDigest(hash: number, entry: StoredEntry, alive: boolean): void {
+  private removeFromDigest(hash: number, location: number, entry: StoredEntry, alive: boolean): void {
     // The newest entry's lane is cached, because a collection is changed repeatedly and its checksum is the slowest part.
-    const a = entry.offset === this.entry.newestOffset ? this.entry.newestLaneA : entry.digestLaneA(hash);
+    // The offset alone does not identify that entry: a projection may write several at one offset.
+    const { newestOffset, newestHash, newestLocation, newestLaneA } = this.entry;
+    const isNewest = entry.offset === newestOffset && hash === newestHash && location === newestLocation;
+    const a = isNewest ? newestLaneA : entry.digestLaneA(hash);
     const b = digestLaneB(hash, entry.offset, a);
     if (alive) {
       this.digestA = (this.digestA - a) | 0;

@@ -7,6 +7,7 @@ import type { BlockedValue } from './blocked-value.js';
  * An entry as it lies in an arena chunk and in a snapshot. Little endian, starts at a multiple of 4.
  *
  *     u8      flags          1 expires · 2 content type by number · 4 content type in place · 8 data type · 16 computed · 32 touched
+ *                            128 details, only in compacted topics
  *     u64     offset
  *     u64     log time
  *     u64     expires at, by its own TTL          if 1
@@ -16,12 +17,14 @@ import type { BlockedValue } from './blocked-value.js';
  *     varint  key length     then the key
  *     varint  value length   then the value
  *     varint  length, content type (UTF-8)        if 4
+ *     varint  length, details (record-details.ts) if 128
  *     0–3     bytes of padding
  *
  * The fields from key length to value have the layout of most records, so they are copied in one call.
  *
  * The log time is that of the last write or touch. Numbers of content and data types refer to the view's name table (name-table.ts).
- * *Computed* marks a value that a command made rather than copied from its record.
+ * *Computed* marks a value that a command made rather than copied from its record. Details count neither for the digest nor for
+ * size limits, so hosts may differ in them.
  *
  * In an arena, and never in a snapshot, a large collection may be in blocks (blocked-entries.ts). Flag 64 is then set, and the value is
  *
@@ -36,15 +39,16 @@ export const EntryFlag = {
   Computed: 16,
   Touched: 32,
   InBlocks: 64,
+  Details: 128,
 } as const;
 /** Flags that a snapshot may have. */
-const FLAGS_KNOWN = 63;
+const FLAGS_KNOWN = 255 - EntryFlag.InBlocks;
 /** Bytes in the place of a value that lies in blocks. */
 const BLOCKED_REFERENCE_BYTES = 8;
 
 /** Bytes before the key length, by flags. */
 export const KEY_LENGTH_AT = Uint8Array.from(
-  { length: 2 * EntryFlag.InBlocks },
+  { length: 2 * EntryFlag.Details },
   (_, flags) =>
     17 +
     (flags & EntryFlag.Expires ? 8 : 0) +
@@ -83,11 +87,35 @@ export class EntryDraft {
   /** Number of the data type; −1: a plain value. */
   dataType = -1;
   computed = false;
+  /** The details of the entry's record; null: none are kept. */
+  details: Buffer | null = null;
   /** Whether the key or value is in an arena chunk, perhaps in the very entry that this one replaces. */
   isInArena = false;
   /** The value, if it is in blocks; `valueBytes` and its bounds are then ignored. Storing the entry resets it to null. */
   blocks: BlockedValue | null = null;
   private readonly reference = Buffer.alloc(BLOCKED_REFERENCE_BYTES);
+
+  /** Makes the draft a copy of a stored entry, but for its log time. `blocks` is the entry's value if that is in blocks. */
+  copy(hash: number, entry: StoredEntry, blocks: BlockedValue | null): void {
+    this.hash = hash;
+    this.bytes = this.valueBytes = entry.chunk;
+    this.words = entry.words;
+    this.isInArena = true;
+    this.keyStart = entry.keyStart;
+    this.keyEnd = entry.keyEnd;
+    this.valueStart = entry.valueStart;
+    this.valueEnd = entry.valueEnd;
+    this.blocks = blocks;
+    this.offset = entry.offset;
+    this.touchedAt = entry.usedAt === entry.offset ? -1 : entry.usedAt;
+    this.expiresAt = entry.ttlEnd === Infinity ? -1 : entry.ttlEnd;
+    this.contentType = entry.contentType;
+    this.typeStart = entry.typeStart;
+    this.typeEnd = entry.typeEnd;
+    this.dataType = entry.dataType;
+    this.details = entry.details;
+    this.computed = (entry.flags & EntryFlag.Computed) !== 0;
+  }
 
   /** Makes the draft's value a reference to the blocked entry with this number. */
   refer(number: number, { length }: BlockedValue): void {
@@ -120,6 +148,7 @@ export class EntryDraft {
     if (this.contentType >= 0) size += 2;
     if (this.typeStart >= 0) size += lengthSize(this.typeEnd - this.typeStart) + this.typeEnd - this.typeStart;
     if (this.dataType >= 0) size += 2;
+    if (this.details !== null) size += lengthSize(this.details.length) + this.details.length;
     return (size + 3) & ~3;
   }
 
@@ -134,6 +163,7 @@ export class EntryDraft {
         (this.dataType >= 0 ? EntryFlag.DataType : 0) |
         (this.computed ? EntryFlag.Computed : 0) |
         (this.touchedAt >= 0 ? EntryFlag.Touched : 0) |
+        (this.details !== null ? EntryFlag.Details : 0) |
         (this.blocks !== null ? EntryFlag.InBlocks : 0),
     );
     let at = writeNumber(words, start + 1, this.offset);
@@ -157,6 +187,10 @@ export class EntryDraft {
     if (this.typeStart >= 0) {
       at = writeLength(words, at, this.typeEnd - this.typeStart);
       at = copyBytes(chunk.bytes, at, this.bytes, this.typeStart, this.typeEnd);
+    }
+    if (this.details !== null) {
+      at = writeLength(words, at, this.details.length);
+      at = copyBytes(chunk.bytes, at, this.details, 0, this.details.length);
     }
     while ((at & 3) !== 0) words.setUint8(at++, 0);
   }
@@ -187,8 +221,14 @@ export class StoredEntry {
   dataType = -1;
   valueStart = 0;
   valueEnd = 0;
-  /** Offset and digest lane of the entry that was stored last, in any slot. */
+  /** Start of the details, if the flags say that there are any. They end where the padding begins. */
+  private detailsStart = 0;
+  /** End of the entry without its padding. */
+  unpaddedEnd = 0;
+  /** Offset, key hash, location and digest lane of the entry that was stored last, in any slot. */
   newestOffset = -1;
+  newestHash = 0;
+  newestLocation = 0;
   newestLaneA = 0;
 
   /** Entries expire after `idleMs` without use. */
@@ -236,6 +276,12 @@ export class StoredEntry {
       at = this.position + length;
       this.typeEnd = at;
     }
+    if (flags & EntryFlag.Details) {
+      const length = this.readLength(at);
+      this.detailsStart = this.position;
+      at = this.position + length;
+    }
+    this.unpaddedEnd = at;
     this.end = (at + 3) & ~3;
     return this;
   }
@@ -308,6 +354,10 @@ export class StoredEntry {
 
   get value(): Buffer {
     return this.chunk.subarray(this.valueStart, this.valueEnd);
+  }
+
+  get details(): Buffer | null {
+    return this.flags & EntryFlag.Details ? this.chunk.subarray(this.detailsStart, this.unpaddedEnd) : null;
   }
 
   private position = 0;

@@ -8,6 +8,8 @@ import {
 } from '#kernel';
 import { TTL_MS_MAX } from '#wire';
 import { depthOfText } from '../types/json/json-text.js';
+import { sortableOf, type SortFunction } from './sorted-range.js';
+import type { DeferredStates } from './deferred-states.js';
 import type { ViewEvent } from './view-event.js';
 
 /** A value by which states are looked up. Numbers and booleans stand for their text. */
@@ -29,6 +31,8 @@ export interface ViewOptions<State = unknown> {
   readonly onError?: 'dead-letter' | 'halt';
   /** Secondary lookups by name. */
   readonly indexes?: Readonly<Record<string, IndexFunction<State>>>;
+  /** Orders by name, in which ranges of states can be read. */
+  readonly sorted?: Readonly<Record<string, SortFunction<State>>>;
   /**
    * Returns the key of an event's state, or null to skip the event. Default: the record's key. With this option the topic must have a
    * single partition, because the events of one state could otherwise be in several partitions, with no order among them.
@@ -77,7 +81,9 @@ export type Step =
 /** Keys with this prefix are reserved for the view's own entries (see parked-event.ts). */
 export const RESERVED_KEY_PREFIX = Buffer.from('\0tideline/');
 export const isReservedKey = (key: Uint8Array): boolean =>
-  key.length >= RESERVED_KEY_PREFIX.length && RESERVED_KEY_PREFIX.compare(key, 0, RESERVED_KEY_PREFIX.length) === 0;
+  key[0] === 0 &&
+  key.length >= RESERVED_KEY_PREFIX.length &&
+  RESERVED_KEY_PREFIX.compare(key, 0, RESERVED_KEY_PREFIX.length) === 0;
 
 export const VIEW_VERSION_MAX = 2 ** 31 - 1;
 /** Largest state that a method may return. */
@@ -123,12 +129,23 @@ export const Apply =
     methodsOf.set(prototype, methods);
   };
 
+/** Returns a nameless class that takes the events of this type and ignores them, for a definition that is not made from a user's class. */
+export const emptyView = (options: ViewOptions, type?: string): ViewType => {
+  const made = class {
+    ignore(): void {}
+  };
+  Object.defineProperty(made, 'name', { value: '' });
+  Apply(type)(made.prototype, 'ignore');
+  optionsOf.set(made, options);
+  return made;
+};
+
 /** Whether the value is a class marked with `View`. */
 export const isView = (value: unknown): value is ViewType => typeof value === 'function' && optionsOf.has(value);
 
 const rejected = (message: string): TidelineError => new TidelineError('bad-option', message);
 
-const messageOf = (thrown: unknown): string => {
+export const messageOf = (thrown: unknown): string => {
   try {
     return thrown instanceof Error ? `${thrown.name}: ${thrown.message}` : `thrown: ${String(thrown)}`;
   } catch {
@@ -144,7 +161,10 @@ export class ProjectionDefinition {
   readonly ttlMs: number | null;
   readonly archive: boolean;
   readonly onError: 'dead-letter' | 'halt';
+  /** All indexes: those for lookups, then the sorted ones. */
   readonly indexNames: readonly string[];
+  readonly lookupNames: readonly string[];
+  readonly sortedNames: readonly string[];
   /** Whether the view has a `key` function, so that states have other keys than their records. */
   readonly rekeyed: boolean;
   private readonly instance: object;
@@ -158,14 +178,15 @@ export class ProjectionDefinition {
    */
   constructor(
     type: ViewType,
-    private readonly edition = '',
+    readonly edition = '',
   ) {
     const options = optionsOf.get(type);
     if (options === undefined) throw rejected(`class ${type.name} is not marked with @View`);
     const { name, topic, version, ttlMs, archive = false, onError = 'dead-letter', indexes = {}, key } = options;
-    const what = `view ${name}, class ${type.name}`;
+    const what = type.name === '' ? `view ${name}` : `view ${name}, class ${type.name}`;
     const problem = nameProblem(name);
-    if (problem !== null) throw rejected(`view of class ${type.name}: ${problem}`);
+    if (problem !== null)
+      throw rejected(type.name === '' ? `view ${problem}` : `view of class ${type.name}: ${problem}`);
     if (!TOPIC_NAME_PATTERN.test(topic)) throw rejected(`${what}: ${JSON.stringify(topic)} is no name of a topic`);
     if (!Number.isInteger(version) || version < 1 || version > VIEW_VERSION_MAX) {
       throw rejected(`${what}: version is a whole number from 1 to ${VIEW_VERSION_MAX}, not ${String(version)}`);
@@ -173,7 +194,10 @@ export class ProjectionDefinition {
     if (ttlMs !== undefined && !isTtl(ttlMs))
       throw rejected(`${what}: ttlMs is a whole number from 1 to ${TTL_MS_MAX}`);
     if (onError !== 'dead-letter' && onError !== 'halt') throw rejected(`${what}: onError is dead-letter or halt`);
-    const names = Object.keys(indexes);
+    const { sorted = {} } = options;
+    const names = [...Object.keys(indexes), ...Object.keys(sorted)];
+    const twice = names.find((index, at) => names.indexOf(index) < at);
+    if (twice !== undefined) throw rejected(`${what}: ${twice} is in both indexes and sorted`);
     const bad = names.find((index) => !INDEX_NAME_PATTERN.test(index));
     if (bad !== undefined) throw rejected(`${what}: ${JSON.stringify(bad)} is no name for an index`);
     if (names.length > INDEXES_MAX) throw rejected(`${what}: at most ${INDEXES_MAX} indexes`);
@@ -185,7 +209,9 @@ export class ProjectionDefinition {
     this.archive = archive;
     this.onError = onError;
     this.indexNames = names;
-    this.indexes = Object.values(indexes);
+    this.lookupNames = Object.keys(indexes);
+    this.sortedNames = Object.keys(sorted);
+    this.indexes = [...Object.values(indexes), ...Object.values(sorted)];
     this.keyOf = key;
     this.rekeyed = key !== undefined;
     // The instance is frozen, because state kept in its fields would be lost on a restart, and differ from host to host.
@@ -217,7 +243,7 @@ export class ProjectionDefinition {
   }
 
   /** Applies the event. `read` gives the JSON text of the live state under a key. Throws nothing. */
-  step(event: ViewEvent, read: (key: Buffer) => string | null): Step {
+  step(event: ViewEvent, read: (key: Buffer) => string | null, _deferred?: DeferredStates): Step {
     const method = (event.type === null ? undefined : this.methods.get(event.type)) ?? this.methods.get(ANY);
     if (method === undefined) return { effect: 'none' };
     try {
@@ -239,16 +265,9 @@ export class ProjectionDefinition {
     const after: unknown = expires ? next.state : next;
     const ttlMs = expires ? next.ttlMs : this.ttlMs;
     if (ttlMs !== null && !isTtl(ttlMs)) throw new RangeError(`a lifetime of ${String(ttlMs)} ms`);
-    if (typeof (after as { then?: unknown } | null)?.then === 'function') throw new TypeError('a promise is no state');
-    const text = JSON.stringify(after) as string | undefined;
-    if (text === undefined || after === null) throw new TypeError('the state is nothing that JSON can say');
-    const value = Buffer.from(text);
-    if (value.length > STATE_BYTES_MAX) {
-      throw new RangeError(`the state would have ${value.length} bytes, the limit is ${STATE_BYTES_MAX}`);
-    }
-    if (depthOfText(value) > JSON_DEPTH_MAX) throw new RangeError(`the state is nested deeper than ${JSON_DEPTH_MAX}`);
+    const value = encodeState(after);
     // Indexes see the state as parsed from its text, as after a restart: a Date is a string, and undefined fields are absent.
-    const indexed = this.indexes.length === 0 ? [] : this.indexedBy(key, JSON.parse(text));
+    const indexed = this.indexes.length === 0 ? [] : this.indexedBy(key, JSON.parse(value.toString()));
     return { effect: 'put', key, value, ttlMs, indexed };
   }
 
@@ -259,7 +278,10 @@ export class ProjectionDefinition {
     return this.indexes.map((index, i) => {
       const given = index(state, name);
       if (given === null || given === undefined) return [];
-      const values = [...new Set((Array.isArray(given) ? given : [given]).map(String))];
+      const values =
+        i < this.lookupNames.length
+          ? [...new Set((Array.isArray(given) ? given : [given]).map(String))]
+          : [sortableOf(given, this.indexNames[i])];
       if (values.length > INDEX_VALUES_MAX)
         throw new RangeError(`more than ${INDEX_VALUES_MAX} values in ${this.indexNames[i]}`);
       if (values.some((value) => Buffer.byteLength(value) > INDEX_VALUE_BYTES_MAX)) {
@@ -276,15 +298,36 @@ export class ProjectionDefinition {
       if (given === null) return null;
       key = typeof given === 'string' ? Buffer.from(given) : Buffer.from(given);
     } else if (key === null) throw new TypeError('the event has no key');
-    if (key!.length === 0 || key!.length > KEY_BYTES_MAX) {
-      throw new RangeError(`a key has 1 to ${KEY_BYTES_MAX} bytes, not ${key!.length}`);
-    }
-    if (isReservedKey(key!)) throw new RangeError("the key is one of the view's own");
-    return key;
+    return checkedKey(key!);
   }
 }
 
-const isTtl = (ttlMs: unknown): boolean =>
+/** @throws RangeError for a key that no state may have */
+export const checkedKey = (key: Buffer): Buffer => {
+  if (key.length === 0 || key.length > KEY_BYTES_MAX) {
+    throw new RangeError(`a key has 1 to ${KEY_BYTES_MAX} bytes, not ${key.length}`);
+  }
+  if (isReservedKey(key)) throw new RangeError("the key is one of the view's own");
+  return key;
+};
+
+/** Returns the JSON text of a state. @throws TypeError or RangeError for a state that cannot be stored */
+export const encodeState = (state: unknown): Buffer => {
+  if (typeof (state as { then?: unknown } | null)?.then === 'function') throw new TypeError('a promise is no state');
+  const text = JSON.stringify(state) as string | undefined;
+  if (text === undefined || state === null) throw new TypeError('the state is nothing that JSON can say');
+  const value = Buffer.from(text);
+  if (value.length > STATE_BYTES_MAX) {
+    throw new RangeError(`the state would have ${value.length} bytes, the limit is ${STATE_BYTES_MAX}`);
+  }
+  if (isTooDeep(value)) throw new RangeError(`the state is nested deeper than ${JSON_DEPTH_MAX}`);
+  return value;
+};
+
+/** Each level takes two bytes, so a short text need not be read. */
+const isTooDeep = (json: Buffer): boolean => json.length > 2 * JSON_DEPTH_MAX && depthOfText(json) > JSON_DEPTH_MAX;
+
+export const isTtl = (ttlMs: unknown): boolean =>
   typeof ttlMs === 'number' && Number.isInteger(ttlMs) && ttlMs >= 1 && ttlMs <= TTL_MS_MAX;
 
 /** Reads the marks of a class, for `foldView`, a host and a test. @throws TidelineError `bad-option` */

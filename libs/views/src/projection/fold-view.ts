@@ -68,7 +68,7 @@ export const foldView = <State = unknown>(
     states: new Map(kept.map(([key, state]) => [key.toString(), state])),
     deadLetters,
     lookup(index, value) {
-      const number = definition.indexNames.indexOf(index);
+      const number = definition.lookupNames.indexOf(index);
       if (number < 0) throw new RangeError(`no index ${index}`);
       return kept
         .filter(([key, state]) => definition.indexedBy(key, state)[number].includes(String(value)))
@@ -77,7 +77,8 @@ export const foldView = <State = unknown>(
   };
 };
 
-const eventAt = (
+/** Returns the event as a host would read it from a log. */
+export const eventAt = (
   folded: FoldedEvent,
   offset: number,
   logTime: LogTime,

@@ -7,13 +7,17 @@ import {
   batchLength,
   batchLogTime,
   type ParkedEvent,
+  type PlacedEntry,
   type EntryToArchive,
 } from '#wire';
 import type { ViewChangeListener } from '../map/change-listeners.js';
 import type { ScanRequest } from '../map/key-scans.js';
 import { MapView, type MapViewOptions } from '../map/map-view.js';
-import type { Entry, ScanPage } from '../state/view-query.js';
-import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition } from './definition.js';
+import type { Entry, Position, ScanPage } from '../state/view-query.js';
+import { ViewState } from '../state/view-state.js';
+import { BUILT_IN_TYPES } from '../types/built-in-types.js';
+import { DeferredStates } from './deferred-states.js';
+import { RESERVED_KEY_PREFIX, encodeState, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 import {
   PARKED_DIRECTORY_KEY,
   cursorAt,
@@ -25,7 +29,8 @@ import {
   withFailedAttempt,
 } from './parked-event.js';
 import { REPLAY_TYPE, decodeReplay } from './replay-command.js';
-import { StateIndexes } from './state-index.js';
+import { walkRange, type SortedRange } from './sorted-range.js';
+import { StateIndexes, keyOfItem } from './state-index.js';
 import { eventOf, type ViewEvent } from './view-event.js';
 
 /** Events of one partition that may wait for a replay; one more halts the view. */
@@ -39,6 +44,8 @@ const INDEX_PAGE_BYTES = 1024 * 1024;
 /** Returns the options for the map of a projection, empty or from a snapshot. */
 export const projectionMapOptions = (definition: Pick<ProjectionDefinition, 'archive'>): MapViewOptions => ({
   archive: definition.archive,
+  // Redis clients read states with commands.
+  dataTypes: BUILT_IN_TYPES,
   // Results of a projection's records are never asked for.
   resultsMax: 1,
 });
@@ -60,6 +67,8 @@ export interface LookupRequest {
   readonly time: LogTime;
 }
 
+export type RangeRequest = Omit<LookupRequest, 'value'> & SortedRange;
+
 /**
  * One partition of a projection: the states that a user's class computes from the events of a log. The states are JSON entries of a map
  * view, which provides reads, scans, changes, expiry, snapshots and digests. Like the map, it is a pure function of its batches.
@@ -69,6 +78,7 @@ export class Projection {
   private readonly cursor = new RecordCursor();
   private readonly parkedCursor = new RecordCursor();
   private readonly indexes: StateIndexes;
+  private readonly deferred = new DeferredStates();
   /** Offsets of the parked events, ascending. */
   private parked: Offset[] = [];
   private parkedBytes = 0;
@@ -152,7 +162,7 @@ export class Projection {
       assert(length >= BATCH_HEADER_BYTES && at + length <= batches.length, 'a run of batches ends within a batch');
       const lastOffset = batchLastOffset(batches, at);
       if (lastOffset > map.offset) {
-        if (this.halt) return true;
+        if (this.halt || map.stopsAt(batches, at)) return true;
         const logTime = asLogTime(Math.max(batchLogTime(batches, at), map.logTime));
         let offset = asOffset(batchFirstOffset(batches, at) - 1);
         try {
@@ -161,11 +171,11 @@ export class Projection {
             offset = cursor.offset;
             if (offset <= map.offset || !this.applyRecord(logTime)) continue;
             if (this.halt) {
-              map.advance({ offset: asOffset(offset - 1), logTime }, null);
+              this.advance({ offset: asOffset(offset - 1), logTime }, null);
               return true;
             }
             if (offset < lastOffset && overdue()) {
-              map.advance({ offset, logTime }, null);
+              this.advance({ offset, logTime }, null);
               return false;
             }
           }
@@ -173,12 +183,22 @@ export class Projection {
           // Records after one that does not parse cannot be read: the rest of the batch has no effect, on any host.
           if (!(error instanceof TidelineError)) throw error;
         }
-        map.advance({ offset: lastOffset, logTime }, asOffset(batchFirstOffset(batches, at) - 1));
+        this.advance({ offset: lastOffset, logTime }, asOffset(batchFirstOffset(batches, at) - 1));
         if (at + length < batches.length && overdue()) return false;
       }
       at += length;
     }
     return true;
+  }
+
+  private advance(position: Position, before: Offset | null): void {
+    const { byKey } = this.deferred;
+    for (const [key, { state, ttlMs, offset }] of byKey) {
+      const step = { effect: 'put', key: Buffer.from(key), value: encodeState(state), ttlMs, indexed: [] } as const;
+      this.store(step, offset, position.logTime);
+    }
+    if (byKey.size > 0) byKey.clear();
+    this.map.advance(position, before);
   }
 
   /** Returns false if the record is not for this view. */
@@ -196,7 +216,13 @@ export class Projection {
 
   /** Returns the event's error, or null if it was applied. `offset` is the event's own, or that of the replay record. */
   private apply(event: ViewEvent, offset: Offset, logTime: LogTime): string | null {
-    const step = this.definition.step(event, (key) => this.map.read(key, logTime)?.valueText ?? null);
+    this.deferred.offset = offset;
+    const step = this.definition.step(event, (key) => this.map.read(key, logTime)?.valueText ?? null, this.deferred);
+    return this.store(step, offset, logTime);
+  }
+
+  /** Gives the step its effect, as that of the record at `offset`. Returns the step's error, or null. */
+  store(step: Step, offset: Offset, logTime: LogTime): string | null {
     switch (step.effect) {
       case 'none':
         return null;
@@ -281,6 +307,20 @@ export class Projection {
     return entry.value;
   }
 
+  /** Gives each parked event to the share of its key, so that its replay reaches the key's state. */
+  shareParked(shares: ReadonlyMap<number, ViewState>, partitionOfKey: (key: Buffer | null) => number): void {
+    for (const [partition, share] of shares) {
+      const map = new MapView({}, share);
+      const position = { offset: map.offset, logTime: map.logTime };
+      const offsets = this.parked.filter(
+        (one) => partitionOfKey(cursorAt(this.parkedValue(one), this.parkedCursor).key) === partition,
+      );
+      for (const one of offsets) map.set(parkedKey(one), { value: this.parkedValue(one), isComputed: false }, position);
+      if (offsets.length > 0)
+        map.set(PARKED_DIRECTORY_KEY, { value: encodeDirectory(offsets), isComputed: false }, position);
+    }
+  }
+
   /** Returns the parked events with offsets above `after`, oldest first. */
   parkedEvents({ after, limit }: { readonly after: Offset; readonly limit: number }): {
     readonly events: readonly ParkedEvent[];
@@ -324,24 +364,28 @@ export class Projection {
 
   /** @throws TidelineError `bad-request` for an index that was not declared */
   lookup(request: LookupRequest): ScanPage {
-    const { index, value, after, limit, bytesMax, values, time } = request;
-    if (!this.indexes.has(index)) throw unknownIndex(this.definition.indexNames, index);
-    const entries: Entry[] = [];
-    let bytes = 0;
-    let more = false;
-    this.indexes.walk(index, value, after, (key) => {
-      const entry = this.map.get(key, time);
-      if (entry === null) return true;
-      const size = key.length + (values ? entry.value.length : 0);
-      if (entries.length > 0 && (entries.length >= limit || bytes + size > bytesMax)) {
-        more = true;
-        return false;
-      }
-      bytes += size;
-      entries.push(values ? entry : { ...entry, value: NO_VALUE });
-      return true;
+    const { index, value, after } = request;
+    const { lookupNames, sortedNames } = this.definition;
+    if (sortedNames.includes(index))
+      throw wrongIndex(`index ${index} is sorted: it takes from, to and order, and no value`);
+    if (!lookupNames.includes(index)) throw unknownIndex(lookupNames, index);
+    const page: FillingPage<Entry> = { entries: [], bytes: 0, more: false };
+    this.indexes.walk(index, value, after, (key) => fill(page, this.map.get(key, request.time), request));
+    return { entries: page.entries, more: page.more };
+  }
+
+  /** Returns states in the order of a sorted index. `after` is a place. @throws TidelineError `bad-request` */
+  range(request: RangeRequest): { readonly entries: readonly PlacedEntry[]; readonly more: boolean } {
+    const { index, after, time } = request;
+    const { lookupNames, sortedNames } = this.definition;
+    if (lookupNames.includes(index)) throw wrongIndex(`index ${index} is not sorted: it needs a value to look up`);
+    if (!sortedNames.includes(index)) throw unknownIndex(sortedNames, index);
+    const page: FillingPage<PlacedEntry> = { entries: [], bytes: 0, more: false };
+    walkRange(this.indexes.itemsOf(index), request, after?.toString('latin1') ?? null, (place) => {
+      const entry = this.map.get(keyOfItem(place), time);
+      return fill(page, entry && { ...entry, place: Buffer.from(place, 'latin1') }, request);
     });
-    return { entries, more };
+    return { entries: page.entries, more: page.more };
   }
 
   onChange(listener: ViewChangeListener, prefix?: Uint8Array): () => void {
@@ -356,9 +400,29 @@ const NO_VALUE = Buffer.alloc(0);
 /** A key above all reserved keys, which are ASCII. */
 const RESERVED_KEYS_END = Buffer.concat([RESERVED_KEY_PREFIX, Buffer.from([0xff])]);
 
+interface FillingPage<Item> {
+  readonly entries: Item[];
+  bytes: number;
+  more: boolean;
+}
+
+/** Adds an entry to the page; null stands for one that has expired. Returns false if the page is full. */
+const fill = <Item extends Entry>(
+  page: FillingPage<Item>,
+  entry: Item | null,
+  { limit, bytesMax, values }: Pick<LookupRequest, 'limit' | 'bytesMax' | 'values'>,
+): boolean => {
+  if (entry === null) return true;
+  page.bytes += entry.key.length + (values ? entry.value.length : 0);
+  page.more = page.entries.length > 0 && (page.entries.length >= limit || page.bytes > bytesMax);
+  if (!page.more) page.entries.push(values ? entry : { ...entry, value: NO_VALUE });
+  return !page.more;
+};
+
+const wrongIndex = (message: string): TidelineError =>
+  new TidelineError('bad-request', message, { details: { parameter: 'index' } });
+
 export const unknownIndex = (names: readonly string[], index: string): TidelineError => {
   const known = names.length === 0 ? 'the view has none' : `there are ${names.join(', ')}`;
-  return new TidelineError('bad-request', `no index ${JSON.stringify(index.slice(0, 64))}; ${known}`, {
-    details: { parameter: 'index' },
-  });
+  return wrongIndex(`no index ${JSON.stringify(index.slice(0, 64))}; ${known}`);
 };

@@ -1,6 +1,13 @@
 import { hashKey, type LogTime } from '#kernel';
 import type { EntryToArchive } from '#wire';
 import type { Entry } from '../state/view-query.js';
+import { EVICTION_RANK_MIN, comparePlaces, type RemovalPlace } from './removal-place.js';
+
+/** When an entry was evicted, and the offset of its last write or touch. */
+export interface Eviction {
+  readonly at: LogTime;
+  readonly usedAt: number;
+}
 
 /** About how many bytes an entry takes in the queue besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 256;
@@ -15,7 +22,7 @@ export const copyOfEntry = (entry: Entry): EntryToArchive => ({
 
 export const sizeOfEntry = (entry: Entry): number => entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
 
-interface Waiting {
+export interface Waiting extends RemovalPlace {
   readonly entry: EntryToArchive;
   readonly hash: number;
   /** Number of the previous entry with the same key hash, which may be archived by now; −1: none. */
@@ -23,7 +30,7 @@ interface Waiting {
 }
 
 /**
- * Entries that have left the index but are not archived yet, oldest first: evicted entries, and expired ones that were overwritten or
+ * Entries that have left the index but are not archived or forwarded yet, oldest first: evicted entries, and expired ones that were overwritten or
  * deleted. Applying a record cannot fail, so the view's host must bound the queue (`MapView.archiveQueueBytes`).
  */
 export class ArchiveQueue {
@@ -40,17 +47,15 @@ export class ArchiveQueue {
     return this.waiting.length - this.head;
   }
 
-  /** Adds a copy of the entry. `evictedAt` is given for an entry that was evicted while alive. */
-  push(entry: Entry, evictedAt?: LogTime): void {
-    const copy = copyOfEntry(entry);
-    this.take(evictedAt === undefined ? copy : { ...copy, evicted: true, expiresAt: evictedAt });
-  }
-
-  take(entry: EntryToArchive): void {
+  /** Adds a copy of the entry. `eviction` is given for an entry that was evicted while alive. */
+  push(removed: Entry, eviction?: Eviction): void {
+    const copy = copyOfEntry(removed);
+    const entry = eviction === undefined ? copy : { ...copy, evicted: true, expiresAt: eviction.at };
+    const rank = eviction === undefined ? entry.offset : EVICTION_RANK_MIN + eviction.usedAt;
     const hash = hashKey(entry.key);
     const before = this.last.get(hash) ?? -1;
     this.last.set(hash, this.firstNumber + this.waiting.length);
-    this.waiting.push({ entry, hash, before });
+    this.waiting.push({ entry, hash, before, time: entry.expiresAt!, rank });
     this.bytes += sizeOfEntry(entry);
   }
 
@@ -63,18 +68,23 @@ export class ArchiveQueue {
     return earliest;
   }
 
-  get oldest(): EntryToArchive | undefined {
-    return this.waiting[this.head]?.entry;
+  get oldest(): Waiting | undefined {
+    return this.waiting[this.head];
   }
 
-  /** Returns the oldest entries: at most `max`, of at most `bytesMax` bytes, but at least one if there is any. */
-  first({ max, bytesMax }: { readonly max: number; readonly bytesMax: number }): EntryToArchive[] {
+  /** Returns all entries, oldest first. */
+  all(): readonly Waiting[] {
+    return this.waiting.slice(this.head);
+  }
+
+  /** Returns the oldest entries: at most `max`, of at most `bytesMax` bytes, but at least one; none after `until`. */
+  first({ max, bytesMax }: { readonly max: number; readonly bytesMax: number }, until: RemovalPlace): EntryToArchive[] {
     const first: EntryToArchive[] = [];
     let bytes = 0;
     for (let at = this.head; at < this.waiting.length && first.length < max; at++) {
       const { entry } = this.waiting[at];
       bytes += sizeOfEntry(entry);
-      if (first.length > 0 && bytes > bytesMax) break;
+      if ((first.length > 0 && bytes > bytesMax) || comparePlaces(this.waiting[at], until) > 0) break;
       first.push(entry);
     }
     return first;
@@ -82,10 +92,15 @@ export class ArchiveQueue {
 
   /** Returns the key's newest entry. The entries of one key arrive in the order in which they were written. */
   newest(hash: number, key: Uint8Array): EntryToArchive | null {
+    return this.find(hash, (entry) => entry.key.equals(key));
+  }
+
+  /** Returns the newest entry with this key hash that matches. */
+  find(hash: number, matches: (entry: EntryToArchive) => boolean): EntryToArchive | null {
     let at = (this.last.get(hash) ?? -1) - this.firstNumber;
     while (at >= this.head) {
       const { entry, before } = this.waiting[at];
-      if (entry.key.equals(key)) return entry;
+      if (matches(entry)) return entry;
       at = before - this.firstNumber;
     }
     return null;

@@ -1,6 +1,8 @@
 import { asLogTime, assert, hashKey, slotOf, type LogTime } from '#kernel';
 import type { EntryToArchive } from '#wire';
-import { ArchiveQueue, copyOfEntry, sizeOfEntry } from './archive-queue.js';
+import { ArchiveQueue, copyOfEntry, sizeOfEntry, type Eviction } from './archive-queue.js';
+import { RemovalOutbox } from './removal-outbox.js';
+import { LAST_PLACE, comparePlaces, type RemovalPlace } from './removal-place.js';
 import type { Slot } from '../memory/slot.js';
 import type { Entry } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
@@ -23,31 +25,65 @@ interface Due {
 
 /**
  * Removes expired and evicted entries from a view. If the view has an archive, they stay in memory, invisible, until they are archived:
- * expired entries in the index, and overwritten, deleted or evicted ones in a queue.
+ * expired entries in the index, and overwritten, deleted or evicted ones in a queue. If it has an outbox, they first stay until they have
+ * been forwarded.
  */
 export class Removals {
-  private readonly queue: ArchiveQueue | null;
+  private readonly queue = new ArchiveQueue();
+  private outbox: RemovalOutbox | null = null;
 
   constructor(
     private readonly state: ViewState,
-    archives: boolean,
+    readonly archives: boolean,
     /** Takes an expired entry out of the index, and notifies the listeners. */
     private readonly remove: (slot: Slot, bucket: number) => void,
-  ) {
-    this.queue = archives ? new ArchiveQueue() : null;
+  ) {}
+
+  /** Whether an entry that leaves the index must be queued. */
+  get keeps(): boolean {
+    return this.archives || this.outbox !== null;
   }
 
-  get archives(): boolean {
-    return this.queue !== null;
+  /** Whether removed entries may still be on their way to the topic of `expiredTo`. */
+  get isForwarding(): boolean {
+    return this.outbox?.isBehind === true;
+  }
+
+  /** Keeps the entries that are removed from this log time on, until the returned outbox releases them. */
+  openOutbox(since: number): RemovalOutbox {
+    this.outbox = new RemovalOutbox(this.state, this.queue, since);
+    return this.outbox;
+  }
+
+  closeOutbox(): void {
+    this.outbox = null;
+    this.dropForwarded();
+  }
+
+  /** The last removal that the outbox does not hold back. */
+  private get forwarded(): RemovalPlace {
+    return this.outbox?.forwarded ?? LAST_PLACE;
+  }
+
+  /** The log time up to which expired entries may leave the index. */
+  get removableUntil(): number {
+    return Math.min(this.state.logTime, this.forwarded.time);
+  }
+
+  /** Drops the queued entries that have been forwarded, unless they must be archived too. */
+  dropForwarded(): void {
+    const { queue, forwarded } = this;
+    if (this.archives) return;
+    while (queue.oldest !== undefined && comparePlaces(queue.oldest, forwarded) <= 0) queue.shift();
   }
 
   get queueBytes(): number {
-    return this.queue?.bytes ?? 0;
+    return this.queue.bytes;
   }
 
-  /** Queues an entry that is about to leave the index. `evictedAt` is given for an entry that is evicted while alive. */
-  push(entry: Entry, evictedAt?: LogTime): void {
-    this.queue?.push(entry, evictedAt);
+  /** Queues an entry that is about to leave the index. `eviction` is given for an entry that is evicted while alive. */
+  push(entry: Entry, eviction?: Eviction): void {
+    if (this.keeps) this.queue.push(entry, eviction);
   }
 
   /**
@@ -55,7 +91,7 @@ export class Removals {
    * else one in the queue. Returns null if there is none, or the view has no archive. The key's other archived entries are older.
    */
   awaitingArchive(key: Uint8Array, time: LogTime): EntryToArchive | null {
-    if (this.queue === null) return null;
+    if (!this.archives) return null;
     const hash = hashKey(key);
     const stored = this.state.slots[slotOf(hash)]?.lookUp(hash, key) ?? null;
     if (stored !== null && stored.expiresAt <= time) return { ...this.state.entryOf(stored), evicted: false };
@@ -70,7 +106,7 @@ export class Removals {
 
   /** Returns the log time before which all removals are archived, and no more will happen. Null if nothing is queued or will expire. */
   earliestToArchive(): LogTime | null {
-    const earliest = Math.min(this.state.earliestExpiries.earliest, this.queue?.earliest ?? Infinity);
+    const earliest = Math.min(this.state.earliestExpiries.earliest, this.queue.earliest);
     return earliest === Infinity ? null : asLogTime(earliest);
   }
 
@@ -79,8 +115,8 @@ export class Removals {
    * ones included, so `nextExpiry` tells whether more is due.
    */
   expire(request: { readonly until: LogTime; readonly max: number }): number {
-    assert(this.queue === null, 'an entry would go before its archive has it');
-    const until = Math.min(request.until, this.state.logTime);
+    assert(!this.archives, 'an entry would go before its archive has it');
+    const until = Math.min(request.until, this.removableUntil);
     let removed = 0;
     for (let scanned = 0; scanned < request.max && this.state.earliestExpiries.earliest <= until; scanned++) {
       const due = this.nextDue();
@@ -117,13 +153,14 @@ export class Removals {
    * order in which they were written. They stay in memory, and are returned again, until `archived` is called with them.
    */
   toArchive({ max, bytesMax, isOverdue }: ArchiveBatchLimits): readonly EntryToArchive[] {
-    assert(this.queue !== null, 'a view without an archive');
+    assert(this.archives, 'a view without an archive');
     const { state } = this;
-    const batch = this.queue.first({ max, bytesMax });
+    const batch = this.queue.first({ max, bytesMax }, this.forwarded);
+    const until = this.removableUntil;
     let bytes = batch.reduce((sum, entry) => sum + sizeOfEntry(entry), 0);
     const found: Due[] = [];
     const places = new Set<number>();
-    while (batch.length < max && bytes < bytesMax && state.earliestExpiries.earliest <= state.logTime) {
+    while (batch.length < max && bytes < bytesMax && state.earliestExpiries.earliest <= until) {
       const due = this.nextDue(places);
       if (due.bucket >= 0) {
         const entry = copyOfEntry(state.viewOf(due.slot.load(due.bucket)));
@@ -142,7 +179,7 @@ export class Removals {
   archived(batch: readonly EntryToArchive[]): number {
     let expired = 0;
     for (const entry of batch) {
-      if (this.queue!.oldest === entry) this.queue!.shift();
+      if (this.queue.oldest?.entry === entry) this.queue.shift();
       else {
         const hash = hashKey(entry.key);
         const slot = this.state.slots[slotOf(hash)]!;

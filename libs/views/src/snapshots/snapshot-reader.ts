@@ -5,7 +5,7 @@ import {
   MAGIC,
   Section,
   SectionReader,
-  VERSION,
+  VERSION as VERSION_2,
   asDamage,
   damaged,
   checkFooter,
@@ -14,6 +14,7 @@ import {
   SNAPSHOT_FOOTER_BYTES,
   type SnapshotTotals,
 } from './snapshot-v2.js';
+import { OPTIONAL_SECTIONS, VERSION } from './snapshot-v3.js';
 import { ENTRY_ALIGNMENT } from '../memory/stored-entry.js';
 import { ViewState, type ViewStateOptions } from '../state/view-state.js';
 
@@ -23,7 +24,7 @@ const RESERVED_ENTRIES_MAX = 2 ** 20;
 /** The location of entries that are inserted one by one. */
 const NOT_APPENDED = -1;
 
-/** Reads head and results into an empty state. */
+/** Reads head, results and optional sections into an empty state. */
 class PreambleReader {
   private lastKind = 0;
 
@@ -35,6 +36,9 @@ class PreambleReader {
 
   section(kind: number, body: Buffer): void {
     if ((kind === Section.Head) !== (this.lastKind === 0)) damaged('its head is not where it should be');
+    const optional =
+      this.state.snapshotVersion > VERSION_2 && OPTIONAL_SECTIONS.find((section) => section.kind === kind);
+    if (optional) return readWhole(body, (reader) => optional.read(reader, this.state));
     if (kind === Section.Head) readWhole(body, (reader) => this.readHead(reader));
     else if (kind === Section.Results) readWhole(body, (reader) => this.readResults(reader));
     else damaged(`a section of kind ${kind}`);
@@ -45,8 +49,13 @@ class PreambleReader {
     const { state } = this;
     if (reader.u32() !== MAGIC) damaged('it is not a snapshot of a view');
     const version = reader.u8();
-    if (version !== VERSION) throw otherVersion('the snapshot', version, VERSION);
+    if (version < VERSION_2 || version > VERSION) throw otherVersion('the snapshot', version, VERSION);
+    state.snapshotVersion = version;
     state.offset = reader.offset();
+    if (version === VERSION_2) {
+      state.outcomes.unknownThrough = state.offset;
+      state.outcomes.isLearning = state.rule.mayBeOld = true;
+    }
     state.logTime = asLogTime(reader.u64());
     state.results.time = state.logTime;
     state.malformedCount = reader.u64();

@@ -9,12 +9,12 @@ import {
   MAGIC,
   SECTION_HEAD_BYTES,
   Section,
-  VERSION,
   beginSection,
   endSection,
   writeEnd,
   type SlotPlace,
 } from './snapshot-v2.js';
+import type { SectionBody } from './snapshot-v3.js';
 import { copyBytes } from '../memory/stored-entry.js';
 
 /** Size of the blocks a writer yields, unless one entry is larger. */
@@ -32,6 +32,8 @@ const SLOT_BYTES_MAX = 32;
 
 /** The state of a view at one moment, which can be written while the view keeps changing. */
 export interface FrozenView {
+  readonly version: number;
+  readonly optional: readonly { readonly kind: number; readonly body: SectionBody }[];
   readonly offset: Offset;
   readonly logTime: LogTime;
   readonly malformedCount: number;
@@ -77,6 +79,7 @@ export class SnapshotWriter implements Iterable<Buffer> {
   /** Releases the frozen state. Call it when the writer is not iterated to the end. */
   release(): void {
     for (const slot of this.view.slots) slot.release();
+    for (const { body } of this.view.optional) body.release?.();
   }
 
   *[Symbol.iterator](): Generator<Buffer, void, undefined> {
@@ -91,6 +94,12 @@ export class SnapshotWriter implements Iterable<Buffer> {
         at = until;
         if (this.out.position >= SNAPSHOT_BLOCK_BYTES / 2) yield* this.block();
       } while (at < results.length);
+      for (const { kind, body } of view.optional) {
+        const start = beginSection(this.out, kind);
+        body(this.out);
+        endSection(this.out, start);
+        if (this.out.position >= SNAPSHOT_BLOCK_BYTES / 2) yield* this.block();
+      }
       const preambleBytes = this.position;
       const places: SlotPlace[] = [];
       for (const slot of view.slots) {
@@ -125,7 +134,7 @@ export class SnapshotWriter implements Iterable<Buffer> {
   private writeHead(): void {
     const { view, out } = this;
     const start = beginSection(out, Section.Head);
-    out.u32(MAGIC).u8(VERSION).u64(view.offset).u64(view.logTime).u64(view.malformedCount);
+    out.u32(MAGIC).u8(view.version).u64(view.offset).u64(view.logTime).u64(view.malformedCount);
     for (const names of [view.contentTypes, view.dataTypes]) {
       out.varint(names.length);
       for (const name of names) out.string(name);

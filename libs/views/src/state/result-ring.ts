@@ -70,6 +70,15 @@ export class ResultRing {
     };
   }
 
+  /** The log time of the oldest result; Infinity if there is none. */
+  get oldestTime(): number {
+    return this.size === 0 ? Infinity : this.ring[this.start].time;
+  }
+
+  evictBefore(time: number): void {
+    while (this.oldestTime < time) this.evict();
+  }
+
   private get isTooLong(): boolean {
     if (this.valueBytes <= RESULTS_BYTES_MAX) return false;
     return this.valueBytes > AWAITED_BYTES_MAX || this.ring[this.start].time + RESULT_AWAITED_MS < this.time;

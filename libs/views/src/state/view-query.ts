@@ -5,8 +5,10 @@ import type {
   PartitionPlace,
   WatchEventMessage,
   Position,
+  ReadPoint,
   projectionServiceV1,
   snapshotServiceV1,
+  viewBackupServiceV1,
   viewServiceV1,
 } from '#wire';
 import type { Observable } from 'rxjs';
@@ -59,6 +61,13 @@ export type ArchiveRequest = Omit<ArchiveRequestMessage, 'partition' | 'newestFi
 
 export type ReadCommandsRequest = Omit<Request<'readCommands'>, 'timeoutMs'>;
 
+export interface KeyPlacesRequest {
+  readonly view: string;
+  /** A point for each partition. */
+  readonly points: readonly ReadPoint[];
+  readonly timeoutMs: number;
+}
+
 export interface CopiesRequest extends Omit<ReadCommandsRequest, 'commands'> {
   readonly keys: readonly Buffer[];
 }
@@ -75,6 +84,9 @@ export interface CopiedStates {
  */
 export type ViewUpkeep = Answers<Omit<typeof snapshotServiceV1, 'marks'>>;
 
+/** The calls by which a backup reads snapshots and archives. */
+export type ViewBackups = Answers<typeof viewBackupServiceV1>;
+
 /**
  * The gateway's port to a materializer, remote or in process: the calls of view-service-v1.ts and projection-service-v1.ts in libs/wire.
  * They reject with the TidelineErrors `unknown-view`, `timeout` (the view did not reach the offset in time) and `not-ready`.
@@ -82,10 +94,16 @@ export type ViewUpkeep = Answers<Omit<typeof snapshotServiceV1, 'marks'>>;
 export interface ViewQuery extends Reads {
   /** The calls of operators; absent where they are not offered. */
   readonly upkeep?: ViewUpkeep;
+  readonly backups?: ViewBackups;
   /** A synchronous `get`, for a view in this process that has applied the offset. If it returns null, the caller uses `get`. */
   getNow?(request: Omit<Request<'get'>, 'timeoutMs'>): Answer<'get'> | null;
   /** A synchronous `readCommands`, under the conditions of `getNow`. If it returns null, the caller uses `readCommands`. */
   readCommandsNow?(request: ReadCommandsRequest): Answer<'readCommands'> | null;
+  /**
+   * For a shared topic, whose partitions are all in this process: waits until each has reached its point. The result then gives the
+   * partition with a key's latest record.
+   */
+  keyPlaces?(request: KeyPlacesRequest): Promise<(key: Buffer) => number>;
   /** Returns entries of any size for a script, under the conditions of `getNow`. On null, the caller reads them with `copy-entry`. */
   copiesNow?(request: CopiesRequest): CopiedStates | null;
   /**
@@ -103,6 +121,8 @@ export interface ViewQuery extends Reads {
     readonly current?: boolean;
     /** A position of the partition, or null for a new reader that wants positions. */
     readonly after?: Offset | null;
+    /** The reader's count of partitions. A host with another one refuses with `not-ready`. */
+    readonly partitions?: number;
   }): Observable<WatchChunk>;
   /** `places` restricts the figures to these partitions. By default they cover all partitions on the host. */
   projections(request?: {

@@ -14,10 +14,14 @@ import { BlockedEntries } from '../memory/blocked-entries.js';
 import type { BlockedValue } from '../memory/blocked-value.js';
 import { EarliestSlots } from '../memory/earliest-slots.js';
 import { NameTable } from './name-table.js';
+import { OutcomeRecord } from './outcome-record.js';
+import { OutcomeRule } from './outcome-rule.js';
 import { RESULTS_MAX, ResultRing } from './result-ring.js';
+import { SlotTotals } from '../memory/slot-totals.js';
 import { SHARED_ENTRY_BYTES_MAX, Slot } from '../memory/slot.js';
-import type { SlotContext } from '../memory/slot-index.js';
+import type { EntryMirror, SlotContext } from '../memory/slot-index.js';
 import { StoredEntry, copyBytes } from '../memory/stored-entry.js';
+import type { Tombstones } from '../memory/tombstones.js';
 import type { Entry } from './view-query.js';
 
 const NO_BYTES = Buffer.alloc(0);
@@ -30,6 +34,8 @@ export const blocksOf = (entry: Entry): BlockedValue | undefined => blocksOfEntr
 const hex32 = (value: number): string => (value >>> 0).toString(16).padStart(8, '0');
 
 export interface ViewStateOptions {
+  /** The count of partitions that the topic was created with. Default 1. */
+  readonly partitions?: number;
   /** Results of commands that are kept; older ones are `result-evicted`. */
   readonly resultsMax?: number;
   /** Entries expire when they were neither written nor touched for this long; null: no idle expiry. */
@@ -45,17 +51,36 @@ export class ViewState implements SlotContext {
   defectCount = 0;
   readonly contentTypes = new NameTable();
   readonly dataTypes = new NameTable();
-  readonly results: ResultRing;
+  results: ResultRing;
+  outcomes = new OutcomeRecord();
+  readonly rule = new OutcomeRule();
+  /** The deletions that readers of a compacted topic get; null if there are none. They are not in the digest. */
+  tombstones: Tombstones | null = null;
+  /** False if the tombstones are kept only for the present readers, and so stay out of snapshots. */
+  storesTombstones = true;
+  /** Whether the entries have their records' details, and the deletions their tombstones, as far as the log could still tell. */
+  isConverted = false;
+  /** The topic's count of partitions at the view's offset. */
+  partitions: number;
+  /** Whether the state is a share that was made at a fence, or comes from one. */
+  isSplit = false;
+  mirror: EntryMirror | null = null;
+  /** The version of the snapshot that the state was read from; 0: none. */
+  snapshotVersion = 0;
+  /** See `MapView.notes`. */
+  readonly notes = new Map<string, Buffer>();
   readonly slots: (Slot | null)[] = Array.from({ length: SLOTS }, () => null);
   readonly arena = new Arena();
   readonly indexes = new Arena();
   readonly earliestExpiries = new EarliestSlots();
   readonly blocked = new BlockedEntries();
+  readonly totals = new SlotTotals();
   /** The scratch cursor, on the entry that any slot loaded last. */
   readonly entry: StoredEntry;
   private readonly copies = new CopyPool();
 
-  constructor({ resultsMax = RESULTS_MAX, maxIdleMs }: ViewStateOptions = {}) {
+  constructor({ resultsMax = RESULTS_MAX, maxIdleMs, partitions = 1 }: ViewStateOptions = {}) {
+    this.partitions = partitions;
     this.entry = new StoredEntry(maxIdleMs ?? Infinity);
     this.results = new ResultRing(resultsMax);
   }

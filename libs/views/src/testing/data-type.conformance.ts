@@ -35,7 +35,7 @@ const effectOf = (
   args: readonly Buffer[],
   record: CommandRecord,
 ): CommandEffect => {
-  if ('apply' in command) return command.apply(state, args, record);
+  if ('apply' in command) return command.apply(state, args, record, { allowsLarge: true, allowsLargeStream: true });
   const states = 'keys' in command ? [state, ...command.keys(args).map(() => null)] : [state];
   if ('applyAll' in command) {
     const made = command.applyAll(states, args, record);

@@ -1,5 +1,5 @@
-import { asOffset } from '#kernel';
-import { ALSO, encodeOp, resultToJson } from '#wire';
+import { FIRST_PROGRAM, asOffset } from '#kernel';
+import { ALSO, encodeOp, flaggedOp, resultToJson } from '#wire';
 import { otherKeysOf } from '../types/built-in-types.js';
 import { CommandTable } from '../types/command-table.js';
 import type { DataType } from '../types/data-type.js';
@@ -8,8 +8,7 @@ import type { ApplyResult, Entry } from '../state/view-query.js';
 import { BatchSource } from './batch-source.js';
 import { LIST_ROW, elementsOf, rowOf } from '../types/row.js';
 import { SCORED_ROW, membersIn } from '../types/sorted-set/scored-row.js';
-import { entriesBetween, storedStreamOf } from '../types/stream/stored-stream.js';
-import { FIRST_ID, LAST_ID } from '../types/stream/stream-id.js';
+import { allEntriesOf, storedStreamOf } from '../types/stream/stored-stream.js';
 
 export type Argument = string | number | Uint8Array;
 
@@ -21,6 +20,8 @@ export class TypedEntry {
   readonly source = new BatchSource();
   readonly view: MapView;
   readonly key = Buffer.from('k');
+  /** The cluster level whose flags the commands of `apply` get. */
+  level = FIRST_PROGRAM.level;
   private readonly table: CommandTable;
 
   constructor(readonly dataTypes: readonly DataType[]) {
@@ -31,7 +32,7 @@ export class TypedEntry {
   /** Applies the command as a record of its own. */
   apply(name: string, args: readonly Argument[] = [], ttlMs?: number): ApplyResult {
     const offset = asOffset(this.source.nextOffset);
-    const op = encodeOp(name, args.map(argumentBytes));
+    const op = flaggedOp(encodeOp(name, args.map(argumentBytes)), this.level);
     this.view.applyBatches(this.source.records([{ key: this.key, op, ...(ttlMs === undefined ? {} : { ttlMs }) }]));
     return this.view.results({ firstOffset: offset, lastOffset: offset })[0];
   }
@@ -75,8 +76,5 @@ export const readScores = (value: Buffer): string[] =>
   membersIn(rowOf(SCORED_ROW, { value })).flatMap(({ member, score }) => [String(score), member.toString('latin1')]);
 
 /** The fields and values of each entry of a stream, by its state. */
-export const readStream = (value: Buffer): string[][] => {
-  const stream = storedStreamOf({ value } as Parameters<typeof storedStreamOf>[0]);
-  const all = entriesBetween(stream, { start: FIRST_ID, end: LAST_ID, max: Infinity, reverse: false });
-  return all.map(({ elements }) => elements.map((element) => element.toString('latin1')));
-};
+export const readStream = (value: Buffer): string[][] =>
+  allEntriesOf(storedStreamOf({ value })).map(({ elements }) => elements.map((element) => element.toString('latin1')));

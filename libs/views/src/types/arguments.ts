@@ -3,17 +3,24 @@ import type { Problem } from './data-type.js';
 
 /** Arguments of commands are bytes, and numbers are decimal text. All data types parse numbers with this one grammar. */
 
-const INTEGER = /^-?(0|[1-9]\d{0,15})$/;
+const [MINUS, ZERO, UPPER_A, UPPER_Z] = Buffer.from('-0AZ');
+const TO_LOWER_CASE = 0x20;
 const DECIMAL = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,3})?$/i;
 const NUMBER_LENGTH_MAX = 512;
 
-/** Parses a safe integer. Returns null for any other text. */
+/** Parses a safe integer without leading zeros. Returns null for any other text. */
 export const integerOf = (bytes: Buffer): number | null => {
-  if (bytes.length === 0 || bytes.length > 17) return null;
-  const text = bytes.toString('latin1');
-  if (!INTEGER.test(text) || text === '-0') return null;
-  const value = Number(text);
-  return Number.isSafeInteger(value) ? value : null;
+  const { length } = bytes;
+  const first = bytes[0] === MINUS ? 1 : 0;
+  if (length === first || length > 17 || (bytes[first] === ZERO && length > 1)) return null;
+  let value = 0;
+  for (let at = first; at < length; at++) {
+    const digit = bytes[at] - ZERO;
+    if (digit < 0 || digit > 9) return null;
+    value = value * 10 + digit;
+  }
+  if (value > Number.MAX_SAFE_INTEGER) return null;
+  return first === 0 ? value : -value;
 };
 
 /** Parses a finite double, never −0. Returns null for any other text. */
@@ -27,14 +34,22 @@ export const decimalOf = (bytes: Buffer): number | null => {
 
 /** Reads what `decimalOf` reads, and `inf`, `+inf`, `-inf`. */
 export const scoreOf = (bytes: Buffer): number | null => {
+  const integer = integerOf(bytes);
+  if (integer !== null) return integer;
   const text = bytes.length <= 9 ? bytes.toString('latin1').toLowerCase() : '';
   if (text === 'inf' || text === '+inf' || text === 'infinity' || text === '+infinity') return Infinity;
   return text === '-inf' || text === '-infinity' ? -Infinity : decimalOf(bytes);
 };
 
 /** Whether the argument is this keyword, ignoring case. */
-export const isWord = (bytes: Buffer | undefined, word: string): boolean =>
-  bytes !== undefined && bytes.length === word.length && bytes.toString('latin1').toLowerCase() === word;
+export const isWord = (bytes: Buffer | undefined, word: string): boolean => {
+  if (bytes?.length !== word.length) return false;
+  for (let i = 0; i < bytes.length; i++) {
+    const byte = bytes[i];
+    if ((byte >= UPPER_A && byte <= UPPER_Z ? byte + TO_LOWER_CASE : byte) !== word.charCodeAt(i)) return false;
+  }
+  return true;
+};
 
 export const integerProblem = (bytes: Buffer, name: string): Problem =>
   integerOf(bytes) === null

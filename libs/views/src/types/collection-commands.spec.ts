@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { LEVEL_OF } from '#kernel';
 import { TypedEntry } from '../testing/typed-entry.js';
 import { BUILT_IN_TYPES } from './built-in-types.js';
 import { commandsOfCollection } from './collection-commands.js';
@@ -23,6 +24,16 @@ test.each([
     rebuilt.run(command.name, ...command.args);
   }
   expect(rebuilt.entry!.value.equals(value)).toBe(true);
+});
+
+test('a stream is rebuilt with its last id and its counters', () => {
+  const [original, rebuilt] = [new TypedEntry(BUILT_IN_TYPES), new TypedEntry(BUILT_IN_TYPES)];
+  original.level = rebuilt.level = LEVEL_OF.largeStreams;
+  for (const id of ['1-1', '2-18446744073709551615', '3-0']) original.run('xadd', id, 'f', text);
+  original.run('xdel', '3-0');
+  const { value } = original.entry!;
+  for (const { name, args } of commandsOfCollection('stream', value)!) rebuilt.run(name, ...args);
+  expect(rebuilt.entry!.value).toEqual(value);
 });
 
 test('types that are not collections have no rebuild commands', () => {

@@ -1,5 +1,8 @@
+import { isUtf8 } from 'node:buffer';
 import { elementsOf, HASH_ROW, LIST_ROW, rowOf, SET_ROW } from './row.js';
 import { SCORED_ROW, membersIn } from './sorted-set/scored-row.js';
+import { allEntriesOf, storedStreamOf } from './stream/stored-stream.js';
+import { textOfId } from './stream/stream-id.js';
 
 /** Approximate bytes of one command's arguments. */
 const COMMAND_BYTES = 256 * 1024;
@@ -26,11 +29,32 @@ const REFILLS: Readonly<Record<string, Refill>> = {
   },
 };
 
+interface RefillingCommand {
+  readonly name: string;
+  readonly args: readonly Buffer[];
+}
+
+const commandsOfStream = (value: Buffer): RefillingCommand[] => {
+  const stream = storedStreamOf({ value });
+  const head = [
+    textOfId(stream.lastId),
+    'entriesadded',
+    String(stream.added),
+    'maxdeletedid',
+    textOfId(stream.deletedId),
+  ];
+  return [
+    ...allEntriesOf(stream).map(({ id, elements }) => ({
+      name: 'xadd',
+      args: [Buffer.from(textOfId(id)), ...elements],
+    })),
+    { name: 'xsetid', args: head.map((word) => Buffer.from(word)) },
+  ];
+};
+
 /** Returns commands that rebuild a collection that is too large for one record. Returns null if the type is not a collection. */
-export const commandsOfCollection = (
-  dataType: string,
-  value: Buffer,
-): { readonly name: string; readonly args: readonly Buffer[] }[] | null => {
+export const commandsOfCollection = (dataType: string, value: Buffer): RefillingCommand[] | null => {
+  if (dataType === 'stream') return commandsOfStream(value);
   const refill = Object.hasOwn(REFILLS, dataType) ? REFILLS[dataType] : null;
   if (refill === null) return null;
   const commands: { name: string; args: Buffer[] }[] = [];
@@ -44,4 +68,20 @@ export const commandsOfCollection = (
     for (const { length } of item) bytes += length;
   }
   return commands;
+};
+
+/**
+ * Returns a collection as JSON: a hash as an object, a list or set as an array, and a sorted set as an array of `{member, score}`.
+ * Returns null if the type is not a collection, or an element is not UTF-8.
+ */
+export const jsonOfCollection = (dataType: string, value: Buffer): string | null => {
+  if (!Object.hasOwn(REFILLS, dataType)) return null;
+  const items = REFILLS[dataType].items(value);
+  if (!items.every((item) => item.every((element) => isUtf8(element)))) return null;
+  const texts = items.map((item) => item.map(String));
+  if (dataType === 'hash') return JSON.stringify(Object.fromEntries(texts));
+  if (dataType !== 'sorted-set') return JSON.stringify(texts.flat());
+  return JSON.stringify(
+    texts.map(([score, member]) => ({ member, score: score.endsWith('inf') ? score : Number(score) })),
+  );
 };

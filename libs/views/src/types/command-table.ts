@@ -35,6 +35,8 @@ const restoredEntry = (types: readonly DataType[]): DataType => {
   return { name: '', readsInPlace: true, isInRedis: false, commands: { [RESTORE_ENTRY]: restore } };
 };
 
+const tables = new WeakMap<readonly DataType[], CommandTable>();
+
 /** Commands by name; names are unique over all types of a view. */
 export class CommandTable implements Commands {
   private readonly commands = new Map<string, FoundCommand>();
@@ -46,6 +48,12 @@ export class CommandTable implements Commands {
         this.commands.set(name, { type, command, arity: arityOf(command.usage) });
       }
     }
+  }
+
+  /** Returns one table for all views that have this list of types. */
+  static of(types: readonly DataType[]): CommandTable {
+    if (!tables.has(types)) tables.set(types, new CommandTable(types));
+    return tables.get(types)!;
   }
 
   get names(): readonly string[] {

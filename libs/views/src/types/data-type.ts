@@ -1,5 +1,5 @@
 import { RECORD_BYTES_MAX, type ErrorCode, type LogTime, type Offset } from '#kernel';
-import type { Op, Result } from '#wire';
+import type { OpFlags, Result } from '#wire';
 import type { BlockedValue } from '../memory/blocked-value.js';
 import type { Arity } from './usage.js';
 
@@ -63,8 +63,11 @@ interface Taking {
 
 /** A command that may change the entry under the record's key. */
 export interface Write extends Grammar, Taking {
-  /** `state` is null if there is no live entry. It must not change its arguments, and must not throw (the result is then `internal`). */
-  apply(state: CommandState | null, args: readonly Buffer[], record: CommandRecord): CommandEffect;
+  /**
+   * `state` is null if there is no live entry. It must not change its arguments, and must not throw (the result is then `internal`).
+   * A command whose effect has changed between releases has its earlier effect unless `flags` allow the new one.
+   */
+  apply(state: CommandState | null, args: readonly Buffer[], record: CommandRecord, flags: OpFlags): CommandEffect;
 }
 
 /**
@@ -159,12 +162,14 @@ export interface Rejection {
 export const COMPUTED_VALUE_BYTES_MAX = RECORD_BYTES_MAX;
 /** Size limit of a collection whose record allows large values. The collection must fit in one response between nodes. */
 export const COLLECTION_BYTES_MAX = 16 * 1024 * 1024;
-/** Data types whose entries lie in blocks when they are large. */
+/** Data types whose entries lie in blocks when they are large. Streams do, too, but have a flag of their own. */
 const COLLECTIONS: ReadonlySet<string> = new Set(['hash', 'list', 'set', 'sorted-set']);
 
 /** Returns the size limit of a value that a command makes. `dataType` is the entry's type after the command. */
-export const valueBytesMax = ({ allowsLarge }: Op, dataType: string): number =>
-  allowsLarge === true && COLLECTIONS.has(dataType) ? COLLECTION_BYTES_MAX : COMPUTED_VALUE_BYTES_MAX;
+export const valueBytesMax = ({ allowsLarge, allowsLargeStream }: OpFlags, dataType: string): number =>
+  (dataType === 'stream' ? allowsLargeStream : allowsLarge && COLLECTIONS.has(dataType))
+    ? COLLECTION_BYTES_MAX
+    : COMPUTED_VALUE_BYTES_MAX;
 
 /** Limit on an encoded result. Longer results are rejected, because those of writes are kept in memory and in snapshots. */
 export const RESULT_BYTES_MAX = 8 * 1024 * 1024;

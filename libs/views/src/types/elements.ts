@@ -1,4 +1,4 @@
-import { varintSize, writeVarint } from '#kernel';
+import { copyBytes, varintSize, writeVarint } from '#kernel';
 import { result, type Result } from '#wire';
 
 /**
@@ -50,10 +50,7 @@ export const elementResults = (elements: readonly Buffer[]): Result[] => element
 export const packed = (elements: readonly Buffer[]): Buffer => {
   const bytes = Buffer.allocUnsafe(elements.reduce((sum, { length }) => sum + varintSize(length) + length, 0));
   let at = 0;
-  for (const element of elements) {
-    at = writeVarint(bytes, at, element.length);
-    at += element.copy(bytes, at);
-  }
+  for (const element of elements) at = copyBytes(bytes, writeVarint(bytes, at, element.length), element);
   return bytes;
 };
 
@@ -66,6 +63,9 @@ export const compareAt = (bytes: Buffer, start: number, end: number, other: Buff
   }
   return end - start - other.length;
 };
+
+/** Orders like `Buffer.compare`, and is faster for short buffers. */
+export const compareBytes = (a: Buffer, b: Buffer): number => compareAt(a, 0, a.length, b);
 
 /** Tells whether the element at `second` is above the one at `first`, as bytes are ordered. */
 export const isAscending = (bytes: Buffer, first: number, second: number): boolean => {

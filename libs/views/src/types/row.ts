@@ -1,16 +1,24 @@
-import { assert, varintSize, writeVarint } from '#kernel';
+import { assert, copyBytes, varintSize, writeVarint } from '#kernel';
 import type { Result } from '#wire';
 import { BlockedValue, type Block } from '../memory/blocked-value.js';
 import type { CommandEffect, CommandRecord, CommandState } from './data-type.js';
 import { change } from './effects.js';
-import { compareAt, elementEnd, elementStart, elementsFrom, isAscending, lengthBefore } from './elements.js';
+import {
+  compareAt,
+  compareBytes,
+  elementEnd,
+  elementStart,
+  elementsFrom,
+  isAscending,
+  lengthBefore,
+} from './elements.js';
 
 /**
  * A row of items in the order of their type is the state of a list, set, hash or sorted set:
  *
  *     u8 version (1) · varint count · items
  *
- * A small row is one block, the bytes of the state. A large one is cut into blocks of whole items, so that a change copies only the blocks
+ * A stream is a row with another head. A small row is one block, the bytes of the state. A large one is cut into blocks of whole items, so that a change copies only the blocks
  * it affects. Results of commands must not depend on block boundaries, which differ from host to host.
  */
 const VERSION = 1;
@@ -57,7 +65,7 @@ export interface Row {
 }
 
 const headOf = (count: number): Buffer => {
-  const head = Buffer.alloc(1 + varintSize(count));
+  const head = Buffer.allocUnsafe(1 + varintSize(count));
   head[0] = VERSION;
   writeVarint(head, 1, count);
   return head;
@@ -66,12 +74,12 @@ const headOf = (count: number): Buffer => {
 class BlockedRow extends BlockedValue implements Row {
   constructor(
     readonly kind: RowKind,
+    head: Buffer,
     readonly count: number,
     blocks: readonly Block[],
     readonly itemBytes: number,
     readonly index: RowIndex | null,
   ) {
-    const head = headOf(count);
     super(head, blocks, head.length + itemBytes, index?.memoryBytes);
   }
 }
@@ -81,8 +89,18 @@ export const rowOf = (kind: RowKind, state: Pick<CommandState, 'value' | 'blocks
   if (state?.blocks instanceof BlockedRow) return state.blocks;
   const bytes = state?.value ?? NO_ROW;
   assert(bytes[0] === VERSION, 'a row of an unknown version');
-  const start = elementStart(bytes, 1);
-  const count = lengthBefore(bytes, 1);
+  return rowBehind(kind, { value: bytes }, elementStart(bytes, 1), lengthBefore(bytes, 1));
+};
+
+/** Returns the row of a state whose head ends at `start`. */
+export const rowBehind = (
+  kind: RowKind,
+  state: Pick<CommandState, 'value' | 'blocks'>,
+  start: number,
+  count: number,
+): Row => {
+  if (state.blocks instanceof BlockedRow) return state.blocks;
+  const bytes = state.value;
   const blocks = [{ bytes, start, items: count / kind.elements }];
   return { kind, count, blocks, itemBytes: bytes.length - start, index: null };
 };
@@ -112,7 +130,7 @@ const ONE_KEY = [0];
 
 /** Returns the place of each key, in a row whose items ascend by their first element. Each block is walked at most once. */
 export const placesOf = (row: Row, keys: readonly Buffer[]): Place[] => {
-  const order = keys.length === 1 ? ONE_KEY : [...keys.keys()].sort((a, b) => Buffer.compare(keys[a], keys[b]));
+  const order = keys.length === 1 ? ONE_KEY : keys.map((_, i) => i).sort((a, b) => compareBytes(keys[a], keys[b]));
   const places: Place[] = [];
   for (let next = 0; next < order.length;) next = findInBlock(row, keys, order, next, places);
   return places;
@@ -173,7 +191,9 @@ export const placeAt = (
   }
   const { bytes, start } = blocks[block];
   let at = start;
-  for (let left = index - before; left > 0; left--) at = kind.end(bytes, at);
+  // A direct call is inlined, which matters at the far end of a list.
+  if (kind.end === elementEnd) for (let left = index - before; left > 0; left--) at = elementEnd(bytes, at);
+  else for (let left = index - before; left > 0; left--) at = kind.end(bytes, at);
   return { block, at };
 };
 
@@ -211,8 +231,10 @@ export const itemsBefore = ({ blocks }: Row, block: number): number => {
 };
 
 /** Returns all elements without copying them. */
-export const elementsOf = ({ kind, blocks }: Row): Buffer[] =>
-  blocks.flatMap(({ bytes, start, items }) => elementsFrom(bytes, start, items * kind.elements));
+export const elementsOf = ({ kind, blocks }: Row): Buffer[] => {
+  const parts = blocks.map(({ bytes, start, items }) => elementsFrom(bytes, start, items * kind.elements));
+  return parts.length === 1 ? parts[0] : parts.flat();
+};
 
 /** Returns the elements with the indexes `from` … `to`, exclusive, in a row of single elements. */
 export const elementsBetween = (row: Row, from: number, to: number): Buffer[] => {
@@ -231,7 +253,7 @@ export const elementsBetween = (row: Row, from: number, to: number): Buffer[] =>
 
 /* ---- changing a row ---- */
 
-/** Replaces the bytes `from` … `to` of a block with `insert`. If both are equal, it only inserts. */
+/** Replaces the bytes `from` … `to` of a block with `insert`. Both are whole items. If `from` equals `to`, it only inserts. */
 export interface Edit extends Place {
   readonly insert: Buffer | null;
 }
@@ -277,14 +299,14 @@ const edited = (
   allocate: (length: number) => Buffer,
 ): Buffer => {
   const made = allocate(head.length + bytes.length - start + growthBy(edits));
-  let at = head.copy(made);
+  let at = copyBytes(made, 0, head);
   let next = start;
   for (const { from, to, insert } of edits) {
-    at += bytes.copy(made, at, next, from);
-    if (insert !== null) at += insert.copy(made, at);
+    at = copyBytes(made, at, bytes, next, from);
+    if (insert !== null) at = copyBytes(made, at, insert);
     next = to;
   }
-  bytes.copy(made, at, next);
+  copyBytes(made, at, bytes, next);
   return made;
 };
 
@@ -328,13 +350,27 @@ const isWellFormed = (kind: RowKind, bytes: Buffer, start: number, count: number
   return items * kind.elements === count;
 };
 
-const inBlocks = (kind: RowKind, value: Buffer, count: number): Buffer | BlockedRow => {
-  const start = elementStart(value, 1);
+const inBlocks = (kind: RowKind, value: Buffer, head: Buffer, count: number): Buffer | BlockedRow => {
+  const start = head.length;
   if (!isWellFormed(kind, value, start, count)) return value;
   const blocks = cut(kind, value, start);
   const index = kind.indexOf?.(blocks);
-  return index === null ? value : new BlockedRow(kind, count, blocks, value.length - start, index ?? null);
+  return index === null ? value : new BlockedRow(kind, head, count, blocks, value.length - start, index ?? null);
 };
+
+const itemsBetween = (kind: RowKind, bytes: Buffer, from: number, to: number): number => {
+  let items = 0;
+  for (let at = from; at < to; at = kind.end(bytes, at)) items++;
+  return items;
+};
+
+/** Returns the number of items in a block after these edits, without walking the items that stay. */
+const itemsAfter = (kind: RowKind, { bytes, items }: Block, edits: readonly Edit[]): number =>
+  edits.reduce(
+    (sum, { from, to, insert }) =>
+      sum - itemsBetween(kind, bytes, from, to) + (insert === null ? 0 : itemsBetween(kind, insert, 0, insert.length)),
+    items,
+  );
 
 /** A block smaller than this share of `blockBytesMax` is merged with the next one, if both fit in one. */
 const JOINED_BELOW = 1 / 4;
@@ -355,26 +391,36 @@ const changedBlocks = ({ kind, blocks: before }: Row, edits: readonly Edit[]): B
       block + 1 < blocks.length &&
       bytes.length + next!.bytes.length <= blockBytesMax;
     if (joins) bytes = edited(bytes, next!, [], allocateBlock);
-    const made = cut(kind, bytes, 0);
-    if (made.length === 1 && !joins) blocks[block] = made[0];
-    else blocks.splice(block, joins ? 2 : 1, ...made);
+    if (joins || bytes.length === 0 || bytes.length > blockBytesMax)
+      blocks.splice(block, joins ? 2 : 1, ...cut(kind, bytes, 0));
+    else blocks[block] = { bytes, start: 0, items: itemsAfter(kind, blocks[block], own) };
     end = first;
   }
   return blocks;
 };
 
-const changedRow = (row: Row, count: number, edits: readonly Edit[]): Buffer | BlockedValue => {
-  const { kind, blocks, index } = row;
+const changedIndex = ({ blocks, index }: Row, edits: readonly Edit[]): RowIndex | null => {
+  if (index === null) return null;
+  const removed: Buffer[] = [];
+  const added: Buffer[] = [];
+  for (const { block, from, to, insert } of edits) {
+    if (from < to) removed.push(blocks[block].bytes.subarray(from, to));
+    if (insert !== null) added.push(insert);
+  }
+  return index.changed(removed, added);
+};
+
+/** Returns the state with this head and `count` elements, after edits that ascend and do not overlap. */
+export const changedRow = (row: Row, head: Buffer, count: number, edits: readonly Edit[]): Buffer | BlockedValue => {
+  const { kind, blocks } = row;
   const itemBytes = row.itemBytes + growthBy(edits);
   const isLarge = itemBytes > BLOCK_SIZES.packedBytesMax;
   if (!(row instanceof BlockedRow)) {
-    const value = edited(headOf(count), blocks[0], edits, Buffer.allocUnsafe);
-    return isLarge ? inBlocks(kind, value, count) : value;
+    const value = edited(head, blocks[0], edits, Buffer.allocUnsafe);
+    return isLarge ? inBlocks(kind, value, head, count) : value;
   }
-  if (!isLarge) return new BlockedRow(kind, count, changedBlocks(row, edits), itemBytes, null).toBuffer();
-  const removed = edits.flatMap(({ block, from, to }) => (from < to ? [blocks[block].bytes.subarray(from, to)] : []));
-  const added = edits.flatMap(({ insert }) => insert ?? []);
-  return new BlockedRow(kind, count, changedBlocks(row, edits), itemBytes, index?.changed(removed, added) ?? null);
+  if (!isLarge) return new BlockedRow(kind, head, count, changedBlocks(row, edits), itemBytes, null).toBuffer();
+  return new BlockedRow(kind, head, count, changedBlocks(row, edits), itemBytes, changedIndex(row, edits));
 };
 
 /** Returns the effect of these edits, which ascend and do not overlap. `count` is the row's new count; 0 deletes the entry. */
@@ -384,7 +430,9 @@ export const changeRow = (
   row: Row,
   { count, edits, answer }: { readonly count: number; readonly edits: readonly Edit[]; readonly answer: Result },
 ): CommandEffect =>
-  count === 0 ? { effect: 'delete', result: answer } : change(state, record, changedRow(row, count, edits), answer);
+  count === 0
+    ? { effect: 'delete', result: answer }
+    : change(state, record, changedRow(row, headOf(count), count, edits), answer);
 
 /* ---- kinds ---- */
 

@@ -9,7 +9,7 @@ import {
 } from '../data-type.js';
 import { decimalOf, decimalProblem, integerOf, integerProblem, isWord } from '../arguments.js';
 import { answer, decimalResult, decimalText, reject } from '../effects.js';
-import { distinct, elementAt, elementEnd, elementResults, packed } from '../elements.js';
+import { compareBytes, distinct, elementAt, elementEnd, elementResults, packed } from '../elements.js';
 import { REPEATED_MIN, chosenOf, randomProblem } from '../random-choice.js';
 import { HASH_ROW, changeRow, elementsOf, placesOf, readAt, rowOf, type Edit, type Place, type Row } from '../row.js';
 
@@ -31,29 +31,47 @@ const valuesOf = (state: CommandState | null, fields: readonly Buffer[]): (Buffe
 /** Returns each field once, ascending. A field that is given several times gets its last value. */
 const pairsOf = (args: readonly Buffer[]): [field: Buffer, value: Buffer][] => {
   if (args.length === PAIR) return [[args[0], args[1]]];
-  const pairs = new Map<string, [Buffer, Buffer]>();
-  for (let i = 0; i < args.length; i += PAIR) pairs.set(args[i].toString('latin1'), [args[i], args[i + 1]]);
-  return [...pairs.values()].sort(([a], [b]) => Buffer.compare(a, b));
+  const pairs: [Buffer, Buffer][] = [];
+  for (let i = 0; i < args.length; i += PAIR) pairs.push([args[i], args[i + 1]]);
+  pairs.sort((a, b) => compareBytes(a[0], b[0]));
+  return pairs.filter((pair, i) => i + 1 === pairs.length || compareBytes(pair[0], pairs[i + 1][0]) !== 0);
+};
+
+/** Sets fields to values. Without `given`, the answer is the number of new fields. */
+const putFields = (
+  state: CommandState | null,
+  args: readonly Buffer[],
+  record: CommandRecord,
+  given?: Result,
+): CommandEffect => {
+  const row = rowOf(HASH_ROW, state);
+  const pairs = pairsOf(args);
+  const fields = pairs.map((pair) => pair[0]);
+  const edits = placesOf(row, fields).map(({ block, from, to }, i): Edit => ({
+    block,
+    from,
+    to,
+    insert: packed(pairs[i]),
+  }));
+  const added = edits.reduce((sum, { from, to }) => sum + Number(from === to), 0);
+  return changeRow(state, record, row, {
+    count: row.count + PAIR * added,
+    edits,
+    answer: given ?? result.integer(added),
+  });
 };
 
 const hset: Write = {
   usage: 'key (field value)…',
   validate: (args) => (args.length % PAIR === 0 ? null : 'hset takes pairs of field and value'),
-  apply: (state, args, record) => {
-    const row = rowOf(HASH_ROW, state);
-    const pairs = pairsOf(args);
-    const fields = pairs.map(([field]) => field);
-    const edits = placesOf(row, fields).map((place, i): Edit => ({ ...place, insert: packed(pairs[i]) }));
-    const added = edits.reduce((sum, { from, to }) => sum + Number(from === to), 0);
-    return changeRow(state, record, row, { count: row.count + PAIR * added, edits, answer: result.integer(added) });
-  },
+  apply: (state, args, record) => putFields(state, args, record),
 };
 
 const hsetnx: Write = {
   usage: 'key field value',
   apply: (state, args, record) => {
     const [value] = valuesOf(state, args.slice(0, 1));
-    return value === null ? hset.apply(state, args, record) : answer(result.integer(0));
+    return value === null ? putFields(state, args, record) : answer(result.integer(0));
   },
 };
 
@@ -74,7 +92,9 @@ const hgetall: Read = {
   usage: 'key',
   read: (state) => {
     const elements = elementResults(fieldsAndValues(state));
-    return result.map(Array.from({ length: elements.length / PAIR }, (_, i) => [elements[2 * i], elements[2 * i + 1]]));
+    const pairs: [Result, Result][] = [];
+    for (let i = 0; i < elements.length; i += PAIR) pairs.push([elements[i], elements[i + 1]]);
+    return result.map(pairs);
   },
 };
 
@@ -84,7 +104,7 @@ const hdel: Write = {
     const row = rowOf(HASH_ROW, state);
     const edits = placesOf(row, distinct(args))
       .filter(({ from, to }) => from < to)
-      .map((place) => ({ ...place, insert: null }));
+      .map(({ block, from, to }) => ({ block, from, to, insert: null }));
     const removed = edits.length;
     if (removed === 0) return answer(result.integer(0));
     return changeRow(state, record, row, { count: row.count - PAIR * removed, edits, answer: result.integer(removed) });
@@ -139,7 +159,7 @@ const putSum = (
   field: Buffer,
   record: CommandRecord,
   { text, answer }: { readonly text: string; readonly answer: Result },
-): CommandEffect => ({ ...hset.apply(state, [field, Buffer.from(text)], record), result: answer }) as CommandEffect;
+): CommandEffect => putFields(state, [field, Buffer.from(text)], record, answer);
 
 const hincrby: Write = {
   usage: 'key field increment',

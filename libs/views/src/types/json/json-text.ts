@@ -16,7 +16,8 @@ export const isSafeMember = (name: string): boolean => !UNSAFE.has(name);
  */
 export const parseJson = (bytes: Buffer): { readonly value: Json } | { readonly problem: string } => {
   if (!isUtf8(bytes)) return { problem: 'is not UTF-8' };
-  if (depthOfText(bytes) > JSON_DEPTH_MAX) return { problem: `is nested deeper than ${JSON_DEPTH_MAX}` };
+  if (bytes.length > JSON_DEPTH_MAX && depthOfText(bytes) > JSON_DEPTH_MAX)
+    return { problem: `is nested deeper than ${JSON_DEPTH_MAX}` };
   let value: Json;
   try {
     value = JSON.parse(bytes.toString()) as Json;

@@ -34,7 +34,8 @@ const popFirst = (type: DataType, ends: Readonly<Record<string, string>>): Multi
     const problem = typeProblem([states[at]], type.name);
     if (problem !== null) return problem;
     const command = type.commands[ends[Object.keys(ends).find((name) => isWord(end, name))!]];
-    const popped = 'apply' in command ? command.apply(states[at], [count], { ...record, expiresAt: null }) : NOTHING;
+    const popped =
+      'apply' in command ? command.apply(states[at], [count], { ...record, expiresAt: null }, {}) : NOTHING;
     if (popped.effect === 'reject') return popped;
     const effects = states.map((_, i) => (i === at ? asType(popped, type.name) : NOTHING));
     const key = result.bytes(at === 0 ? record.key : keys[at - 1]);

@@ -16,7 +16,7 @@ const write = (
   record: CommandRecord,
 ) => {
   const command = type.commands[name];
-  return 'apply' in command ? command.apply(state, args, record) : NOTHING;
+  return 'apply' in command ? command.apply(state, args, record, {}) : NOTHING;
 };
 
 const stateAfter = (effect: CommandEffect, before: CommandState): CommandState | null =>

@@ -33,13 +33,30 @@ const markOf = (length: number, last: number): number => (length * 257 + last) &
 /** Returns the items of those members that exist, by the member's latin1 text. */
 export const itemsOf = (row: Row, members: readonly Buffer[]): Map<string, FoundItem> => {
   const { index } = row;
-  if (!(index instanceof MemberIndex)) return itemsOfBlock(row, members);
+  if (!(index instanceof MemberIndex))
+    return members.length === 1 ? itemOfBlock(row, members[0]) : itemsOfBlock(row, members);
   const found = new Map<string, FoundItem>();
   for (const member of members) {
     for (const score of index.scoresOf(member)) {
       const item = placeOf(row, { member, score });
       if (item.from < item.to) found.set(member.toString('latin1'), item);
     }
+  }
+  return found;
+};
+
+/** Scans a row of one block for a single member, which needs no table. */
+const itemOfBlock = ({ blocks: [{ bytes, start }] }: Row, member: Buffer): Map<string, FoundItem> => {
+  const found = new Map<string, FoundItem>();
+  const { length } = member;
+  const itemBytes = SCORE_BYTES + varintSize(length) + length;
+  for (let from = start, index = 0; from < bytes.length; index++) {
+    const to = elementEnd(bytes, from + SCORE_BYTES);
+    // Members often share a prefix, so the last byte is compared first.
+    const isCandidate = to - from === itemBytes && (length === 0 || bytes[to - 1] === member[length - 1]);
+    if (isCandidate && compareAt(bytes, elementStart(bytes, from + SCORE_BYTES), to, member) === 0)
+      return found.set(member.toString('latin1'), { block: 0, from, to, index, score: bytes.readDoubleLE(from) });
+    from = to;
   }
   return found;
 };

@@ -126,7 +126,7 @@ const INCR = Buffer.from('incr');
 const zincrby: Write = {
   usage: 'key increment member',
   validate: ([by]) => scoreProblem(by, 'increment'),
-  apply: (state, args, record) => zadd.apply(state, [INCR, ...args], record),
+  apply: (state, args, record) => zadd.apply(state, [INCR, ...args], record, {}),
 };
 
 const zrem: Write = {

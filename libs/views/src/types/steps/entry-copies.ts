@@ -1,35 +1,54 @@
-import { asLogTime, asOffset, type LogTime } from '#kernel';
+import { LEVEL_OF, asLogTime, asOffset, type LogTime } from '#kernel';
 import {
   ALSO,
   RESTORE_ENTRY,
-  STEPS,
-  allowLarge,
   decodeOp,
   encodeOp,
+  flaggedOp,
   result,
   type KeyCondition,
   type Op,
   type Result,
 } from '#wire';
 import { isWord } from '../arguments.js';
+import { commandsOfCollection } from '../collection-commands.js';
 import type { ApplyResult, KeyCommand } from '../../state/view-query.js';
 import type { CommandEffect, CommandRecord, CommandState, Commands, FoundCommand, Rejection } from '../data-type.js';
 import { answer } from '../effects.js';
 import { checkAnswer, checkEffect, runCommand } from '../run-command.js';
-import { encodeStep, takeStep, type Step, type SteppedEntry } from './step.js';
+import { takeStep, type Step, type SteppedEntry } from './step.js';
+import { STEP_BYTES_MAX, bytesOfStep, stepsOps, type StepChain } from './step-chain.js';
 
 /** An entry as it was read, and as the commands since then have left it. */
 interface Copy extends SteppedEntry {
   readonly key: Buffer;
+  /** The key in latin1. */
+  readonly name: string;
   /** The entry's version when it was read. */
   readonly version: number;
-  readonly steps: readonly Step[];
+  readonly steps: StepChain | null;
 }
+
+/** The size of the copies and their changes so far. */
+export interface CopiesSize {
+  readonly entries: number;
+  readonly steps: number;
+  /** Bytes that the conditions and steps will take in the log. */
+  readonly logBytes: number;
+  /** Bytes of the values in memory, without blocks, which the copies share with the view. */
+  readonly valueBytes: number;
+}
+
+/** Bytes that an entry's condition and the frame of its record take beside the key. */
+const ENTRY_LOG_BYTES = 32;
+
+const valueBytesOf = (state: CommandState | null): number =>
+  state === null || state.blocks !== undefined ? 0 : state.value.length;
 
 /** Where entries are copied from. */
 export interface CopySource {
   /** Adds copies of the entries synchronously. Returns false if they must be fetched instead. */
-  copyNow(keys: readonly Buffer[], copies: EntryCopies): boolean;
+  copyNow(keys: readonly Buffer[]): boolean;
 }
 
 /** A command concerns an entry that is not copied yet. */
@@ -42,6 +61,7 @@ export class MissingCopy extends Error {
 /** The offset of a record that is not in the log yet. No command reads it. */
 const NO_OFFSET = asOffset(Number.MAX_SAFE_INTEGER);
 
+const NO_STEP: Step = {};
 const LEFT = Buffer.from('left');
 const RIGHT = Buffer.from('right');
 
@@ -70,21 +90,35 @@ export class EntryCopies {
   private readonly offsets = new Set<number>();
   /** The copies as they were at the last `mark`. */
   private before = new Map<string, Copy>();
+  /** The names of the copies that were added since the last `mark`. */
+  private added: string[] = [];
+  private readonly counted = { entries: 0, steps: 0, logBytes: 0, valueBytes: 0 };
+  private countedAtMark: CopiesSize = { ...this.counted };
 
   constructor(
     private readonly commands: Commands,
     /** The log time at which the copies were made. It does not advance. */
     readonly time: LogTime,
     private readonly source: CopySource | null = null,
-    /** Collections may have more than 1 MiB. */
-    private readonly allowsLarge = false,
+    /** The cluster's level, which decides the flags of commands. */
+    private readonly level: number = LEVEL_OF.scripts,
   ) {}
 
   /** `state` is the entry at this offset of the view, or null if there was none. */
   add(key: Buffer, state: CommandState | null, offset: number): void {
     this.offsets.add(offset);
     const version = state?.version ?? 0;
-    this.copies.set(textOf(key), { key: Buffer.from(key), state, version, steps: [], expiresByDefault: false });
+    const name = textOf(key);
+    if (this.copies.has(name)) return;
+    this.copies.set(name, { key: Buffer.from(key), name, state, version, steps: null, expiresByDefault: false });
+    this.added.push(name);
+    this.counted.entries++;
+    this.counted.logBytes += 2 * key.length + ENTRY_LOG_BYTES;
+    this.counted.valueBytes += valueBytesOf(state);
+  }
+
+  get size(): CopiesSize {
+    return this.counted;
   }
 
   get keys(): Buffer[] {
@@ -109,14 +143,14 @@ export class EntryCopies {
     const name = textOf(key);
     const copy = this.copies.get(name);
     if (copy !== undefined) return copy;
-    this.ensureCopied([key]);
+    if (!this.source?.copyNow([key])) throw new MissingCopy([key]);
     return this.copies.get(name)!;
   }
 
   /** @throws MissingCopy with all missing keys */
-  private ensureCopied(keys: readonly Buffer[]): void {
+  ensureCopied(keys: readonly Buffer[]): void {
     const missing = keys.filter((key) => !this.copies.has(textOf(key)));
-    if (missing.length > 0 && !this.source?.copyNow(missing, this)) throw new MissingCopy(missing);
+    if (missing.length > 0 && !this.source?.copyNow(missing)) throw new MissingCopy(missing);
   }
 
   private recordOf(key: Buffer): CommandRecord {
@@ -125,25 +159,29 @@ export class EntryCopies {
 
   /** @throws MissingCopy */
   read({ key, name, args }: KeyCommand): ApplyResult {
-    return this.apply({ key, op: encodeOp(name, args) });
+    const found = this.commands.find(name);
+    if (found === undefined || !('read' in found.command)) return this.apply({ key, op: encodeOp(name, args) });
+    return resultOf(takeStep(this.commands, this.at(key), NO_STEP, this.recordOf(key), ignored, { name, args }).effect);
   }
 
   /** Applies the record to the copies as a view would. @throws MissingCopy */
-  apply({ key, ...given }: Step & { readonly key: Buffer }): ApplyResult {
-    const step = given.op !== undefined && this.allowsLarge ? { ...given, op: allowLarge(given.op) } : given;
+  apply({ key, op: given, value, ttlMs, contentType }: Step & { readonly key: Buffer }): ApplyResult {
+    const step = { op: given && flaggedOp(given, this.level), value, ttlMs, contentType };
     const op = step.op === undefined ? null : decodeOp(step.op);
     if (op !== null) {
       // An ALSO record has no effect itself; the multi-key command after it does the work.
       if (op.name === ALSO) return resultOf({ effect: 'none' });
       if (op.name === 'lmove') return this.move(key, op.args);
       if (op.name === 'rpoplpush') return this.move(key, [op.args[0], RIGHT, LEFT]);
+      if (op.name === 'smove') return this.moveMember(key, op.args);
       const found = this.commands.find(op.name);
       if (found !== undefined && 'keys' in found.command) return this.applyToKeys(key, found, op);
     }
     const copy = this.at(key);
-    const { effect, ...after } = takeStep(this.commands, copy, step, this.recordOf(key), ignored);
+    const { effect, state, expiresByDefault } = takeStep(this.commands, copy, step, this.recordOf(key), ignored, op);
     if (effect.effect === 'put' || effect.effect === 'renew' || effect.effect === 'delete') {
-      this.change({ ...copy, ...after, steps: [...copy.steps, step] });
+      const steps = { last: step, earlier: copy.steps };
+      this.change(copy, { key: copy.key, name: copy.name, state, version: copy.version, steps, expiresByDefault });
     }
     return resultOf(effect);
   }
@@ -163,6 +201,19 @@ export class EntryCopies {
     if (pushed.ok) return popped;
     this.apply({ key: source, op: encodeOp(isWord(from, 'left') ? 'lpush' : 'rpush', [value]) });
     return pushed;
+  }
+
+  /** Moves a member by adding and removing it, for the same reason. */
+  private moveMember(source: Buffer, [destination, member]: readonly Buffer[]): ApplyResult {
+    this.ensureCopied([source, destination]);
+    const isMember = this.read({ key: source, name: 'sismember', args: [member] });
+    if (!isMember.ok || this.at(source).state === null) return isMember;
+    const target = this.read({ key: destination, name: 'scard', args: [] });
+    if (!target.ok) return target;
+    const isAbsent = isMember.value?.tag === 'integer' && isMember.value.value === 0;
+    if (isAbsent || source.equals(destination)) return isMember;
+    const added = this.apply({ key: destination, op: encodeOp('sadd', [member]) });
+    return added.ok ? this.apply({ key: source, op: encodeOp('srem', [member]) }) : added;
   }
 
   private applyToKeys(key: Buffer, found: FoundCommand, op: Op): ApplyResult {
@@ -205,30 +256,57 @@ export class EntryCopies {
     if (effect.effect === 'delete') this.apply({ key, value: null });
     if (effect.effect !== 'put') return;
     const { value, dataType = '', expiresAt = null, contentType } = effect;
-    this.apply({
-      key,
-      value: Buffer.isBuffer(value) ? value : value.toBuffer(),
-      ...(contentType && { contentType }),
-      ...(dataType !== '' && { op: encodeOp(RESTORE_ENTRY, [Buffer.from(dataType)]) }),
-    });
+    const bytes = Buffer.isBuffer(value) ? value : value.toBuffer();
+    const refill = bytes.length > STEP_BYTES_MAX ? commandsOfCollection(dataType, bytes) : null;
+    if (refill === null) {
+      this.apply({
+        key,
+        value: bytes,
+        ...(contentType && { contentType }),
+        ...(dataType !== '' && { op: encodeOp(RESTORE_ENTRY, [Buffer.from(dataType)]) }),
+      });
+    } else {
+      this.apply({ key, value: null });
+      for (const { name, args } of refill) this.apply({ key, op: encodeOp(name, args) });
+    }
     if (expiresAt !== null) this.apply({ key, op: encodeOp('pexpireat', [Buffer.from(String(expiresAt))]) });
   }
 
-  private change(copy: Copy): void {
-    const name = textOf(copy.key);
-    if (!this.before.has(name)) this.before.set(name, this.copies.get(name)!);
-    this.copies.set(name, copy);
+  private change(from: Copy, to: Copy): void {
+    const { name } = from;
+    if (!this.before.has(name)) this.before.set(name, from);
+    this.copies.set(name, to);
+    this.counted.steps++;
+    this.counted.logBytes += bytesOfStep(to.steps!.last);
+    this.counted.valueBytes += valueBytesOf(to.state) - valueBytesOf(from.state);
   }
 
-  /** Sets the point to which `revert` returns. */
+  /** Sets the point to which `revert` and `abandon` return. */
   mark(): void {
+    this.before = new Map();
+    this.added = [];
+    this.countedAtMark = { ...this.counted };
+  }
+
+  /** Undoes the changes since the last `mark`, and keeps the copies for another attempt. */
+  revert(): void {
+    for (const [name, copy] of this.before) {
+      const changed = this.copies.get(name)!;
+      for (let steps = changed.steps; steps !== copy.steps; steps = steps!.earlier) {
+        this.counted.steps--;
+        this.counted.logBytes -= bytesOfStep(steps!.last);
+      }
+      this.counted.valueBytes += valueBytesOf(copy.state) - valueBytesOf(changed.state);
+      this.copies.set(name, copy);
+    }
     this.before = new Map();
   }
 
-  /** Undoes the changes since the last `mark`. */
-  revert(): void {
-    for (const [name, copy] of this.before) this.copies.set(name, copy);
-    this.mark();
+  /** Undoes the changes since the last `mark`, and drops the copies made since, so that their entries need no conditions. */
+  abandon(): void {
+    this.revert();
+    for (const name of this.added.splice(0)) this.copies.delete(name);
+    Object.assign(this.counted, this.countedAtMark);
   }
 
   /** Returns the conditions under which the commands have the same effect on the entries themselves. */
@@ -239,11 +317,13 @@ export class EntryCopies {
     }));
   }
 
-  /** A record for each entry that was changed. */
+  /** One record for each entry that was changed, or more if its steps do not fit in one. */
   records(): { readonly key: Buffer; readonly op: Buffer }[] {
-    return [...this.copies.values()]
-      .filter(({ steps }) => steps.length > 0)
-      .map(({ key, steps }) => ({ key, op: encodeOp(STEPS, steps.map(encodeStep)) }));
+    const records = [];
+    for (const { key, steps } of this.copies.values()) {
+      if (steps !== null) for (const op of stepsOps(steps)) records.push({ key, op });
+    }
+    return records;
   }
 }
 

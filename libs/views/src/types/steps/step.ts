@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter, TidelineError, asLogTime, type LogTime } from '#kernel';
-import { decodeOp } from '#wire';
+import { decodeOp, type Op } from '#wire';
 import type { CommandEffect, CommandRecord, CommandState, Commands, Rejection } from '../data-type.js';
 import { answer, reject, stateWith, storedValueOf } from '../effects.js';
 import { checkAnswer, checkEffect, entriesOf, runCommand } from '../run-command.js';
@@ -63,29 +63,30 @@ export interface SteppedAnswer extends SteppedEntry {
   readonly effect: CommandEffect;
 }
 
-/** `record` is the record that carries the steps. The step's value and time to live replace the record's. */
+/** `record` is the record that carries the steps. The step's value and time to live replace the record's. `decoded` is its op. */
 export const takeStep = (
   commands: Commands,
   entry: SteppedEntry,
   { op, value: given = null, ttlMs, contentType }: Step,
   record: CommandRecord,
   failed: (error: unknown) => void,
+  decoded: Op | null = op === undefined ? null : decodeOp(op),
 ): SteppedAnswer => {
   const value = given === null ? null : Buffer.from(given.buffer, given.byteOffset, given.length);
   const expiresAt = ttlMs === undefined ? null : asLogTime(record.logTime + ttlMs);
-  const own = { ...record, value, expiresAt };
-  if (op === undefined) {
+  const own = { key: record.key, value, offset: record.offset, logTime: record.logTime, expiresAt };
+  if (decoded === null) {
     const effect: CommandEffect = value === null ? { effect: 'delete' } : { effect: 'put', value };
     return changed(entry, effect, own, { dataType: '', contentType: contentType ?? null });
   }
-  const decoded = decodeOp(op);
   const { name } = decoded;
   const found = commands.find(name);
   if (found === undefined) return { ...entry, effect: reject('unknown-command', `no command ${name.slice(0, 64)}`) };
   const source = { dataType: entry.state?.dataType ?? null, states: () => [entry.state] };
   const effect = runCommand(found, decoded, own, source, failed, ([state], checkedArgs): CommandEffect | Rejection => {
     const { command } = found;
-    if ('apply' in command) return checkEffect(command.apply(state, checkedArgs, own), state !== null, found, decoded);
+    if ('apply' in command)
+      return checkEffect(command.apply(state, checkedArgs, own, decoded), state !== null, found, decoded);
     if (!('read' in command)) return reject('bad-request', `${name} is no step: it has several keys`);
     const read = checkAnswer(command.read(state, checkedArgs, { key: record.key, time: record.logTime }));
     return 'effect' in read ? read : answer(read);
@@ -103,7 +104,6 @@ const changed = (
   { offset, logTime, expiresAt }: CommandRecord,
   made: { readonly dataType: string; readonly contentType: string | null | undefined },
 ): SteppedAnswer => {
-  const at = { offset, logTime, version: offset };
   if (effect.effect === 'delete') return { state: null, expiresByDefault: false, effect };
   if (effect.effect === 'renew') {
     const until: LogTime | null = effect.expiresAt === undefined ? state!.expiresAt : effect.expiresAt;
@@ -120,7 +120,7 @@ const changed = (
     contentType = made.contentType === undefined ? (state?.contentType ?? null) : made.contentType,
   } = effect;
   return {
-    state: stateWith(effect.value, { ...at, expiresAt: until, dataType, contentType }),
+    state: stateWith(effect.value, { offset, logTime, version: offset, expiresAt: until, dataType, contentType }),
     expiresByDefault: until === null && (effect.expiresAt === undefined || state === null || expiresByDefault),
     effect,
   };

@@ -1,8 +1,25 @@
 import { LEVEL_OF, isTidelineError } from '#kernel';
-import { COPY_ENTRY, STEPS, decodeOp, result } from '#wire';
+import { COPY_ENTRY, STEPS, decodeOp, result, type Op } from '#wire';
 import { storedValueOf } from '../effects.js';
 import type { Commands, DataType, Read, Write } from '../data-type.js';
-import { decodeStep, takeStep, type SteppedEntry } from './step.js';
+import { decodeStep, takeStep, type Step, type SteppedEntry } from './step.js';
+
+interface DecodedStep {
+  readonly step: Step;
+  readonly op: Op | null;
+}
+
+/** The arguments that were decoded last. A view validates a record and then applies it, and so decodes it once. */
+let last: { readonly args: readonly Buffer[]; readonly steps: readonly DecodedStep[] } | null = null;
+
+/** @throws TidelineError `malformed-frame` · `unsupported-version` */
+const decodedStepsOf = (args: readonly Buffer[]): readonly DecodedStep[] => {
+  if (last?.args !== args) {
+    const steps = args.map(decodeStep).map((step) => ({ step, op: step.op === undefined ? null : decodeOp(step.op) }));
+    last = { args, steps };
+  }
+  return last.steps;
+};
 
 /**
  * Applies all of a script's changes to an entry, and stores the entry once. The gateway has run the steps on a copy (entry-copies.ts), and
@@ -13,7 +30,7 @@ const stepsOf = (commands: Commands): Write => ({
   since: LEVEL_OF.scripts,
   validate: (args) => {
     try {
-      const isNested = args.map(decodeStep).some(({ op }) => op !== undefined && decodeOp(op).name === STEPS);
+      const isNested = decodedStepsOf(args).some(({ op }) => op?.name === STEPS);
       return isNested ? 'a step has no steps' : null;
     } catch (error) {
       if (isTidelineError(error)) return error.message;
@@ -24,8 +41,8 @@ const stepsOf = (commands: Commands): Write => ({
     let entry: SteppedEntry = { state, expiresByDefault: false };
     let failure: unknown = null;
     let isPut = false;
-    for (const step of args) {
-      const after = takeStep(commands, entry, decodeStep(step), record, (error) => (failure ??= error));
+    for (const { step, op } of decodedStepsOf(args)) {
+      const after = takeStep(commands, entry, step, record, (error) => (failure ??= error), op);
       if (failure !== null) throw failure;
       isPut ||= after.effect.effect === 'put';
       entry = after;
@@ -34,13 +51,10 @@ const stepsOf = (commands: Commands): Write => ({
     if (after === null) return state === null ? { effect: 'none' } : { effect: 'delete' };
     if (!isPut) return after === state ? { effect: 'none' } : { effect: 'renew', expiresAt: after.expiresAt };
     const { dataType, contentType, expiresAt } = after;
-    return {
-      effect: 'put',
-      value: storedValueOf(after),
-      dataType,
-      contentType,
-      ...(!entry.expiresByDefault && { expiresAt }),
-    };
+    const value = storedValueOf(after);
+    return entry.expiresByDefault
+      ? { effect: 'put', value, dataType, contentType }
+      : { effect: 'put', value, dataType, contentType, expiresAt };
   },
 });
 

@@ -1,39 +1,45 @@
-/** The id of a stream's entry: `milliseconds-number`. */
-export interface StreamId {
-  readonly ms: number;
-  readonly seq: number;
-}
+/** The id of a stream's entry, `milliseconds-number`, as one number: the milliseconds in the upper 64 bits, the number in the lower. */
+export type StreamId = bigint;
 
-export const FIRST_ID: StreamId = { ms: 0, seq: 0 };
-export const LAST_ID: StreamId = { ms: Number.MAX_SAFE_INTEGER, seq: Number.MAX_SAFE_INTEGER };
+const PART_MAX = 2n ** 64n - 1n;
+export const FIRST_ID: StreamId = 0n;
+export const LAST_ID: StreamId = 2n ** 128n - 1n;
 
-const ID = /^(\d{1,16})(?:-(\d{1,16}))?$/;
+export const idOf = (ms: bigint, seq: bigint): StreamId => (ms << 64n) | seq;
+export const msOf = (id: StreamId): bigint => id >> 64n;
+export const seqOf = (id: StreamId): bigint => id & PART_MAX;
+
+export const textOfId = (id: StreamId): string => `${msOf(id)}-${seqOf(id)}`;
+
+const ID = /^(\d{1,20})(?:-(\d{1,20}))?$/;
 
 /** Parses an id, or returns null. `seq` is the default for an id that has only milliseconds. */
-export const streamIdOf = (text: string, seq: number): StreamId | null => {
+export const streamIdOf = (text: string, seq = 0n): StreamId | null => {
   const match = ID.exec(text);
   if (match === null) return null;
-  const id = { ms: Number(match[1]), seq: match[2] === undefined ? seq : Number(match[2]) };
-  return Number.isSafeInteger(id.ms) && Number.isSafeInteger(id.seq) ? id : null;
+  const parts = [BigInt(match[1]), match[2] === undefined ? seq : BigInt(match[2])] as const;
+  return parts[0] > PART_MAX || parts[1] > PART_MAX ? null : idOf(...parts);
 };
-
-export const compareIds = (one: StreamId, other: StreamId): number => one.ms - other.ms || one.seq - other.seq;
-
-export const textOfId = ({ ms, seq }: StreamId): string => `${ms}-${seq}`;
 
 /**
  * Parses a bound of a range: `-`, `+`, an id, or `(` and an exclusive id. Returns null if it is invalid. As in Redis, a missing sequence
  * number is filled in before the id is excluded, so the start `(5` leaves out only 5-0.
  */
-export const boundOf = (argument: Buffer, end: 'start' | 'end'): StreamId | null => {
-  const text = argument.toString('latin1');
+export const boundOf = (text: string, end: 'start' | 'end'): StreamId | null => {
   if (text === '-') return FIRST_ID;
   if (text === '+') return LAST_ID;
   const isExclusive = text.startsWith('(');
   const isStart = end === 'start';
-  const id = streamIdOf(isExclusive ? text.slice(1) : text, isStart ? FIRST_ID.seq : LAST_ID.seq);
+  const id = streamIdOf(isExclusive ? text.slice(1) : text, isStart ? 0n : PART_MAX);
   if (id === null || !isExclusive) return id;
-  const { ms, seq } = id;
-  if (isStart) return seq < Number.MAX_SAFE_INTEGER ? { ms, seq: seq + 1 } : { ms: ms + 1, seq: 0 };
-  return seq > 0 ? { ms, seq: seq - 1 } : { ms: ms - 1, seq: Number.MAX_SAFE_INTEGER };
+  if (id === (isStart ? LAST_ID : FIRST_ID)) return null;
+  return isStart ? id + 1n : id - 1n;
+};
+
+const SHORT_ID = /^(?:[+-]|\*\d*|\d{1,15}-\*|\(?(\d{1,16})(?:-(\d{1,16}))?)$/;
+
+/** Whether 0.2.0, whose ids have 53 bits in each part, reads this id, bound or pattern of a new id. */
+export const isShortId = (text: string): boolean => {
+  const match = SHORT_ID.exec(text);
+  return match !== null && Number.isSafeInteger(Number(match[1] ?? 0)) && Number.isSafeInteger(Number(match[2] ?? 0));
 };

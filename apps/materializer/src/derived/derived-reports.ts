@@ -1,0 +1,120 @@
+import { SLOTS, asOffset } from '#kernel';
+import { firstTopicOf, topicOfSource, type PartitionPlace, type ProjectionDescription, type ViewStats } from '#views';
+import type { DerivedDigest } from '#wire';
+import type { PartitionStats } from '../reads/view-stats.js';
+import type { DerivedVersions } from './derived-versions.js';
+import type { FeedReader } from './feed-reader.js';
+import type { RunningView } from './running-view.js';
+
+const sumOf = <Item>(items: readonly Item[], pick: (item: Item) => number): number =>
+  items.reduce((sum, item) => sum + pick(item), 0);
+
+const lagOf = (feeds: readonly FeedReader[]): number =>
+  sumOf(feeds, ({ commitOffset, input }) => Math.max(0, commitOffset - input.offset));
+
+/** The figures of each partition that the host serves. The heap of the operators is divided among them. */
+const partitionsOf = (view: RunningView | null): ViewStats['partitions'] => {
+  if (view === null) return [];
+  const { result } = view.dataflow;
+  return [...result.partitions].map(([partition, { map }]) => ({
+    partition,
+    offset: map.offset,
+    logTime: map.logTime,
+    commitOffset: asOffset(map.offset + lagOf(view.feeds)),
+    digest: map.digest,
+    entries: map.entries,
+    bytes: map.bytes + Math.round(view.heapBytes / result.partitions.size),
+  }));
+};
+
+export const derivedStatsOf = (versions: DerivedVersions): ViewStats => {
+  const partitions = partitionsOf(versions.serving());
+  return {
+    view: versions.name,
+    topic: firstTopicOf(versions.plans[0]),
+    kind: 'projection',
+    slots: SLOTS,
+    partitions,
+    entries: sumOf(partitions, ({ entries }) => entries),
+    bytes: sumOf(partitions, ({ bytes }) => bytes),
+  };
+};
+
+export const derivedGaugesOf = (versions: DerivedVersions, wallMs: number): PartitionStats[] => {
+  const view = versions.serving();
+  return partitionsOf(view).map(({ logTime, ...figures }, i) => ({
+    ...figures,
+    view: view!.dataflow.plan.definition.id,
+    lagSeconds: figures.commitOffset > figures.offset ? Math.max(0, wallMs - logTime) / 1000 : 0,
+    parked: i === 0 ? view!.dataflow.deadRows.size : 0,
+    archiveIncomplete: null,
+  }));
+};
+
+/** Describes the view. If none of its partitions on this host is among `places`, the description has no figures. */
+export const derivedDescriptionOf = (
+  versions: DerivedVersions,
+  places?: readonly PartitionPlace[],
+): ProjectionDescription => {
+  const { name, plans, rejection, newest } = versions;
+  const topic = firstTopicOf(plans[0]);
+  const isAsked = (partition: number): boolean =>
+    places?.some((place) => place.topic === topic && place.partition === partition) !== false;
+  const served = versions.serving();
+  const view = served?.placement.layout.owned.some(isAsked) === true ? served : null;
+  const plan = served?.placement.plan ?? plans[0];
+  const { lookupNames, sortedNames } = plan.definition.result;
+  const reason = versions.halt?.reason ?? view?.haltedError?.message.replace(/^.*? has halted: /, '');
+  const isBuilding = view !== null && newest !== null && !newest.isLive;
+  const offset = sumOf(newest?.feeds ?? [], ({ input }) => input.offset);
+  const target = offset + lagOf(newest?.feeds ?? []);
+  const percent = target === 0 ? 0 : Math.floor((offset / target) * 1000) / 10;
+  const running = view === null || view.isLive ? 'live' : 'building';
+  return {
+    view: name,
+    topic,
+    version: plan.definition.version,
+    state: rejection !== '' ? 'rejected' : reason === undefined ? running : 'halted',
+    indexes: lookupNames,
+    ...(sortedNames.length > 0 && { sorted: sortedNames }),
+    archive: false,
+    building: isBuilding ? { version: plans[0].definition.version, offset, target, percent, etaSeconds: null } : null,
+    halted: reason === undefined ? [] : [{ partition: 0, offset: asOffset(offset), reason }],
+    deadLetters: view?.dataflow.deadRows.size ?? 0,
+    rejection,
+    missedOutcomes: false,
+    derived: {
+      isPartitioned: plan.isPartitioned,
+      sources: plan.sources.map((source) => {
+        const feeds = view?.feeds.filter(({ input }) => input.source.planned === source) ?? [];
+        const broken = feeds.find(({ problem }) => problem !== null);
+        return {
+          kind: source.partials === null ? 'table' : 'events',
+          view: source.partials?.name ?? source.view,
+          topic: topicOfSource(source),
+          lag: lagOf(feeds),
+          lateEvents: sumOf(feeds, ({ input }) => input.lateEvents),
+          problem: broken === undefined ? '' : `partition ${broken.target.partition}: ${broken.problem!.message}`,
+        };
+      }),
+      publishTo:
+        plan.publishTo === null
+          ? null
+          : { topic: plan.publishTo, lag: view?.publisher?.lag ?? 0, problem: view?.publisher?.problem ?? '' },
+    },
+  };
+};
+
+/** Returns nothing while the view is changing. Hosts of an external topic have their own log times, and are not compared. */
+export const derivedDigestsOf = ({ name, newest }: DerivedVersions): DerivedDigest[] => {
+  if (newest === null || !newest.isSettled || newest.placement.topics.some(({ shared }) => shared)) return [];
+  const { dataflow, feeds, placement } = newest;
+  const positions = feeds.map(({ target, sourceId, input }) => [target.id, target.partition, sourceId, input.offset]);
+  const inputs = JSON.stringify([placement.plan.id, positions, dataflow.nextExpiries]);
+  return [...dataflow.result.partitions].map(([partition, { map }]) => ({
+    view: name,
+    partition,
+    inputs,
+    digest: map.digest,
+  }));
+};

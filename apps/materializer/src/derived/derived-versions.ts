@@ -1,0 +1,194 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { LogTopic } from '#command-log';
+import { TidelineError, repartitioned } from '#kernel';
+import { firstTopicOf, topicOfSource, type DerivedPlan, type Projection, type ReadPoint } from '#views';
+import { REPLACED } from '../partition/hosted-partition.js';
+import { assertCount } from '../reads/readable.js';
+import { RunningView, haltOf, placementIdOf, type Placement, type RunningViewHost } from './running-view.js';
+import { HERE } from './source-hosts.js';
+
+export interface DerivedRead {
+  readonly partition: number;
+  readonly at: ReadPoint;
+  readonly timeoutMs: number;
+  /** Dead letters can be listed while they halt the view. */
+  readonly ignoresHalt?: boolean;
+}
+
+/**
+ * One derived view on this host. A new version, or one for other partitions, is built beside the one that serves, and takes over when it
+ * has reached its first barriers.
+ */
+export class DerivedVersions {
+  /** Why the view is not hosted; empty if it is. */
+  rejection = 'the topics are not known yet';
+  /** Set when the view was dropped for its size. It stays dropped until its code or its placement changes. */
+  halt: { readonly id: string; readonly reason: string } | null = null;
+  newest: RunningView | null = null;
+  /** Serves until `newest` is live. */
+  older: RunningView | null = null;
+  /** The number of the view's partitions on all hosts. */
+  partitions = 1;
+
+  constructor(
+    readonly name: string,
+    /** The newest first. */
+    public plans: readonly DerivedPlan[],
+    private readonly host: RunningViewHost,
+  ) {}
+
+  get running(): RunningView[] {
+    return [this.older, this.newest].filter((each) => each !== null);
+  }
+
+  /** Returns the version that answers for the partition, or null if this host does not have it. */
+  serving(partition?: number): RunningView | null {
+    const has = ({ placement }: RunningView): boolean =>
+      partition === undefined || placement.layout.owned.includes(partition);
+    return this.running.find(has) ?? null;
+  }
+
+  /** Starts and stops versions to match the topics and their hosts. `rejection` is a reason that applies to all derived views. */
+  place(topics: readonly LogTopic[], rejection: string): void {
+    const [plan, olderPlan] = this.plans;
+    this.rejection = rejection || rejectionOf(plan, topics) || this.targetRejectionOf(plan, topics);
+    const wanted = this.rejection === '' ? this.placementOf(plan, topics) : null;
+    if (wanted !== null) this.partitions = wanted.layout.partitions;
+    if (wanted === null || wanted.layout.owned.length === 0) return this.close();
+    const id = placementIdOf(wanted);
+    if (id === (this.newest?.id ?? this.halt?.id)) return;
+    // An older view may serve on only if its keys are in the same partitions, and its topics are still as it reads them.
+    const canServe = ({ isLive, placement }: RunningView): boolean =>
+      isLive &&
+      placement.layout.partitions === this.partitions &&
+      placement.topics.every(({ id: topicId }) => topics.some((topic) => topic.id === topicId)) &&
+      isDeepStrictEqual(placement.layout.sources, this.placementOf(placement.plan, topics).layout.sources);
+    const before = this.running;
+    const hasOlder = before.length === 0 && olderPlan !== undefined && rejectionOf(olderPlan, topics) === '';
+    this.older = hasOlder
+      ? new RunningView(this.placementOf(olderPlan, topics), this.host)
+      : (before.find(canServe) ?? null);
+    this.halt = null;
+    this.newest = new RunningView(wanted, this.host);
+    for (const each of before) if (each !== this.older) each.close(REPLACED);
+  }
+
+  private placementOf(plan: DerivedPlan, known: readonly LogTopic[]): Placement {
+    const topics = plan.sources.map((source) => known.find(({ name }) => name === topicOfSource(source))!);
+    const partitions = plan.isPartitioned ? topics[0].partitions : 1;
+    const owned = [...Array(partitions).keys()].filter((partition) =>
+      this.host.hosts.of({ topic: topics[0].name, partition }).includes(HERE),
+    );
+    const sources = topics.map((topic, i) => ({
+      partitions: topic.partitions,
+      isScattered: plan.sources[i].partials === null && topic.shared?.hasKeysInAnyPartition === true,
+    }));
+    const target = known.find(({ name }) => name === plan.publishTo) ?? null;
+    return { plan, topics, target, layout: { partitions, owned, sources } };
+  }
+
+  private targetRejectionOf(plan: DerivedPlan, topics: readonly LogTopic[]): string {
+    if (plan.publishTo === null) return '';
+    const target = topics.find(({ name }) => name === plan.publishTo);
+    const { partitions } = topics.find(({ name }) => name === firstTopicOf(plan))!;
+    const named = `publishTo names ${plan.publishTo}, which`;
+    if (target === undefined) return `${named} is no topic: create it first`;
+    if (target.shared !== undefined || this.host.bookmarks === undefined) return `${named} is a topic of another Kafka`;
+    const { kind, defaultTtlMs, maxIdleMs, maxEntries, maxBytes } = target.view;
+    if (kind === 'none') return `${named} has no view to compare the rows with`;
+    if ((defaultTtlMs ?? maxIdleMs ?? maxEntries ?? maxBytes) !== null) return `${named} expires or evicts entries`;
+    if (plan.isPartitioned && target.partitions !== partitions)
+      return `${named} must have ${partitions} partitions, as the partitioned view has`;
+    return '';
+  }
+
+  /** Lets the newest version take over from the older one. */
+  promote(): void {
+    const { older } = this;
+    this.older = null;
+    older?.close(REPLACED);
+  }
+
+  /** Builds the view again. If it is known to be wrong, it does not serve meanwhile. */
+  rebuild(isWrong: boolean): void {
+    const { newest, older } = this;
+    if (newest === null || older !== null) return;
+    this.older = isWrong ? null : newest;
+    this.newest = new RunningView(newest.placement, this.host);
+    if (isWrong) newest.close(REPLACED);
+  }
+
+  /** Stops a version and frees its memory. */
+  drop(view: RunningView, reason: string): void {
+    if (view === this.older) return this.promote();
+    this.newest = null;
+    this.halt = { id: view.id, reason };
+    view.close(haltOf(this.name, reason));
+  }
+
+  /** @throws TidelineError `not-ready` | `unknown-partition` | `view-halted` */
+  viewOf(partition: number): RunningView {
+    const { name, rejection, halt } = this;
+    const view = this.serving(partition);
+    if (view !== null) return view;
+    if (rejection !== '') throw new TidelineError('not-ready', `view ${name} is not hosted: ${rejection}`);
+    if (partition >= this.partitions) {
+      const details = { view: name, partition };
+      throw new TidelineError('unknown-partition', `view ${name} has no partition ${partition}`, { details });
+    }
+    if (halt !== null) throw haltOf(name, halt.reason);
+    throw new TidelineError('not-ready', `view ${name}, partition ${partition} is on other nodes`);
+  }
+
+  /** Calls `read` when the partition is as fresh as the request demands. A read that waits for a replaced version moves to its successor. */
+  read<T>(request: DerivedRead, read: (rows: Projection, view: RunningView) => T): Promise<T> {
+    const { partition, at, timeoutMs, ignoresHalt = false } = request;
+    const { clock } = this.host;
+    const untilMs = clock.monotonicMs() + timeoutMs;
+    return new Promise((resolve, reject) => {
+      const orReject = (step: () => void): void => {
+        try {
+          step();
+        } catch (error) {
+          reject(error as Error);
+        }
+      };
+      const attempt = (): void => {
+        const { partitions = this.partitions } = at;
+        if (partitions < this.partitions && this.rejection === '') throw repartitioned(this.partitions);
+        const view = this.viewOf(partition);
+        assertCount(this.name, partitions, this.partitions);
+        const answer = (): void => {
+          const reason = ignoresHalt ? null : view.dataflow.deadRows.haltReason;
+          if (reason !== null) throw haltOf(this.name, reason);
+          resolve(read(view.dataflow.result.partitions.get(partition)!, view));
+        };
+        view.whenReadable(at, Math.max(1, Math.ceil(untilMs - clock.monotonicMs())), (error) => {
+          if (error === null) orReject(answer);
+          else if (error === REPLACED) orReject(attempt);
+          else reject(error);
+        });
+      };
+      attempt();
+    });
+  }
+
+  close(): void {
+    const { running } = this;
+    this.newest = this.older = this.halt = null;
+    for (const each of running) each.close(new TidelineError('not-ready', `view ${this.name} is being closed`));
+  }
+}
+
+const rejectionOf = ({ definition: { name }, sources }: DerivedPlan, topics: readonly LogTopic[]): string => {
+  if (topics.length === 0) return 'the topics are not known yet';
+  if (topics.some((topic) => topic.name === name)) return `a topic is named ${name} too`;
+  for (const source of sources) {
+    const topic = topics.find((each) => each.name === topicOfSource(source));
+    if (topic === undefined)
+      return source.topic === null ? `there is no view ${source.view}` : `there is no topic ${source.topic}`;
+    if (source.topic === null && topic.view.kind === 'none')
+      return `topic ${topic.name} has no view; read its records with events()`;
+  }
+  return '';
+};

@@ -1,0 +1,147 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { NO_OFFSET, asLogTime, partitionOf, type Clock } from '#kernel';
+import { count, events, sum, table, viewDefinitionOf, type ViewDeclaration } from '#views';
+import { encodeBatch } from '#wire';
+import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
+import { ViewHost, type ViewHostOptions } from '../view-host.js';
+
+const totalOf = (version: number, factor = 1, more = {}) =>
+  table<number>('numbers')
+    .aggregate({ total: sum((number) => factor * number) })
+    .view({ name: 'total', version, ...more });
+
+const closing: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const close of closing.splice(0)) await close();
+});
+
+const open = (projections: readonly ViewDeclaration[], options: Partial<ViewHostOptions> = {}, tickMs = 0) => {
+  const time = new VirtualTime();
+  const log = new MemoryCommandLog({ topics: [{ name: 'numbers', partitions: 2 }], clock: time, scheduler: time });
+  // With `tickMs`, each look at the clock takes time, so that work is spread over many turns.
+  let spentMs = 0;
+  const clock: Clock = { wallMs: () => time.wallMs(), monotonicMs: () => time.monotonicMs() + (spentMs += tickMs) };
+  const host = new ViewHost({ log, clock, scheduler: time, projections, ...options });
+  closing.push(
+    () => host.close(),
+    () => log.close(),
+  );
+  const append = (entries: readonly (readonly [string, unknown])[], more = {}) => {
+    const records = entries.map(([key, value]) => ({
+      key: Buffer.from(key),
+      value: Buffer.from(JSON.stringify(value)),
+      ...more,
+    }));
+    return log.append(
+      { topic: 'numbers', partition: partitionOf(records[0].key, 2) },
+      encodeBatch(records, { createTime: 1 }),
+    );
+  };
+  const read = async (view: string, key: string, isStale = false): Promise<unknown> => {
+    const at = { offset: NO_OFFSET, time: null, ...(!isStale && { maxLagMs: 0 }) };
+    const { entry } = await host.get({ view, partition: 0, key: Buffer.from(key), at, timeoutMs: 600_000 });
+    return entry && JSON.parse(entry.value.toString());
+  };
+  return {
+    time,
+    log,
+    host,
+    append,
+    read,
+    put: (key: string, value: unknown, more = {}) => time.until(append([[key, value]], more)),
+    get: (view = 'total', key = 'all', isStale = false) => time.until(read(view, key, isStale)),
+    wait: (ms: number) => time.until(new Promise<void>((resolve) => void time.after(ms, resolve))),
+  };
+};
+
+test('a row leaves the view when it expires, also while nobody writes', async () => {
+  const { put, get, wait } = open([totalOf(1)]);
+  await put('a', 1);
+  await put('b', 10, { ttlMs: 5000 });
+  expect(await get()).toEqual({ total: 11 });
+  await wait(8000);
+  expect(await get('total', 'all', true)).toEqual({ total: 1 });
+});
+
+test('a read asks the log to promise the present time only when a row is due to expire', async () => {
+  const { log, put, get, time } = open([totalOf(1)]);
+  const timedBarrier = log.barrier.bind(log);
+  let [promises, aheadMs] = [0, 0];
+  log.barrier = async (target, options) => {
+    const barrier = await timedBarrier(target, options);
+    const present = asLogTime(time.wallMs() + aheadMs);
+    if (options?.isUntimed) return { ...barrier, unloggedTime: present };
+    promises++;
+    return { ...barrier, time: present };
+  };
+  await put('a', 1);
+  await put('b', 10, { ttlMs: 3_600_000 });
+  expect([await get(), promises]).toEqual([{ total: 11 }, 0]);
+  aheadMs = 3_600_000;
+  expect([await get(), promises]).toEqual([{ total: 1 }, 2]);
+  expect([await get(), promises]).toEqual([{ total: 1 }, 2]);
+});
+
+test('the older version serves until the newer one has been built', async () => {
+  const { host, put, get, read, wait } = open([totalOf(1)]);
+  await put('a', 1);
+  await get();
+  host.changeProjections([viewDefinitionOf(totalOf(2, 100))]);
+  expect(await read('total', 'all', true)).toEqual({ total: 1 });
+  await wait(100);
+  expect([await get(), (await host.projections())[0].version]).toEqual([{ total: 100 }, 2]);
+});
+
+test('no read sees a part of a batch, although the work takes many turns', async () => {
+  const ofEvents = events<number[]>('numbers')
+    .aggregate({ total: sum(([number]) => number) })
+    .view({ name: 'events', version: 1 });
+  const ofTable = table<number[]>('numbers')
+    .aggregate({ total: sum(([number]) => number) })
+    .view({ name: 'table', version: 1 });
+  const { append, get, wait } = open([ofEvents, ofTable], {}, 0.05);
+  await wait(100);
+  await get('table');
+  await get('events');
+  const totals = new Set<unknown>();
+  for (let round = 1; round <= 3; round++) {
+    void append(Array.from({ length: 1200 }, (_, i) => [`k${i}`, [i < 600 ? round : -round]]));
+    for (let i = 0; i < 20; i++)
+      for (const view of ['table', 'events'])
+        totals.add(((await get(view, 'all', i % 10 < 9)) as { total: number } | null)?.total ?? 0);
+  }
+  expect([[...totals], await get('events')]).toEqual([[0], { total: 0 }]);
+});
+
+test.each([
+  [{ heapBytes: 400_000 }, '--max-old-space-size'],
+  [{ memoryBytes: 1_500_000 }, '--memory allows'],
+])('a view that outgrows %j halts with a message, and the others go on', async (limit, advice) => {
+  const large = table<number>('numbers')
+    .flatMap((length) => Array.from({ length }, (_, i) => i))
+    .groupBy((i) => ({ i }))
+    .aggregate({ rows: count() })
+    .view({ name: 'large', version: 1 });
+  const { host, put, get, wait } = open([large, totalOf(1)], limit);
+  await put('a', 4000);
+  await wait(2000);
+  await expect(get('large')).rejects.toMatchObject({ code: 'view-halted', message: expect.stringContaining(advice) });
+  expect([await get(), host.hosted.derived.problems().length]).toEqual([{ total: 4000 }, 1]);
+  expect(host.hosted.derived.bytes).toBeLessThan(200_000);
+});
+
+test('a view with onError halt refuses reads only while a bad row exists', async () => {
+  const { put, get } = open([totalOf(1, 1, { onError: 'halt' })]);
+  await put('a', 'x');
+  await expect(get()).rejects.toMatchObject({ code: 'view-halted' });
+  await put('a', 2);
+  expect(await get()).toEqual({ total: 2 });
+});
+
+test('a view of an unknown source is rejected with its name and the cause', async () => {
+  const { host, get, wait } = open([table('nothing').view({ name: 'lost', version: 1 })]);
+  await wait(100);
+  const message = 'view lost is not hosted: there is no view nothing';
+  await expect(get('lost')).rejects.toMatchObject({ code: 'not-ready', message });
+  expect(host.hosted.derived.problems()).toEqual([message]);
+});

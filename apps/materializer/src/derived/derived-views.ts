@@ -1,0 +1,232 @@
+import type { BookmarkedLog, ClusterDescription, CommandLog, LogTopic } from '#command-log';
+import { LEVEL_OF, formatByteSize, type Clock, type TurnBudget } from '#kernel';
+import { OPERATOR_ROWS_MAX, firstTopicOf, type PlannedViews } from '#views';
+import type { DerivedDigest, FeedRequest } from '#wire';
+import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
+import type { HostEvent } from '../host-events.js';
+import type { HostedViews } from '../hosted-views.js';
+import { after } from '../partition/scheduled.js';
+import { assertCount } from '../reads/readable.js';
+import { derivedDescriptionOf, derivedDigestsOf } from './derived-reports.js';
+import { DerivedVersions } from './derived-versions.js';
+import { feedPartition, type FeedMemory, type ReleasedChunk } from './partition-feed.js';
+import type { RunningView, RunningViewHost } from './running-view.js';
+import { HERE, SourceHosts, type SourceHostsOptions } from './source-hosts.js';
+import { ViewPublisher } from './view-publisher.js';
+
+const MAINTENANCE_MS = 1_000;
+/** Minimum time between two estimates of the heap, and between two sums of all views' bytes, which visit every slot. */
+const MEASURE_EVERY_MS = 50;
+const SUM_EVERY_MS = 500;
+/** The parts of the heap that derived views may fill, and the changes that wait in feeds. The rest is left for maps that double. */
+const VIEWS_HEAP_SHARE = 1 / 2;
+const FEEDS_HEAP_SHARE = 1 / 8;
+/** A first build delays the node's readiness only while it makes progress, so that one lost partition does not take out every node. */
+const BUILD_STALLED_MS = 10_000;
+
+const NOT_UPGRADED = 'derived views need all nodes to run 0.3.0 or later';
+
+export interface DerivedViewsOptions extends SourceHostsOptions {
+  readonly log: CommandLog;
+  readonly bookmarks?: BookmarkedLog;
+  readonly clock: Clock;
+  readonly share: TurnBudget;
+  /** The limit on the bytes of all views, and the size of V8's heap. Default: none. */
+  readonly memoryBytes?: number;
+  readonly heapBytes?: number;
+  /** Without it, digests are not compared. */
+  readonly digestIntervalMs?: number | undefined;
+}
+
+interface DerivedViewsHost {
+  readonly hosted: HostedViews;
+  readonly events: Subject<HostEvent>;
+  isReady(view: string, partition: number): boolean;
+}
+
+/** The derived views of a host, and the feeds that it serves to those of any host. */
+export class DerivedViews {
+  readonly byName = new Map<string, DerivedVersions>();
+  readonly parts: RunningViewHost;
+  private readonly feedMemory: FeedMemory;
+  private readonly subscription = new Subscription();
+  private timers: Subscription | null = null;
+  /** The views that have been reported as served. */
+  private readonly served = new WeakSet<RunningView>();
+  /** Views that were rebuilt after a difference without a majority. That is not repeated, since their code may be impure. */
+  private readonly rebuilt = new WeakSet<DerivedVersions>();
+  private topics: readonly LogTopic[] = [];
+  private measuredAtMs = -Infinity;
+  private summedAtMs = -Infinity;
+
+  constructor(
+    private readonly options: DerivedViewsOptions,
+    private readonly host: DerivedViewsHost,
+  ) {
+    const local = { feed: (request: FeedRequest) => this.feed(request), isReady: host.isReady.bind(host) };
+    this.parts = { ...options, events: host.events, hosts: new SourceHosts(options, local), worked: new Subject() };
+    this.feedMemory = { bytes: 0, bytesMax: (options.heapBytes ?? Infinity) * FEEDS_HEAP_SHARE };
+    this.subscription.add(this.parts.worked.subscribe((view) => this.worked(view)));
+  }
+
+  /** Replaces all registered views. A served version continues until its successor is live. */
+  change({ derived }: PlannedViews): void {
+    for (const [name, versions] of this.byName) if (!derived.has(name) && this.byName.delete(name)) versions.close();
+    for (const [name, plans] of derived) {
+      const versions = this.byName.get(name) ?? new DerivedVersions(name, plans, this.parts);
+      versions.plans = plans;
+      this.byName.set(name, versions);
+    }
+    if (derived.size > 0) this.timers ??= this.startTimers();
+    this.follow(this.topics);
+  }
+
+  private startTimers(): Subscription {
+    const { scheduler, digestIntervalMs } = this.options;
+    const timers = after(scheduler, MAINTENANCE_MS)
+      .pipe(repeat())
+      .subscribe(() => {
+        for (const view of this.running) view.maintain();
+        this.keepLimits();
+      });
+    if (digestIntervalMs === undefined) return timers;
+    const comparisons = after(scheduler, digestIntervalMs).pipe(concatMap(() => this.compareDigests()));
+    timers.add(comparisons.pipe(repeat()).subscribe());
+    return timers;
+  }
+
+  followCluster(description: ClusterDescription): void {
+    this.parts.hosts.follow(description);
+    this.follow(this.topics);
+  }
+
+  follow(topics: readonly LogTopic[]): void {
+    const { level = LEVEL_OF.derivedViews, nodes = [] } = this.parts.hosts.description ?? {};
+    const hasOldNodes =
+      level < LEVEL_OF.derivedViews && nodes.some(({ program }) => program.level < LEVEL_OF.derivedViews);
+    const rejection = hasOldNodes ? NOT_UPGRADED : '';
+    this.topics = topics;
+    for (const versions of this.byName.values()) versions.place(topics, rejection);
+  }
+
+  /** Streams a partition of this host's map views or projections. */
+  feed(request: FeedRequest): Observable<ReleasedChunk> {
+    const feedHost = { share: this.options.share, memory: this.feedMemory };
+    return defer(() => {
+      const hosted = this.host.hosted.partition(request.view, request.partition);
+      if (hosted.shared === null) assertCount(request.view, request.partitions, hosted.view.partitions);
+      return feedPartition(hosted, request, feedHost);
+    });
+  }
+
+  private get running(): RunningView[] {
+    return [...this.byName.values()].flatMap(({ running }) => running);
+  }
+
+  /** Bytes of the entries, and an estimate of the heap. */
+  get bytes(): number {
+    return this.running.reduce((sum, view) => sum + bytesOf(view), this.feedMemory.bytes);
+  }
+
+  /** The faults of derived views, in a few words each; empty when all is well. A rolling upgrade must be able to go on, and is none. */
+  problems(): string[] {
+    return [...this.byName.values()].flatMap((versions) => {
+      const { view, rejection, halted } = derivedDescriptionOf(versions);
+      if (rejection !== '' && rejection !== NOT_UPGRADED) return [`view ${view} is not hosted: ${rejection}`];
+      return halted.map(({ reason }) => `view ${view} has halted: ${reason}`);
+    });
+  }
+
+  /** The names of the views whose first builds delay the node's readiness. */
+  get building(): string[] {
+    const nowMs = this.options.clock.monotonicMs();
+    return [...this.byName.values()].flatMap((versions) => {
+      const served = versions.serving();
+      return served?.isLive === false && nowMs - served.progressMs < BUILD_STALLED_MS ? [versions.name] : [];
+    });
+  }
+
+  private worked(view: RunningView): void {
+    const { name, version } = view.placement.plan.definition;
+    const versions = this.byName.get(name);
+    if (view.failure !== null) return this.drop(view, view.failure.message);
+    if (view === versions?.newest && view.isLive && !this.served.has(view)) {
+      this.served.add(view);
+      versions.promote();
+      const { target } = view.placement;
+      if (target !== null) view.publisher = new ViewPublisher(view, target, this.parts);
+      this.host.events.next({ type: 'version-served', view: name, version });
+    }
+    this.keepLimits();
+  }
+
+  /** Drops the largest derived view when the heap or the memory is full, before V8 or the operating system ends the process. */
+  private keepLimits(): void {
+    const nowMs = this.options.clock.monotonicMs();
+    const { memoryBytes = Infinity, heapBytes = Infinity } = this.options;
+    if (nowMs - this.measuredAtMs < MEASURE_EVERY_MS) return;
+    this.measuredAtMs = nowMs;
+    const { running } = this;
+    const longest = running.find(({ dataflow }) => dataflow.rows > OPERATOR_ROWS_MAX);
+    if (longest !== undefined)
+      return this.drop(longest, `one of its steps has more than ${OPERATOR_ROWS_MAX} rows; use partitioned: true`);
+    const heap = running.reduce((sum, view) => sum + view.heapBytes, 0);
+    const isSumDue = memoryBytes < Infinity && nowMs - this.summedAtMs >= SUM_EVERY_MS;
+    if (isSumDue) this.summedAtMs = nowMs;
+    const all = isSumDue ? this.host.hosted.bytes : 0;
+    const isHeapFull = heap > heapBytes * VIEWS_HEAP_SHARE;
+    if (running.length === 0 || (!isHeapFull && all <= memoryBytes)) return;
+    const largest = running.reduce((most, each) => (bytesOf(each) > bytesOf(most) ? each : most));
+    const limit = isHeapFull
+      ? `derived views may take half of Node's heap of ${formatByteSize(heapBytes)}. Raise --max-old-space-size in NODE_OPTIONS`
+      : `all views take ${formatByteSize(all)}, and --memory allows ${formatByteSize(memoryBytes)}. Raise it`;
+    this.drop(largest, `it took ${formatByteSize(bytesOf(largest))}; ${limit}, or use partitioned: true, and restart`);
+  }
+
+  private drop(view: RunningView, reason: string): void {
+    const { name } = view.placement.plan.definition;
+    this.byName.get(name)?.drop(view, reason);
+    this.host.events.next({ type: 'derived-halted', view: name, reason });
+  }
+
+  digests(): DerivedDigest[] {
+    return [...this.byName.values()].flatMap(derivedDigestsOf);
+  }
+
+  /** Compares digests with the hosts whose sources are at the same positions. */
+  private async compareDigests(): Promise<void> {
+    const { hosts } = this.parts;
+    const places = this.running.flatMap(({ placement: { plan, layout } }) =>
+      layout.owned.map((partition) => ({ topic: firstTopicOf(plan), partition })),
+    );
+    const others = new Set(places.flatMap((place) => hosts.of(place)).filter((each) => each !== HERE));
+    const theirs = (await Promise.all([...others].map((node) => hosts.digests(node)))).flat();
+    for (const own of this.digests()) {
+      const { view, partition, inputs } = own;
+      const all = [
+        own,
+        ...theirs.filter((it) => it.view === view && it.partition === partition && it.inputs === inputs),
+      ];
+      const hasMajority = ({ digest }: DerivedDigest): boolean =>
+        2 * all.filter((other) => other.digest === digest).length > all.length;
+      const versions = this.byName.get(view)!;
+      if (all.every(({ digest }) => digest === own.digest) || versions.newest?.isLive !== true) continue;
+      const verdict = hasMajority(own) ? 'majority' : all.some(hasMajority) ? 'minority' : 'undecided';
+      if (verdict === 'undecided' && this.rebuilt.has(versions)) continue;
+      const { offset } = versions.newest.dataflow.result.partitions.get(partition)!;
+      this.host.events.next({ type: 'mismatch', view, partition, offset, hosts: all.length, verdict });
+      if (verdict === 'undecided') this.rebuilt.add(versions);
+      if (verdict !== 'majority') versions.rebuild(verdict === 'minority');
+    }
+  }
+
+  close(): void {
+    this.subscription.unsubscribe();
+    this.timers?.unsubscribe();
+    for (const versions of this.byName.values()) versions.close();
+    this.byName.clear();
+    this.parts.hosts.close();
+  }
+}
+
+const bytesOf = ({ heapBytes, dataflow }: RunningView): number => heapBytes + dataflow.entryBytes;

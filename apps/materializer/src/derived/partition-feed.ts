@@ -1,0 +1,205 @@
+import { TidelineError, asLogTime, type TurnBudget } from '#kernel';
+import { blocksOf, isSelected, type Entry, type ViewChange } from '#views';
+import type { FeedChange, FeedChunk, FeedRequest } from '#wire';
+import { Observable, type Subscriber } from 'rxjs';
+import type { HostedPartition } from '../partition/hosted-partition.js';
+
+const CHUNK_CHANGES_MAX = 500;
+const CHUNK_BYTES_MAX = 256 * 1024;
+/** Chunks on their way to a reader. */
+const CHUNKS_UNRELEASED_MAX = 2;
+/** The heap of a change beside its texts. */
+const CHANGE_BYTES = 160;
+/** A feed with fewer waiting bytes keeps them even if all feeds together have too many. */
+const OWN_BYTES_ALLOWED = 1024 * 1024;
+
+export interface ReleasedChunk extends FeedChunk {
+  /** Must be called once when the chunk is consumed, so that another can follow. */
+  release(): void;
+}
+
+/** The changes that wait in all feeds of a host. */
+export interface FeedMemory {
+  bytes: number;
+  readonly bytesMax: number;
+}
+
+interface FeedHost {
+  readonly share: TurnBudget;
+  readonly memory: FeedMemory;
+}
+
+/** A run that is being sent. The run of all entries has no `end`, and is continued by the changes that came meanwhile. */
+interface Run {
+  readonly changes: Iterator<FeedChange>;
+  readonly end: FeedChunk['end'];
+  readonly bytes: number;
+}
+
+const changeOf = (entry: Entry): FeedChange => ({
+  key: entry.key.toString('latin1'),
+  // A large collection is not JSON, and joining its blocks at each change would be slow.
+  value: blocksOf(entry) === undefined ? entry.value.toString() : '',
+  expiresAt: entry.expiresAt,
+  logTime: entry.logTime,
+});
+
+const removalOf = ({ origin }: HostedPartition, key: string): FeedChange => ({
+  key,
+  value: null,
+  expiresAt: null,
+  logTime: origin?.deletions.get(key) ?? asLogTime(0),
+});
+
+const stateOf = (hosted: HostedPartition, key: Buffer): FeedChange => {
+  const entry = hosted.content.get(key, hosted.view.logTime);
+  return entry === null ? removalOf(hosted, key.toString('latin1')) : changeOf(entry);
+};
+
+const bytesOf = ({ key, value }: FeedChange): number => CHANGE_BYTES + key.length + (value?.length ?? 0);
+
+/** Reads the entries in hash order, which needs no sorting and finds every key that exists throughout. */
+function* entriesOf(hosted: HostedPartition): Generator<FeedChange> {
+  const { view, content, origin } = hosted;
+  for (let from: number | null = 0; from !== null;) {
+    const { keys, next } = view.scanHashes({ from, limit: 4 * CHUNK_CHANGES_MAX, time: view.logTime });
+    for (const { key } of keys) {
+      const entry = content.get(key, view.logTime);
+      if (entry !== null) yield changeOf(entry);
+    }
+    from = next;
+  }
+  for (const key of origin?.deletions.keys() ?? []) yield stateOf(hosted, Buffer.from(key, 'latin1'));
+}
+
+class PartitionFeed {
+  /** The latest change of each key since the last run was cut. */
+  private waiting = new Map<string, FeedChange>();
+  private waitingBytes = 0;
+  private run: Run | null = null;
+  private isFirst = true;
+  /** The end of the last run that was cut; −1: none yet. */
+  private cutOffset = -1;
+  private unreleased = 0;
+  private isScheduled = false;
+
+  constructor(
+    private readonly hosted: HostedPartition,
+    private readonly selection: FeedRequest['selection'],
+    private readonly host: FeedHost,
+    private readonly subscriber: Subscriber<ReleasedChunk>,
+  ) {
+    const end = (why: TidelineError): void => subscriber.error(why);
+    hosted.watches.add(end);
+    const changed = (change: ViewChange): void =>
+      this.take(change.type === 'put' ? changeOf(change.entry) : removalOf(hosted, change.key.toString('latin1')));
+    subscriber.add(hosted.content.onChange(changed));
+    subscriber.add(hosted.origin?.deletionChanges.subscribe((key) => this.take(stateOf(hosted, key))));
+    subscriber.add(hosted.applied.subscribe(() => this.send()));
+    subscriber.add(() => {
+      hosted.watches.delete(end);
+      this.dropChanges();
+    });
+    this.startOver();
+  }
+
+  private dropChanges(): void {
+    this.host.memory.bytes -= this.waitingBytes + (this.run?.bytes ?? 0);
+    this.waiting = new Map();
+    this.waitingBytes = 0;
+    this.run = null;
+  }
+
+  private startOver(): void {
+    this.dropChanges();
+    this.run = { changes: entriesOf(this.hosted), end: null, bytes: 0 };
+    this.isFirst = true;
+    this.cutOffset = -1;
+    this.sendLater();
+  }
+
+  private take(change: FeedChange): void {
+    const { memory } = this.host;
+    const before = this.waiting.get(change.key);
+    const added = bytesOf(change) - (before === undefined ? 0 : bytesOf(before));
+    this.waiting.set(change.key, change);
+    this.waitingBytes += added;
+    memory.bytes += added;
+    if (memory.bytes > memory.bytesMax && this.waitingBytes > OWN_BYTES_ALLOWED) this.startOver();
+  }
+
+  private sendLater(): void {
+    if (this.isScheduled) return;
+    this.isScheduled = true;
+    this.host.share.run(() => {
+      this.isScheduled = false;
+      if (!this.subscriber.closed) this.send();
+    });
+  }
+
+  private send(): void {
+    const { haltedError } = this.hosted;
+    if (haltedError?.code === 'view-halted') return this.subscriber.error(haltedError);
+    if (this.unreleased >= CHUNKS_UNRELEASED_MAX) return;
+    this.run ??= this.cut();
+    if (this.run === null) return;
+    const chunk = this.nextChunk(this.run);
+    this.isFirst = false;
+    this.unreleased++;
+    if (chunk.end === null) this.sendLater();
+    this.subscriber.next({
+      ...chunk,
+      release: () => {
+        if (this.unreleased-- === CHUNKS_UNRELEASED_MAX) this.sendLater();
+      },
+    });
+  }
+
+  /** Makes a run of the waiting changes. Returns null if the view has not advanced, or may be within a transaction. */
+  private cut(): Run | null {
+    const { position, backlog, source } = this.hosted;
+    if (position.offset === this.cutOffset || backlog.isWithinStep) return null;
+    const end = { view: source.view, ...position, commitOffset: backlog.commitOffset };
+    const run = { changes: this.waiting.values(), end, bytes: this.waitingBytes };
+    this.waiting = new Map();
+    this.waitingBytes = 0;
+    this.cutOffset = position.offset;
+    return run;
+  }
+
+  private nextChunk(run: Run): FeedChunk {
+    const { isFirst, selection } = this;
+    const changes: FeedChange[] = [];
+    for (let count = 0, bytes = 0; count < CHUNK_CHANGES_MAX && bytes < CHUNK_BYTES_MAX; count++) {
+      const next = run.changes.next();
+      if (next.done === true) {
+        this.host.memory.bytes -= run.bytes;
+        this.run = null;
+        // The view may have advanced while this run was being sent.
+        if (this.hosted.view.offset !== this.cutOffset) this.sendLater();
+        return { isFirst, changes, end: run.end };
+      }
+      bytes += bytesOf(next.value);
+      if (selection === null || isSelected(next.value.key, selection)) changes.push(next.value);
+    }
+    return { isFirst, changes, end: null };
+  }
+}
+
+/**
+ * Streams one partition of a map view or a projection to a derived view: all entries, and then runs of changes. A slow reader gets fewer,
+ * larger runs. When the changes that wait take too much memory, the feed drops them and sends all entries again.
+ */
+export const feedPartition = (
+  hosted: HostedPartition,
+  request: FeedRequest,
+  host: FeedHost,
+): Observable<ReleasedChunk> =>
+  new Observable((subscriber) => {
+    const { view, partition, topicId, minOffset, selection } = request;
+    if (hosted.source.topicId !== topicId || hosted.view.offset < minOffset) {
+      const message = `view ${view}, partition ${partition} has not reached offset ${minOffset} on this host`;
+      throw hosted.haltedError ?? new TidelineError('not-ready', message);
+    }
+    void new PartitionFeed(hosted, selection, host, subscriber);
+  });

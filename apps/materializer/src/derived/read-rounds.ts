@@ -1,0 +1,95 @@
+import type { Barrier, CommandLog } from '#command-log';
+import { asOffset, toTidelineError, type Clock, type Offset, type Scheduler } from '#kernel';
+import { Subject } from 'rxjs';
+import { PositionWaiters, type PositionCallback } from '../partition/position-waiters.js';
+import type { FeedReader } from './feed-reader.js';
+
+/** One barrier of every feed's partition. Readers wait for its number as they would for an offset. */
+interface Round {
+  readonly number: Offset;
+  readonly askedMs: number;
+  readonly deadlineMs: number;
+  readonly barriers: readonly Barrier[];
+}
+
+/** Rounds that wait for the feeds. Beyond this the newest one takes the place of the one before, whose readers it also serves. */
+const ROUNDS_MAX = 64;
+
+/**
+ * The barriers that default reads of a derived view wait for. The reads of one turn of the event loop share a round. A read never joins a
+ * round whose barriers were requested before it began, but a later round serves it as well.
+ *
+ * A barrier that promises the present time costs an idle log an offset, which adds to the lag of consumer groups. So a round asks for that
+ * promise only after an earlier one has found a row that is due to expire.
+ */
+export class ReadRounds {
+  readonly waiters: PositionWaiters;
+  /** Emits when the barriers of a round have arrived. */
+  readonly answered = new Subject<void>();
+  /** When the newest round that the published view covers was requested, by the monotonic clock. */
+  coveredAskedMs = -Infinity;
+  private rounds: Round[] = [];
+  private asked = 0;
+  /** The longest timeout of the readers that wait for the next round; null if there are none. */
+  private nextTimeoutMs: number | null = null;
+  private isNextTimed = false;
+
+  constructor(
+    private readonly feeds: readonly FeedReader[],
+    private readonly parts: { readonly log: CommandLog; readonly clock: Clock; readonly scheduler: Scheduler },
+  ) {
+    this.waiters = new PositionWaiters(parts.clock, parts.scheduler);
+  }
+
+  /** Calls back when the published view has every write that was acknowledged before this call. */
+  wait(timeoutMs: number, done: PositionCallback): void {
+    this.askSoon(timeoutMs);
+    this.waiters.add(asOffset(this.asked + 1), timeoutMs, done);
+  }
+
+  private askSoon(timeoutMs: number): void {
+    if (this.nextTimeoutMs === null) this.parts.scheduler.defer(() => this.ask());
+    this.nextTimeoutMs = Math.max(this.nextTimeoutMs ?? 0, timeoutMs);
+  }
+
+  private ask(): void {
+    const { log, clock } = this.parts;
+    const timeoutMs = this.nextTimeoutMs!;
+    const number = asOffset(++this.asked);
+    const askedMs = clock.monotonicMs();
+    const isUntimed = !this.isNextTimed;
+    this.nextTimeoutMs = null;
+    this.isNextTimed = false;
+    Promise.all(this.feeds.map(({ target }) => log.barrier(target, { timeoutMs, isUntimed }))).then(
+      (barriers) => {
+        for (const [i, feed] of this.feeds.entries()) feed.committed(barriers[i].offset);
+        this.rounds = this.rounds.filter(({ deadlineMs }) => deadlineMs > askedMs).slice(0, ROUNDS_MAX - 1);
+        this.rounds.push({ number, askedMs, deadlineMs: askedMs + timeoutMs, barriers });
+        this.answered.next();
+      },
+      (thrown: unknown) => this.waiters.failAt(number, toTidelineError(thrown)),
+    );
+  }
+
+  /**
+   * Gives the inputs the times of the rounds whose offsets they have reached. Returns the function that answers the readers of those
+   * rounds, to be called with the view's next expiry when the inputs are published.
+   */
+  takeReached(): (nextExpiry: number) => void {
+    const { feeds } = this;
+    const reached = this.rounds.filter(({ barriers }) => feeds.every((feed, i) => feed.hasReached(barriers[i].offset)));
+    if (reached.length > 0) this.rounds = this.rounds.filter((round) => !reached.includes(round));
+    for (const { barriers } of reached) for (const [i, { input }] of feeds.entries()) input.advance(barriers[i].time);
+    return (nextExpiry) => {
+      for (const { number, askedMs, deadlineMs, barriers } of reached) {
+        if (barriers.some(({ unloggedTime = -Infinity }) => nextExpiry <= unloggedTime)) {
+          this.isNextTimed = true;
+          this.askSoon(deadlineMs - askedMs);
+          continue;
+        }
+        this.coveredAskedMs = Math.max(this.coveredAskedMs, askedMs);
+        this.waiters.reached(number);
+      }
+    };
+  }
+}

@@ -1,0 +1,223 @@
+import type { BookmarkedLog, CommandLog, LogTopic } from '#command-log';
+import { TidelineError, toTidelineError, type Clock, type MsLeft, type Scheduler, type TurnBudget } from '#kernel';
+import { Dataflow, type DataflowLayout, type DerivedPlan, type ReadPoint, type Work } from '#views';
+import { Subscription, merge, type Observable, type Subject } from 'rxjs';
+import type { HostEvent } from '../host-events.js';
+import type { PositionCallback } from '../partition/position-waiters.js';
+import { FeedReader } from './feed-reader.js';
+import { ReadRounds } from './read-rounds.js';
+import type { SourceHosts } from './source-hosts.js';
+
+/** The timeout of the rounds that no reader has asked for. */
+const OWN_ROUND_MS = 5_000;
+/** Pauses of the work between two looks at the clock. */
+const STEPS_PER_CHECK = 4;
+const RECLAIM_BYTES = 256 * 1024;
+
+export interface RunningViewHost {
+  readonly log: CommandLog;
+  /** Present if the log is a Tideline cluster. */
+  readonly bookmarks?: BookmarkedLog;
+  readonly events: Subject<HostEvent>;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly share: TurnBudget;
+  readonly hosts: SourceHosts;
+  /** Emits a view after each turn of its work, in which it may have grown or become live. */
+  readonly worked: Subject<RunningView>;
+}
+
+/** The plan, layout and topics for which a view is built. When any of them changes, the view is built again. */
+export interface Placement {
+  readonly plan: DerivedPlan;
+  readonly layout: DataflowLayout;
+  /** The topic of each source. */
+  readonly topics: readonly LogTopic[];
+  /** The topic of `publishTo`. */
+  readonly target: LogTopic | null;
+}
+
+/** The part of a view that appends its changes to a topic. */
+export interface Publisher {
+  readonly lag: number;
+  readonly bytes: number;
+  readonly problem: string;
+  maintain(): void;
+  close(): void;
+}
+
+export const placementIdOf = ({ plan, layout, topics, target }: Placement): string =>
+  JSON.stringify([plan.id, layout, topics.map(({ id }) => id), target?.id, target?.partitions]);
+
+/** One version of a derived view on this host: its feeds, its dataflow, and the readers that wait for it. */
+export class RunningView {
+  readonly id: string;
+  readonly dataflow: Dataflow;
+  readonly feeds: readonly FeedReader[];
+  /** For each open watch, the function that ends it. */
+  readonly watches = new Set<(why: TidelineError) => void>();
+  /** Whether the view has reached its first barriers. Before that it may lack writes of any age. */
+  isLive = false;
+  /** When the view last applied a chunk, by the monotonic clock. */
+  progressMs: number;
+  /** Set if the work has thrown, which is a defect. */
+  failure: TidelineError | null = null;
+  /** Set once a view with `publishTo` is live. */
+  publisher: Publisher | null = null;
+  private readonly rounds: ReadRounds;
+  private readonly subscription = new Subscription();
+  /** Readers that wait for the end of a publication. */
+  private held: PositionCallback[] = [];
+  private work: Work | null = null;
+  private hasNews = false;
+  private isScheduled = false;
+  private isWorking = false;
+  private isAskingItself = false;
+
+  constructor(
+    readonly placement: Placement,
+    private readonly host: RunningViewHost,
+  ) {
+    const { plan, layout, topics } = placement;
+    this.id = placementIdOf(placement);
+    this.dataflow = new Dataflow(plan, layout);
+    this.feeds = this.dataflow.inputs.map(
+      (input) => new FeedReader(input, topics[plan.sources.indexOf(input.source.planned)], host),
+    );
+    this.rounds = new ReadRounds(this.feeds, host);
+    this.progressMs = host.clock.monotonicMs();
+    const news: Observable<unknown> = merge(this.rounds.answered, ...this.feeds.map((feed) => feed.read()));
+    this.subscription.add(news.subscribe(() => this.wake()));
+    this.askItself();
+  }
+
+  /** The reason why reads are refused although the view keeps running, or null. */
+  get haltedError(): TidelineError | null {
+    const { deadRows, isReadable, plan } = this.dataflow;
+    const reason = (isReadable ? deadRows.haltReason : null) ?? this.haltedSource?.message;
+    return reason === undefined ? null : haltOf(plan.definition.name, reason);
+  }
+
+  private get haltedSource(): TidelineError | null {
+    return this.feeds.find(({ problem }) => problem?.code === 'view-halted')?.problem ?? null;
+  }
+
+  /** An estimate of the heap that the view holds. */
+  get heapBytes(): number {
+    return this.dataflow.heapBytes + (this.publisher?.bytes ?? 0);
+  }
+
+  /** Whether the view can answer as well as that of any other host. */
+  get isReady(): boolean {
+    return this.isLive && this.feeds.every(({ problem }) => problem === null);
+  }
+
+  /** Whether everything that has arrived is published. */
+  get isSettled(): boolean {
+    return this.isReady && this.work === null && !this.hasNews && this.dataflow.canPublish;
+  }
+
+  /** Calls back, at once if possible, at a moment when the rows are whole and as fresh as the read point demands. */
+  whenReadable({ offset, time, maxLagMs }: ReadPoint, timeoutMs: number, done: PositionCallback): void {
+    const { dataflow, rounds, haltedSource } = this;
+    const [{ offset: published }] = dataflow.result.partitions.values();
+    const ageMs = this.host.clock.monotonicMs() - rounds.coveredAskedMs;
+    // Offsets of a derived view are sums, which another version need never reach. So a higher one is served as a default read.
+    const needsRound = time !== null || offset > published || maxLagMs === 0 || ageMs > (maxLagMs ?? Infinity);
+    if (haltedSource !== null && (needsRound || !this.isLive)) done(this.haltedError);
+    else if (needsRound) rounds.wait(timeoutMs, done);
+    else if (!this.isLive) done(new TidelineError('not-ready', `view ${dataflow.plan.definition.name} is being built`));
+    else {
+      // The next round is requested before this one is too old, so that no bounded read waits for a distant leader.
+      if (ageMs > (maxLagMs ?? Infinity) / 2) this.askItself();
+      if (dataflow.isReadable) done(null);
+      else this.held.push(done);
+    }
+  }
+
+  private askItself(): void {
+    if (this.isAskingItself) return;
+    this.isAskingItself = true;
+    this.rounds.wait(OWN_ROUND_MS, (error) => {
+      this.isAskingItself = false;
+      this.isLive ||= error === null;
+    });
+  }
+
+  /** Called once a second. Rows also expire while nothing is written or read, and only a barrier tells the log's time then. */
+  maintain(): void {
+    const { dataflow, haltedSource } = this;
+    if (haltedSource !== null) this.rounds.waiters.failAll(this.haltedError!);
+    if (!this.isLive || dataflow.nextExpiries.some((time) => time <= this.host.clock.wallMs())) this.askItself();
+    for (const feed of this.feeds) feed.checkHost();
+    this.publisher?.maintain();
+    for (const { map } of dataflow.result.partitions.values()) map.reclaim(RECLAIM_BYTES);
+  }
+
+  /** Works at once if a reader waits, and otherwise in the turn budget, so that runs grow while the host is busy. */
+  private wake(): void {
+    this.hasNews = true;
+    if (this.isWorking || this.isScheduled) return;
+    if (this.work === null && this.isLive && this.rounds.waiters.size > 0) this.turn(this.host.share.begin());
+    else this.workLater();
+  }
+
+  private workLater(): void {
+    this.isScheduled = true;
+    this.host.share.run((left) => {
+      this.isScheduled = false;
+      if (!this.subscription.closed) this.turn(left);
+    });
+  }
+
+  private turn(left: MsLeft): void {
+    this.isWorking = true;
+    try {
+      this.work ??= this.catchUp();
+      for (let steps = 1; this.work !== null && (steps % STEPS_PER_CHECK > 0 || left() > 0); steps++)
+        if (this.work.next().done === true) this.work = null;
+    } catch (thrown) {
+      this.failure = toTidelineError(thrown);
+    }
+    this.isWorking = false;
+    this.host.worked.next(this);
+    if (this.work !== null || this.hasNews) this.workLater();
+  }
+
+  /** Applies what has arrived, and publishes it. A run that has begun is finished first, so that all feeds are between runs at times. */
+  private *catchUp(): Work {
+    const { dataflow, feeds } = this;
+    this.hasNews = false;
+    const unfinished = feeds.findIndex(({ input }) => input.isWithinRun);
+    for (const { chunks, input } of feeds.slice(Math.max(0, unfinished))) {
+      for (let left = chunks.length; left > 0; left--) {
+        const chunk = chunks.shift()!;
+        yield* input.apply(chunk);
+        chunk.release();
+        this.progressMs = this.host.clock.monotonicMs();
+        if (chunk.end !== null) break;
+      }
+      if (input.isWithinRun) return;
+    }
+    this.hasNews ||= feeds.some(({ chunks }) => chunks.length > 0);
+    if (!dataflow.canPublish) return;
+    const answerReaders = this.rounds.takeReached();
+    yield* dataflow.publish();
+    answerReaders(Math.min(...dataflow.nextExpiries));
+    for (const done of this.held.splice(0)) done(null);
+    const halt = this.watches.size === 0 ? null : this.haltedError;
+    if (halt !== null) for (const end of this.watches) end(halt);
+  }
+
+  close(why: TidelineError): void {
+    this.subscription.unsubscribe();
+    this.publisher?.close();
+    this.work = null;
+    this.rounds.waiters.failAll(why);
+    for (const done of this.held.splice(0)) done(why);
+    for (const end of this.watches) end(why);
+  }
+}
+
+export const haltOf = (view: string, reason: string): TidelineError =>
+  new TidelineError('view-halted', `view ${view} has halted: ${reason}`, { details: { view } });

@@ -1,0 +1,105 @@
+import type { ClusterDescription, PartitionDescription } from '#command-log';
+import { TidelineError, type NodeId, type Rng, type Scheduler } from '#kernel';
+import { ReconnectingPeer, ask, readChunks, type Hello, type Transport } from '#net';
+import { feedServiceV1, type DerivedDigest, type FeedRequest, type PartitionPlace } from '#wire';
+import { Observable, map, throwError } from 'rxjs';
+import { hostsBefore } from '../partition/bookmarked-writer.js';
+import type { ReleasedChunk } from './partition-feed.js';
+
+const FEED_CREDIT_BYTES = 1024 * 1024;
+const DIGESTS_TIMEOUT_MS = 2_000;
+
+/** Another node, or this process. */
+export type SourceHost = NodeId | typeof HERE;
+export const HERE = 'here';
+
+export interface SourceHostsOptions {
+  /** This node's id. Without it, all partitions are here. */
+  readonly node?: NodeId;
+  /** Without it, only the partitions of this host can be read. */
+  readonly network?: { readonly transport: Transport; readonly rng: Rng };
+  readonly scheduler: Scheduler;
+}
+
+/** Knows which nodes host the sources of derived views, and connects to them on first use. */
+export class SourceHosts {
+  description: ClusterDescription | null = null;
+  private readonly peers = new Map<NodeId, ReconnectingPeer>();
+
+  constructor(
+    private readonly options: SourceHostsOptions,
+    private readonly local: {
+      feed(request: FeedRequest): Observable<ReleasedChunk>;
+      isReady(view: string, partition: number): boolean;
+    },
+  ) {}
+
+  follow(description: ClusterDescription): void {
+    this.description = description;
+    for (const [id, peer] of this.peers) {
+      const address = this.addressOf(id);
+      if (address !== undefined) peer.redirect(address);
+      else if (this.peers.delete(id)) peer.close();
+    }
+  }
+
+  /** Returns the hosts of a partition and those that it is moving to: this node, then those of its region, then the others. */
+  of(partition: PartitionPlace): readonly SourceHost[] {
+    const { description } = this;
+    const { node } = this.options;
+    if (description === null || node === undefined) return [HERE];
+    const place = this.placeOf(partition);
+    const regionOf = (id: NodeId): string | undefined => description.nodes.find((each) => each.id === id)?.region;
+    const distance = (id: NodeId): number => Number(id !== node) + Number(regionOf(id) !== regionOf(node));
+    const ids = [...new Set([...(place?.hosts ?? []), ...(place?.nextHosts ?? [])])];
+    return ids.sort((a, b) => distance(a) - distance(b)).map((id) => (id === node ? HERE : id));
+  }
+
+  /** Returns the number of a partition's hosts that come before this node. */
+  hostsBefore(partition: PartitionPlace): number {
+    return hostsBefore(this.options.node, this.placeOf(partition)?.hosts);
+  }
+
+  private placeOf({ topic, partition }: PartitionPlace): PartitionDescription | undefined {
+    return this.description?.topics.find(({ name }) => name === topic)?.partitions[partition];
+  }
+
+  isReadyHere(view: string, partition: number): boolean {
+    return this.local.isReady(view, partition);
+  }
+
+  feed(host: SourceHost | undefined, request: FeedRequest): Observable<ReleasedChunk> {
+    if (host === HERE) return this.local.feed(request);
+    const peer = host === undefined ? null : this.peer(host);
+    if (peer === null) return throwError(() => new TidelineError('not-ready', 'no host can be reached'));
+    return new Observable(readChunks(peer, feedServiceV1.feed, request, FEED_CREDIT_BYTES)).pipe(
+      map(({ item, release }) => ({ ...item, release })),
+    );
+  }
+
+  /** Returns the digests of another host's derived views, or none if it does not answer. */
+  async digests(host: NodeId): Promise<readonly DerivedDigest[]> {
+    const peer = this.peer(host);
+    return peer === null ? [] : ask(peer, feedServiceV1.derivedDigests, undefined, DIGESTS_TIMEOUT_MS).catch(() => []);
+  }
+
+  private addressOf(id: NodeId): string | undefined {
+    return this.description?.nodes.find((node) => node.id === id)?.addresses['view'];
+  }
+
+  private peer(id: NodeId): ReconnectingPeer | null {
+    const { network, scheduler } = this.options;
+    const address = this.addressOf(id);
+    if (network !== undefined && address !== undefined && !this.peers.has(id)) {
+      const hello: Hello = { nodeId: 0, clusterId: '', service: 'view', software: 'tideline', addresses: {} };
+      this.peers.set(id, new ReconnectingPeer({ ...network, address, hello, scheduler }));
+    }
+    return this.peers.get(id) ?? null;
+  }
+
+  close(): void {
+    this.description = null;
+    for (const peer of this.peers.values()) peer.close();
+    this.peers.clear();
+  }
+}

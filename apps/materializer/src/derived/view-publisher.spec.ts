@@ -1,0 +1,107 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { NO_OFFSET, asOffset } from '#kernel';
+import { PlannedViews, table, viewDefinitionOf, type ViewDeclaration } from '#views';
+import { decodeRecords, encodeBatch, forEachBatch, batchLength } from '#wire';
+import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
+import { ViewHost } from '../view-host.js';
+
+const multiples = (version: number, more = {}) =>
+  table<number>('numbers')
+    .map((number) => number * 10 ** version)
+    .view({ name: 'multiples', version, publishTo: 'changes', ...more });
+
+const closing: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const close of closing.splice(0).reverse()) await close();
+});
+
+const open = (target: object = {}) => {
+  const time = new VirtualTime();
+  const topics = [
+    { name: 'numbers', partitions: 1 },
+    { name: 'changes', partitions: 1, ...target },
+  ];
+  const log = new MemoryCommandLog({ topics, clock: time, scheduler: time });
+  closing.push(() => log.close());
+  const wait = (ms: number) => time.until(new Promise<void>((resolve) => void time.after(ms, resolve)));
+  return {
+    start: (view: ViewDeclaration): ViewHost => {
+      const host = new ViewHost({ log, bookmarks: log, clock: time, scheduler: time, projections: [view] });
+      closing.push(() => host.close());
+      return host;
+    },
+    put: async (key: string, value: number | null, topic = 'numbers') => {
+      const record = { key: Buffer.from(key), value: value === null ? null : Buffer.from(String(value)) };
+      await time.until(log.append({ topic, partition: 0 }, encodeBatch([record], { createTime: 1 })));
+      await wait(3000);
+    },
+    published: async (): Promise<string[]> => {
+      await wait(3000);
+      const limits = { maxBytes: 1e6, maxWaitMs: 0 };
+      const { batches } = await time.until(
+        log.fetch({ topic: 'changes', partition: 0 }, asOffset(NO_OFFSET + 1), limits),
+      );
+      const texts: string[] = [];
+      forEachBatch(batches, (at) => {
+        for (const { key, value } of decodeRecords(batches.subarray(at, at + batchLength(batches, at))))
+          if (key !== null) texts.push(`${key.toString()}=${String(value)}`);
+      });
+      return texts;
+    },
+    wait,
+  };
+};
+
+const problemOf = async (host: ViewHost): Promise<string | undefined> =>
+  (await host.projections())[0].derived?.publishTo?.problem;
+
+test('two hosts publish each change once, and a restart appends only what changed meanwhile', async () => {
+  const { start, put, published } = open();
+  const hosts = [start(multiples(1)), start(multiples(1))];
+  for (const [key, value] of Object.entries({ a: 1, b: 2, c: 3 })) await put(key, value);
+  await put('a', null);
+  for (const host of hosts) host.close();
+  await put('b', null);
+  start(multiples(1));
+  expect(await published()).toEqual(['a=10', 'b=20', 'c=30', 'a=null', 'b=null']);
+});
+
+test('a host of an older version stops publishing when a newer one has begun, and says so', async () => {
+  const { start, put, published } = open();
+  const older = start(multiples(1));
+  await put('a', 1);
+  start(multiples(2));
+  expect(await published()).toEqual(['a=10', 'a=100']);
+  expect(await problemOf(older)).toBe('version 2 of the view has written topic changes');
+});
+
+test('entries that the topic had before are left alone, and later writes of others are undone', async () => {
+  const { start, put, published } = open();
+  await put('mine', 7, 'changes');
+  const host = start(multiples(1));
+  await put('a', 1);
+  expect(await problemOf(host)).toMatch(/^topic changes has entries that view multiples did not write/);
+  await put('mine', null, 'changes');
+  await put('a', 5, 'changes');
+  expect([await published(), await problemOf(host)]).toEqual([['mine=7', 'mine=null', 'a=10', 'a=5', 'a=10'], '']);
+});
+
+test.each([
+  [{ name: 'other' }, 'is no topic: create it first'],
+  [{ view: { kind: 'none' } }, 'has no view to compare the rows with'],
+  [{ view: { kind: 'map', maxEntries: 10 } }, 'expires or evicts entries'],
+  [{ partitions: 2 }, 'must have 1 partitions, as the partitioned view has'],
+])('a view is rejected if its topic has %j', async (target, reason) => {
+  const { start, wait } = open(target);
+  const host = start(multiples(1, { partitioned: true }));
+  await wait(100);
+  expect((await host.projections())[0].rejection).toBe(`publishTo names changes, which ${reason}`);
+});
+
+test.each([
+  ['would read what it publishes', [table('changes').view({ name: 'back', version: 1, publishTo: 'numbers' })]],
+  ['publishes to changes too', [table('numbers').view({ name: 'twin', version: 1, publishTo: 'changes' })]],
+  ['must be registered itself', [multiples(1, { name: 'inner', publishTo: 'x' }).view({ name: 'outer', version: 1 })]],
+])('views are refused if one %s', (reason, others) => {
+  expect(() => new PlannedViews([multiples(1), ...others].map((view) => viewDefinitionOf(view)))).toThrow(reason);
+});

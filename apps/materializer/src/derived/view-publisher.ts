@@ -1,0 +1,245 @@
+import type { LogTopic } from '#command-log';
+import {
+  NO_OFFSET,
+  TidelineError,
+  murmur2,
+  partitionOf,
+  pause,
+  retryDelayMs,
+  toTidelineError,
+  type MsLeft,
+  type Offset,
+} from '#kernel';
+import { TopicDifferences, type Entry, type Projection, type ReadPoint, type Work } from '#views';
+import { NO_BOOKMARK, type Bookmark, type RecordInput } from '#wire';
+import { Subscription, concatMap } from 'rxjs';
+import { BookmarkedWriter } from '../partition/bookmarked-writer.js';
+import { PositionWaiters } from '../partition/position-waiters.js';
+import { FeedReader } from './feed-reader.js';
+import type { Publisher, RunningView, RunningViewHost } from './running-view.js';
+
+/** Time in which changes gather for a batch. */
+const GATHER_MS = 10;
+/** Time between two reads of a bookmark that another host is to move. */
+const POLL_MS = 200;
+const WAIT_MS = 5_000;
+const RETRY = { minMs: 100, maxMs: 2_000 };
+const SCAN_KEYS = 200;
+/** The writers of `expiredTo` have the numbers of Raft groups, which are lower. */
+const WRITER_MIN = 2 ** 31;
+
+const AS_IT_IS: ReadPoint = { offset: NO_OFFSET, time: null };
+const LATEST: ReadPoint = { ...AS_IT_IS, maxLagMs: 0 };
+
+/**
+ * Appends the changes of a live view to the topic of `publishTo`.
+ *
+ * Every host follows the topic's map view, and knows in which keys it differs from its own rows. One host appends the differences, fenced
+ * by a bookmark. A host that takes over first reads the bookmark, and then brings both the topic and its rows up to date. If its append
+ * succeeds, nobody has appended in between, so it repeats no record and sets no key back.
+ */
+export class ViewPublisher implements Publisher {
+  private readonly partitions = new Map<number, PartitionPublisher>();
+  private readonly subscription = new Subscription();
+
+  constructor(
+    view: RunningView,
+    private readonly topic: LogTopic,
+    host: RunningViewHost,
+  ) {
+    const { subscription } = this;
+    for (const [own, rows] of view.dataflow.result.partitions) {
+      for (const partition of view.placement.plan.isPartitioned ? [own] : Array(topic.partitions).keys())
+        this.partitions.set(partition, new PartitionPublisher(view, { topic, partition, rows, subscription }, host));
+      subscription.add(
+        rows.onChange((change) =>
+          change.type === 'put' ? this.compare(change.entry.key, change.entry) : this.compare(change.key, null),
+        ),
+      );
+      void inTurns(this.compareAll(rows), host, subscription);
+    }
+  }
+
+  /** The keys whose records have not reached the topic yet. */
+  get lag(): number {
+    return [...this.partitions.values()].reduce((sum, { differences }) => sum + differences.size, 0);
+  }
+
+  get bytes(): number {
+    return [...this.partitions.values()].reduce((sum, { differences }) => sum + differences.bytes, 0);
+  }
+
+  /** Why the last attempt to append failed; empty if it succeeded. */
+  get problem(): string {
+    return [...this.partitions.values()].find(({ problem }) => problem !== null)?.problem!.message ?? '';
+  }
+
+  private *compareAll({ map }: Projection): Work {
+    for (let from: number | null = 0; from !== null;) {
+      const { keys, next } = map.scanHashes({ from, limit: SCAN_KEYS, time: map.logTime });
+      for (const { key } of keys) this.compare(key);
+      from = next;
+      yield;
+    }
+  }
+
+  private compare(key: Buffer, row?: Entry | null): void {
+    const publisher = this.partitions.get(partitionOf(key, this.topic.partitions))!;
+    publisher.differences.compare(key, row);
+    publisher.wake();
+  }
+
+  /** Lets each feed check its host. It is called once a second. */
+  maintain(): void {
+    for (const { feed } of this.partitions.values()) feed.checkHost();
+  }
+
+  close(): void {
+    this.subscription.unsubscribe();
+  }
+}
+
+/** Does the work within the host's turn budget, unless the subscription ends first. */
+const inTurns = async (work: Work, { share }: RunningViewHost, subscription: Subscription): Promise<void> => {
+  for (;;) {
+    const left = await new Promise<MsLeft>((resolve) => void share.run(resolve));
+    do if (subscription.closed || work.next().done === true) return;
+    while (left() > 0);
+  }
+};
+
+interface PublishedPartition {
+  readonly topic: LogTopic;
+  readonly partition: number;
+  /** The partition of the view whose rows go to this partition of the topic. */
+  readonly rows: Projection;
+  readonly subscription: Subscription;
+}
+
+class PartitionPublisher {
+  readonly differences: TopicDifferences;
+  readonly feed: FeedReader;
+  problem: TidelineError | null = null;
+  private readonly writer: BookmarkedWriter;
+  /** Waiters for an offset of the topic. */
+  private readonly waiters: PositionWaiters;
+  /** The bookmark after this host's last batch, once `differences` reflects that batch. */
+  private continuesFrom: Bookmark | null = null;
+  private isWorking = false;
+
+  constructor(
+    private readonly view: RunningView,
+    private readonly place: PublishedPartition,
+    private readonly host: RunningViewHost,
+  ) {
+    const { topic, partition, rows, subscription } = place;
+    const { plan, topics } = view.placement;
+    this.differences = new TopicDifferences(rows, topic.name, partition);
+    this.feed = new FeedReader(this.differences.input, topic, host);
+    this.waiters = new PositionWaiters(host.clock, host.scheduler);
+    const hosted = { topic: topics[0].name, partition: plan.isPartitioned ? partition : 0 };
+    this.writer = new BookmarkedWriter(host, this.feed.target, {
+      writer: WRITER_MIN + (murmur2(Buffer.from(plan.definition.name)) >>> 1),
+      hostsBefore: () => host.hosts.hostsBefore(hosted),
+    });
+    const applied = this.feed.read().pipe(concatMap(() => inTurns(this.applyChunk(), host, subscription)));
+    subscription.add(applied.subscribe());
+    subscription.add(() => this.waiters.failAll(new TidelineError('not-ready', 'the view is being closed')));
+  }
+
+  private *applyChunk(): Work {
+    const { input } = this.differences;
+    const chunk = this.feed.chunks.shift()!;
+    yield* input.apply(chunk);
+    chunk.release();
+    this.waiters.reached(input.offset);
+    this.wake();
+  }
+
+  wake(): void {
+    if (!this.isWorking && this.differences.size > 0) void this.work();
+  }
+
+  private get isPending(): boolean {
+    return this.differences.size > 0 && !this.place.subscription.closed;
+  }
+
+  private async work(): Promise<void> {
+    const { scheduler, events } = this.host;
+    this.isWorking = true;
+    await pause(scheduler, GATHER_MS);
+    for (let failures = 0; this.isPending;) {
+      try {
+        await this.attempt();
+        this.problem = null;
+        failures = 0;
+      } catch (thrown) {
+        if (!this.isPending) break;
+        const error = (this.problem = toTidelineError(thrown));
+        const view = this.view.placement.plan.definition.name;
+        events.next({ type: 'publish-failed', view, partition: this.place.partition, error });
+        await pause(scheduler, retryDelayMs(failures++, RETRY));
+      }
+    }
+    this.problem = null;
+    this.writer.rest();
+    this.isWorking = false;
+  }
+
+  private async attempt(): Promise<void> {
+    const { writer, host } = this;
+    if (writer.isOwnTurn() && (await this.append())) return;
+    await pause(host.scheduler, POLL_MS);
+    if (this.isPending) await writer.read();
+  }
+
+  /** Returns false if another host has appended meanwhile. */
+  private async append(): Promise<boolean> {
+    const { writer, view, place } = this;
+    const isTakeover = this.continuesFrom === null || this.continuesFrom !== writer.bookmark;
+    if (isTakeover) await this.takeOver();
+    const records = await this.recordsAt(isTakeover ? LATEST : AS_IT_IS);
+    if (records.length === 0) return true;
+    const position = { time: place.rows.logTime, rank: view.placement.plan.definition.version };
+    if (!(await writer.append(records, position))) return false;
+    await this.topicAt(writer.lastOffset);
+    this.continuesFrom = writer.bookmark;
+    return true;
+  }
+
+  /** Reads the bookmark, and waits until `differences` reflects every batch up to it. */
+  private async takeOver(): Promise<void> {
+    const { writer, feed, host, differences } = this;
+    const { topic } = feed.target;
+    const { name, version } = this.view.placement.plan.definition;
+    const { sequence, rank } = await writer.read();
+    if (rank > version) throw new TidelineError('not-ready', `version ${rank} of the view has written topic ${topic}`);
+    await this.topicAt((await host.log.barrier(feed.target, { timeoutMs: WAIT_MS })).offset);
+    if (sequence !== NO_BOOKMARK.sequence || differences.isTopicEmpty) return;
+    // The entries may be those of another host's first batch.
+    if ((await writer.read()).sequence !== sequence) return this.takeOver();
+    const message = `topic ${topic} has entries that view ${name} did not write; delete them, or name another topic`;
+    throw new TidelineError('bad-request', message);
+  }
+
+  private topicAt(offset: Offset): Promise<void> {
+    const { input } = this.differences;
+    this.feed.committed(offset);
+    if (input.isLoaded && input.offset >= offset) return Promise.resolve();
+    return new Promise((resolve, reject) => {
+      this.waiters.add(offset, WAIT_MS, (error) => (error === null ? resolve() : reject(this.feed.problem ?? error)));
+    });
+  }
+
+  private recordsAt(at: ReadPoint): Promise<RecordInput[]> {
+    const { view } = this;
+    return new Promise((resolve, reject) => {
+      if (!this.isPending) return resolve([]);
+      view.whenReadable(at, WAIT_MS, (error) => {
+        const problem = error ?? view.haltedError;
+        if (problem === null) resolve(this.differences.records());
+        else reject(problem);
+      });
+    });
+  }
+}

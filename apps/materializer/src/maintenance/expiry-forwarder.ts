@@ -1,0 +1,181 @@
+import type { LogTopic } from '#command-log';
+import { pause, retryDelayMs, toTidelineError, type MsLeft } from '#kernel';
+import { comparePlaces, expiryRecordOf, type Removal, type RemovalOutbox, type RemovalRound } from '#views';
+import type { RecordInput } from '#wire';
+import { audit, repeat, startWith, type Subscription } from 'rxjs';
+import { BookmarkedWriter, type WriterIdentity } from '../partition/bookmarked-writer.js';
+import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import { after } from '../partition/scheduled.js';
+
+/** Time in which removals gather for a round. */
+const GATHER_MS = 20;
+/** Time between two reads of a bookmark that another host is to move. */
+const POLL_MS = 100;
+/** While the archive fails, log time is asked for this often. */
+const TIME_POLL_MS = 500;
+const BATCH_RECORDS_MAX = 1000;
+const BATCH_BYTES = 1024 * 1024;
+const RETRY = { minMs: 100, maxMs: 2_000 };
+
+/** Where the removed entries of one partition go. */
+export interface ExpiryTarget extends WriterIdentity {
+  readonly topic: string;
+  /** Entries that are removed before this log time are not forwarded. */
+  readonly since: number;
+}
+
+/**
+ * Appends the expired and evicted entries of one view partition to the topic of `expiredTo`, exactly once.
+ *
+ * Every host lists the same removals in the same order. Each target partition has a bookmark with the place of the last removal that it
+ * received, which moves atomically with the append. A host keeps an entry until that bookmark has passed it, whichever host moved it. So
+ * every snapshot has the entries that have not arrived, and a host that replays the log skips those that have.
+ */
+export class ExpiryForwarder {
+  private readonly outbox: RemovalOutbox;
+  private readonly subscription: Subscription;
+  /** The writers by target partition. */
+  private readonly writers = new Map<number, BookmarkedWriter>();
+  private topic: LogTopic | null = null;
+  private isWorking = false;
+  /** Whether records were applied since the current round began. */
+  private hasApplied = false;
+
+  constructor(
+    private readonly partition: HostedPartition,
+    private readonly target: ExpiryTarget,
+    private readonly host: PartitionHost,
+  ) {
+    this.outbox = partition.view.removals.openOutbox(target.since);
+    this.subscription = partition.applied
+      .pipe(
+        startWith(0),
+        audit(() => after(host.scheduler, GATHER_MS)),
+      )
+      .subscribe(() => void this.work());
+    // Expired entries that the archive does not take hide the later ones, for which the partition would ask for log time.
+    if (partition.archiver !== null) {
+      const ticks = after(host.scheduler, TIME_POLL_MS).pipe(repeat());
+      this.subscription.add(ticks.subscribe(() => partition.archiver!.lastError && partition.askForTimeRecord()));
+    }
+    partition.subscriptions.add(this.subscription);
+  }
+
+  /** Stops forwarding. Entries that have not arrived are dropped. */
+  stop(): void {
+    if (this.isStopped) return;
+    this.subscription.unsubscribe();
+    this.partition.view.removals.closeOutbox();
+    this.released();
+  }
+
+  private get isStopped(): boolean {
+    return this.subscription.closed;
+  }
+
+  private async work(): Promise<void> {
+    const { outbox, partition } = this;
+    this.hasApplied = true;
+    if (this.isWorking) return;
+    this.isWorking = true;
+    while (this.hasApplied || outbox.forwarded.time < partition.view.logTime) {
+      this.hasApplied = false;
+      if (!outbox.mayHaveMore) break;
+      await this.retry(async () => {
+        this.topic ??= await this.host.log.topic(this.target.topic);
+      });
+      const round = await this.collect();
+      if (round === null) return;
+      await Promise.all([...round.byPartition].map(([to, removals]) => this.retry(() => this.send(to, removals))));
+      if (this.isStopped) return;
+      outbox.release(round);
+      this.released();
+    }
+    this.isWorking = false;
+  }
+
+  private released(): void {
+    const { partition } = this;
+    partition.view.removals.dropForwarded();
+    partition.archiver?.work();
+    partition.resumeWithRoom();
+  }
+
+  private turn(): Promise<MsLeft> {
+    return new Promise((resolve) => {
+      this.host.share.run(resolve);
+    });
+  }
+
+  /** Returns null if the forwarder was stopped. */
+  private async collect(): Promise<RemovalRound | null> {
+    let steps: Generator<void, RemovalRound> | undefined;
+    let left = await this.turn();
+    while (!this.isStopped) {
+      const step = (steps ??= this.outbox.collect(this.topic!.partitions)).next();
+      if (step.done === true) return step.value;
+      if (left() <= 0) left = await this.turn();
+    }
+    return null;
+  }
+
+  /** Repeats the attempt until it succeeds or the forwarder is stopped. */
+  private async retry(attempt: () => Promise<void>): Promise<void> {
+    const { events, scheduler } = this.host;
+    const { view, partition } = this.partition.source;
+    for (let failures = 0; !this.isStopped; failures++) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (this.isStopped) return;
+        events.next({ type: 'forward-failed', view, partition, error: toTidelineError(error) });
+        await pause(scheduler, retryDelayMs(failures, RETRY));
+      }
+    }
+  }
+
+  /** Resolves when the bookmark of the target partition has passed all these removals. */
+  private async send(to: number, removals: readonly Removal[]): Promise<void> {
+    const writer = this.writerOf(to);
+    const { view, partition } = this.partition.source;
+    let from = 0;
+    while (!this.isStopped) {
+      const bookmark = writer.bookmark ?? (await writer.read());
+      while (from < removals.length && comparePlaces(removals[from], bookmark) <= 0) from++;
+      if (from === removals.length) return writer.rest();
+      if (writer.isOwnTurn()) {
+        await this.turn();
+        if (this.isStopped) return;
+        const records = this.recordsOf(removals, from);
+        const isAppended = await writer.append(records, removals[from + records.length - 1]);
+        if (isAppended) {
+          this.host.events.next({ type: 'forwarded', view, partition, count: records.length });
+          continue;
+        }
+      }
+      await pause(this.host.scheduler, POLL_MS);
+      if (!this.isStopped) await writer.read();
+    }
+  }
+
+  private writerOf(partition: number): BookmarkedWriter {
+    const { name: topic, id } = this.topic!;
+    const writer =
+      this.writers.get(partition) ?? new BookmarkedWriter(this.host, { topic, id, partition }, this.target);
+    this.writers.set(partition, writer);
+    return writer;
+  }
+
+  /** Returns the records of one batch. */
+  private recordsOf(removals: readonly Removal[], from: number): RecordInput[] {
+    const records: RecordInput[] = [];
+    let bytes = 0;
+    for (const removal of removals.slice(from, from + BATCH_RECORDS_MAX)) {
+      const record = expiryRecordOf(this.outbox.entryOf(removal), this.partition.target.topic);
+      records.push(record);
+      bytes += record.value.length;
+      if (bytes >= BATCH_BYTES) break;
+    }
+    return records;
+  }
+}

@@ -1,0 +1,77 @@
+import type { Target } from '#command-log';
+import { NO_OFFSET, isTidelineError, type NodeId, type Offset } from '#kernel';
+import { encodeBookmarkedBatch, sequenceAfter, type Bookmark, type RecordInput } from '#wire';
+import type { PartitionHost } from './hosted-partition.js';
+
+/** How long a host leaves pending work to each host that comes before it. */
+const STANDBY_MS = 400;
+/** Hosts further back wait as long as this one. */
+const HOSTS_BEFORE_MAX = 4;
+
+/** Returns the number of hosts that come before this node. A node that is not a host yet comes last. */
+export const hostsBefore = (node: NodeId | undefined, hosts: readonly NodeId[] = []): number =>
+  node === undefined ? 0 : hosts.includes(node) ? hosts.indexOf(node) : hosts.length;
+
+export interface WriterIdentity {
+  /** The writer's number in the target's log. All its hosts use the same. */
+  readonly writer: number;
+  hostsBefore(): number;
+}
+
+/**
+ * One host's part in a writer that runs on several hosts and appends to one partition. The bookmark in that partition's log lets only one
+ * host's batch succeed, so any host may try at any time. To save the work, a host tries only if it is the first, if it appended last, or if
+ * the bookmark has not moved for a while.
+ */
+export class BookmarkedWriter {
+  /** The bookmark as this host last read or moved it; null if it must be read. */
+  bookmark: Bookmark | null = null;
+  /** The end of this host's last batch. */
+  lastOffset: Offset = NO_OFFSET;
+  private hasAppendedLast = false;
+  /** Since when this host has seen work pending without a move of the bookmark, by the monotonic clock; null while there is none. */
+  private waitingSinceMs: number | null = null;
+
+  constructor(
+    private readonly host: Pick<PartitionHost, 'log' | 'bookmarks' | 'clock'>,
+    private readonly target: Target,
+    private readonly identity: WriterIdentity,
+  ) {}
+
+  async read(): Promise<Bookmark> {
+    const bookmark = await this.host.bookmarks!.bookmark(this.target, this.identity.writer);
+    if (bookmark.sequence !== this.bookmark?.sequence) this.rest();
+    this.bookmark = bookmark;
+    return bookmark;
+  }
+
+  /** Notes that no work is pending. */
+  rest(): void {
+    this.waitingSinceMs = null;
+  }
+
+  /** Notes that work is pending, and returns whether this host should append it now. */
+  isOwnTurn(): boolean {
+    const nowMs = this.host.clock.monotonicMs();
+    this.waitingSinceMs ??= nowMs;
+    const standbyMs = STANDBY_MS * Math.min(this.identity.hostsBefore(), HOSTS_BEFORE_MAX);
+    return this.hasAppendedLast || nowMs - this.waitingSinceMs >= standbyMs;
+  }
+
+  /** Appends records that follow `bookmark`, and moves it to this position. Returns false if another batch had moved it. */
+  async append(records: readonly RecordInput[], { time, rank }: Omit<Bookmark, 'sequence'>): Promise<boolean> {
+    const next = { sequence: sequenceAfter(this.bookmark!), time, rank };
+    this.bookmark = null;
+    this.hasAppendedLast = false;
+    try {
+      const batch = encodeBookmarkedBatch(records, this.identity.writer, next);
+      this.lastOffset = (await this.host.log.append(this.target, batch)).lastOffset;
+    } catch (error) {
+      if (isTidelineError(error, 'condition-failed')) return false;
+      throw error;
+    }
+    this.bookmark = next;
+    this.hasAppendedLast = true;
+    return true;
+  }
+}

@@ -1,0 +1,133 @@
+import { UNCHANGED_HEADER, type CommandLog, type SharedFinding, type TailChunk, type Target } from '#command-log';
+import { exactJson, exactText, toTidelineError, type LogTime, type Offset } from '#kernel';
+import type { MapView, SharedRecords } from '#views';
+import { batchFirstOffset, batchTerm, forEachBatch, type RecordCursor } from '#wire';
+import { Subject, tap, type Observable } from 'rxjs';
+
+/**
+ * A snapshot of a shared topic's view has these notes, in JSON:
+ *
+ *     shared            Origin
+ *     shared-deleted-N  [key in latin1, log time] of up to DELETIONS_PER_NOTE deletions
+ */
+interface Origin {
+  /** The term of the last applied batch; 0: it is not known. */
+  readonly term: number;
+  readonly partitions: number;
+  /** The retention that the entries' expiry was computed with. */
+  readonly ttlMs: number | null;
+  readonly findings: readonly SharedFinding[];
+}
+const ORIGIN_NOTE = 'shared';
+const DELETED_NOTE = 'shared-deleted-';
+const DELETIONS_PER_NOTE = 500;
+/** Limit on the deletions that a partition remembers. Beyond it, a key that had moved may show its older value. */
+const DELETIONS_MAX = 2_000_000;
+
+const originOf = ({ notes }: MapView): Origin | null =>
+  JSON.parse(notes.get(ORIGIN_NOTE)?.toString() ?? 'null') as Origin | null;
+
+/** Returns why a snapshot is not the map view that the topic's records would give now, or null if it is. */
+export const outdatedBy = (snapshot: MapView, ttlMs: number | null): string | null => {
+  const origin = originOf(snapshot);
+  if (origin === null) return 'it was written in the format of 0.2.0, so the topic is loaded again';
+  return origin.ttlMs === ttlMs ? null : 'the retention of the topic has changed, so the topic is loaded again';
+};
+
+/** What a partition of a view knows about the shared topic that it is built from, beyond its entries. Snapshots keep it. */
+export class SharedOrigin implements SharedRecords {
+  /** Emits the last offset that may still be in the log, if the log has lost records that the view has applied. */
+  readonly diverged = new Subject<Offset>();
+  /** Log times of deletions by key in latin1. They hide the older entry of a key that has moved between partitions. */
+  readonly deletions = new Map<string, LogTime>();
+  /** Emits each key that is added to `deletions`, or removed. */
+  readonly deletionChanges = new Subject<Buffer>();
+  /** The offsets at which the term changes, rising. */
+  private terms: { readonly from: number; readonly term: number }[];
+  private readonly findings: readonly SharedFinding[];
+  private readonly hasOnePartition: boolean;
+
+  constructor(
+    private readonly log: CommandLog,
+    private readonly target: Target,
+    private readonly view: MapView,
+  ) {
+    const origin = originOf(view);
+    const partitions = log.topics.find(({ id }) => id === target.id)?.partitions ?? 1;
+    this.terms = [{ from: 0, term: origin?.term ?? 0 }];
+    // Keys stay where they were when partitions are added. A snapshot of 0.2.0 does not say where its keys are.
+    const mayHaveMoved = origin === null ? view.entries > 0 && partitions > 1 : origin.partitions !== partitions;
+    this.findings = [...(origin?.findings ?? []), ...(mayHaveMoved ? (['misplaced-keys'] as const) : [])];
+    this.hasOnePartition = partitions === 1;
+    for (const [name, note] of view.notes) {
+      if (!name.startsWith(DELETED_NOTE)) continue;
+      for (const [key, time] of JSON.parse(note.toString()) as [string, LogTime][]) this.deletions.set(key, time);
+    }
+    view.sharedRecords = this;
+  }
+
+  /** Tails the log behind the view's offset, and makes the log check that it still has the view's records. */
+  tail(target: Target, from: Offset, options: { readonly creditBytes?: number } = {}): Observable<TailChunk> {
+    const term = this.appliedTerm;
+    this.terms = [{ from: 0, term }];
+    return this.log.tail(target, from, { ...options, resumed: { term, findings: this.findings } }).pipe(
+      tap({
+        next: ({ batches }) =>
+          forEachBatch(batches, (at) => {
+            if (batchTerm(batches, at) === this.terms.at(-1)!.term) return;
+            this.terms.push({ from: batchFirstOffset(batches, at), term: batchTerm(batches, at) });
+          }),
+        error: (error: unknown) => {
+          const { divergedAfter } = toTidelineError(error).details;
+          if (divergedAfter !== undefined) this.diverged.next(divergedAfter as Offset);
+        },
+      }),
+    );
+  }
+
+  private get appliedTerm(): number {
+    return this.terms.findLast(({ from }) => from <= this.view.offset)!.term;
+  }
+
+  deleted(key: Buffer, time: LogTime): void {
+    // The first partition's entries are older than any in a partition that is added later.
+    if (this.hasOnePartition || this.deletions.size >= DELETIONS_MAX) return;
+    this.deletions.set(key.toString('latin1'), time);
+    this.deletionChanges.next(key);
+  }
+
+  forgetDeletion(text: string): void {
+    this.deletions.delete(text);
+    this.deletionChanges.next(Buffer.from(text, 'latin1'));
+  }
+
+  completed(record: RecordCursor, time: LogTime): Buffer | null {
+    const names = record.headers.find(({ name }) => name === UNCHANGED_HEADER)?.value;
+    const former = names === undefined ? null : this.view.get(record.key!, time);
+    if (former === null) return null;
+    try {
+      const [before, after] = [former.value, record.value!].map(
+        (value) => exactJson(value.toString()) as Record<string, unknown>,
+      );
+      for (const name of JSON.parse(Buffer.from(names!).toString()) as string[])
+        if (Object.hasOwn(before, name)) after[name] = before[name];
+      return Buffer.from(exactText(after));
+    } catch {
+      // The former value is no JSON object, so it has nothing to give.
+      return null;
+    }
+  }
+
+  /** Writes the notes for a snapshot that begins in this turn. */
+  writeNotes(): void {
+    const { notes, defaultTtlMs: ttlMs } = this.view;
+    const { partitions = 1, shared } = this.log.topics.find(({ id }) => id === this.target.id) ?? {};
+    const findings = [...new Set([...this.findings, ...(shared?.findings ?? [])])];
+    const write = (name: string, value: unknown): unknown => notes.set(name, Buffer.from(JSON.stringify(value)));
+    for (const name of notes.keys()) if (name.startsWith(DELETED_NOTE)) notes.delete(name);
+    write(ORIGIN_NOTE, { term: this.appliedTerm, partitions, ttlMs, findings } satisfies Origin);
+    const deletions = [...this.deletions];
+    for (let at = 0; at < deletions.length; at += DELETIONS_PER_NOTE)
+      write(`${DELETED_NOTE}${at}`, deletions.slice(at, at + DELETIONS_PER_NOTE));
+  }
+}

@@ -1,0 +1,195 @@
+import { Logger } from '@nestjs/common';
+import type { Catalog } from '#catalog';
+import { LATE_COMPACTION_NOTICE, systemClock } from '#kernel';
+import type { GaugeName, HealthRegistry, Metrics } from '#platform';
+import type { PartitionHealth } from '#views';
+import type { ArchiveCopy } from './archive/archive-copy.js';
+import { DefectLog } from './defect-log.js';
+import type { DigestMismatch, HostEvent } from './host-events.js';
+import { LimitedLines } from './limited-lines.js';
+import type { PartitionStats } from './reads/view-stats.js';
+import type { ViewHost } from './view-host.js';
+
+/** A view this far behind its log, in records, makes the process not ready. */
+const LAG_RECORDS_READY_MAX = 100_000;
+
+/** Number of characters of a key that a log line shows. */
+const KEY_CHARS_SHOWN = 200;
+
+const VERDICTS: Readonly<Record<DigestMismatch['verdict'], string>> = {
+  minority: 'most hosts have another digest; the view is withdrawn here and built anew',
+  undecided: 'hosts differ and none is in the majority; each builds its view anew',
+  majority: 'another host has another digest than most; it builds its view anew',
+  memory: 'what is in memory does not match its digest; the view is withdrawn and built anew',
+};
+
+const healthText = ({ view, partition, restoring, problem }: PartitionHealth): string => {
+  if (problem !== null) return problem;
+  const how = restoring === null ? 'is being built' : `${restoring.percent} % restored, from ${restoring.source}`;
+  return `view ${view}, partition ${partition}: ${how}`;
+};
+
+const copyText = ({ source: { view, partition }, copied, problem }: ArchiveCopy): string => {
+  const lacks = `the archive of view ${view}, partition ${partition} lacks entries of other hosts`;
+  return problem === null ? `${lacks}; ${copied} are copied` : `${lacks}, and does not get them: ${problem}`;
+};
+
+/** Returns a listener that logs the view events that operators need to know of. The node itself creates `ownTopics`. */
+export const logEvent = (ownTopics: readonly { readonly name: string }[]): ((event: HostEvent) => void) => {
+  const views = new Logger('Views');
+  const archive = new Logger('Archive');
+  const defects = new DefectLog(systemClock, (line) => views.error(line));
+  const nearlyFull = new LimitedLines(
+    systemClock,
+    (line) => views.warn(line),
+    (count) => `${count} entries more are nearly full`,
+  );
+  return (event) => {
+    const where = 'partition' in event ? `view ${event.view}, partition ${event.partition}` : `view ${event.view}`;
+    switch (event.type) {
+      case 'version-served':
+        new Logger('Projections').log(`${where}: version ${event.version} is served`);
+        break;
+      case 'derived-halted':
+        views.error(`${where} has halted: ${event.reason}`);
+        break;
+      case 'view-rejected':
+        if (!ownTopics.some(({ name }) => name === event.missingTopic))
+          new Logger('Projections')[event.missingTopic === null ? 'error' : 'warn'](
+            `${where} is not hosted: ${event.reason}`,
+          );
+        break;
+      case 'snapshot-failed':
+        new Logger('Snapshots').warn(`${where}: ${event.error.message}`);
+        break;
+      case 'forward-failed':
+        views.warn(`${where}: expired entries wait for the topic of expiredTo: ${event.error.message}`);
+        break;
+      case 'publish-failed':
+        views.warn(`${where}: changes wait for the topic of publishTo: ${event.error.message}`);
+        break;
+      case 'converted-without-log':
+        views.warn(`${where}: ${LATE_COMPACTION_NOTICE}`);
+        break;
+      case 'archive-copying':
+        archive.log(`${where}: ${event.text}`);
+        break;
+      case 'archive-refused': {
+        const [{ key, offset, reason }] = event.entries;
+        const which = `${JSON.stringify(Buffer.from(key).toString().slice(0, KEY_CHARS_SHOWN))} of offset ${offset}`;
+        const others = event.entries.length === 1 ? '' : ` and ${event.entries.length - 1} more`;
+        archive.error(
+          `${where}: the entry ${which}${others} expired without being archived, because the database refuses it: ${reason}`,
+        );
+        break;
+      }
+      case 'mismatch': {
+        const { offset, verdict, hosts } = event;
+        new Logger('Digests').error(`${where} at offset ${offset}: ${VERDICTS[verdict]} (${hosts} hosts compared)`);
+        break;
+      }
+      case 'nearly-full': {
+        const key = JSON.stringify(event.key.toString().slice(0, KEY_CHARS_SHOWN));
+        const sizes = `${event.bytes} of at most ${event.bytesMax} bytes`;
+        nearlyFull.add(`${where} ${key}`, `${where}: the entry ${key} has ${sizes}, and then takes no more`);
+        break;
+      }
+      case 'defect':
+        defects.add(event);
+        break;
+      default:
+    }
+  };
+};
+
+/** Each gauge's value for a partition; null if the gauge does not apply. */
+const GAUGES = {
+  tideline_view_applied_offset: ({ offset }) => offset,
+  tideline_view_lag_records: ({ commitOffset, offset }) => commitOffset - offset,
+  tideline_view_lag_seconds: ({ lagSeconds }) => lagSeconds,
+  tideline_view_entries: ({ entries }) => entries,
+  tideline_view_bytes: ({ bytes }) => bytes,
+  tideline_view_dead_letters: ({ parked }) => parked,
+  tideline_view_archive_incomplete: ({ archiveIncomplete }) => archiveIncomplete,
+} satisfies Partial<Record<GaugeName, (stats: PartitionStats) => number | null>>;
+
+/** Registers the health checks of the views and their catalog. */
+export const reportHealth = (health: HealthRegistry, host: ViewHost, catalog: Catalog): void => {
+  health.register('view-lag', () => {
+    const lag = host.hosted.lagRecords;
+    if (lag === null)
+      return { ok: false, detail: host.hosted.health.map(healthText).join('; ') || 'the views are not open yet' };
+    const { building } = host.hosted.derived;
+    if (building.length > 0) return { ok: false, detail: `being built from their sources: ${building.join(', ')}` };
+    return { ok: lag <= LAG_RECORDS_READY_MAX, detail: `${lag} records behind` };
+  });
+  health.register('digest', () => {
+    const wrong = host.hosted.health.filter(({ problem }) => problem !== null);
+    return wrong.length === 0 ? { ok: true } : { ok: false, detail: wrong.map(healthText).join('; ') };
+  });
+  health.register('catalog', async () => {
+    await catalog.ping();
+    return { ok: true, detail: catalog.url };
+  });
+  health.register('archive', () => {
+    const error = host.hosted.archiveError;
+    if (error !== null) return { ok: false, detail: error.message };
+    const copies = host.hosted.archiveCopies;
+    return {
+      ok: copies.every(({ problem }) => problem === null),
+      detail: copies.map(copyText).join('; ') || undefined,
+    };
+  });
+  health.register('projections', () => {
+    const wrong = [...host.hosted.projected.problems(), ...host.hosted.derived.problems()];
+    return wrong.length === 0 ? { ok: true } : { ok: false, detail: wrong.join('; ') };
+  });
+};
+
+/** Collects the views' metrics, and returns the function that stops it. */
+export const reportMetrics = (metrics: Metrics, host: ViewHost): (() => void) => {
+  const stops: (() => void)[] = [];
+  const counters = {
+    expired: metrics.counter('tideline_view_expired_total'),
+    evicted: metrics.counter('tideline_view_evicted_total'),
+    forwarded: metrics.counter('tideline_view_forwarded_total'),
+    'forward-failed': metrics.counter('tideline_view_forward_failures_total'),
+    'publish-failed': metrics.counter('tideline_view_publish_failures_total'),
+    'archive-copied': metrics.counter('tideline_view_archive_copied_total'),
+    'archive-failed': metrics.counter('tideline_view_archive_failures_total'),
+    'archive-refused': metrics.counter('tideline_view_archive_refused_total'),
+    defect: metrics.counter('tideline_view_defects_total'),
+    'nearly-full': metrics.counter('tideline_view_nearly_full_total'),
+    mismatch: metrics.counter('tideline_view_digest_mismatches_total'),
+  };
+  metrics.keepWhileExisting('view', () => [
+    ...host.hosted.keys(),
+    ...host.hosted.partitionStats().map(({ view }) => view),
+    ...host.hosted.derived.byName.keys(),
+  ]);
+  const labelsOf = ({ view, partition }: PartitionStats) => ({ view, partition: String(partition) });
+  for (const [name, valueOf] of Object.entries(GAUGES)) {
+    const stop = metrics.collect(name as keyof typeof GAUGES, (gauge) => {
+      for (const stats of host.hosted.partitionStats()) {
+        const value = valueOf(stats);
+        if (value !== null) gauge.set(labelsOf(stats), value);
+      }
+    });
+    stops.push(stop);
+  }
+  // Prometheus sees no increase in a counter whose first value is 1.
+  const stop = metrics.collect('tideline_view_applied_offset', () => {
+    for (const stats of host.hosted.partitionStats())
+      for (const counter of Object.values(counters)) counter.inc(labelsOf(stats), 0);
+  });
+  stops.push(stop);
+  host.events.subscribe((event) => {
+    if (!(event.type in counters) || !('partition' in event)) return;
+    const labels = { view: event.view, partition: String(event.partition) };
+    const count = 'count' in event ? event.count : 'entries' in event ? event.entries.length : 1;
+    counters[event.type as keyof typeof counters].inc(labels, count);
+  });
+  return () => {
+    for (const each of stops) each();
+  };
+};

@@ -1,0 +1,86 @@
+import { TOPIC_NAME_PATTERN, TidelineError, isReservedName } from '#kernel';
+import { ProjectionDefinition, emptyView } from '../projection/definition.js';
+import { AGGREGATORS, TOP_ROWS_MAX } from './aggregates.js';
+import { eventsOf, inputsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
+import { windowProblem } from './windows.js';
+
+export const wrongView = (name: string, problem: string): TidelineError =>
+  new TidelineError('bad-option', `view ${name}: ${problem}`, { details: { view: name } });
+
+/**
+ * Returns the view's name, version and indexes as a projection that applies no events. It validates them, and its partitions hold the
+ * view's rows.
+ * @throws TidelineError `bad-option`
+ */
+export const resultDefinitionOf = ({ options }: ViewStep, edition = ''): ProjectionDefinition =>
+  new ProjectionDefinition(emptyView({ ...options, topic: 'none' }), edition);
+
+/** Checks what the compiler does not, since a view's file is loaded without type checking. @throws TidelineError `bad-option` */
+export const checkView = (view: ViewStep): void => {
+  if (typeof view.options?.name !== 'string') throw new TidelineError('bad-option', 'a derived view needs a name');
+  const { name } = resultDefinitionOf(view);
+  if (![undefined, true, false].includes(view.options.partitioned)) throw wrongView(name, 'partitioned is a boolean');
+  const { publishTo } = view.options;
+  if (publishTo !== undefined && !isName(publishTo))
+    throw wrongView(name, `publishTo is the name of a topic, not ${JSON.stringify(publishTo)}`);
+  const steps = new Set([view.input]);
+  for (const step of steps) {
+    const problem = problemOf(step);
+    if (problem !== null) throw wrongView(name, problem);
+    if (step.kind !== 'view') for (const input of inputsOf(step)) steps.add(input);
+  }
+};
+
+const isName = (name: unknown): boolean =>
+  typeof name === 'string' && TOPIC_NAME_PATTERN.test(name) && !isReservedName(name);
+
+const isOrdinaryFunction = (value: unknown): boolean =>
+  typeof value === 'function' && value.constructor.name === 'Function';
+
+const functionProblem = (call: string, ...functions: unknown[]): string | null =>
+  functions.every(isOrdinaryFunction) ? null : `${call} takes ordinary functions, neither async nor generators`;
+
+const isEvents = (step: ChainStep): boolean =>
+  step.kind === 'events' || ((step.kind === 'filter' || step.kind === 'map') && isEvents(step.input));
+
+const problemOf = (step: ChainStep): string | null => {
+  switch (step.kind) {
+    case 'table':
+      return isName(step.view) ? null : `${JSON.stringify(step.view)} is no name of a view`;
+    case 'events':
+      if (!isName(step.topic)) return `${JSON.stringify(step.topic)} is no name of a topic`;
+      return step.type === undefined || (typeof step.type === 'string' && step.type !== '')
+        ? null
+        : 'the type of events is a text';
+    case 'join':
+    case 'leftJoin':
+      if (step.other?.kind === undefined || isEvents(step.other))
+        return `${step.kind} takes a table; aggregate events first`;
+      return functionProblem(step.kind, step.on, step.combine);
+    case 'aggregate':
+      return aggregateProblem(step);
+    case 'view':
+      return null;
+    default:
+      return functionProblem(step.kind, step.apply);
+  }
+};
+
+const aggregateProblem = (step: AggregateStep): string | null => {
+  const { fields, window, aggregates } = step;
+  if (typeof aggregates !== 'object' || aggregates === null)
+    return 'aggregate takes an object, such as { rows: count() }';
+  for (const [name, call] of Object.entries(aggregates)) {
+    if (!Object.hasOwn(AGGREGATORS, call?.kind)) return `${name} is none of ${Object.keys(AGGREGATORS).join(', ')}`;
+    const { kind, limit = 0, of } = call;
+    if (kind === 'top' && !(Number.isInteger(limit) && limit >= 1 && limit <= TOP_ROWS_MAX))
+      return `top returns 1 to ${TOP_ROWS_MAX} rows, not ${String(limit)}`;
+    if (!isOrdinaryFunction(of)) return functionProblem(kind, of);
+  }
+  if (fields !== undefined && !isOrdinaryFunction(fields)) return functionProblem('groupBy', fields);
+  if (window === undefined) return null;
+  return (
+    windowProblem(window, eventsOf(step) !== null) ??
+    (window.at === undefined ? null : functionProblem('window', window.at))
+  );
+};

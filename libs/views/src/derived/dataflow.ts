@@ -1,0 +1,208 @@
+import { asLogTime, asOffset, assert, partitionOf } from '#kernel';
+import { checkedKey, type ProjectionDefinition } from '../projection/definition.js';
+import { resultDefinitionOf } from './chain-checks.js';
+import { DeadRows, type StepFailures } from './dead-rows.js';
+import { DerivedMap, type Ownership } from './derived-map.js';
+import { GroupBy } from './group-by.js';
+import { Grouping } from './grouping.js';
+import { Join } from './join.js';
+import { FlatMapRows, MapRows, returned, type Operator, type Sink, type Work } from './operator.js';
+import type { DerivedPlan, PlannedSource } from './plan.js';
+import { textOfRow } from './rows.js';
+import { SourceRows, type SourceLayout, type SourcePartition } from './source-rows.js';
+import { eventsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
+import { shapeOf } from './windows.js';
+
+/** The rows of one operator above which a view halts. V8's maps end at 16.7 million entries. */
+export const OPERATOR_ROWS_MAX = 10_000_000;
+
+export interface DataflowLayout extends Ownership {
+  /** The layout of each of the plan's sources, in their order. */
+  readonly sources: readonly SourceLayout[];
+}
+
+/** The place of a step in a chain. */
+interface Scope {
+  /** The view whose chain has the step. */
+  readonly view: ViewStep;
+  /** Whether only the keys of this host's partitions are needed from the step. */
+  readonly isOwnedOnly: boolean;
+}
+
+/**
+ * One derived view on one host: the running operators between the feeds of its sources and its rows. It does no I/O and has no clock. The
+ * caller applies runs to `inputs` and then publishes, so that readers see only whole runs that have passed through all operators.
+ */
+export class Dataflow {
+  readonly inputs: readonly SourcePartition[];
+  readonly sources: readonly SourceRows[];
+  readonly result: DerivedMap;
+  readonly deadRows = new DeadRows();
+  /** Each operator comes after those that it reads. */
+  private readonly operators: Operator[] = [];
+  private readonly built: (Scope & { readonly step: ChainStep; readonly operator: Operator })[] = [];
+  private readonly groupings: GroupBy[] = [];
+
+  constructor(
+    readonly plan: DerivedPlan,
+    readonly layout: DataflowLayout,
+  ) {
+    const { step: view, result } = plan.definition;
+    const scope = { view, isOwnedOnly: layout.owned.length < layout.partitions };
+    this.sources = plan.sources.map((source, i) =>
+      this.add(new SourceRows(source, layout.sources[i], this.failuresOf(`table ${source.view}`, scope))),
+    );
+    const rows = this.build(view.input, scope);
+    this.result = this.below(rows, new DerivedMap(result, layout, this.failuresOf('view', scope)));
+    this.inputs = this.sources.flatMap(({ partitions }) => partitions);
+  }
+
+  /** Whether every input has delivered all its entries, and none is within a run. */
+  get canPublish(): boolean {
+    return this.inputs.every(({ isLoaded, isWithinRun }) => isLoaded && !isWithinRun);
+  }
+
+  /** Whether the rows are those of the last publication, and not a mixture of two. */
+  get isReadable(): boolean {
+    return this.result.writingAt === null;
+  }
+
+  /** Brings the rows up to the inputs' positions and times. No run may be applied until the work is done. */
+  *publish(): Work {
+    const { inputs, result } = this;
+    assert(this.canPublish, 'a part of a run would be published');
+    for (const input of inputs) if (input.nextExpiry <= input.time) yield* input.expire();
+    result.writingAt = {
+      offset: asOffset(inputs.reduce((sum, { offset }) => sum + offset, 0)),
+      logTime: asLogTime(inputs.reduce((latest, { time }) => Math.max(latest, time), 0)),
+    };
+    for (const operator of this.operators) if (operator.isDirty) yield* operator.flush();
+    result.publish();
+  }
+
+  /** The next expiry of each input and each grouping. Hosts with equal offsets and equal next expiries have retracted the same rows. */
+  get nextExpiries(): number[] {
+    return [...this.inputs, ...this.groupings].map(({ nextExpiry }) => nextExpiry);
+  }
+
+  /** An estimate of the heap that the view holds. */
+  get heapBytes(): number {
+    const parts = [...this.operators, ...this.inputs, this.deadRows];
+    return parts.reduce((sum, { bytes }) => sum + bytes, this.result.indexBytes);
+  }
+
+  /** The memory of the view's entries, which are outside the heap. */
+  get entryBytes(): number {
+    return [...this.result.partitions.values()].reduce((sum, { map }) => sum + map.bytes, 0);
+  }
+
+  /** The rows of the largest operator. */
+  get rows(): number {
+    return this.operators.reduce((most, { rows }) => Math.max(most, rows), this.deadRows.size);
+  }
+
+  /* ---- building ---- */
+
+  private add<Added extends Operator>(operator: Added): Added {
+    this.operators.push(operator);
+    return operator;
+  }
+
+  private below<Added extends Operator & Sink>(input: Operator, operator: Added): Added {
+    input.sinks.push(operator);
+    return this.add(operator);
+  }
+
+  private failuresOf(call: string, { view }: Scope): StepFailures {
+    const own = this.plan.definition.step;
+    const halts = own.options.onError === 'halt' || view.options.onError === 'halt';
+    return this.deadRows.ofStep(view === own ? call : `${call} of view ${view.options.name}`, halts);
+  }
+
+  private readonly owns = (key: string): boolean =>
+    this.layout.owned.includes(partitionOf(Buffer.from(key), this.layout.partitions));
+
+  /** Returns the step's operator. A step that is read twice has one operator. */
+  private build(given: ChainStep, place: Scope): Operator {
+    const step = this.plan.resolved(given);
+    const scope = step.kind === 'view' ? { ...place, view: step } : place;
+    const known = this.built.find(
+      (each) => each.step === step && each.view === scope.view && each.isOwnedOnly === scope.isOwnedOnly,
+    );
+    if (known !== undefined) return known.operator;
+    const operator = this.operatorOf(step, scope);
+    this.built.push({ ...scope, step, operator });
+    return operator;
+  }
+
+  private operatorOf(step: ChainStep, scope: Scope): Operator {
+    assert(step.kind !== 'events', 'events are read by the hidden projection of their aggregate');
+    const whole = { ...scope, isOwnedOnly: false };
+    const mapped = (input: ChainStep, change: (row: unknown, key: string) => unknown): Operator =>
+      this.below(this.build(input, scope), new MapRows(change, this.failuresOf(step.kind, scope)));
+    switch (step.kind) {
+      case 'table':
+        return this.ownedRows(this.read(this.plan.sourceOf(step, scope.view), scope), scope);
+      case 'filter':
+        return mapped(step.input, (row, key) => (step.apply(row, key) ? row : undefined));
+      case 'map':
+        return mapped(step.input, (row, key) => returned(step.apply(row, key), 'map'));
+      case 'view':
+        return mapped(step.input, storedRowOf(resultDefinitionOf(step)));
+      case 'flatMap': {
+        const rows = this.build(step.input, whole);
+        return this.ownedRows(this.below(rows, new FlatMapRows(step.apply, this.failuresOf(step.kind, scope))), scope);
+      }
+      case 'aggregate':
+        return this.groupBy(step, scope);
+      default: {
+        const [rows, others] = [this.build(step.input, scope), this.build(step.other, whole)];
+        const [left, right, combine] = [0, 1, 2].map(() => this.failuresOf(step.kind, scope));
+        const join = new Join(step, { left, right, combine });
+        rows.sinks.push(join.left);
+        others.sinks.push(join.right);
+        return this.add(join);
+      }
+    }
+  }
+
+  /** Returns the rows of a source, and marks the partitions that are needed. The view's own partitions are those of its first source. */
+  private read(planned: PlannedSource, { isOwnedOnly }: Pick<Scope, 'isOwnedOnly'>): SourceRows {
+    const source = this.sources[this.plan.sources.indexOf(planned)];
+    const { partitions, isScattered } = source.layout;
+    const needed = isOwnedOnly && !isScattered ? this.layout.owned : Array(partitions).keys();
+    for (const partition of needed) source.need(partition);
+    return source;
+  }
+
+  private ownedRows(rows: Operator, scope: Scope): Operator {
+    if (!scope.isOwnedOnly) return rows;
+    return this.below(rows, new MapRows((row, key) => (this.owns(key) ? row : undefined), this.failuresOf('', scope)));
+  }
+
+  private groupBy(step: AggregateStep, scope: Scope): Operator {
+    const whole = { ...scope, isOwnedOnly: false };
+    const partials = eventsOf(step) && this.read(this.plan.sourceOf(step, scope.view), whole);
+    if (partials !== null) {
+      const { partitions, owned } = this.layout;
+      const isSelective = scope.isOwnedOnly && partials.sinks.length === 0;
+      const window = step.window === undefined ? null : shapeOf(step.window);
+      partials.selection = isSelective ? { partitions, owned, window } : null;
+    }
+    const rows = partials ?? this.build(step.input, whole);
+    const failures = this.failuresOf('aggregate', scope);
+    const owns = scope.isOwnedOnly ? this.owns : null;
+    const grouping = new GroupBy({ grouping: new Grouping(step), failures, partials, owns });
+    this.groupings.push(grouping);
+    return this.below(rows, grouping);
+  }
+}
+
+/** Returns a function that gives a row as the readers of its view get it, and throws for a row that the view leaves out. */
+const storedRowOf =
+  (definition: ProjectionDefinition) =>
+  (row: unknown, key: string): unknown => {
+    const stored: unknown = JSON.parse(textOfRow(row));
+    definition.indexedBy(checkedKey(Buffer.from(key)), stored);
+    return stored;
+  };

@@ -1,0 +1,228 @@
+import type { Accumulator, Input } from './aggregates.js';
+import type { StepFailures } from './dead-rows.js';
+import { Expiries } from './expiries.js';
+import { areSameFields, fieldsKeyOf, groupKeyOf, lowerFields, type Contribution, type Grouping } from './grouping.js';
+import { Operator, type Sink, type Work } from './operator.js';
+import { MAP_ENTRY_BYTES, textBytes } from './rows.js';
+import type { GroupFields } from './table.js';
+import { expiryOf, startText, windowsOf } from './windows.js';
+
+/** Estimates of the heap. Columns grow by half, so a cell takes more than its 8 bytes. */
+const CELL_BYTES = 11;
+const ARRAY_BYTES = 56;
+const GROUP_BYTES = 400;
+const ACCUMULATOR_BYTES = 90;
+const RANKED_BYTES = 380;
+
+interface Group {
+  readonly key: string;
+  /** The start of the window; null without windows. */
+  readonly start: number | null;
+  readonly accumulators: readonly Accumulator[];
+  /** There are several if different fields have the same texts. */
+  variants: readonly Variant[];
+  rows: number;
+  isExpired: boolean;
+}
+
+/** The contributions to a group that have the same fields. */
+interface Variant {
+  readonly group: Group;
+  readonly fields: GroupFields;
+  members: number;
+}
+
+export interface GroupByOptions {
+  readonly grouping: Grouping;
+  readonly failures: StepFailures;
+  /** Given if the rows are partial aggregates: the source, with the latest log time of its partitions. */
+  readonly partials: { readonly time: number } | null;
+  /** Selects the groups that this host keeps; null: all. */
+  readonly owns: ((key: string) => boolean) | null;
+}
+
+/**
+ * Aggregates rows or partial aggregates by group and window. It stores what each row contributed and subtracts exactly that, so the user's
+ * functions never run on an old row. Contributions are kept in columns, which take half the heap of an object per row.
+ */
+export class GroupBy extends Operator implements Sink {
+  private readonly groups = new Map<string, Group>();
+  private readonly changed = new Set<Group>();
+  private readonly expiries = new Expiries();
+  /** Each row's index in the columns. */
+  private readonly slots = new Map<string, number>();
+  private readonly freeSlots: number[] = [];
+  /** A row is in several groups if its windows overlap. */
+  private readonly variantsColumn: (Variant | Variant[] | null)[] = [];
+  private readonly rowsColumn: number[] = [];
+  private readonly inputColumns: (Input | readonly Input[])[][];
+  private readonly groupBytes: number;
+
+  constructor(private readonly options: GroupByOptions) {
+    super();
+    const { calls } = options.grouping;
+    this.inputColumns = calls.map(() => []);
+    const isSmall = ({ kind }: (typeof calls)[number]): boolean => ['count', 'sum', 'avg'].includes(kind);
+    this.groupBytes = calls.reduce(
+      (sum, call) => sum + (isSmall(call) ? ACCUMULATOR_BYTES : RANKED_BYTES),
+      GROUP_BYTES,
+    );
+  }
+
+  override get rows(): number {
+    return Math.max(this.slots.size, this.groups.size);
+  }
+
+  override get isDirty(): boolean {
+    return this.changed.size > 0 || this.nextExpiry <= this.time;
+  }
+
+  /** The log time at which the next window expires. */
+  get nextExpiry(): number {
+    return this.expiries.next;
+  }
+
+  private get time(): number {
+    return this.options.partials?.time ?? 0;
+  }
+
+  put(key: string, row: unknown): void {
+    const slot = this.slots.get(key);
+    if (slot !== undefined) this.count(slot, -1);
+    const contribution = this.contributionOf(key, row);
+    const variants = contribution && this.variantsOf(contribution);
+    if (variants !== null) this.add(slot ?? this.newSlot(key), variants, contribution!);
+    else if (slot !== undefined) this.freeSlot(key, slot);
+  }
+
+  private contributionOf(key: string, row: unknown): Contribution | null {
+    const { grouping, failures, partials } = this.options;
+    failures.clear(key);
+    if (row === undefined) return null;
+    try {
+      return partials === null ? grouping.contributionOf(row, key) : (row as Contribution);
+    } catch (thrown) {
+      failures.add(key, thrown, { row });
+      return null;
+    }
+  }
+
+  private newSlot(key: string): number {
+    if (this.freeSlots.length === 0) this.bytes += CELL_BYTES * (2 + this.inputColumns.length);
+    const slot = this.freeSlots.pop() ?? this.variantsColumn.length;
+    this.slots.set(key, slot);
+    this.bytes += MAP_ENTRY_BYTES;
+    return slot;
+  }
+
+  private freeSlot(key: string, slot: number): void {
+    this.slots.delete(key);
+    this.freeSlots.push(slot);
+    this.variantsColumn[slot] = null;
+    for (const column of this.inputColumns) column[slot] = 0;
+    this.bytes -= MAP_ENTRY_BYTES;
+  }
+
+  private add(slot: number, variants: Variant | Variant[], { rows, inputs }: Contribution): void {
+    this.variantsColumn[slot] = variants;
+    this.rowsColumn[slot] = rows;
+    for (let i = 0; i < inputs.length; i++) this.inputColumns[i][slot] = inputs[i];
+    this.count(slot, 1);
+  }
+
+  /** Adds the slot's contribution to its groups, or subtracts it. */
+  private count(slot: number, sign: 1 | -1): void {
+    const variants = this.variantsColumn[slot]!;
+    if (!Array.isArray(variants)) return this.countIn(variants, slot, sign);
+    this.bytes += sign * (ARRAY_BYTES + CELL_BYTES * variants.length);
+    for (const variant of variants) this.countIn(variant, slot, sign);
+  }
+
+  private countIn(variant: Variant, slot: number, sign: 1 | -1): void {
+    const { group } = variant;
+    variant.members += sign;
+    group.rows += sign * this.rowsColumn[slot];
+    this.changed.add(group);
+    for (let i = 0; i < group.accumulators.length; i++) {
+      const inputs = this.inputColumns[i][slot];
+      if (typeof inputs !== 'object') this.accumulate(group.accumulators[i], inputs, sign);
+      else {
+        this.bytes += sign * (ARRAY_BYTES + CELL_BYTES * inputs.length);
+        for (const input of inputs) this.accumulate(group.accumulators[i], input, sign);
+      }
+    }
+  }
+
+  private accumulate(accumulator: Accumulator, input: Input, sign: 1 | -1): void {
+    if (sign > 0) accumulator.add(input);
+    else accumulator.remove(input);
+    if (typeof input === 'string') this.bytes += sign * (MAP_ENTRY_BYTES + CELL_BYTES + textBytes(input));
+  }
+
+  /** Returns null if the contribution is to no group of this host. */
+  private variantsOf({ fields, pane }: Contribution): Variant | Variant[] | null {
+    const { window } = this.options.grouping;
+    const fieldsKey = fieldsKeyOf(fields);
+    if (window === null || window.everyMs === window.sizeMs) return this.variantOf(fields, fieldsKey, pane);
+    const variants = windowsOf(pane!, window).flatMap((start) => this.variantOf(fields, fieldsKey, start) ?? []);
+    return variants.length === 0 ? null : variants;
+  }
+
+  private variantOf(fields: GroupFields, fieldsKey: string | null, start: number | null): Variant | null {
+    const key = groupKeyOf(fieldsKey, start);
+    const group = this.groups.get(key) ?? (this.options.owns?.(key) === false ? null : this.newGroup(key, start));
+    if (group === null) return null;
+    for (const variant of group.variants) if (areSameFields(variant.fields, fields)) return variant;
+    const variant = { group, fields, members: 0 };
+    group.variants = group.variants.concat(variant);
+    return variant;
+  }
+
+  private newGroup(key: string, start: number | null): Group {
+    const { calls, aggregators } = this.options.grouping;
+    const accumulators = calls.map((call, i) => aggregators[i].accumulator(call));
+    const group: Group = { key, start, accumulators, variants: [], rows: 0, isExpired: false };
+    this.groups.set(key, group);
+    this.bytes += this.groupBytes + 2 * textBytes(key);
+    if (this.expiryOf(group) < Infinity) this.expiries.add(key, this.expiryOf(group));
+    return group;
+  }
+
+  private expiryOf({ start }: Group): number {
+    return start === null ? Infinity : expiryOf(start, this.options.grouping.window!);
+  }
+
+  /** A window that has expired is hidden at once, although its panes leave one by one, each by the time of its own partition. */
+  override *flush(): Work {
+    while (this.nextExpiry <= this.time) {
+      const group = this.groups.get(this.expiries.nextKey)!;
+      this.expiries.remove(group.key, this.expiryOf(group));
+      group.isExpired = true;
+      this.changed.add(group);
+      yield;
+    }
+    for (const group of this.changed) {
+      if (group.rows === 0) this.removeGroup(group);
+      this.emit(group.key, group.rows === 0 || group.isExpired ? undefined : this.rowOf(group));
+      yield;
+    }
+    this.changed.clear();
+  }
+
+  private removeGroup(group: Group): void {
+    this.groups.delete(group.key);
+    this.bytes -= this.groupBytes + 2 * textBytes(group.key);
+    if (!group.isExpired && this.expiryOf(group) < Infinity) this.expiries.remove(group.key, this.expiryOf(group));
+  }
+
+  private rowOf(group: Group): unknown {
+    const { names } = this.options.grouping;
+    if (group.variants.length > 1) group.variants = group.variants.filter(({ members }) => members > 0);
+    let [{ fields }] = group.variants;
+    for (let i = 1; i < group.variants.length; i++) fields = lowerFields(fields, group.variants[i].fields);
+    const row: Record<string, unknown> = Object.assign({}, fields);
+    if (group.start !== null) row['windowStart'] = startText(group.start);
+    for (let i = 0; i < names.length; i++) row[names[i]] = group.accumulators[i].result(group.rows);
+    return row;
+  }
+}

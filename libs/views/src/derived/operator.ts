@@ -1,0 +1,105 @@
+import type { StepFailures } from './dead-rows.js';
+import { MAP_ENTRY_BYTES, shown, textBytes } from './rows.js';
+import type { RowFunction } from './steps.js';
+
+/** Takes the changes of a table: a key's new row, or undefined if it has none. A repeated change has no effect. */
+export interface Sink {
+  put(key: string, row: unknown): void;
+}
+
+/** Work that pauses at each `yield`, so that a host can spread it over turns of the event loop. */
+export type Work = Generator<void, void, undefined>;
+
+/** One step of a running chain. */
+export class Operator {
+  readonly sinks: Sink[] = [];
+  /** An estimate of the heap that the operator holds. */
+  bytes = 0;
+
+  /** The entries of its largest map. */
+  get rows(): number {
+    return 0;
+  }
+
+  /** Whether changes wait for `flush`. */
+  get isDirty(): boolean {
+    return false;
+  }
+
+  /** Passes on the changes that it has held back. */
+  *flush(): Work {}
+
+  emit(key: string, row: unknown): void {
+    const { sinks } = this;
+    for (let i = 0; i < sinks.length; i++) sinks[i].put(key, row);
+  }
+}
+
+/** Changes each row by a function, which returns undefined to leave it out. */
+export class MapRows extends Operator implements Sink {
+  constructor(
+    private readonly change: (row: unknown, key: string) => unknown,
+    private readonly failures: StepFailures,
+  ) {
+    super();
+  }
+
+  put(key: string, row: unknown): void {
+    let next: unknown;
+    try {
+      if (row !== undefined) next = this.change(row, key);
+      this.failures.clear(key);
+    } catch (thrown) {
+      this.failures.add(key, thrown, { row });
+    }
+    this.emit(key, next);
+  }
+}
+
+/** @throws TypeError for the result of a function that forgot to return */
+export const returned = (row: unknown, call: string): unknown => {
+  if (row === undefined) throw new TypeError(`${call} returned undefined`);
+  return row;
+};
+
+export const FLAT_ITEMS_MAX = 100_000;
+
+export class FlatMapRows extends Operator implements Sink {
+  /** The number of items that each row has given. */
+  private readonly counts = new Map<string, number>();
+
+  constructor(
+    private readonly itemsOf: RowFunction,
+    private readonly failures: StepFailures,
+  ) {
+    super();
+  }
+
+  override get rows(): number {
+    return this.counts.size;
+  }
+
+  put(key: string, row: unknown): void {
+    let items: readonly unknown[] = [];
+    try {
+      if (row !== undefined) items = checkedItems(this.itemsOf(row, key));
+      this.failures.clear(key);
+    } catch (thrown) {
+      this.failures.add(key, thrown, { row });
+    }
+    const before = this.counts.get(key) ?? 0;
+    if (items.length > 0) this.counts.set(key, items.length);
+    else this.counts.delete(key);
+    this.bytes += (Math.sign(items.length) - Math.sign(before)) * MAP_ENTRY_BYTES;
+    // The operators below keep the keys of the items.
+    this.bytes += (items.length - before) * 2 * textBytes(key);
+    for (let i = 0; i < Math.max(before, items.length); i++) this.emit(`${key}/${i}`, items[i]);
+  }
+}
+
+const checkedItems = (items: unknown): readonly unknown[] => {
+  if (!Array.isArray(items)) throw new TypeError(`flatMap returns an array, not ${shown(items)}`);
+  if (items.length > FLAT_ITEMS_MAX) throw new RangeError(`flatMap returned more than ${FLAT_ITEMS_MAX} items`);
+  if (items.includes(undefined)) throw new TypeError('flatMap returned an item that is undefined');
+  return items;
+};

@@ -1,0 +1,28 @@
+import { expect, test } from '@jest/globals';
+import { MapView } from '../map/map-view.js';
+import { Projection, projectionMapOptions } from '../projection/projection.js';
+import { BatchSource } from '../testing/index.js';
+import { PlannedViews, viewDefinitionOf } from './plan.js';
+import { count, events, max, sum } from './table.js';
+
+const view = events<{ group: number | string; amount: number; text: string }>('events')
+  .groupBy(({ group }) => ({ group }))
+  .aggregate({ events: count(), total: sum(({ amount }) => amount), last: max(({ text }) => text) })
+  .view({ name: 'totals', version: 1 });
+
+test('partial aggregates do not depend on where a host pauses, also around an event that is too large', () => {
+  const texts = ['a', 'b'.repeat(1000), 'c', 'd'.repeat(100_000), 'e', 'f'.repeat(2 ** 20), 'a'];
+  const records = Array.from({ length: 21 }, (_, n) => {
+    const value = { group: n % 2 === 0 ? n % 3 : String(n % 3), amount: n / 10, text: texts[Math.floor(n / 3)] };
+    return { key: null, value: Buffer.from(JSON.stringify(value)) };
+  });
+  const batch = new BatchSource().records(records);
+  const [definition] = new PlannedViews([viewDefinitionOf(view)]).hidden;
+  const [atOnce, oneByOne] = [false, true].map((pauses) => {
+    const projection = new Projection(definition, new MapView(projectionMapOptions(definition)), 0);
+    while (!projection.applyWithin(batch, () => pauses));
+    return projection;
+  });
+  expect([atOnce.map.digest, atOnce.parkedCount]).toEqual([oneByOne.map.digest, 3]);
+  expect(JSON.parse(atOnce.get(Buffer.from('g0'), atOnce.logTime)!.value.toString())).toMatchObject({ rows: 6 });
+});

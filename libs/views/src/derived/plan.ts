@@ -1,0 +1,199 @@
+import { ProjectionDefinition, isView, type ViewType } from '../projection/definition.js';
+import { resultDefinitionOf, wrongView } from './chain-checks.js';
+import { PartialAggregates } from './partials.js';
+import { eventsOf, inputsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
+import { isDerivedView, type AnyDerivedView } from './table.js';
+
+/** A view as an application registers it: a class marked with `@View`, or a derived view. */
+export type ViewDeclaration = ViewType | AnyDerivedView;
+
+export const isViewDeclaration = (value: unknown): value is ViewDeclaration => isView(value) || isDerivedView(value);
+
+/** A derived view's validated declaration. */
+export class DerivedDefinition {
+  /** Has the view's name, version and indexes. */
+  readonly result: ProjectionDefinition;
+  readonly name: string;
+  readonly version: number;
+  /** Name and version, and the edition if there is one. */
+  readonly id: string;
+
+  constructor(
+    readonly step: ViewStep,
+    edition = '',
+  ) {
+    this.result = resultDefinitionOf(step, edition);
+    this.name = this.result.name;
+    this.version = this.result.version;
+    this.id = this.result.id;
+  }
+}
+
+export type ViewDefinition = ProjectionDefinition | DerivedDefinition;
+
+/** For `edition`, see ProjectionDefinition. @throws TidelineError `bad-option` */
+export const viewDefinitionOf = (view: ViewDeclaration, edition = ''): ViewDefinition =>
+  isDerivedView(view) ? new DerivedDefinition(view.step, edition) : new ProjectionDefinition(view, edition);
+
+/** A view whose entries a derived view follows. */
+export interface PlannedSource {
+  /** The name of a map view or a projection, or the id of a hidden projection. */
+  readonly view: string;
+  /** The topic of a projection; null for a map view, which has its topic's name. */
+  readonly topic: string | null;
+  /** Null for a table. */
+  readonly partials: PartialAggregates | null;
+}
+
+/**
+ * A derived view with the names in its chain resolved. A derived view that it reads becomes a part of its own chain, so a change passes
+ * through both at once, and neither depends on where the other is hosted.
+ */
+export class DerivedPlan {
+  /** The first source decides which nodes host the view. */
+  readonly sources: PlannedSource[] = [];
+  /** Differs between plans that may compute different rows. */
+  readonly id: string;
+  readonly isPartitioned: boolean;
+  readonly publishTo: string | null;
+  private readonly visited = new Set<ChainStep>();
+  private readonly viewIds: string[] = [];
+
+  /** @throws TidelineError `bad-option` */
+  constructor(
+    readonly definition: DerivedDefinition,
+    private readonly views: PlannedViews,
+  ) {
+    this.isPartitioned = definition.step.options.partitioned === true;
+    this.publishTo = definition.step.options.publishTo ?? null;
+    this.visitView(definition.step, []);
+    this.id = this.viewIds.join(' ');
+  }
+
+  /** Returns the derived view that a table's name stands for, and any other step as it is. */
+  resolved(step: ChainStep): ChainStep {
+    return (step.kind === 'table' ? this.views.newest(step.view)?.step : undefined) ?? step;
+  }
+
+  /** Returns the source of a table, or of an aggregate over events in the chain of `view`. */
+  sourceOf(step: ChainStep, view: ViewStep): PlannedSource {
+    const name = step.kind === 'table' ? step.view : this.views.partialsOf(step as AggregateStep, view).id;
+    return this.sources.find((source) => source.view === name)!;
+  }
+
+  private visitView(view: ViewStep, path: readonly ViewStep[]): void {
+    const { name } = this.definition;
+    if (path.includes(view))
+      throw wrongView(name, `it reads itself: ${[...path, view].map(({ options }) => options.name).join(' → ')}`);
+    if (path.length > 0 && view.options.partitioned === true)
+      throw wrongView(name, `view ${view.options.name} is partitioned, and cannot feed another view`);
+    if (this.visited.has(view)) return;
+    this.visited.add(view);
+    this.viewIds.push(this.views.definitionOf(view, this.definition).id);
+    const seen = new Set<ChainStep>();
+    const visit = (given: ChainStep): void => {
+      const step = this.resolved(given);
+      if (step.kind === 'view') return this.visitView(step, [...path, view]);
+      if (seen.has(step)) return;
+      seen.add(step);
+      if (step.kind === 'table') this.add({ view: step.view, topic: this.views.topicOf(step.view), partials: null });
+      else if (step.kind === 'aggregate' && eventsOf(step) !== null) {
+        const partials = this.views.partialsOf(step, view);
+        this.add({ view: partials.id, topic: partials.topic, partials });
+      } else for (const input of inputsOf(step)) visit(input);
+    };
+    visit(view.input);
+  }
+
+  private add(source: PlannedSource): void {
+    if (!this.sources.some(({ view }) => view === source.view)) this.sources.push(source);
+  }
+}
+
+/** All views that an application registers, checked against each other. */
+export class PlannedViews {
+  /** The application's own projections. */
+  readonly projections: readonly ProjectionDefinition[];
+  /** The versions of each derived view, the newest first. */
+  readonly derived = new Map<string, readonly DerivedPlan[]>();
+  private readonly registered: readonly DerivedDefinition[];
+  /** Also has the views that are not registered, and only feed others. */
+  private readonly definitions = new Map<ViewStep, DerivedDefinition>();
+  private readonly partials = new Map<ViewStep, Map<AggregateStep, PartialAggregates>>();
+
+  /** @throws TidelineError `bad-option` with the view's name and the cause */
+  constructor(definitions: readonly ViewDefinition[]) {
+    this.projections = definitions.filter((each) => each instanceof ProjectionDefinition);
+    const derived = definitions.filter((each) => each instanceof DerivedDefinition);
+    for (const definition of derived) this.admit(definition);
+    this.registered = [...this.definitions.values()].toSorted((a, b) => b.version - a.version);
+    for (const definition of this.registered) {
+      const { name } = definition;
+      const versions = [...(this.derived.get(name) ?? []), new DerivedPlan(definition, this)];
+      if (this.topicOf(name) !== null) throw wrongView(name, 'a projection has the same name');
+      if (versions.length > 2) throw wrongView(name, 'it has more than two versions; the newest and the one before do');
+      const [newest, older = newest] = versions;
+      if (newest.isPartitioned !== older.isPartitioned || firstTopicOf(newest) !== firstTopicOf(older))
+        throw wrongView(name, 'two versions side by side need the same first source and the same value of partitioned');
+      this.derived.set(name, versions);
+    }
+    for (const plan of [...this.derived.values()].flat()) this.checkPublishing(plan);
+  }
+
+  private checkPublishing({ definition: { name }, publishTo, sources }: DerivedPlan): void {
+    if (publishTo === null) return;
+    const plans = [...this.derived.values()].flat();
+    const other = plans.find((plan) => plan.publishTo === publishTo && plan.definition.name !== name);
+    if (other !== undefined) throw wrongView(name, `view ${other.definition.name} publishes to ${publishTo} too`);
+    const upstream = new Set(sources.map(topicOfSource));
+    for (const topic of upstream)
+      for (const plan of plans.filter((each) => each.publishTo === topic))
+        for (const source of plan.sources) upstream.add(topicOfSource(source));
+    if (upstream.has(publishTo)) throw wrongView(name, `it would read what it publishes to ${publishTo}`);
+  }
+
+  /** The hidden projections of all derived views. */
+  get hidden(): readonly PartialAggregates[] {
+    return [...this.partials.values()].flatMap((ofView) => [...ofView.values()]);
+  }
+
+  private admit(definition: DerivedDefinition): DerivedDefinition {
+    const { name, version, step } = definition;
+    for (const other of this.definitions.values()) {
+      if (other.name === name && other.version === version && other.step !== step)
+        throw wrongView(name, `two views have this name and version ${version}`);
+    }
+    this.definitions.set(step, definition);
+    return definition;
+  }
+
+  newest(name: string): DerivedDefinition | undefined {
+    return this.registered.find((definition) => definition.name === name);
+  }
+
+  /** Returns the topic of the projection with this name, or null if there is none. */
+  topicOf(name: string): string | null {
+    return this.projections.find((projection) => projection.name === name)?.topic ?? null;
+  }
+
+  /** A view that is not registered takes the edition of the first view that reads it. */
+  definitionOf(view: ViewStep, reader: DerivedDefinition): DerivedDefinition {
+    const known = this.definitions.get(view);
+    if (known === undefined && view.options.publishTo !== undefined)
+      throw wrongView(view.options.name, 'it has publishTo, and must be registered itself');
+    return known ?? this.admit(new DerivedDefinition(view, reader.result.edition));
+  }
+
+  partialsOf(step: AggregateStep, view: ViewStep): PartialAggregates {
+    const ofView = this.partials.get(view) ?? new Map<AggregateStep, PartialAggregates>();
+    this.partials.set(view, ofView);
+    const { edition } = this.definitions.get(view)!.result;
+    if (!ofView.has(step)) ofView.set(step, new PartialAggregates(step, { view, number: ofView.size, edition }));
+    return ofView.get(step)!;
+  }
+}
+
+export const topicOfSource = ({ view, topic }: PlannedSource): string => topic ?? view;
+
+/** Returns the topic whose hosts also host the view. */
+export const firstTopicOf = ({ sources }: DerivedPlan): string => topicOfSource(sources[0]);

@@ -1,0 +1,80 @@
+import { JSON_DEPTH_MAX } from '#kernel';
+import { encodeState } from '../projection/definition.js';
+import { depthOfText } from '../types/json/json-text.js';
+
+/** The conversions between rows and their JSON texts, and estimates of the heap that rows take. */
+
+export const isScalar = (value: unknown): boolean =>
+  typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value);
+
+const SHOWN_CHARS_MAX = 64;
+
+/** Names a value in an error message. */
+export const shown = (value: unknown): string => {
+  if (typeof value === 'string') return JSON.stringify(value.slice(0, SHOWN_CHARS_MAX));
+  if (typeof value === 'object' && value !== null) return Array.isArray(value) ? 'an array' : 'an object';
+  return typeof value === 'function' ? 'a function' : String(value);
+};
+
+/** @throws TypeError or RangeError. Depth is limited because the depth at which the stack overflows differs from host to host. */
+export const parseRow = (text: string): unknown => {
+  if (text.length > 2 * JSON_DEPTH_MAX && depthOfText(Buffer.from(text)) > JSON_DEPTH_MAX)
+    throw new RangeError(`the row is nested deeper than ${JSON_DEPTH_MAX}`);
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new TypeError('the row is not JSON');
+  }
+};
+
+const NULL = Buffer.from('null');
+
+const rejectNonFinite = (_name: string, value: unknown): unknown => {
+  if (typeof value === 'number' && !Number.isFinite(value)) throw new RangeError(`the row has the number ${value}`);
+  return value;
+};
+
+/** Returns the row's JSON text. @throws TypeError or RangeError for a row that cannot be stored */
+export const encodeRow = (row: unknown): Buffer => {
+  const value = encodeState(row);
+  // JSON.stringify writes NaN and the infinities as null.
+  if (value.includes(NULL)) JSON.stringify(row, rejectNonFinite);
+  return value;
+};
+
+export const textOfRow = (row: unknown): string => encodeRow(row).toString();
+
+const WORD_BYTES = 8;
+const OBJECT_BYTES = 48;
+/** An entry of a Map or a Set, whose table is on average two thirds full. */
+export const MAP_ENTRY_BYTES = 42;
+
+/** Estimates the heap of a text, at two bytes a character unless it is short. */
+export const textBytes = ({ length }: string): number => 20 + (length > 32 ? 2 * length : length);
+
+/** Estimates the heap of a value. @throws RangeError for a value that is nested too deeply or contains itself */
+export const heapBytesOf = (value: unknown, depth = JSON_DEPTH_MAX): number => {
+  if (typeof value === 'string') return textBytes(value);
+  if (typeof value === 'number') return (value | 0) === value ? 0 : 2 * WORD_BYTES;
+  if (typeof value !== 'object' || value === null) return 0;
+  if (depth === 0) throw new RangeError(`the row is nested deeper than ${JSON_DEPTH_MAX}`);
+  if (ArrayBuffer.isView(value)) return OBJECT_BYTES + value.byteLength;
+  let bytes = OBJECT_BYTES;
+  for (const member of Array.isArray(value) ? value : Object.values(value))
+    bytes += WORD_BYTES + heapBytesOf(member, depth - 1);
+  return bytes;
+};
+
+/** Returns a hash of an entry, from 1 to 2^52. It is the entry's offset, which is thereby equal on all hosts. */
+export const hashOfEntry = (key: Uint8Array, value: Uint8Array): number => {
+  let low = 0x811c9dc5 ^ key.length;
+  let high = 0x2545f491 ^ value.length;
+  for (let i = 0, end = key.length + value.length; i < end; i++) {
+    const byte = i < key.length ? key[i] : value[i - key.length];
+    low = Math.imul(low ^ byte, 0x85ebca6b);
+    low ^= low >>> 15;
+    high = Math.imul(high ^ byte, 0xc2b2ae35);
+    high ^= high >>> 13;
+  }
+  return (Math.imul(high ^ low, 0x9e3779b1) >>> 12) * 2 ** 32 + (low >>> 0) + 1;
+};

@@ -1,0 +1,203 @@
+import { isUtf8 } from 'node:buffer';
+import { NO_OFFSET, partitionOf, type Offset } from '#kernel';
+import type { FeedChange, FeedChunk, FeedSelection } from '#wire';
+import type { StepFailures } from './dead-rows.js';
+import { Expiries } from './expiries.js';
+import { Operator, type Work } from './operator.js';
+import { LATE_KEY } from './partials.js';
+import type { PlannedSource } from './plan.js';
+import { MAP_ENTRY_BYTES, parseRow, textBytes } from './rows.js';
+
+/** Changes applied between two pauses. */
+const STEP_CHANGES = 16;
+const NEVER = 0;
+const NOT_ASCII = /[\u0080-\u00ff]/;
+const CANDIDATE_BYTES = 300;
+
+export interface SourceLayout {
+  readonly partitions: number;
+  /** Whether a key may have entries in several partitions, as in a topic that other programs write. */
+  readonly isScattered: boolean;
+}
+
+/** The receiver of the changes that feeds deliver. */
+export interface FeedSource {
+  readonly planned: PlannedSource;
+  readonly selection: FeedSelection | null;
+  /** Whether a tombstone is taken as an entry without a value. */
+  readonly keepsTombstones: boolean;
+  /** `change` is null if the key has no entry in the partition any more. */
+  take(from: SourcePartition, key: string, change: FeedChange | null): void;
+}
+
+/** The rows of one source, from the feeds of its partitions. */
+export class SourceRows extends Operator implements FeedSource {
+  readonly partitions: SourcePartition[] = [];
+  /** The partial aggregates that this host needs; null: all. */
+  selection: FeedSelection | null = null;
+  /** Of a scattered source, the entries of each key by partition. */
+  private readonly candidates = new Map<string, Map<number, FeedChange>>();
+
+  constructor(
+    readonly planned: PlannedSource,
+    readonly layout: SourceLayout,
+    private readonly failures: StepFailures,
+  ) {
+    super();
+  }
+
+  override get rows(): number {
+    return Math.max(this.candidates.size, ...this.partitions.map(({ rows }) => rows));
+  }
+
+  get keepsTombstones(): boolean {
+    return this.layout.isScattered;
+  }
+
+  /** The latest log time of all partitions. */
+  get time(): number {
+    return this.partitions.reduce((latest, { time }) => Math.max(latest, time), 0);
+  }
+
+  /** Makes the partition one of those that are read. */
+  need(partition: number): void {
+    if (!this.partitions.some((each) => each.partition === partition))
+      this.partitions.push(new SourcePartition(this, partition));
+  }
+
+  take(from: SourcePartition, key: string, change: FeedChange | null): void {
+    if (this.planned.partials === null) {
+      const latest = this.layout.isScattered ? this.latestOf(from.partition, key, change) : change;
+      this.emitEntry(key, latest?.value ?? null);
+    } else if (key === LATE_KEY) from.lateEvents = Number(change?.value ?? 0);
+    else this.emit(`${from.partition}${key}`, change === null ? undefined : JSON.parse(change.value!));
+  }
+
+  /** The key's row is its latest record, and the usual partition wins a tie, as for a read of the source. */
+  private latestOf(partition: number, key: string, change: FeedChange | null): FeedChange | null {
+    const entries = this.candidates.get(key) ?? new Map<number, FeedChange>();
+    const bytesOf = (entry?: FeedChange | null): number => (entry ? CANDIDATE_BYTES + textBytes(entry.value ?? '') : 0);
+    this.bytes += bytesOf(change) - bytesOf(entries.get(partition));
+    if (change === null) entries.delete(partition);
+    else entries.set(partition, change);
+    if (entries.size === 0) this.candidates.delete(key);
+    else this.candidates.set(key, entries);
+    if (entries.size <= 1) return entries.values().next().value ?? null;
+    const usual = partitionOf(Buffer.from(key, 'latin1'), this.layout.partitions);
+    const rank = (each: number): number => (each === usual ? -1 : each);
+    const [latest] = [...entries].sort(([one, a], [other, b]) => b.logTime - a.logTime || rank(one) - rank(other));
+    return latest[1];
+  }
+
+  private emitEntry(bytesOfKey: string, text: string | null): void {
+    const bytes = NOT_ASCII.test(bytesOfKey) ? Buffer.from(bytesOfKey, 'latin1') : null;
+    if (bytes !== null && !isUtf8(bytes)) {
+      // No row has this name, because a key that is decoded from UTF-8 has no lone surrogate.
+      const name = `\ud800${bytes.toString('hex')}`;
+      if (text === null) this.failures.clear(name);
+      else this.failures.add(name, new TypeError('the key is not UTF-8'), { text });
+      return;
+    }
+    const key = bytes?.toString() ?? bytesOfKey;
+    let row: unknown;
+    this.failures.clear(key);
+    try {
+      if (text !== null) row = parseRow(text);
+    } catch (thrown) {
+      this.failures.add(key, thrown, { text: text! });
+    }
+    this.emit(key, row);
+  }
+}
+
+/** The keys that one feed has delivered, with their expiries, and the position that they reflect. */
+export class SourcePartition {
+  /** The end of the last whole run. */
+  offset: Offset = NO_OFFSET;
+  /** Rows that have expired by this log time are retracted before the view is published. */
+  time = 0;
+  /** Whether a run has begun and not ended. Nothing may be published meanwhile. */
+  isWithinRun = false;
+  /** Whether all entries have been read at least once. */
+  isLoaded = false;
+  /** Events that came after their last window had expired. */
+  lateEvents = 0;
+  private keyBytes = 0;
+  /** The expiry of each key, or NEVER. */
+  private keys = new Map<string, number>();
+  /** While all entries are read again: the keys of earlier feeds that have not appeared yet. */
+  private unseen: Map<string, number>[] = [];
+  private readonly expiries = new Expiries();
+
+  constructor(
+    readonly source: FeedSource,
+    readonly partition: number,
+  ) {}
+
+  get rows(): number {
+    return this.keys.size;
+  }
+
+  get bytes(): number {
+    return this.keyBytes + this.expiries.bytes;
+  }
+
+  get nextExpiry(): number {
+    return this.expiries.next;
+  }
+
+  *apply({ isFirst, changes, end }: FeedChunk): Work {
+    this.isWithinRun = true;
+    if (isFirst && this.keys.size > 0) {
+      this.unseen.push(this.keys);
+      this.keys = new Map();
+    }
+    for (let i = 0; i < changes.length; i++) {
+      const change = changes[i];
+      const isKept = change.value !== null || (change.logTime > 0 && this.source.keepsTombstones);
+      this.set(change.key, isKept ? change : null);
+      if (i % STEP_CHANGES === STEP_CHANGES - 1) yield;
+    }
+    if (end === null) return;
+    for (const keys of this.unseen) for (const key of keys.keys()) yield this.set(key, null);
+    this.unseen = [];
+    this.offset = end.offset;
+    this.advance(end.logTime);
+    this.isWithinRun = false;
+    this.isLoaded = true;
+  }
+
+  /** Sets the time of a barrier whose offset is reached. No later record of the partition has an earlier time. */
+  advance(time: number): void {
+    this.time = Math.max(this.time, time);
+  }
+
+  /** Retracts the rows that have expired, which the source removes only later. */
+  *expire(): Work {
+    while (this.nextExpiry <= this.time) yield this.set(this.expiries.nextKey, null);
+  }
+
+  private set(key: string, change: FeedChange | null): void {
+    const known = this.keys.get(key);
+    const before = known ?? this.takeUnseen(key);
+    if (before === undefined && change === null) return;
+    const after = change === null ? undefined : (change.expiresAt ?? NEVER);
+    if (before !== after) {
+      if (before !== undefined && before !== NEVER) this.expiries.remove(key, before);
+      if (after !== undefined && after !== NEVER) this.expiries.add(key, after);
+      this.keyBytes +=
+        (Number(before === undefined) - Number(after === undefined)) * (MAP_ENTRY_BYTES + textBytes(key));
+    }
+    if (after === undefined) this.keys.delete(key);
+    else if (after !== known) this.keys.set(key, after);
+    this.source.take(this, key, change);
+  }
+
+  private takeUnseen(key: string): number | undefined {
+    for (const keys of this.unseen) {
+      const expiry = keys.get(key);
+      if (keys.delete(key)) return expiry;
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,99 @@
+import type { IndexFunction } from '../projection/definition.js';
+import type { SortFunction } from '../projection/sorted-range.js';
+
+/**
+ * A chain of calls as plain data: each step names the steps that it reads. Steps have no methods, because an application and the node that
+ * hosts its views may each bundle this library.
+ */
+export type ChainStep = TableStep | EventsStep | RowStep | JoinStep | AggregateStep | ViewStep;
+
+/** A user's function. `context` is the key of a table's row, or the event that has the value. */
+export type RowFunction<Result = unknown> = (row: unknown, context: unknown) => Result;
+
+export interface TableStep {
+  readonly kind: 'table';
+  readonly view: string;
+}
+
+export interface EventsStep {
+  readonly kind: 'events';
+  readonly topic: string;
+  readonly type: string | undefined;
+}
+
+export interface RowStep {
+  readonly kind: 'filter' | 'map' | 'flatMap';
+  readonly input: ChainStep;
+  readonly apply: RowFunction;
+}
+
+export interface JoinStep {
+  readonly kind: 'join' | 'leftJoin';
+  readonly input: ChainStep;
+  readonly other: ChainStep;
+  readonly on: RowFunction;
+  readonly combine: (row: unknown, other: unknown, key: string) => unknown;
+}
+
+export interface WindowOptions<Row = unknown, Context = unknown> {
+  /** The length of a window. Windows start at multiples of `everyMs` since the epoch. */
+  readonly sizeMs: number;
+  /** The time between the starts of two windows, which must divide `sizeMs`. Default: `sizeMs`, so that windows do not overlap. */
+  readonly everyMs?: number;
+  /** Returns the row's time, in ms since the epoch. For events the default is the record's timestamp. */
+  readonly at?: (row: Row, context: Context) => number;
+  /** For events only: a window expires this long after its end, by log time. Default: never. */
+  readonly keepMs?: number;
+}
+
+export type AggregateKind = 'count' | 'sum' | 'avg' | 'min' | 'max' | 'countDistinct' | 'top';
+
+export interface AggregateCall {
+  readonly kind: AggregateKind;
+  readonly of: RowFunction;
+  /** The number of rows that `top` returns. */
+  readonly limit?: number;
+}
+
+export interface AggregateStep {
+  readonly kind: 'aggregate';
+  readonly input: ChainStep;
+  readonly fields: RowFunction | undefined;
+  readonly window: WindowOptions | undefined;
+  readonly aggregates: Readonly<Record<string, AggregateCall>>;
+}
+
+export interface DerivedViewOptions<Row = unknown> {
+  /** Name of the view. It must differ from those of other views, and of topics. */
+  readonly name: string;
+  /** A whole number from 1. Raise it whenever the same sources give different rows. */
+  readonly version: number;
+  /** Secondary lookups by name. */
+  readonly indexes?: Readonly<Record<string, IndexFunction<Row>>>;
+  readonly sorted?: Readonly<Record<string, SortFunction<Row>>>;
+  /** The response to a row that cannot be computed: `dead-letter` (default) leaves it out, `halt` refuses reads while there is one. */
+  readonly onError?: 'dead-letter' | 'halt';
+  /** Spreads the view over the partitions and hosts of its first source. Such a view cannot feed another one. */
+  readonly partitioned?: boolean;
+  /** A topic that gets a record for each changed row, and a tombstone for each deleted one. Only this view may write it. */
+  readonly publishTo?: string;
+}
+
+export interface ViewStep {
+  readonly kind: 'view';
+  readonly input: ChainStep;
+  readonly options: DerivedViewOptions;
+}
+
+/** Returns the steps that a step reads, the first source's side first. */
+export const inputsOf = (step: ChainStep): readonly ChainStep[] => {
+  if ('other' in step) return [step.input, step.other];
+  return 'input' in step ? [step.input] : [];
+};
+
+/** Returns the events that an aggregate reads, or null if it reads a table. */
+export const eventsOf = ({ input }: AggregateStep): EventsStep | null => {
+  let step = input;
+  while (step.kind === 'filter' || step.kind === 'map') step = step.input;
+  return step.kind === 'events' ? step : null;
+};

@@ -1,0 +1,209 @@
+import type { ViewEvent } from '../projection/view-event.js';
+import { checkView } from './chain-checks.js';
+import type {
+  AggregateCall,
+  AggregateKind,
+  AggregateStep,
+  ChainStep,
+  DerivedViewOptions,
+  JoinStep,
+  RowFunction,
+  RowStep,
+  ViewStep,
+  WindowOptions,
+} from './steps.js';
+
+/** The values by which rows are grouped. */
+export type GroupFields = Readonly<Record<string, string | number | boolean | null>>;
+
+/** One column of `aggregate`. */
+export interface Aggregate<Row, Result, Context = unknown> {
+  readonly kind: AggregateKind;
+  readonly of: (row: Row, context: Context) => unknown;
+  readonly limit?: number;
+  /** Carries the type of the result, and is never set. */
+  readonly result?: Result;
+}
+
+type Aggregates<Row, Context> = Readonly<Record<string, Aggregate<Row, unknown, Context>>>;
+type Results<Columns> = {
+  [Name in keyof Columns]: Columns[Name] extends Aggregate<never, infer Result, never> ? Result : never;
+};
+type Flat<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
+type NoFields = Record<never, never>;
+interface WindowFields {
+  /** ISO 8601, in UTC. */
+  readonly windowStart: string;
+}
+
+/** The type of the rows of a table or a derived view. */
+export type RowOf<Rows> = Rows extends Table<infer Row> ? Row : never;
+
+/** A derived view whatever its rows, as it is registered with a node. */
+export interface AnyDerivedView {
+  readonly step: ViewStep;
+}
+
+/** Rows in groups or windows, which wait for their aggregates. */
+export class Groups<Row, Context, Fields> {
+  constructor(private readonly parts: Pick<AggregateStep, 'input' | 'fields' | 'window'>) {}
+
+  /** One row per group, keyed by the fields' texts joined with `/`. */
+  groupBy<More extends GroupFields>(fields: (row: Row, context: Context) => More): Groups<Row, Context, More & Fields> {
+    if (this.parts.fields !== undefined) throw new TypeError('groupBy is called once, with all fields');
+    return new Groups({ ...this.parts, fields: fields as RowFunction });
+  }
+
+  /** One row per group and window. The window's start ends the key. */
+  window(options: WindowOptions<Row, Context>): Groups<Row, Context, Fields & WindowFields> {
+    if (this.parts.window !== undefined) throw new TypeError('window is called once');
+    return new Groups({ ...this.parts, window: options as WindowOptions });
+  }
+
+  aggregate<Columns extends Aggregates<Row, Context>>(columns: Columns): Table<Flat<Fields & Results<Columns>>> {
+    return new Table({ kind: 'aggregate', ...this.parts, aggregates: columns as Record<string, AggregateCall> });
+  }
+}
+
+/** The calls that tables and events have in common. */
+abstract class Rows<Row, Context> {
+  constructor(readonly step: ChainStep) {}
+
+  /** One row per group, keyed by the fields' texts joined with `/`. */
+  groupBy<Fields extends GroupFields>(fields: (row: Row, context: Context) => Fields): Groups<Row, Context, Fields> {
+    return this.whole().groupBy(fields);
+  }
+
+  /** One row per window, keyed by its start. */
+  window(options: WindowOptions<Row, Context>): Groups<Row, Context, WindowFields> {
+    return this.whole().window(options);
+  }
+
+  /** One row for everything, under the key `all`. */
+  aggregate<Columns extends Aggregates<Row, Context>>(columns: Columns): Table<Flat<Results<Columns>>> {
+    return this.whole().aggregate(columns);
+  }
+
+  private whole(): Groups<Row, Context, NoFields> {
+    return new Groups({ input: this.step, fields: undefined, window: undefined });
+  }
+
+  protected followedBy(kind: RowStep['kind'], apply: (row: Row, context: Context) => unknown): RowStep {
+    return { kind, input: this.step, apply: apply as RowFunction };
+  }
+}
+
+type ForeignKey = string | number | null | undefined;
+
+/** Rows by key, which follow the changes of their sources. All functions must be pure, and must not change their arguments. */
+export class Table<Row> extends Rows<Row, string> {
+  filter<Kept extends Row>(keeps: (row: Row, key: string) => row is Kept): Table<Kept>;
+  filter(keeps: (row: Row, key: string) => unknown): Table<Row>;
+  filter(keeps: (row: Row, key: string) => unknown): Table<Row> {
+    return new Table(this.followedBy('filter', keeps));
+  }
+
+  map<Next>(change: (row: Row, key: string) => Next): Table<Next> {
+    return new Table(this.followedBy('map', change));
+  }
+
+  /** The items of a row get its key followed by `/0`, `/1` and so on. */
+  flatMap<Next>(items: (row: Row, key: string) => readonly Next[]): Table<Next> {
+    return new Table(this.followedBy('flatMap', items));
+  }
+
+  /** Combines each row with the row of `other` whose key `on` returns. Rows without one are left out. */
+  join<Other, Next>(
+    other: Table<Other>,
+    on: (row: Row, key: string) => ForeignKey,
+    combine: (row: Row, other: Other, key: string) => Next,
+  ): Table<Next> {
+    return new Table({ kind: 'join', input: this.step, other: other?.step, on, combine } as JoinStep);
+  }
+
+  /** Joins like `join`, and combines a row that has no partner with null. */
+  leftJoin<Other, Next>(
+    other: Table<Other>,
+    on: (row: Row, key: string) => ForeignKey,
+    combine: (row: Row, other: Other | null, key: string) => Next,
+  ): Table<Next> {
+    return new Table({ kind: 'leftJoin', input: this.step, other: other?.step, on, combine } as JoinStep);
+  }
+
+  /** Makes the rows a view that clients can read. @throws TidelineError `bad-option` with the view's name and the cause */
+  view(options: DerivedViewOptions<Row>): DerivedView<Row> {
+    const step: ViewStep = { kind: 'view', input: this.step, options: options as DerivedViewOptions };
+    checkView(step);
+    return new DerivedView(step);
+  }
+}
+
+const DERIVED = Symbol.for('tideline.derived-view');
+
+/** A view that is registered like a `@View` class. It is also a table for further views. */
+export class DerivedView<Row> extends Table<Row> implements AnyDerivedView {
+  readonly name: string;
+
+  constructor(override readonly step: ViewStep) {
+    super(step);
+    this.name = step.options.name;
+    Object.defineProperty(this, DERIVED, { value: true });
+  }
+}
+
+/** Whether the value is a derived view, even if it comes from another bundle with its own copy of the class. */
+export const isDerivedView = (value: unknown): value is AnyDerivedView =>
+  typeof value === 'object' && value !== null && DERIVED in value;
+
+/** The values of a topic's records. They become a table by being aggregated. */
+export class Events<Value> extends Rows<Value, ViewEvent> {
+  filter<Kept extends Value>(keeps: (value: Value, event: ViewEvent) => value is Kept): Events<Kept>;
+  filter(keeps: (value: Value, event: ViewEvent) => unknown): Events<Value>;
+  filter(keeps: (value: Value, event: ViewEvent) => unknown): Events<Value> {
+    return new Events(this.followedBy('filter', keeps));
+  }
+
+  map<Next>(change: (value: Value, event: ViewEvent) => Next): Events<Next> {
+    return new Events(this.followedBy('map', change));
+  }
+}
+
+/** The JSON entries of a map view, a projection or a derived view. */
+export const table = <Row>(view: string): Table<Row> => new Table({ kind: 'table', view });
+
+/** Every record of the topic that has a value, or only those of one type. */
+export const events = <Value>(topic: string, type?: string): Events<Value> =>
+  new Events({ kind: 'events', topic, type });
+
+export const count = (): Aggregate<unknown, number> => ({ kind: 'count', of: () => 0 });
+
+/** The exact sum, rounded once. It does not depend on the order of the rows. */
+export const sum = <Row, Context>(of: (row: Row, context: Context) => number): Aggregate<Row, number, Context> => ({
+  kind: 'sum',
+  of,
+});
+
+export const avg = <Row, Context>(of: (row: Row, context: Context) => number): Aggregate<Row, number, Context> => ({
+  kind: 'avg',
+  of,
+});
+
+/** The least number or text. Numbers come before texts. */
+export const min = <Row, Value extends number | string, Context>(
+  of: (row: Row, context: Context) => Value,
+): Aggregate<Row, Value, Context> => ({ kind: 'min', of });
+
+export const max = <Row, Value extends number | string, Context>(
+  of: (row: Row, context: Context) => Value,
+): Aggregate<Row, Value, Context> => ({ kind: 'max', of });
+
+/** The exact number of different values. */
+export const countDistinct = <Row, Context>(
+  of: (row: Row, context: Context) => string | number | boolean | null,
+): Aggregate<Row, number, Context> => ({ kind: 'countDistinct', of });
+
+/** The `limit` rows with the highest scores, the highest first. Rows with equal scores are in the order of their JSON texts. */
+export const top = <Row, Context>(
+  limit: number,
+  by: (row: Row, context: Context) => number,
+): Aggregate<Row, Row[], Context> => ({ kind: 'top', of: by, limit });

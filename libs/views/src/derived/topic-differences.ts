@@ -1,0 +1,81 @@
+import { CONTENT_TYPE_HEADER, JSON_TYPE } from '#kernel';
+import type { FeedChange, RecordInput } from '#wire';
+import type { Projection } from '../projection/projection.js';
+import type { Entry } from '../state/view-query.js';
+import type { PlannedSource } from './plan.js';
+import { MAP_ENTRY_BYTES, hashOfEntry, textBytes } from './rows.js';
+import { SourcePartition, type FeedSource } from './source-rows.js';
+
+const BATCH_RECORDS_MAX = 1000;
+const BATCH_BYTES = 1024 * 1024;
+const HASH_BYTES = 16;
+const HEADERS = [{ name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) }];
+
+/**
+ * The keys in which one partition of the topic of `publishTo` differs from the view's rows. A feed delivers the topic's entries, of which
+ * only hashes are kept. Keys have one character per byte, as in a feed.
+ */
+export class TopicDifferences implements FeedSource {
+  readonly planned: PlannedSource;
+  readonly selection = null;
+  readonly keepsTombstones = false;
+  readonly input: SourcePartition;
+  private readonly keys = new Set<string>();
+  private readonly hashes = new Map<string, number>();
+
+  constructor(
+    private readonly rows: Projection,
+    topic: string,
+    partition: number,
+  ) {
+    this.planned = { view: topic, topic: null, partials: null };
+    this.input = new SourcePartition(this, partition);
+  }
+
+  get size(): number {
+    return this.keys.size;
+  }
+
+  get isTopicEmpty(): boolean {
+    return this.hashes.size === 0;
+  }
+
+  /** An estimate of the heap that the keys and hashes take, in bytes. */
+  get bytes(): number {
+    const { input, hashes, keys } = this;
+    return input.bytes + hashes.size * (MAP_ENTRY_BYTES + HASH_BYTES) + keys.size * (MAP_ENTRY_BYTES + textBytes(''));
+  }
+
+  take(_from: SourcePartition, key: string, change: FeedChange | null): void {
+    const bytes = Buffer.from(key, 'latin1');
+    if (change === null) this.hashes.delete(key);
+    else this.hashes.set(key, hashOfEntry(bytes, Buffer.from(change.value!)));
+    this.compare(bytes);
+  }
+
+  /** Must be called for every row of the view that belongs to this partition, and again whenever it changes. `row` is null if it is deleted. */
+  compare(key: Buffer, row: Entry | null = this.rows.get(key, this.rows.logTime)): void {
+    const text = key.toString('latin1');
+    // The offset of a derived view's entry is its hash.
+    if (row?.offset === this.hashes.get(text)) this.keys.delete(text);
+    else this.keys.add(text);
+  }
+
+  /** Returns one batch of the records that would end the oldest differences: a row, or a tombstone. */
+  records(): RecordInput[] {
+    const records: RecordInput[] = [];
+    const taken: string[] = [];
+    let bytes = 0;
+    for (const text of this.keys) {
+      if (records.length === BATCH_RECORDS_MAX || bytes >= BATCH_BYTES) break;
+      const key = Buffer.from(text, 'latin1');
+      const value = this.rows.get(key, this.rows.logTime)?.value;
+      records.push(value === undefined ? { key, value: null } : { key, value, headers: HEADERS });
+      bytes += key.length + (value?.length ?? 0);
+      taken.push(text);
+    }
+    // A key that changes again before its record is committed must not stay ahead of those that wait.
+    for (const text of taken) if (this.keys.delete(text)) this.keys.add(text);
+    return records;
+  }
+}
