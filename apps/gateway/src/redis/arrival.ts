@@ -1,17 +1,27 @@
-import { COMMANDS_MAX, REQUEST_BYTES_MAX, TidelineError, partitionOf, toTidelineError, type Offset } from '#kernel';
+import {
+  COMMANDS_MAX,
+  REQUEST_BYTES_MAX,
+  TidelineError,
+  isTidelineError,
+  partitionOf,
+  toTidelineError,
+  type Offset,
+} from '#kernel';
 import { checkSharedRecord, type LogTopic } from '#command-log';
 import { hasLongResult, type ApplyResult } from '#views';
-import { LONG_RESULTS_MAX } from '../service/awaited-results.js';
+import type { Reply } from '#redis';
+import { LONG_RESULTS_MAX } from '../service/writes/awaited-results.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { readOnePage, readAtOnePosition } from '../service/long-reads.js';
-import { LINEARIZABLE, type Consistency } from '../service/consistency.js';
+import { readOnePage, readAtOnePosition } from '../service/reads/long-reads.js';
+import { LINEARIZABLE, type Consistency } from '../service/reads/consistency.js';
 import type { User } from '../access/user.js';
-import type { AppendedTogether } from '../service/write-path.js';
+import type { AppendedTogether } from '../service/writes/write-path.js';
 import type { EntryPlan, KeyCall, PlannedRecord } from './commands/command.js';
 import { RECORD_FRAME_BYTES } from './commands/checked-plan.js';
-import { rejectionReply, replyOf } from './errors.js';
+import { replyOf, replyOfResult } from './errors.js';
+import { appendApart, readApart } from './parted-commands.js';
 import type { RedisSession } from './redis-session.js';
-import type { Reply } from './resp-writer.js';
+import type { AppendedRange } from './tracking/tracking-client.js';
 
 /** The position of a call or record in its partition's commands, by which its reply is found. */
 interface Place {
@@ -62,6 +72,7 @@ export class Arrival {
 
   /** Returns false without adding the command if it must wait for the replies to the earlier ones. */
   add(plan: EntryPlan): boolean {
+    plan.tracked?.client.hold();
     if (plan.does === 'read') {
       if (plan.calls.some(({ key }) => this.part(key).isFullOfReads)) return false;
       const places = plan.calls.map((call) => this.part(call.key).read(call));
@@ -70,14 +81,13 @@ export class Arrival {
       this.hasReads = true;
       return true;
     }
-    if (this.database.shared !== undefined) {
-      // A command that the topic does not accept is rejected here. In a batch it would make a plain SET beside it fail, too.
-      try {
-        plan.records.forEach(checkSharedRecord);
-      } catch (error) {
-        this.answer(replyOf(error, { wrote: false }));
-        return true;
-      }
+    // A command that the topic does not accept is rejected here. In a batch it would make the commands beside it fail, too.
+    try {
+      if (this.database.shared !== undefined) plan.records.forEach(checkSharedRecord);
+      for (const record of plan.records) this.part(record.key).allowGrowth(record);
+    } catch (error) {
+      this.answer(replyOf(error, { wrote: false }));
+      return true;
     }
     for (const { key } of plan.records) {
       const part = this.part(key);
@@ -115,7 +125,12 @@ export class Arrival {
     let end = replied;
     while (end < commands.length && placesOf(commands[end]).every(isAnswered)) end++;
     this.replied = end;
-    return commands.slice(replied, end).map((command) => ('plan' in command ? replyTo(command) : command));
+    return commands.slice(replied, end).map((command) => ('plan' in command ? this.replyTo(command) : command));
+  }
+
+  private replyTo(command: PendingCommand): Reply {
+    command.plan.tracked?.report((key) => this.part(key).access);
+    return combinedReply(command);
   }
 
   private part(key: Buffer | null): PartitionCommands {
@@ -129,7 +144,7 @@ const placesOf = (command: PendingCommand | Reply): readonly Place[] =>
 
 const isAnswered = ({ part, index }: Place): boolean => part.hasAnswered(index);
 
-const replyTo = ({ plan, places }: PendingCommand): Reply => {
+const combinedReply = ({ plan, places }: PendingCommand): Reply => {
   try {
     return plan.combine(
       places.map(({ part, index }) =>
@@ -143,6 +158,7 @@ const replyTo = ({ plan, places }: PendingCommand): Reply => {
 
 /** The calls and records of an arrival that belong to one partition. */
 class PartitionCommands {
+  readonly access: { partition: number; seenOffset: number; appended: AppendedRange[] };
   private readonly records: PlannedRecord[] = [];
   private writtenBytes = 0;
   /** The number of records whose results may be as long as an entry. */
@@ -150,6 +166,8 @@ class PartitionCommands {
   /** The end index of each step in `records`. The records of one step take effect together. */
   private readonly stepEnds: number[] = [];
   private wantsResults = false;
+  /** Whether a host was at `--memory-max` when the first write came; null before that. */
+  private isMemoryFull: boolean | null = null;
   private readonly calls: KeyCall[] = [];
   /** The end index of each command in `calls`. */
   private readonly commandEnds: number[] = [];
@@ -159,6 +177,8 @@ class PartitionCommands {
 
   /** The reply to every record if the append failed. */
   private appendError: Reply | null = null;
+  /** The replies to single records, if a split has parted them. */
+  private parted: readonly Reply[] | null = null;
   private results: readonly ApplyResult[] = [];
   private resultsError: Reply | null = null;
   private consistency: Consistency = LINEARIZABLE;
@@ -173,7 +193,9 @@ class PartitionCommands {
     private readonly user: User,
     private readonly view: string,
     private readonly partition: number,
-  ) {}
+  ) {
+    this.access = { partition, seenOffset: 0, appended: [] };
+  }
 
   get isFullOfReads(): boolean {
     return this.calls.length >= COMMANDS_MAX;
@@ -182,6 +204,13 @@ class PartitionCommands {
   get isFullOfWrites(): boolean {
     const { records, writtenBytes, longResults } = this;
     return writtenBytes >= WRITTEN_BYTES_MAX || records.length >= RECORDS_MAX || longResults >= LONG_RESULTS_MAX;
+  }
+
+  /** @throws TidelineError `storage-full` */
+  allowGrowth(record: PlannedRecord): void {
+    const { growth } = this.services;
+    const target = { topic: this.view, partition: this.partition };
+    if ((this.isMemoryFull ??= growth.isFull(target))) growth.allow(target, [record]);
   }
 
   readsKey(key: Buffer | null): boolean {
@@ -219,7 +248,11 @@ class PartitionCommands {
   }
 
   resultOf(index: number, isCertain = false): Reply {
-    return this.appendError ?? (isCertain ? OK : (this.resultsError ?? replyOfResult(this.results[index])));
+    return (
+      this.parted?.[index] ??
+      this.appendError ??
+      (isCertain ? OK : (this.resultsError ?? replyOfResult(this.results[index])))
+    );
   }
 
   answer(index: number): Reply {
@@ -231,9 +264,11 @@ class PartitionCommands {
   async begin(kind: 'stale' | 'default', written: Map<number, Offset>): Promise<void> {
     const { partition } = this;
     const appended = this.records.length === 0 ? null : await this.append();
-    if (appended !== null) written.set(partition, appended.lastOffset);
+    if (appended !== null) written.set(appended.partition, appended.lastOffset);
     const after = written.get(partition);
-    this.consistency = { kind: appended === null ? kind : 'session', ...(after !== undefined && { after }) };
+    // After a split, one partition's offset says nothing about the keys that have moved.
+    if (this.parted === null && (appended?.partition ?? partition) === partition)
+      this.consistency = { kind: appended === null ? kind : 'session', ...(after !== undefined && { after }) };
     if (this.calls.length > 0) await this.readMore();
   }
 
@@ -244,9 +279,10 @@ class PartitionCommands {
     if (start === calls.length) return;
     this.answeredBefore = start;
     this.answers = [];
-    const asked = { reads: this.services.reads, user, view, consistency };
+    const asked = { reads: this.services.reads, memory: this.services.memory, user, view, consistency };
     try {
-      const answers = await readOnePage(asked, calls.slice(start));
+      const { results: answers, position } = await readOnePage(asked, calls.slice(start));
+      if (start === 0) this.access.seenOffset = position.offset;
       const end = commandEnds.findLast((each) => each <= start + answers.length) ?? 0;
       if (end > start) this.answers = answers.slice(0, end - start);
       else {
@@ -254,7 +290,15 @@ class PartitionCommands {
         this.answers = await readAtOnePosition(asked, calls.slice(start, firstEnd));
       }
     } catch (error) {
-      this.answersError = replyOf(error, { wrote: false });
+      if (!isTidelineError(error, 'cross-partition')) this.answersError = replyOf(error, { wrote: false });
+      else
+        this.answers = await readApart(
+          asked,
+          calls.slice(
+            start,
+            commandEnds.find((each) => each > start),
+          ),
+        );
     }
   }
 
@@ -269,8 +313,14 @@ class PartitionCommands {
       try {
         last = await this.services.writes.appendTo(user, { topic: view, partition }, batch, wantsResults);
       } catch (error) {
+        if (start === 0 && isTidelineError(error, 'cross-partition'))
+          this.parted = await appendApart(this.services, { user, view, records, stepEnds: this.stepEnds });
         this.appendError = replyOf(start === 0 ? error : partialFailure(error), { wrote: true });
         return null;
+      }
+      if (last.partition === partition) {
+        if (start === 0) this.access.seenOffset = last.firstOffset - 1;
+        this.access.appended.push(last);
       }
       if (last.results instanceof TidelineError) this.resultsError = replyOf(last.results, { wrote: true });
       else if (end < records.length || start > 0) for (const result of last.results) results.push(result);
@@ -305,7 +355,3 @@ const partialFailure = (thrown: unknown): TidelineError => {
 };
 
 const OK: Reply = { tag: 'ok' };
-
-/** The reply that a client gets for the result of a record or a call. */
-export const replyOfResult = (result: ApplyResult): Reply =>
-  result.ok ? (result.value ?? OK) : rejectionReply(result);

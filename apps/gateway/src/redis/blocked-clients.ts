@@ -1,11 +1,11 @@
-import { TidelineError, partitionOf } from '#kernel';
+import { TidelineError } from '#kernel';
 import type { LogTopic } from '#command-log';
 import type { Subscription } from 'rxjs';
+import type { Reply } from '#redis';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { errorReply } from './errors.js';
 import { restartingWatch } from './restarting-watch.js';
 import type { RedisSession } from './redis-session.js';
-import type { Reply } from './resp-writer.js';
 
 interface BlockingRequest {
   readonly session: RedisSession;
@@ -118,13 +118,13 @@ export class BlockedClients {
     return true;
   }
 
-  private awaitedKey({ name: view, partitions }: LogTopic, key: Buffer): AwaitedKey {
+  private awaitedKey({ name: view }: LogTopic, key: Buffer): AwaitedKey {
     const id = `${view}/${key.toString('latin1')}`;
     let awaited = this.keys.get(id);
     if (awaited === undefined) {
       if (this.keys.size >= KEYS_MAX)
         throw new TidelineError('overloaded', `clients wait for ${KEYS_MAX} keys already`);
-      const place = { view, partition: partitionOf(key, partitions), key: Buffer.from(key) };
+      const place = { view, key: Buffer.from(key) };
       const { reads, time } = this.services;
       const waiting = new Set<Waiting>();
       const watch = restartingWatch(() => reads.puts(place), time.scheduler).subscribe(() => notifyFirst(waiting));

@@ -1,11 +1,15 @@
 import { TidelineError, emptyKey, toTidelineError, type ErrorCode } from '#kernel';
-import type { Reply } from './resp-writer.js';
+import type { Reply } from '#redis';
+import type { ApplyResult } from '#views';
+import { COLLECTION_BYTES_MAX } from '#views';
 
 const SYNTAX_ERROR = 'ERR syntax error';
 const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
 /** The error by which a transaction learns that one of its watched keys has changed. */
 export const CONDITION_FAILED = 'ERR a watched key has changed';
 
+/** The error of a command that has had no effect because of a split. */
+export const TRY_AGAIN = 'TRYAGAIN the database has gained partitions';
 export const TOO_LARGE = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
 
 /** Redis's exact error texts, which its tests and some clients compare. Any other code gets `ERR` and its own message. */
@@ -22,6 +26,7 @@ const ERROR_TEXTS: Partial<Record<ErrorCode, string>> = {
   unauthorized: 'NOAUTH Authentication required.',
   'condition-failed': CONDITION_FAILED,
   'cross-partition': CROSS_SLOT,
+  repartitioned: TRY_AGAIN,
   forbidden: 'NOPERM this user has no permissions to run this command on these keys',
 };
 
@@ -54,6 +59,7 @@ const COMMAND_ERROR_TEXTS: readonly (readonly [RegExp, Partial<Record<ErrorCode,
   [/^bitop$/, { 'bad-request': 'ERR BITOP NOT must be called with a single source key.' }],
   [/^([lrs]pop|zpop(min|max))$/, { 'not-an-integer': POSITIVE, 'index-out-of-range': POSITIVE }],
   [/^x(add|trim)$/, { 'index-out-of-range': 'ERR The MAXLEN argument must be >= 0.' }],
+  [/^xsetid$/, { 'index-out-of-range': 'ERR entries_added must be positive' }],
   [/^bitfield/, { 'index-out-of-range': 'ERR bit offset is not an integer or out of range' }],
 ];
 
@@ -125,6 +131,20 @@ const TEXTS_BY_MESSAGE: ReadonlyMap<string, string> = new Map([
     'an id is above the last one of its stream',
     'ERR The ID specified in XADD is equal or smaller than the target stream top item',
   ],
+  ['limit goes with ~', 'ERR syntax error, LIMIT cannot be used without the special ~ option'],
+  ['the limit is a whole number from 0 on', 'ERR The LIMIT argument must be >= 0.'],
+  [
+    'the last id is not below that of an entry',
+    'ERR The ID specified in XSETID is smaller than the target stream top item',
+  ],
+  [
+    'the last id is not below the highest deleted one',
+    'ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id',
+  ],
+  [
+    'the entries ever added are not fewer than the length',
+    'ERR The entries_added specified in XSETID is smaller than the target stream length',
+  ],
   ['an entry has an id, then fields and values', "ERR wrong number of arguments for 'xadd' command"],
   [
     'a type is i1 to i64 or u1 to u63',
@@ -132,11 +152,14 @@ const TEXTS_BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   ],
 ]);
 
+/** Messages about limits and topic settings that Redis does not have. Its texts for a long string or wrong syntax would mislead. */
+const OWN_LIMITS = new RegExp(`the limit is ${COLLECTION_BYTES_MAX}$|^the result is too long|^topic `);
+
 /** The reply to a command that was rejected and had no effect. */
-export const rejectionReply = ({ code, message }: { readonly code: string; readonly message: string }): Reply =>
-  errorReply(
-    TEXTS_BY_MESSAGE.get(message) ?? ERROR_TEXTS[code as ErrorCode] ?? `ERR ${message === '' ? code : message}`,
-  );
+export const rejectionReply = ({ code, message }: { readonly code: string; readonly message: string }): Reply => {
+  const text = TEXTS_BY_MESSAGE.get(message) ?? (OWN_LIMITS.test(message) ? undefined : ERROR_TEXTS[code as ErrorCode]);
+  return errorReply(text ?? `ERR ${message === '' ? code : message}`);
+};
 
 /** Returns the reply for an error. A write with an unknown outcome is always `UNKNOWN`, because it may still take effect. */
 export const replyOf = (thrown: unknown, { wrote }: { readonly wrote: boolean }): Reply => {
@@ -148,3 +171,7 @@ export const replyOf = (thrown: unknown, { wrote }: { readonly wrote: boolean })
   const state = STATE_PREFIXES[error.code];
   return state === undefined ? rejectionReply(error) : errorReply(`${state} ${error.message}`);
 };
+
+/** The reply that a client gets for the result of a record or a call. */
+export const replyOfResult = (result: ApplyResult): Reply =>
+  result.ok ? (result.value ?? { tag: 'ok' }) : rejectionReply(result);

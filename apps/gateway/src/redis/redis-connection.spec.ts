@@ -20,7 +20,11 @@ test("a slow subscriber's unsent messages take little more memory than their siz
   const deferred: (() => void)[] = [];
   const scheduler = { after: () => () => undefined, defer: (task: () => void) => deferred.push(task) };
   const server = {
-    services: { time: { clock: systemClock, scheduler } },
+    services: {
+      time: { clock: systemClock, scheduler },
+      arrivals: { follow: () => undefined },
+      memory: { note: () => undefined },
+    },
     access: { guest: () => SYSTEM_USER },
     subscriptions: { remove: () => Promise.resolve() },
     blocked: { release: () => false },

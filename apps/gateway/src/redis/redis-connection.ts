@@ -1,12 +1,14 @@
 import type { Socket } from 'node:net';
 import { ByteWriter, RECORD_BYTES_MAX, REQUEST_BYTES_MAX } from '#kernel';
+import { RespProtocolError, RespReader, writeReply, type RespLimits, type Reply } from '#redis';
+import type { Sender } from '../service/memory/arriving-requests.js';
 import { Arrival } from './arrival.js';
 import { planCommand } from './commands/plan-command.js';
+import { seemsUnused } from './databases.js';
 import { errorReply, replyOf } from './errors.js';
 import type { RedisServer } from './redis-server.js';
 import { RedisSession, type RedisClient } from './redis-session.js';
-import { RespProtocolError, RespReader, type RespLimits } from './resp-reader.js';
-import { writeReply, type Reply } from './resp-writer.js';
+import { sharedBytesOf } from './shared-messages.js';
 
 const LIMITS: RespLimits = {
   argumentsMax: 1024 * 1024,
@@ -42,13 +44,17 @@ const GATHERED_BYTES_MIN = 64 * 1024;
 const SLOW_READER_MS = 30_000;
 
 /** One Redis client's connection. It parses commands, runs them one arrival at a time (arrival.ts), and replies in order. */
-export class RedisConnection implements RedisClient {
+export class RedisConnection implements RedisClient, Sender {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly session: RedisSession;
   private readonly reader = new RespReader(LIMITS);
   private writer = new ByteWriter(REPLY_BYTES_FIRST);
   private working = false;
+  /** Bytes of the commands that are parsed and not answered yet. */
+  private runningBytes = 0;
+  /** The unsent messages whose bytes other subscribers have, too. */
+  private readonly sharedUnsent = new Set<Buffer>();
   private sending = false;
   /** Messages that follow the replies to commands that are under way. */
   private readonly afterReplies: Reply[] = [];
@@ -65,6 +71,7 @@ export class RedisConnection implements RedisClient {
       if (!this.session.user.isIn) this.close();
     });
     socket.on('data', (chunk: Buffer) => this.received(chunk));
+    server.services.arrivals.follow(socket, this);
     // A `close` event follows every error.
     socket.on('error', () => undefined);
     socket.on('end', () => {
@@ -94,6 +101,24 @@ export class RedisConnection implements RedisClient {
     return this.writer.position + this.socket.writableLength;
   }
 
+  get requestBytes(): number {
+    return this.unreadBytes + this.runningBytes + (this.session.transaction?.bytes ?? 0);
+  }
+
+  answerBytes(seen: Set<ArrayBufferLike>): number {
+    let bytes = this.unsentBytes;
+    for (const { buffer, length } of this.sharedUnsent) {
+      if (seen.has(buffer)) bytes -= length;
+      seen.add(buffer);
+    }
+    return Math.max(0, bytes);
+  }
+
+  drop({ message }: Error): void {
+    if (this.unsentBytes === 0 && !this.working) this.socket.write(`-BUSY ${message}\r\n`);
+    this.close();
+  }
+
   private received(chunk: Buffer): void {
     if (this.session.quits) return;
     this.reader.push(chunk);
@@ -116,6 +141,7 @@ export class RedisConnection implements RedisClient {
       );
     }
     this.working = false;
+    this.runningBytes = 0;
     this.pushHeld();
     this.finish();
   }
@@ -125,7 +151,7 @@ export class RedisConnection implements RedisClient {
     this.send();
     // Both directions are closed, because further input would not be read.
     if (this.session.quits || this.session.hasLeft) this.socket.destroySoon();
-    else if (this.socket.isPaused()) this.socket.resume();
+    else if (this.socket.isPaused() && !this.server.services.arrivals.holdsBack(this)) this.socket.resume();
   }
 
   private async executeAll(): Promise<void> {
@@ -145,17 +171,22 @@ export class RedisConnection implements RedisClient {
           this.write(reply);
           if (this.writer.position > UNSENT_BYTES_MAX) await this.sendAll();
         }
+        // A client that caches its reads must get the invalidation of its own write with the reply.
+        if (answered.isAnswered) this.pushHeld();
         this.send();
         if (this.socket.writableLength > UNSENT_BYTES_MAX) await this.sendAll();
       }
-      if (running.length > 0) await this.sendAll();
       this.pushHeld();
+      if (running.length > 0) await this.sendAll();
+      this.runningBytes = 0;
     };
     while (!this.socket.destroyed && !session.quits) {
       reader.limits = session.user.isIn ? LIMITS : LOGIN_LIMITS;
       let args: readonly Buffer[] | null;
       try {
+        const { pendingBytes } = reader;
         args = reader.next();
+        this.runningBytes += pendingBytes - reader.pendingBytes;
       } catch (error) {
         await answerAll();
         throw error;
@@ -182,6 +213,7 @@ export class RedisConnection implements RedisClient {
       if (arrival !== null) await answerAll();
       try {
         if (plan.does === 'wait') this.write(await plan.run());
+        else if (seemsUnused(server, session.database)) this.write(await server.execute(plan, session));
         else {
           const database = server.database(session);
           arrival = new Arrival(
@@ -195,14 +227,30 @@ export class RedisConnection implements RedisClient {
       } catch (error) {
         this.write(replyOf(error, { wrote: true }));
       }
+      if (arrival === null) this.pushHeld();
     }
   }
 
   push(message: Reply): void {
-    writeReply(this.writer, message, this.session.version);
     const { socket, writer } = this;
+    if (socket.destroyed) return;
+    const shared = sharedBytesOf(message, this.session.version);
+    if (shared !== null) return this.pushShared(shared);
+    const before = writer.position;
+    writeReply(writer, message, this.session.version);
+    const bytes = writer.position - before;
     if (socket.writableLength + writer.position > PUSHED_BYTES_MAX) socket.destroy();
-    else if (!socket.writableNeedDrain || writer.position >= GATHERED_BYTES_MIN) this.sendLater();
+    else if (writer.position >= GATHERED_BYTES_MIN) this.send();
+    else if (!socket.writableNeedDrain) this.sendLater();
+    this.server.services.memory.note(bytes);
+  }
+
+  private pushShared(bytes: Buffer): void {
+    this.send();
+    if (this.socket.writableLength + bytes.length > PUSHED_BYTES_MAX) return this.close();
+    this.sharedUnsent.add(bytes);
+    this.socket.write(bytes, () => this.sharedUnsent.delete(bytes));
+    this.server.services.memory.note(0);
   }
 
   pushAfterReplies(message: Reply): void {
@@ -211,6 +259,7 @@ export class RedisConnection implements RedisClient {
   }
 
   private pushHeld(): void {
+    this.session.tracking?.release();
     for (const message of this.afterReplies.splice(0)) this.push(message);
   }
 

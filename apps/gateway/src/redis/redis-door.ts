@@ -1,13 +1,24 @@
+import { loadLua } from '#redis';
 import { listenForSockets, type Door } from '../door.js';
 import { RedisServer } from './redis-server.js';
+import { StoppedScripts } from './scripts/stopped-scripts.js';
 
 export const redisDoor: Door = {
   portOption: 'respPort',
-  async listen({ options, services, access }, port) {
+  async listen(gateway, port) {
+    const { options, services, access, metrics } = gateway;
     const { connectionsMax, respDatabases: databases, advertiseHost: host } = options;
     const settings = { port, advertised: { host, port }, connectionsMax, databases };
-    const server = new RedisServer(services, access, settings);
-    const listener = await listenForSockets(options, port, (socket) => server.accept(socket), { allowHalfOpen: true });
+    const server = new RedisServer(services, access, settings, {
+      loadInterpreter: loadLua,
+      report: new StoppedScripts(metrics),
+    });
+    services.scriptPorts.localNode?.scriptService.provide(server.scripts.leader);
+    const listener = await listenForSockets(gateway, port, (socket) => server.accept(socket), {
+      name: 'Redis',
+      allowHalfOpen: true,
+      refusalOf: ({ message }) => `-ERR max number of clients reached: ${message}\r\n`,
+    });
     return {
       port: listener.port,
       close() {

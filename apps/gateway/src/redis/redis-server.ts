@@ -2,21 +2,27 @@ import type { Socket } from 'node:net';
 import { partitionOf } from '#kernel';
 import type { LogTopic } from '#command-log';
 import type { Address } from '#platform';
+import type { Reply } from '#redis';
 import type { Access } from '../access/access.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { Arrival } from './arrival.js';
 import { BlockedClients } from './blocked-clients.js';
 import type { Plan } from './commands/command.js';
 import { COMMAND_TABLE } from './commands/command-table.js';
+import { createDatabase, isUnused, replyWithoutEntries, seemsUnused } from './databases.js';
+import { KeyspaceEvents } from './keyspace-events.js';
 import { crossSlot, replyOf } from './errors.js';
-import type { Interpreter } from './lua/script-interpreter.js';
 import { RedisConnection } from './redis-connection.js';
 import type { RedisSession } from './redis-session.js';
-import type { Reply } from './resp-writer.js';
-import { Scripts } from './scripts/scripts.js';
+import { Scripts, type ScriptParts } from './scripts/scripts.js';
 import { Sentinel } from './sentinel.js';
-import { Tracking } from './tracking.js';
+import { Tracking } from './tracking/tracking.js';
 import { Subscriptions } from './subscriptions.js';
+import type { ReadableView } from '../service/topic-directory.js';
+
+/** A projection or a derived view is read under its own name, and refuses writes under it. */
+const databaseOf = ({ view, topic }: ReadableView): LogTopic =>
+  topic.name === view ? topic : { ...topic, name: view };
 
 export interface RedisSettings {
   readonly port: number;
@@ -36,6 +42,7 @@ export class RedisServer {
   readonly sentinel: Sentinel;
   readonly scripts: Scripts;
   readonly tracking: Tracking;
+  readonly keyspaceEvents = new KeyspaceEvents(this);
   readonly startedMs: number;
   connectionsReceived = 0;
   commandsProcessed = 0;
@@ -44,38 +51,33 @@ export class RedisServer {
     readonly services: GatewayServices,
     readonly access: Access,
     readonly settings: RedisSettings,
-    loadInterpreter?: () => Promise<Interpreter>,
+    scriptParts: ScriptParts,
   ) {
     this.subscriptions = new Subscriptions(services);
     this.blocked = new BlockedClients(services);
     this.sentinel = new Sentinel(this);
-    this.scripts = new Scripts(this, loadInterpreter);
+    this.scripts = new Scripts(this, scriptParts);
     this.tracking = new Tracking(this);
     this.startedMs = services.time.clock.monotonicMs();
   }
 
   accept(socket: Socket): void {
     this.connectionsReceived++;
-    if (this.connections.size >= this.settings.connectionsMax) {
-      socket.on('error', () => undefined);
-      socket.write('-ERR max number of clients reached\r\n');
-      socket.destroySoon();
-      return;
-    }
     const id = this.connectionsReceived;
     this.connections.set(id, new RedisConnection(id, this, socket));
     socket.once('close', () => this.connections.delete(id));
   }
 
-  /** The topic of the view that a database number stands for. @throws (rejects) TidelineError `unknown-view` */
-  database({ database }: Pick<RedisSession, 'database'>): LogTopic | Promise<LogTopic> {
+  /** The topic of the view that a database number stands for. An unused database gets its topic now. @throws (rejects) TidelineError `unknown-view` */
+  database({ database, user }: Pick<RedisSession, 'database' | 'user'>): LogTopic | Promise<LogTopic> {
+    if (seemsUnused(this, database)) return createDatabase(this, database, user);
     const name = this.settings.databases[database];
-    const known = this.services.topics.known(name);
-    return known !== null && known.view.kind !== 'none' ? known : this.services.topics.view(name);
+    const known = this.services.topics.knownView(name);
+    return known === null ? this.services.topics.readable(name).then(databaseOf) : databaseOf(known);
   }
 
   partitions({ database }: RedisSession): number {
-    return this.services.topics.known(this.settings.databases[database])?.partitions ?? 1;
+    return this.services.topics.knownView(this.settings.databases[database])?.topic.partitions ?? 1;
   }
 
   /** Checks that all keys are in one partition, `given` if set, and returns it, or null without keys. @throws RedisError `CROSSSLOT` */
@@ -98,6 +100,9 @@ export class RedisServer {
         return replyOf(error, { wrote: true });
       }
     }
+    plan.tracked?.client.hold();
+    if (plan.does === 'read' && seemsUnused(this, session.database) && (await isUnused(this, session.database)))
+      return replyWithoutEntries(plan);
     const arrival = new Arrival(this.services, session.user, await this.database(session), session);
     arrival.add(plan);
     const [reply] = await arrival.replies();

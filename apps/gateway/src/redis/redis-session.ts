@@ -1,10 +1,10 @@
 import type { LogTopic } from '#command-log';
 import { fixedPrefixOf, type Offset } from '#kernel';
+import type { Reply, RespVersion } from '#redis';
 import type { User } from '../access/user.js';
 import type { Plan } from './commands/command.js';
 import type { RedisServer } from './redis-server.js';
-import type { Reply, RespVersion } from './resp-writer.js';
-import type { TrackingOptions } from './tracking.js';
+import type { TrackingClient } from './tracking/tracking-client.js';
 import { KINDS, type ChannelKind, type Subscriber } from './subscriptions.js';
 
 /** Commands between MULTI and EXEC. */
@@ -50,11 +50,12 @@ export class RedisSession implements Subscriber {
   /** Name and version of the client's library, as CLIENT SETINFO gave them; empty: not given. */
   libraryName = '';
   libraryVersion = '';
+  hasAskedInfo = false;
   database = 0;
   /** Set by READONLY, which makes reads `stale`. */
   readOnly = false;
   /** Null while CLIENT TRACKING is off. */
-  tracking: TrackingOptions | null = null;
+  tracking: TrackingClient | null = null;
   /** CLIENT CACHING was the last command, or came in front of this transaction. */
   caching = false;
   transaction: OpenTransaction | null = null;
@@ -166,16 +167,17 @@ export class RedisSession implements Subscriber {
 
   /** Brings the session back to its state after connecting. */
   reset(): void {
+    const wasSubscribed = this.subscribed;
     for (const kind of KINDS) {
       for (const name of this.subscriptions[kind]) void this.server.subscriptions.remove(kind, name, this);
       this.subscriptions[kind].clear();
     }
+    if (wasSubscribed) this.server.keyspaceEvents.review(this);
     this.version = 2;
     this.name = '';
     this.database = 0;
     this.readOnly = false;
     if (this.tracking !== null) this.server.tracking.end(this);
-    this.caching = false;
     this.endTransaction();
     this.repliesSkipped = 0;
     this.become(this.server.access.guest('redis'));
@@ -211,7 +213,7 @@ export class RedisSession implements Subscriber {
       events: 'r',
       cmd: this.lastCommand,
       user: this.user.name || 'default',
-      redir: -1,
+      redir: this.tracking?.options.redirect ?? -1,
       resp: this.version,
       'lib-name': this.libraryName,
       'lib-ver': this.libraryVersion,

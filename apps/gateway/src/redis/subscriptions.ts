@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { matchesGlob, retryDelayMs, systemRng } from '#kernel';
 import type { ChannelInterest, ChannelMessage } from '#wire';
+import type { Reply } from '#redis';
 import type { GatewayServices } from '../service/gateway-services.js';
-import type { Reply } from './resp-writer.js';
 
 export type ChannelKind = ChannelInterest['kind'];
 export const KINDS = ['channel', 'pattern', 'shard'] as const;
@@ -17,16 +17,31 @@ const SHARD_MESSAGE = bytes(Buffer.from('smessage'));
 const PATTERN_MESSAGE = bytes(Buffer.from('pmessage'));
 
 /** The message in the form for clients that listen to its channel. */
-export const channelMessage = ({ sharded, channel, message }: ChannelMessage): Reply => ({
+const channelMessage = ({ sharded, channel, message }: ChannelMessage): Reply => ({
   tag: 'push',
   value: [sharded ? SHARD_MESSAGE : MESSAGE, bytes(channel), bytes(message)],
 });
 
 /** The message in the form for clients that listen to a pattern, which is given in latin1. */
-export const patternMessage = (pattern: string, { channel, message }: ChannelMessage): Reply => ({
+const patternMessage = (pattern: string, { channel, message }: ChannelMessage): Reply => ({
   tag: 'push',
   value: [PATTERN_MESSAGE, bytes(Buffer.from(pattern, 'latin1')), bytes(channel), bytes(message)],
 });
+
+/** Gives a message of this gateway to one client, for each of its subscriptions that match. `counts` selects among its patterns. */
+export const pushIfSubscribed = (
+  session: Subscriber & { readonly subscriptions: Readonly<Record<ChannelKind, ReadonlySet<string>>> },
+  channel: Buffer,
+  message: Buffer,
+  counts: (pattern: string) => boolean = () => true,
+): void => {
+  const published = { sharded: false, channel, message };
+  if (session.subscriptions.channel.has(channel.toString('latin1'))) session.push(channelMessage(published));
+  for (const pattern of session.subscriptions.pattern) {
+    if (counts(pattern) && matchesGlob(Buffer.from(pattern, 'latin1'), channel))
+      session.push(patternMessage(pattern, published));
+  }
+};
 
 /** Maps by channel kind and name. Names are in latin1, which preserves every byte. */
 type ByName<T> = Readonly<Record<ChannelKind, Map<string, T>>>;

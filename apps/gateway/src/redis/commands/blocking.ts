@@ -1,7 +1,7 @@
 import { result } from '#wire';
+import { doubleText, type Reply } from '#redis';
 import { RedisError } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';
-import { doubleText, type Reply } from '../resp-writer.js';
 import { checked } from './checked-plan.js';
 import {
   callOf,

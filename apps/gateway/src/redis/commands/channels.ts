@@ -1,7 +1,8 @@
 import { matchesGlob } from '#kernel';
 import { result } from '#wire';
+import type { Reply } from '#redis';
+import { isKeyspaceName } from '../keyspace-events.js';
 import type { RedisSession } from '../redis-session.js';
-import type { Reply } from '../resp-writer.js';
 import type { ChannelKind } from '../subscriptions.js';
 import { command, text, type CommandRows, type Plan, wait } from './command.js';
 import { subcommands } from './subcommands.js';
@@ -33,8 +34,11 @@ const subscribe = (kind: ChannelKind, word: string) =>
       const names = args.map(nameOf);
       for (const name of names) session.allowListening(kind, name);
       const added = [...new Set(names)].filter((name) => !session.subscriptions[kind].has(name));
+      const wantsEvents = kind !== 'shard' && added.some(isKeyspaceName);
+      if (wantsEvents) await session.server.keyspaceEvents.add(session);
       await hub.want(kind, added);
       if (session.ended) {
+        if (wantsEvents) session.server.keyspaceEvents.review(session);
         for (const name of added) void hub.remove(kind, name, session);
         return { tag: 'nothing' };
       }
@@ -62,6 +66,7 @@ const unsubscribe = (kind: ChannelKind, word: string) =>
           removals.push(session.server.subscriptions.remove(kind, name, session));
         return confirmation(session, kind, word, name);
       });
+      session.server.keyspaceEvents.review(session);
       if (names.length === 0) confirmations.push(confirmation(session, kind, word, null));
       const reply = confirm(session, confirmations);
       await Promise.all(removals);

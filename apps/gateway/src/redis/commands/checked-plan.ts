@@ -1,7 +1,8 @@
-import { allowRecord } from '../../service/allowed-records.js';
-import { checkKey, checkRecordBytes, checkRecordKey } from '../../service/record-json.js';
+import { allowRecord } from '../../service/writes/allowed-records.js';
+import { checkKey, checkRecordBytes, checkRecordKey } from '../../service/records/record-json.js';
 import type { RedisSession } from '../redis-session.js';
-import type { Plan } from './command.js';
+import { TrackedCommand } from '../tracking/tracked-command.js';
+import type { KeyedRecord, Plan } from './command.js';
 
 /** Bytes that a record takes at most beside its key, value and op. */
 export const RECORD_FRAME_BYTES = 48;
@@ -9,8 +10,28 @@ export const RECORD_FRAME_BYTES = 48;
 /** The keys of the entries that a plan reads or writes. */
 export const keysOf = (plan: Plan): readonly Buffer[] => {
   if (plan.does === 'script') return plan.keys;
-  if (plan.does === 'read') return plan.calls.flatMap(({ key, otherKeys }) => [key, ...otherKeys]);
-  return plan.does === 'write' ? plan.records.flatMap(({ key }) => key ?? []) : [];
+  // Scripts call this for every command, and `flatMap` is slow.
+  const keys: Buffer[] = [];
+  if (plan.does === 'read') {
+    for (const { key, otherKeys } of plan.calls) {
+      keys.push(key);
+      for (const other of otherKeys) keys.push(other);
+    }
+  }
+  if (plan.does === 'write') for (const { key } of plan.records) if (key !== null) keys.push(key);
+  return keys;
+};
+
+/** Returns the plans as one tracked command, or undefined unless the session has CLIENT TRACKING on. @throws TidelineError `forbidden` */
+export const trackedCommandOf = (plans: readonly Plan[], session: RedisSession): TrackedCommand | undefined => {
+  const { tracking, user, view } = session;
+  if (tracking === null) return undefined;
+  const declaredKeys = plans.flatMap((plan) => (plan.does === 'script' ? plan.keys : []));
+  // An invalidation reveals that a key has changed.
+  for (const key of declaredKeys) user.allow('read', view, key);
+  const tracked = new TrackedCommand(tracking, session, declaredKeys);
+  for (const plan of plans) if (plan.does === 'read' || plan.does === 'write') tracked.add(plan);
+  return tracked;
 };
 
 /** Returns the plan if the user's rights and the limits allow it. @throws TidelineError `forbidden` … · RedisError `CROSSSLOT` */
@@ -30,10 +51,11 @@ export const checked = <P extends Plan>(plan: P, session: RedisSession): P => {
       server.onePartition([key, ...otherKeys], session);
     }
   } else if (plan.does === 'write') {
-    for (const { key, value, op } of plan.records) {
-      allowRecord(user, view, { key, op });
+    for (const record of plan.records) {
+      const { key, value, op } = record;
+      allowRecord(user, view, record);
       if (key === null) continue;
-      checkRecordKey({ key, ...(value && { value }), ...(op && { op }) }, limits);
+      checkRecordKey(record as KeyedRecord, limits);
       checkRecordBytes(key.length + (value?.length ?? 0) + (op?.length ?? 0) + RECORD_FRAME_BYTES, limits);
     }
     if (plan.inOnePartition) server.onePartition(keysOf(plan), session);

@@ -1,23 +1,37 @@
 import { result } from '#wire';
+import { isCreatedOnUse } from '../databases.js';
 import { RedisError, syntaxError } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';
-import type { TrackingOptions } from '../tracking.js';
+import { hasPrefix, type TrackingOptions } from '../tracking/tracking-client.js';
 import { integerOf, wordOf } from './arguments.js';
 import { answer, fields, list, text, type Plan, type PlanOf, wait } from './command.js';
+
+/** Adds prefixes to those that a client has given before. @throws RedisError if two of them overlap */
+const withPrefixes = (before: readonly Buffer[], added: readonly Buffer[]): readonly Buffer[] => {
+  for (const [i, prefix] of added.entries()) {
+    const other = [...before, ...added.slice(i + 1)].find((each) => hasPrefix(each, prefix) || hasPrefix(prefix, each));
+    if (other === undefined || other.equals(prefix)) continue;
+    throw new RedisError(
+      `ERR Prefix '${prefix.toString()}' overlaps with prefix '${other.toString()}'. Prefixes for a single client must not overlap.`,
+    );
+  }
+  return [...before, ...added.filter((prefix) => !before.some((each) => each.equals(prefix)))];
+};
 
 const trackingOptionsOf = (args: readonly Buffer[], session: RedisSession): TrackingOptions => {
   const prefixes: Buffer[] = [];
   let choice: TrackingOptions['choice'] = null;
   let redirect = 0;
   let isBroadcast = false;
+  let noLoop = false;
   for (let at = 0; at < args.length; at++) {
     const word = wordOf(args[at]);
     if (word === 'BCAST') isBroadcast = true;
     else if (word === 'OPTIN' || word === 'OPTOUT') choice = word === 'OPTIN' ? 'optin' : 'optout';
     else if (word === 'PREFIX' && at + 1 < args.length) prefixes.push(Buffer.from(args[++at]));
     else if (word === 'REDIRECT' && at + 1 < args.length) redirect = integerOf(args[++at]);
-    // NOLOOP is accepted but ignored. The client gets harmless extra invalidations for its own writes.
-    else if (word !== 'NOLOOP') throw syntaxError();
+    else if (word === 'NOLOOP') noLoop = true;
+    else throw syntaxError();
   }
   if (redirect !== 0 && !session.server.connections.has(redirect)) {
     throw new RedisError('ERR The client ID you want redirect to does not exist');
@@ -27,7 +41,11 @@ const trackingOptionsOf = (args: readonly Buffer[], session: RedisSession): Trac
   }
   if (isBroadcast && choice !== null) throw new RedisError('ERR OPTIN and OPTOUT are not compatible with BCAST');
   const all = prefixes.length === 0 ? [Buffer.alloc(0)] : prefixes;
-  return { prefixes: isBroadcast ? all : null, choice, redirect };
+  const { database } = session;
+  const before = session.tracking?.options;
+  // Earlier prefixes stay only in the database in which the right to them was checked.
+  const kept = before?.database === database ? (before.prefixes ?? []) : [];
+  return { prefixes: isBroadcast ? withPrefixes(kept, all) : null, choice, redirect, noLoop, database };
 };
 
 const tracking = ([mode, ...args]: readonly Buffer[], session: RedisSession): Plan => {
@@ -36,7 +54,8 @@ const tracking = ([mode, ...args]: readonly Buffer[], session: RedisSession): Pl
   if (word !== 'ON' && word !== 'OFF') throw syntaxError();
   const options = trackingOptionsOf(args, session);
   // Invalidations reveal key names, so the user must be allowed to read each prefix.
-  for (const view of server.settings.databases) {
+  for (const [database, view] of server.settings.databases.entries()) {
+    if (isCreatedOnUse(server, database) && database !== session.database) continue;
     for (const prefix of options.prefixes ?? []) session.user.allowAll('read', view, prefix);
   }
   return wait(async () => {
@@ -48,7 +67,7 @@ const tracking = ([mode, ...args]: readonly Buffer[], session: RedisSession): Pl
 
 const caching = ([mode]: readonly Buffer[], session: RedisSession): Plan => {
   const word = wordOf(mode);
-  const choice = session.tracking?.choice ?? null;
+  const choice = session.tracking?.options.choice ?? null;
   if (word !== 'YES' && word !== 'NO') throw syntaxError();
   if (choice !== (word === 'YES' ? 'optin' : 'optout')) {
     throw new RedisError(
@@ -59,11 +78,16 @@ const caching = ([mode]: readonly Buffer[], session: RedisSession): Plan => {
   return answer(result.ok);
 };
 
-const trackingInfo: PlanOf = (_args, { tracking: options }) => {
+const trackingInfo: PlanOf = (_args, { tracking: client, caching: isCaching, server }) => {
+  const options = client?.options ?? null;
   const flags =
     options === null
       ? ['off']
       : ['on', ...(options.prefixes === null ? [] : ['bcast']), ...(options.choice === null ? [] : [options.choice])];
+  if (isCaching) flags.push(options?.choice === 'optin' ? 'caching-yes' : 'caching-no');
+  if (options?.noLoop) flags.push('noloop');
+  if (options !== null && options.redirect !== 0 && !server.connections.has(options.redirect))
+    flags.push('broken_redirect');
   return answer(
     fields({
       flags: list(flags.map(text)),
@@ -78,5 +102,5 @@ export const clientTracking: Readonly<Record<string, readonly [usage: string, pl
   tracking: ['ON|OFF [REDIRECT id] [PREFIX prefix]… [BCAST] [OPTIN] [OPTOUT] [NOLOOP]', tracking],
   caching: ['YES|NO', caching],
   trackinginfo: ['', trackingInfo],
-  getredir: ['', (_args, session) => answer(result.integer(session.tracking?.redirect ?? -1))],
+  getredir: ['', (_args, session) => answer(result.integer(session.tracking?.options.redirect ?? -1))],
 };

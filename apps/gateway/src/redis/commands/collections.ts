@@ -1,8 +1,8 @@
 import { LEVEL_OF, matchesGlob } from '#kernel';
+import { doubleText, type Reply } from '#redis';
 import { RedisError, syntaxError } from '../errors.js';
-import { doubleText, type Reply } from '../resp-writer.js';
 import { integerOf, wordOf } from './arguments.js';
-import { callOf, command, list, mapped, recordOf, text, unlessError, type CommandRows } from './command.js';
+import { callOf, command, list, mapped, planOne, text, unlessError, type CommandRows } from './command.js';
 import { checkedFirst, typeCommand, type TypeCommand } from './type-commands.js';
 
 /** Returns the elements from a reply that holds a whole collection. */
@@ -20,18 +20,23 @@ const partOf = (reply: Reply): { readonly next: Reply; readonly items: readonly 
   };
 };
 
-/** HSCAN, SSCAN and ZSCAN return all elements at once, unless the collection has several megabytes. Older hosts cannot page. */
+/** HSCAN, SSCAN and ZSCAN return pages as the data types cut them. Hosts of 0.2.0 ignore the count, and those of 0.1.0 cannot page. */
 const scanOf = (type: string, name: string, ...args: readonly string[]) =>
   command('read', 'key cursor [MATCH pattern] [COUNT count]', ([key, cursor, ...options], session) => {
     if (!/^\d+$/.test(cursor.toString('latin1'))) throw new RedisError('ERR invalid cursor');
     let pattern: Buffer | null = null;
+    let count = COUNT_DEFAULT;
     for (let at = 0; at < options.length; at += 2) {
       const [option, value] = [wordOf(options[at]), options[at + 1]];
       if (option === 'MATCH' && value !== undefined) pattern = value;
       else if (option !== 'COUNT' || value === undefined || integerOf(value) < 1) throw syntaxError();
+      else count = Math.min(integerOf(value), Number.MAX_SAFE_INTEGER);
     }
     const inParts = session.server.services.level.has(LEVEL_OF.largeCollections);
-    const asked = inParts ? [type, cursor.length > CURSOR_DIGITS_MAX ? LAST_CURSOR : String(Number(cursor))] : args;
+    const counted = session.server.services.level.has(LEVEL_OF.keyspaceEvents) ? [String(count)] : [];
+    const asked = inParts
+      ? [type, cursor.length > CURSOR_DIGITS_MAX ? LAST_CURSOR : String(Number(cursor)), ...counted]
+      : args;
     return {
       does: 'read',
       calls: [
@@ -54,8 +59,9 @@ const scanOf = (type: string, name: string, ...args: readonly string[]) =>
   });
 
 /** A longer cursor was not issued by Tideline, and ends the scan. */
-const CURSOR_DIGITS_MAX = 9;
-const LAST_CURSOR = '999999999';
+const CURSOR_DIGITS_MAX = 10;
+const LAST_CURSOR = '9999999999';
+const COUNT_DEFAULT = 10;
 
 /** Without a count the reply is a member and its score, not a list of one such pair. */
 const popScored = (name: string): TypeCommand => {
@@ -112,11 +118,9 @@ export const collections: CommandRows = {
   hscan: scanOf('hash', 'hgetall'),
   sscan: scanOf('set', 'smembers'),
   zscan: scanOf('sorted-set', 'zrange', '0', '-1', 'withscores'),
-  hmset: command('write', 'key (field value)…', ([key, ...pairs]) => ({
-    does: 'write',
-    records: [recordOf(key, 'hset', pairs)],
-    combine: unlessError(() => ({ tag: 'ok' })),
-  })),
+  hmset: command('write', 'key (field value)…', ([key, ...pairs]) =>
+    mapped(planOne(key, 'hset', pairs), (reply) => (reply.tag === 'error' ? reply : { tag: 'ok' })),
+  ),
   hincrbyfloat: checkedFirst(([, , increment]) => checkFinite(increment, 'ERR value is NaN or Infinity')),
   lpos: checkedFirst(checkLpos),
   zrange: checkedFirst(([, ...range]) => checkRange(range)),

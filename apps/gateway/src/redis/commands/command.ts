@@ -1,9 +1,13 @@
+import { RECORD_BYTES_MAX } from '#kernel';
 import { isReadCommand, otherKeysOf, validateCommand } from '#views';
 import { encodeOp, result, type RecordInput } from '#wire';
-import { recordsOfOtherKeys } from '../../service/commands.js';
+import type { Reply } from '#redis';
+import { recordsOfOtherKeys } from '../../service/records/commands.js';
 import type { RedisSession } from '../redis-session.js';
-import type { Reply } from '../resp-writer.js';
 import type { ScriptJob } from '../scripts/script-queue.js';
+import type { ScriptedCommands } from '../scripts/scripted-commands.js';
+import type { TrackedCommand } from '../tracking/tracked-command.js';
+import { partsOf, replyOfParts } from './long-commands.js';
 
 /** A read command of a data type on one entry (libs/views/src/types). */
 export interface KeyCall {
@@ -21,33 +25,42 @@ export type PlannedRecord = RecordInput & { readonly key: Buffer | null };
 /** Builds a command's reply from the replies to its calls or records, some of which may be errors. */
 export type Combine = (replies: readonly Reply[]) => Reply;
 
+interface Trackable {
+  /** Set for the commands of a client with CLIENT TRACKING. */
+  readonly tracked?: TrackedCommand | undefined;
+}
+
 /** The reads or writes of entries that a command consists of. */
-export type EntryPlan =
-  | { readonly does: 'read'; readonly calls: readonly KeyCall[]; readonly combine: Combine }
-  /** Records of one partition stay together. `inOnePartition` requires all of them to be in the same partition. */
-  | {
-      readonly does: 'write';
-      readonly records: readonly PlannedRecord[];
-      readonly combine: Combine;
-      readonly inOnePartition?: true;
-      /** Each record may take effect on its own. */
-      readonly apart?: true;
-      /** The effect of the records is certain: the reply to each is OK once it is in the log. */
-      readonly isCertain?: true;
-    };
+export type EntryPlan = Trackable &
+  (
+    | { readonly does: 'read'; readonly calls: readonly KeyCall[]; readonly combine: Combine }
+    /** Records of one partition stay together. `inOnePartition` requires all of them to be in the same partition. */
+    | {
+        readonly does: 'write';
+        readonly records: readonly PlannedRecord[];
+        readonly combine: Combine;
+        readonly inOnePartition?: true;
+        /** Each record may take effect on its own. */
+        readonly apart?: true;
+        /** The effect of the records is certain: the reply to each is OK once it is in the log. */
+        readonly isCertain?: true;
+      }
+  );
 
 /** The work that leads to the reply to a command, or the reply itself. */
 export type Plan =
   | { readonly does: 'answer'; readonly reply: Reply }
   | EntryPlan
   /** A job whose entries are known only when it runs. `keys` are those declared in advance. */
-  | {
+  | (Trackable & {
       readonly does: 'script';
       readonly job: ScriptJob;
+      /** The job's form for a script's `redis.call`, if it has one. @throws MissingCopy before anything has changed */
+      readonly runNow?: (commands: ScriptedCommands) => Reply;
       readonly keys: readonly Buffer[];
       /** The command in the form that is forwarded to another node, with the script's digest in place of its text. */
       readonly sent: readonly Buffer[];
-    }
+    })
   /** Runs after all earlier commands are answered and before any later one begins. */
   | { readonly does: 'wait'; readonly run: () => Promise<Reply> | Reply };
 
@@ -115,10 +128,18 @@ export const recordOf = (key: Buffer, name: string, args: readonly Buffer[] = []
   return { key, op: encodeOp(name, args) };
 };
 
+/** Room in a record for the longest key and the record's own fields. */
+const KEY_AND_FRAME_BYTES = 8 * 1024;
+
 /** One command of a data type. @throws TidelineError when the arguments are wrong */
 export const planOne = (key: Buffer, name: string, args: readonly Buffer[] = []): EntryPlan => {
   if (isReadCommand(name)) return { does: 'read', calls: [callOf(key, name, args)], combine: first };
   const record = recordOf(key, name, args);
+  const parts = record.op!.length > RECORD_BYTES_MAX - KEY_AND_FRAME_BYTES ? partsOf(name, args) : null;
+  if (parts !== null) {
+    const records = parts.map((part) => ({ key, op: encodeOp(name, part) }));
+    return { does: 'write', records, combine: (replies) => replyOfParts(name, replies) };
+  }
   const others = recordsOfOtherKeys({ name, args });
   if (others.length === 0) return { does: 'write', records: [record], combine: first };
   return { does: 'write', records: [...others, record], combine: last, inOnePartition: true };

@@ -1,4 +1,4 @@
-/** The parameters of Redis 7, under old and new names. None has an effect here, but programs that set one must not fail. */
+/** The parameters of Redis 7, under old and new names. Setting one has no effect here, but programs that do must not fail. */
 export const CONFIG_PARAMETERS: ReadonlySet<string> = new Set(
   `
 acl-pubsub-default aclfile acllog-max-len active-defrag-cycle-max active-defrag-cycle-min active-defrag-ignore-bytes
@@ -46,7 +46,6 @@ export const CONFIG_VALUES: Readonly<Record<string, string>> = {
   'list-max-ziplist-size': '-2',
   maxmemory: '0',
   'maxmemory-policy': 'noeviction',
-  'notify-keyspace-events': '',
   'proto-max-bulk-len': '1048576',
   'set-max-intset-entries': '512',
   timeout: '0',

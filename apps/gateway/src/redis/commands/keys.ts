@@ -1,8 +1,8 @@
 import { LIFETIME_MS_MAX } from '#kernel';
 import { TTL_MS_MAX, result } from '#wire';
-import { LINEARIZABLE } from '../../service/consistency.js';
+import type { Reply } from '#redis';
+import { LINEARIZABLE } from '../../service/reads/consistency.js';
 import { RedisError, syntaxError } from '../errors.js';
-import type { Reply } from '../resp-writer.js';
 import { integerOf, wordOf } from './arguments.js';
 import {
   answer,

@@ -2,15 +2,18 @@ import { fixedPrefixOf, matchesGlob, randomBelow, systemRng } from '#kernel';
 import type { LogTopic } from '#command-log';
 import type { HashScanPage } from '#views';
 import { CLEAR, encodeOp, result } from '#wire';
-import type { Consistency } from '../../service/consistency.js';
+import { checkHasKeys } from '../../service/writes/allowed-records.js';
+import type { Reply } from '#redis';
+import type { Consistency } from '../../service/reads/consistency.js';
+import { isUnused, seemsUnused } from '../databases.js';
 import { RedisError, crossSlot, syntaxError } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';
-import type { Reply } from '../resp-writer.js';
 import { integerOf, wordOf } from './arguments.js';
 import { command, list, text, unlessError, type CommandRows, type Plan, wait } from './command.js';
 
 /** A SCAN cursor is the partition times this unit, plus the cursor within the partition. */
 const PARTITION_UNIT = 2 ** 32;
+const END_OF_SCAN = list([text('0'), list([])]);
 const COUNT_DEFAULT = 10;
 const COUNT_MAX = 10_000;
 /** The most keys in a reply to KEYS. More could exhaust the gateway's memory. */
@@ -60,7 +63,7 @@ const scan = async ({ cursor, count, pattern, type }: ScanOptions, session: Redi
   const database = await session.server.database(session);
   const { partitions } = database;
   const partition = Math.floor(cursor / PARTITION_UNIT);
-  if (partition >= partitions) return list([text('0'), list([])]);
+  if (partition >= partitions) return END_OF_SCAN;
   const page = await pageOf(session, database, { partition, from: cursor % PARTITION_UNIT, limit: count });
   const next =
     page.next === null ? ((partition + 1) % partitions) * PARTITION_UNIT : partition * PARTITION_UNIT + page.next;
@@ -125,12 +128,23 @@ const flush = (all: boolean) =>
     if (session.transaction === null) {
       const { databases: names } = session.server.settings;
       return wait(async () => {
-        for (const database of databases) session.user.allowAll('write', names[database]);
-        for (const database of databases) await session.server.services.writes.clear(session.user, names[database]);
+        for (const database of databases) {
+          session.user.allowAll('write', names[database]);
+          // A compacted database refuses before any other is cleared.
+          const topic = session.server.services.topics.known(names[database]);
+          if (topic !== null) checkHasKeys(topic, () => [{ key: null }]);
+        }
+        const unused = await Promise.all(databases.map((database) => isUnused(session.server, database)));
+        for (const database of databases.filter((_, i) => !unused[i]))
+          await session.server.services.writes.clear(session.user, names[database]);
+        session.server.tracking.invalidateAll();
         return result.ok;
       });
     }
-    if (databases.length > 1 || session.server.partitions(session) > 1) {
+    const hasOthers = databases.some(
+      (database) => database !== session.database && !seemsUnused(session.server, database),
+    );
+    if (hasOthers || session.server.partitions(session) > 1) {
       throw crossSlot();
     }
     return {
@@ -140,19 +154,20 @@ const flush = (all: boolean) =>
     };
   });
 
-const waits =
-  (run: (session: RedisSession) => Promise<Reply>) =>
-  (_args: readonly Buffer[], session: RedisSession): Plan =>
-    wait(() => run(session));
+/** Plans a command on all keys, which has the reply `empty` in a database without a topic. */
+const unlessUnused = (session: RedisSession, empty: Reply, run: () => Promise<Reply>): Plan =>
+  wait(async () => ((await isUnused(session.server, session.database)) ? empty : run()));
 
 export const keyspace: CommandRows = {
   scan: command('read', 'cursor [MATCH pattern] [COUNT count] [TYPE type]', (args, session) => {
     const options = scanOptionsOf(args);
-    return wait(() => scan(options, session));
+    return unlessUnused(session, END_OF_SCAN, () => scan(options, session));
   }),
-  keys: command('read', 'pattern', ([pattern], session) => wait(() => keysLike(pattern, session))),
-  dbsize: command('read', '', waits(countKeys)),
+  keys: command('read', 'pattern', ([pattern], session) =>
+    unlessUnused(session, list([]), () => keysLike(pattern, session)),
+  ),
+  dbsize: command('read', '', (_args, session) => unlessUnused(session, result.integer(0), () => countKeys(session))),
   flushdb: flush(false),
   flushall: flush(true),
-  randomkey: command('read', '', waits(randomKey)),
+  randomkey: command('read', '', (_args, session) => unlessUnused(session, result.none, () => randomKey(session))),
 };

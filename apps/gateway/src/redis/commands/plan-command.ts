@@ -1,7 +1,7 @@
 import { isTidelineError } from '#kernel';
 import { RedisError, RefusedCommand, TOO_LARGE, argumentErrorReply, wrongArity } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';
-import { checked, keysOf } from './checked-plan.js';
+import { checked, keysOf, trackedCommandOf } from './checked-plan.js';
 import { answer, type Plan } from './command.js';
 import type { NamedCommand } from './command-table.js';
 
@@ -50,18 +50,19 @@ export const planCommand = (command: readonly Buffer[], oversized: boolean, sess
     atOnce ||= NOT_QUEUED.has(name);
     if (!atOnce) return queue(known, args, session);
     const plan = checked(known.plan(args, session), session);
-    if (session.tracking !== null) track(name, plan, session);
-    return plan;
+    return session.tracking === null ? plan : withTracking(name, plan, session);
   } catch (error) {
     if (!atOnce) transaction!.failed = true;
     return answer(argumentErrorReply(session.lastCommand, error));
   }
 };
 
-/** Notes the keys that a command reads. CLIENT CACHING applies only to the next command or transaction. */
-const track = (name: string, plan: Plan, session: RedisSession): void => {
-  if (plan.does === 'read') session.server.tracking.read(session, keysOf(plan));
+/** Marks a command on entries as tracked. CLIENT CACHING applies only to the next command or transaction. */
+const withTracking = (name: string, plan: Plan, session: RedisSession): Plan => {
+  const marked =
+    plan.does === 'answer' || plan.does === 'wait' ? plan : { ...plan, tracked: trackedCommandOf([plan], session) };
   if (!['client', 'multi', 'exec'].includes(name)) session.caching = false;
+  return marked;
 };
 
 /** The text is exactly that of Redis, because clients match it. */

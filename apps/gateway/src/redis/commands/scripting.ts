@@ -1,9 +1,8 @@
 import { result } from '#wire';
-import { RedisError, notAnInteger } from '../errors.js';
-import { hasShebang } from '../lua/lua-state.js';
-import type { Script } from '../lua/script-interpreter.js';
-import type { RedisServer } from '../redis-server.js';
-import { answer, command, first, type CommandRows, type Plan, wait } from './command.js';
+import { ScriptStopped, hasShebang, type Script } from '#redis';
+import { RedisError, errorReply, notAnInteger } from '../errors.js';
+import type { RedisSession } from '../redis-session.js';
+import { answer, command, type CommandRows, type Plan, wait } from './command.js';
 import { subcommands } from './subcommands.js';
 
 const USAGE = 'numkeys [key…] [argument…]';
@@ -38,10 +37,7 @@ const planScript = (script: Script, [numkeys, ...rest]: readonly Buffer[], isRea
     does: 'script',
     keys,
     sent: [Buffer.from(isReadOnly ? 'evalsha_ro' : 'evalsha'), Buffer.from(script.digest), numkeys, ...rest],
-    job: {
-      steps: [(commands) => commands.interpreter.run(script, keys, args, (given) => commands.call(given, isReadOnly))],
-      combine: first,
-    },
+    job: (commands) => commands.runScript({ script, keys, args, isReadOnly }),
   };
 };
 
@@ -57,11 +53,16 @@ const evaluateKnown = (isReadOnly: boolean) =>
     return planScript(script, args, isReadOnly);
   });
 
-const load = (text: Buffer, { scripts }: RedisServer): Plan =>
+const load = (text: Buffer, { server: { scripts }, user }: RedisSession): Plan =>
   wait(async () => {
     const interpreter = await scripts.load();
     const script = scripts.known.add(text);
-    return interpreter.check(script) ?? result.bytes(Buffer.from(script.digest));
+    try {
+      return (await interpreter.check(script, user.name)) ?? result.bytes(Buffer.from(script.digest));
+    } catch (error) {
+      if (error instanceof ScriptStopped) return errorReply(error.message);
+      throw error;
+    }
   });
 
 export const scripting: CommandRows = {
@@ -70,7 +71,7 @@ export const scripting: CommandRows = {
   evalsha: evaluateKnown(false),
   evalsha_ro: evaluateKnown(true),
   script: subcommands('script', {
-    load: ['script', ([text], { server }) => load(text, server)],
+    load: ['script', ([text], session) => load(text, session)],
     exists: [
       'sha1…',
       (digests, { server }) =>
@@ -78,12 +79,13 @@ export const scripting: CommandRows = {
     ],
     flush: [
       '[ASYNC|SYNC]',
-      (_args, { server }) => {
+      (_args, { server, user }) => {
+        user.allowEverywhere('admin');
         server.scripts.known.clear();
         return answer(result.ok);
       },
     ],
-    // There is never a script to kill, because the time limit stops long ones.
+    // A script need not be killed: it blocks no other command, and the time limit stops it.
     kill: [
       '',
       () => {

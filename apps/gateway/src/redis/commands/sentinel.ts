@@ -1,6 +1,6 @@
 import { result } from '#wire';
+import type { Reply } from '#redis';
 import type { RedisSession } from '../redis-session.js';
-import type { Reply } from '../resp-writer.js';
 import { answer, command, fields, list, text, type CommandRows, type PlanOf } from './command.js';
 import { subcommands } from './subcommands.js';
 
@@ -13,14 +13,33 @@ const describeMaster = (name: string, session: RedisSession): Reply => {
     port: text(String(port)),
     flags: text('master'),
     'role-reported': text('master'),
-    'num-slaves': text('0'),
+    'num-slaves': text(String(session.server.sentinel.replicas.length)),
     'num-other-sentinels': text('0'),
     quorum: text('1'),
   });
 };
 
-/** Other nodes are not listed, because a client that used them as replicas or sentinels would need to learn when they fail. */
-const noOtherNodes: PlanOf = ([name], { server }) => {
+const replicas: PlanOf = ([name], session) => {
+  const { sentinel: own } = session.server;
+  own.remember(name.toString());
+  const master = own.addressFor(session);
+  const described = own.replicas.map(({ host, port }) =>
+    fields({
+      name: text(`${host}:${port}`),
+      ip: text(host),
+      port: text(String(port)),
+      flags: text('slave'),
+      'role-reported': text('slave'),
+      'master-link-status': text('ok'),
+      'master-host': text(master.host),
+      'master-port': text(String(master.port)),
+    }),
+  );
+  return answer(list(described));
+};
+
+/** Other nodes are not listed as sentinels, because each of them names another master. */
+const noSentinels: PlanOf = ([name], { server }) => {
   server.sentinel.remember(name.toString());
   return answer(result.list([]));
 };
@@ -42,8 +61,8 @@ export const sentinel: CommandRows = {
       '',
       (_args, session) => answer(list([...session.server.sentinel.names].map((name) => describeMaster(name, session)))),
     ],
-    replicas: ['name', noOtherNodes],
-    slaves: ['name', noOtherNodes],
-    sentinels: ['name', noOtherNodes],
+    replicas: ['name', replicas],
+    slaves: ['name', replicas],
+    sentinels: ['name', noSentinels],
   }),
 };

@@ -1,9 +1,10 @@
 import { result } from '#wire';
+import type { Reply } from '#redis';
 import { RedisError, wrongArity } from '../errors.js';
 import { matchesGlob } from '#kernel';
+import { KEYSPACE_EVENTS, checkKeyspaceEvents } from '../keyspace-events.js';
 import type { RedisServer } from '../redis-server.js';
 import type { RedisSession } from '../redis-session.js';
-import type { Reply } from '../resp-writer.js';
 import { integerOf } from './arguments.js';
 import { answer, command, fields, list, text, type CommandRows, wait } from './command.js';
 import type { NamedCommand } from './command-table.js';
@@ -81,6 +82,7 @@ const config = subcommands('server', {
       );
       const values: Readonly<Record<string, string>> = {
         ...CONFIG_VALUES,
+        'notify-keyspace-events': KEYSPACE_EVENTS,
         port: String(server.settings.port),
         databases: String(server.settings.databases.length),
         maxclients: String(server.settings.connectionsMax),
@@ -98,6 +100,7 @@ const config = subcommands('server', {
         if (!CONFIG_PARAMETERS.has(name)) {
           throw new RedisError(`ERR Unknown option or number of arguments for CONFIG SET - '${name}'`);
         }
+        if (name === 'notify-keyspace-events') checkKeyspaceEvents(args[at + 1].toString('latin1'));
       }
       return answer(result.ok);
     },
@@ -115,8 +118,10 @@ const config = subcommands('server', {
 const sectionsOf = (
   server: RedisServer,
   keys: readonly number[],
+  hasRole: boolean,
 ): Readonly<Record<string, Readonly<Record<string, string | number>>>> => {
   const { settings, services, connections } = server;
+  const { system, user } = process.cpuUsage();
   const uptimeSeconds = Math.floor((services.time.clock.monotonicMs() - server.startedMs) / 1000);
   return {
     Server: {
@@ -131,19 +136,27 @@ const sectionsOf = (
       connected_clients: connections.size,
       maxclients: settings.connectionsMax,
       blocked_clients: server.blocked.count,
+      tracking_clients: server.tracking.clients.size,
     },
-    Memory: { used_memory: process.memoryUsage().rss, maxmemory: 0, maxmemory_policy: 'noeviction' },
+    Memory: {
+      used_memory: process.memoryUsage().rss,
+      number_of_cached_scripts: server.scripts.known.count,
+      maxmemory: 0,
+      maxmemory_policy: 'noeviction',
+    },
     // Clients wait until `loading` is 0.
     Persistence: {
-      loading: services.topics.known(settings.databases[0]) === null ? 1 : 0,
+      loading: services.topics.knownView(settings.databases[0]) === null ? 1 : 0,
       aof_enabled: 1,
       rdb_changes_since_last_save: 0,
     },
     Stats: {
       total_connections_received: server.connectionsReceived,
       total_commands_processed: server.commandsProcessed,
+      ...server.tracking.stats,
     },
-    Replication: { role: 'master', connected_slaves: 0 },
+    Replication: { ...(hasRole && { role: 'master' }), connected_slaves: 0 },
+    CPU: { used_cpu_sys: (system / 1e6).toFixed(6), used_cpu_user: (user / 1e6).toFixed(6) },
     Cluster: { cluster_enabled: 0 },
     Keyspace: Object.fromEntries(
       keys.flatMap((count, db) => (count > 0 ? [[`db${db}`, `keys=${count},expires=0,avg_ttl=0`]] : [])),
@@ -153,10 +166,14 @@ const sectionsOf = (
 
 const ALL_SECTIONS = new Set(['all', 'default', 'everything']);
 
-const info = async (asked: readonly string[], { server, user }: RedisSession): Promise<Reply> => {
+const info = async (asked: readonly string[], session: RedisSession): Promise<Reply> => {
+  const { server, user } = session;
+  // ioredis leaves a node whose first INFO has another role than the one it asked Sentinel for, and a node serves in both roles.
+  const hasRole = session.hasAskedInfo || asked.length > 0 || !session.libraryName.startsWith('ioredis');
+  session.hasAskedInfo = true;
   const stats = await server.services.reads.stats(user);
   const keys = server.settings.databases.map((name) => stats.find(({ view }) => view === name)?.entries ?? 0);
-  const wanted = Object.entries(sectionsOf(server, keys)).filter(
+  const wanted = Object.entries(sectionsOf(server, keys, hasRole)).filter(
     ([title]) => asked.length === 0 || asked.some((name) => ALL_SECTIONS.has(name) || name === title.toLowerCase()),
   );
   const lines = wanted.map(([title, fields]) =>

@@ -1,9 +1,9 @@
 import { result } from '#wire';
+import type { Reply } from '#redis';
 import { RedisError, errorReply, syntaxError } from '../errors.js';
-import type { Reply } from '../resp-writer.js';
 import type { ScriptedCommands } from '../scripts/scripted-commands.js';
 import { integerOf, wordOf } from './arguments.js';
-import { command, first, list, type CommandRows, type Plan } from './command.js';
+import { command, list, type CommandRows, type Plan } from './command.js';
 
 /** The options of SORT. It reads entries whose keys come from other entries, so it runs like a script, on copies. */
 interface Sorting {
@@ -59,7 +59,7 @@ const valueAt = (pattern: Buffer, element: Buffer, commands: ScriptedCommands): 
     pattern.subarray(star + 1, isField ? arrow : undefined),
   ]);
   const question = isField ? words('hget', key, pattern.subarray(arrow + 2)) : words('get', key);
-  return bytesOf(commands.call(question, true));
+  return bytesOf(commands.callNow(question));
 };
 
 const READS: Readonly<Record<string, (key: Buffer) => Buffer[]>> = {
@@ -91,13 +91,13 @@ const sortedElements = (elements: readonly Buffer[], sorting: Sorting, commands:
 
 const sort = (sorting: Sorting, commands: ScriptedCommands): Reply => {
   const { key, by, offset, count, get, destination } = sorting;
-  const type = commands.call(words('type', key), true);
+  const type = commands.callNow(words('type', key));
   if (type.tag === 'error') return type;
   const name = type.tag === 'word' ? type.value : '';
   if (name !== 'none' && !Object.hasOwn(READS, name)) {
     return errorReply('WRONGTYPE Operation against a key holding the wrong kind of value');
   }
-  const found = name === 'none' ? result.list([]) : commands.call(READS[name](key), true);
+  const found = name === 'none' ? result.list([]) : commands.callNow(READS[name](key));
   const elements =
     found.tag === 'list' || found.tag === 'set' ? found.value.flatMap((each) => bytesOf(each) ?? []) : [];
   let ordered = elements;
@@ -110,32 +110,29 @@ const sort = (sorting: Sorting, commands: ScriptedCommands): Reply => {
   if (destination === null) {
     return list(values.map(result.bytesOrNone));
   }
-  commands.call(words('del', destination), false);
+  commands.callNow(words('del', destination));
   if (values.length === 0) return result.integer(0);
-  return commands.call(words('rpush', destination, ...values.map((value) => value ?? Buffer.alloc(0))), false);
+  return commands.callNow(words('rpush', destination, ...values.map((value) => value ?? Buffer.alloc(0))));
 };
 
 const plan =
   (name: string, mayStore: boolean) =>
   (args: readonly Buffer[]): Plan => {
     const sorting = sortingOf(args, mayStore);
+    const runNow = (commands: ScriptedCommands): Reply => {
+      try {
+        return sort(sorting, commands);
+      } catch (error) {
+        if (error instanceof RedisError) return errorReply(error.message);
+        throw error;
+      }
+    };
     return {
       does: 'script',
       keys: [sorting.key],
       sent: [Buffer.from(name), ...args],
-      job: {
-        steps: [
-          (commands) => {
-            try {
-              return sort(sorting, commands);
-            } catch (error) {
-              if (error instanceof RedisError) return errorReply(error.message);
-              throw error;
-            }
-          },
-        ],
-        combine: first,
-      },
+      job: (commands) => commands.fetching(() => runNow(commands)),
+      runNow,
     };
   };
 

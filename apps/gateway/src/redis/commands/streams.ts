@@ -1,13 +1,16 @@
+import { LEVEL_OF } from '#kernel';
 import { result } from '#wire';
+import type { Reply } from '#redis';
 import { RedisError, errorReply, syntaxError } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';
-import type { Reply } from '../resp-writer.js';
 import { integerOf, wordOf } from './arguments.js';
 import { timeoutMsOf } from './blocking.js';
 import { checked } from './checked-plan.js';
 import {
+  answer,
   callOf,
   fields,
+  list,
   mapped,
   planOne,
   text,
@@ -73,11 +76,12 @@ const COUNT = Buffer.from('count');
 const TO_THE_END = Buffer.from('+');
 
 /** Plans reading the entries after each stream's id. Streams without such entries are left out. */
-const entriesBehind = ({ keys, count }: Reading, ids: readonly Buffer[]): EntryPlan => ({
+const entriesBehind = ({ keys, count }: Reading, ids: readonly Buffer[], { server }: RedisSession): EntryPlan => ({
   does: 'read',
   calls: keys.map((key, i): KeyCall => {
-    const start = Buffer.from(`(${ids[i].toString('latin1')}`);
-    return callOf(key, 'xrange', [start, TO_THE_END, ...(count === null ? [] : [COUNT, count])]);
+    const limit = count === null ? [] : [COUNT, count];
+    if (server.services.level.has(LEVEL_OF.largeStreams)) return callOf(key, 'xread', [ids[i], ...limit]);
+    return callOf(key, 'xrange', [Buffer.from(`(${ids[i].toString('latin1')}`), TO_THE_END, ...limit]);
   }),
   combine: unlessError((replies) => {
     const found = replies.flatMap((entries, i) =>
@@ -93,7 +97,7 @@ const xread = (args: readonly Buffer[], session: RedisSession): Plan => {
   const { server } = session;
   const isNew = ids.map((id) => id.toString() === '$');
   const known = ids.map((id, i) => (isNew[i] ? Buffer.from('0') : id));
-  const plan = checked(entriesBehind(reading, known), session);
+  const plan = checked(entriesBehind(reading, known, session), session);
   if (session.transaction !== null && !isNew.includes(true)) return plan;
   return {
     does: 'wait',
@@ -106,11 +110,14 @@ const xread = (args: readonly Buffer[], session: RedisSession): Plan => {
       const from = entriesBehind(
         reading,
         lastIds.map((id) => (id.tag === 'bytes' ? id.value : Buffer.from('0'))),
+        session,
       );
       if (timeoutMs === null || session.transaction !== null) return server.execute(from, session);
-      const attempt = async (): Promise<Reply | null> => {
+      const attempt = async (again: boolean): Promise<Reply | null> => {
         const found = await server.execute(from, session);
-        return found.tag === 'no-list' ? null : found;
+        // As in Redis, a reader goes on waiting while a key holds another type.
+        const isOtherType = again && found.tag === 'error' && found.value.startsWith('WRONGTYPE');
+        return found.tag === 'no-list' || isOtherType ? null : found;
       };
       const database = await server.database(session);
       return (await server.blocked.wait({ session, database, keys, timeoutMs, attempt })) ?? result.noList;
@@ -123,29 +130,52 @@ const lastIdOf = (key: Buffer): EntryPlan =>
 
 const NO_GROUPS = 'NOGROUP No such consumer group';
 
-const describeStream = ([key]: readonly Buffer[]): Plan =>
-  mapped(planOne(key, 'xinfo'), (info) => {
-    if (info.tag !== 'list') return info.tag === 'error' ? info : errorReply('ERR no such key');
-    const [length, lastId, added, first, last] = info.value;
-    return fields({
-      length,
-      'radix-tree-keys': result.integer(1),
-      'radix-tree-nodes': result.integer(2),
-      'last-generated-id': lastId,
-      'max-deleted-entry-id': text('0-0'),
-      'entries-added': added,
-      groups: result.integer(0),
-      'first-entry': first,
-      'last-entry': last,
-    });
-  });
+/** Redis keeps this many entries in a node of its tree. XINFO reports the nodes that it would have. */
+const NODE_ENTRIES = 100;
+const FULL_COUNT_DEFAULT = Buffer.from('10');
+
+/** Returns the arguments of `xrange` for the entries of XINFO STREAM FULL, or null without FULL. @throws RedisError */
+const fullRangeOf = ([full, ...rest]: readonly Buffer[]): readonly Buffer[] | null => {
+  if (full === undefined) return null;
+  const hasCount = rest.length === 2 && wordOf(rest[0]) === 'COUNT';
+  if (wordOf(full) !== 'FULL' || (rest.length > 0 && !hasCount)) throw syntaxError();
+  const count = hasCount && integerOf(rest[1]) >= 0 ? rest[1] : FULL_COUNT_DEFAULT;
+  return [Buffer.from('-'), TO_THE_END, ...(integerOf(count) === 0 ? [] : [COUNT, count])];
+};
+
+const describeStream = ([key, ...options]: readonly Buffer[]): EntryPlan => {
+  const range = fullRangeOf(options);
+  return {
+    does: 'read',
+    calls: [callOf(key, 'xinfo'), ...(range === null ? [] : [callOf(key, 'xrange', range)])],
+    combine: unlessError(([info, entries]) => {
+      if (info.tag !== 'list') return errorReply('ERR no such key');
+      // A host of 0.2.0 reports no deleted id.
+      const [length, lastId, added, first, last, deletedId = text('0-0')] = info.value;
+      const nodes = length.tag === 'integer' ? Math.ceil(length.value / NODE_ENTRIES) : 0;
+      return fields({
+        length,
+        'radix-tree-keys': result.integer(nodes),
+        'radix-tree-nodes': result.integer(nodes + 1),
+        'last-generated-id': lastId,
+        'max-deleted-entry-id': deletedId,
+        'entries-added': added,
+        'recorded-first-entry-id': first.tag === 'list' ? first.value[0] : text('0-0'),
+        ...(range === null
+          ? { groups: result.integer(0), 'first-entry': first, 'last-entry': last }
+          : { entries, groups: list([]) }),
+      });
+    }),
+  };
+};
 
 /** Commands on streams that differ in Redis from those of the data type, or that the data type lacks. */
 export const streams: CommandRows = {
   xadd: (name) => ({ ...typeCommand(name), plan: xadd }),
   xread: () => ({ kind: 'read', mayBlock: true, usage: '[COUNT count] [BLOCK ms] STREAMS stream… id…', plan: xread }),
   xinfo: subcommands('read', {
-    stream: ['key', describeStream],
+    stream: ['key [FULL [COUNT count]]', describeStream],
+    help: ['', () => answer(result.list(['XINFO STREAM|GROUPS key'].map(result.word)))],
     groups: [
       'key',
       ([key]) => mapped(planOne(key, 'xlen'), (reply) => (reply.tag === 'error' ? reply : result.list([]))),

@@ -1,10 +1,10 @@
 import { COMMANDS_MAX } from '#kernel';
 import { encodeGuard } from '#wire';
+import type { Reply } from '#redis';
 import { CONDITION_FAILED, RedisError, crossSlot } from '../errors.js';
 import type { OpenTransaction, RedisSession, WatchedKey } from '../redis-session.js';
-import type { Reply } from '../resp-writer.js';
 import { CHANGED, transactionJob } from '../scripts/transaction-job.js';
-import { keysOf } from './checked-plan.js';
+import { keysOf, trackedCommandOf } from './checked-plan.js';
 import {
   answer,
   callOf,
@@ -68,7 +68,7 @@ const execute = async (
   session: RedisSession,
 ): Promise<Reply> => {
   const ofEntries = plans.filter(isEntryPlan);
-  for (const plan of ofEntries) if (plan.does === 'read') session.server.tracking.read(session, keysOf(plan));
+  const tracked = trackedCommandOf(plans, session);
   session.caching = false;
   const ofEntriesOrScripts = plans.filter((plan) => isEntryPlan(plan) || plan.does === 'script');
   const areAll = ofEntriesOrScripts.length === plans.length;
@@ -76,13 +76,16 @@ const execute = async (
   if (ofEntriesOrScripts.length > 0 || watched.length > 0) {
     const reply = await (ofEntriesOrScripts.length > ofEntries.length
       ? session.server.scripts.run(
-          transactionJob(ofEntriesOrScripts, watched),
-          [...watched.map(({ key }) => key), ...ofEntriesOrScripts.flatMap(keysOf)],
+          {
+            job: transactionJob(ofEntriesOrScripts, watched),
+            keys: [...watched.map(({ key }) => key), ...ofEntriesOrScripts.flatMap(keysOf)],
+            tracked,
+          },
           // Other kinds of commands depend on this connection, so a transaction that has any runs on this node.
           areAll ? { commands, watched, isTransaction: true } : null,
           session,
         )
-      : session.server.execute(mergePlans(ofEntries, watched), session));
+      : session.server.execute({ ...mergePlans(ofEntries, watched), tracked }, session));
     if (reply.tag !== 'list') return reply;
     replies = reply.value;
   }

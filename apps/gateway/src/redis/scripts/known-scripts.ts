@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Script } from '../lua/script-interpreter.js';
+import type { Script } from '#redis';
 
 const SCRIPTS_MAX = 10_000;
 const BYTES_MAX = 64 * 1024 * 1024;
@@ -8,6 +8,10 @@ const BYTES_MAX = 64 * 1024 * 1024;
 export class KnownScripts {
   private readonly scripts = new Map<string, Script>();
   private bytes = 0;
+
+  get count(): number {
+    return this.scripts.size;
+  }
 
   add(text: Buffer): Script {
     const digest = createHash('sha1').update(text).digest('hex');

@@ -1,10 +1,11 @@
+import type { ScriptCalls } from '#command-log';
 import { ByteWriter, NO_NODE, TidelineError, toTidelineError } from '#kernel';
 import type { ScriptRunRequest } from '#wire';
+import { writeReply, type Reply } from '#redis';
 import { checked } from '../commands/checked-plan.js';
 import { argumentErrorReply, replyOf } from '../errors.js';
 import type { RedisServer } from '../redis-server.js';
 import type { RedisSession, WatchedKey } from '../redis-session.js';
-import { writeReply, type Reply } from '../resp-writer.js';
 import { scriptSession } from './scripted-commands.js';
 import { transactionJob, type ScriptPlan } from './transaction-job.js';
 import type { EntryPlan } from '../commands/command.js';
@@ -23,11 +24,12 @@ export interface ScriptTarget {
 }
 
 /** Forwards scripts to the leader of their partition, and runs those that other nodes forward. */
-export class LeaderScripts {
-  constructor(private readonly server: RedisServer) {
-    const { localNode } = server.services.scriptPorts;
-    if (localNode !== undefined)
-      localNode.scriptRunner = { run: async (request) => ({ reply: await this.answer(request) }) };
+export class LeaderScripts implements ScriptCalls {
+  constructor(private readonly server: RedisServer) {}
+
+  /** Runs scripts that another node has forwarded. */
+  async run(request: ScriptRunRequest): Promise<{ reply: Buffer }> {
+    return { reply: await this.answer(request) };
   }
 
   /** Returns null if the scripts must run here, because this node leads, no leader is known, or the leader rejected them. */
@@ -80,7 +82,8 @@ export class LeaderScripts {
       });
       const [first] = plans;
       const job = isTransaction || first.does !== 'script' ? transactionJob(plans, watched) : first.job;
-      reply = await server.scripts.runHere(job, { view, partition }, session);
+      const keys = plans.flatMap((plan) => (plan.does === 'script' ? plan.keys : []));
+      reply = await server.scripts.runHere({ job, keys }, { view, partition }, session);
     } catch (error) {
       if (error instanceof TidelineError) throw error;
       reply = argumentErrorReply('eval', error);

@@ -1,25 +1,23 @@
-import { LEVEL_OF, TidelineError, asLogTime, randomBelow, type ErrorCode } from '#kernel';
-import { BUILT_IN_COMMANDS, EntryCopies, MissingCopy, copiedState, type ReadPoint } from '#views';
-import { encodeGuard } from '#wire';
-import { errorReply, replyOf } from '../errors.js';
-import type { Interpreter } from '../lua/script-interpreter.js';
-import { ScriptStopped } from '../lua/lua-state.js';
+import { isTidelineError, partitionOf, pause, randomBelow, toTidelineError } from '#kernel';
+import type { ReadPoint } from '#views';
+import { ScriptInterrupted, ScriptStopped, type Interpreter, type Reply } from '#redis';
+import { TRY_AGAIN, errorReply, replyOf } from '../errors.js';
 import type { RedisServer } from '../redis-server.js';
-import type { Reply } from '../resp-writer.js';
-import { NeedsViewAnswer, ScriptedCommands, type ScriptPlace } from './scripted-commands.js';
+import type { TrackedCommand } from '../tracking/tracked-command.js';
+import { PartitionCopies } from './partition-copies.js';
+import { ScriptedCommands, type ScriptPlace } from './scripted-commands.js';
 
-/** A script with its arguments, or a transaction that has scripts. */
-export interface ScriptJob {
-  /** The steps run in order, and restart from the first whenever data was missing. @throws ScriptStopped · MissingCopy · NeedsViewAnswer */
-  readonly steps: readonly ((commands: ScriptedCommands) => Reply)[];
-  /** Builds the job's reply from the replies of its steps. */
-  readonly combine: (replies: readonly Reply[]) => Reply;
-  /** Returns a reply that replaces the steps, or null if they should run. @throws MissingCopy */
-  readonly reject?: (commands: ScriptedCommands) => Reply | null;
+/** A script with its arguments, or a transaction that has scripts. It may run several times. @throws (rejects) as ScriptedCommands */
+export type ScriptJob = (commands: ScriptedCommands) => Promise<Reply>;
+
+export interface ScriptWork {
+  readonly job: ScriptJob;
+  readonly tracked?: TrackedCommand | undefined;
 }
 
-interface Waiting extends ScriptPlace {
-  readonly job: ScriptJob;
+interface Waiting extends ScriptPlace, ScriptWork {
+  /** The keys that the script has declared. */
+  readonly keys: readonly Buffer[];
   readonly answer: (reply: Reply) => void;
 }
 
@@ -30,30 +28,35 @@ interface Waiting extends ScriptPlace {
 const GROUP_SCRIPTS_MAX = 256;
 const GROUP_MS = 100;
 const GROUP_MS_AFTER_CONFLICT = 10;
-/** Scripts yield to the event loop after this time. */
-const TURN_MS = 10;
+/** The most by which the read point of a script's copies may precede its arrival. The log must then confirm the copies. */
+const POINT_AGE_MS_MAX = 25;
 const WAITING_MAX = 100_000;
-/** The most attempts of a group whose entries are changed by writers outside this queue. */
+/** The most attempts of a script whose entries are changed by writers outside this queue. */
 const CONFLICTS_MAX = 20;
 const PAUSE_MS_MAX = 10;
-/** The most restarts of one script. Each entry that it has to fetch causes one. */
-const RESTARTS_MAX = 10_000;
 
 const BUSY = 'BUSY the entries of the script were changed by others again and again; it has had no effect';
 
+/** A tracking client has groups of its own, because it recognises its writes by their offsets. */
+const mayShareGroup = (a: Waiting, b: Waiting): boolean =>
+  a.user === b.user && a.database === b.database && a.tracked?.client === b.tracked?.client;
+
 /**
  * Queues the scripts of one partition. Scripts that arrive during an append run as a group, each on the state that the earlier ones left.
- * A group is one batch in the log: a guard with the versions of all entries read, then a record with the steps of each changed entry.
+ * A group is one batch in the log: guards with the versions of all entries read, then a record with the steps of each changed entry.
  *
  *     copies at a barrier ─► scripts, one after the other ─► [guard · steps of a · steps of b] ─► replies
  *              ▲                                                        │ an entry has another version
  *              └────────────────────────────────────────────────────────┘
+ *
+ * The guards prove that the copies were current, so a group that writes depends on no barrier. A busy queue therefore begins where its last
+ * append ended, and lets scripts join a group that is running. If such a group writes nothing, a barrier checks its copies afterwards.
  */
 export class ScriptQueue {
   private readonly waiting: Waiting[] = [];
   private isRunning = false;
-  /** The monotonic time at which the scripts next yield to the event loop. */
-  private turnEndsMs = 0;
+  /** The end of the last group's append, and the monotonic time at which it was sent. Null if that group appended nothing. */
+  private lastAppend: { readonly at: ReadPoint; readonly sentMs: number } | null = null;
 
   constructor(
     private readonly server: RedisServer,
@@ -63,10 +66,13 @@ export class ScriptQueue {
   ) {}
 
   /** Never rejects. */
-  submit(place: ScriptPlace, job: ScriptJob): Promise<Reply> {
+  submit(
+    { user, database, partition }: ScriptPlace,
+    { job, tracked, keys }: ScriptWork & Pick<Waiting, 'keys'>,
+  ): Promise<Reply> {
     if (this.waiting.length >= WAITING_MAX) return Promise.resolve(errorReply('BUSY too many scripts wait'));
     return new Promise((answer) => {
-      this.waiting.push({ ...place, job, answer });
+      this.waiting.push({ user, database, partition, job, tracked, keys, answer });
       if (!this.isRunning) void this.work();
     });
   }
@@ -76,139 +82,126 @@ export class ScriptQueue {
     // The wait lets scripts that are submitted together form one group.
     await Promise.resolve();
     while (this.waiting.length > 0) {
-      const [{ user, database }] = this.waiting;
-      const others = this.waiting.findIndex((each) => each.user !== user || each.database !== database);
-      const group = this.waiting.splice(0, Math.min(GROUP_SCRIPTS_MAX, others < 0 ? Infinity : others));
-      let answered: readonly Reply[];
-      try {
-        answered = await this.runGroup(group);
-      } catch (error) {
-        const reply = replyOf(error, { wrote: true });
-        answered = group.map(() => reply);
-      }
-      for (const [i, reply] of answered.entries()) group[i].answer(reply);
-      this.waiting.unshift(...group.slice(answered.length));
+      const group = this.firstGroup();
+      const replies = await this.runGroup(group).catch((error: unknown) =>
+        group.map(() => replyOf(error, { wrote: false })),
+      );
+      for (const [i, { answer }] of this.waiting.splice(0, replies.length).entries()) answer(replies[i]);
     }
     this.isRunning = false;
   }
 
-  /** Returns the replies to a prefix of the group, which may be all of it. @throws (rejects) TidelineError */
-  private async runGroup(group: readonly Waiting[]): Promise<readonly Reply[]> {
-    const { reads } = this.server.services;
-    for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
-      if (conflicts > 1) await this.pause();
-      const at = await reads.copyPoint(this);
-      const source = { copyNow: (keys: readonly Buffer[], to: EntryCopies) => this.copyNow(keys, to, at) };
-      const allowsLarge = this.server.services.level.has(LEVEL_OF.largeCollections);
-      const copies = new EntryCopies(BUILT_IN_COMMANDS, at.time ?? asLogTime(0), source, allowsLarge);
-      const commands = new ScriptedCommands(this.server, group[0], copies, this.interpreter);
-      try {
-        const groupMs = conflicts === 0 ? GROUP_MS : GROUP_MS_AFTER_CONFLICT;
-        const replies = await this.runOn(group, groupMs, { commands, copies, at });
-        if (!(await this.tryCommit(group[0], copies))) continue;
-        commands.publish();
-        return replies;
-      } finally {
-        commands.end();
-      }
-    }
-    return group.map(() => errorReply(BUSY));
+  private firstGroup(): readonly Waiting[] {
+    const first = this.waiting.slice(0, GROUP_SCRIPTS_MAX);
+    const others = first.findIndex((each) => !mayShareGroup(each, first[0]));
+    return others < 0 ? first : first.slice(0, others);
   }
 
-  private async runOn(group: readonly Waiting[], groupMs: number, run: Run): Promise<readonly Reply[]> {
-    const replies: Reply[] = [];
-    const { clock } = this.server.services.time;
-    const endsMs = clock.monotonicMs() + groupMs;
-    this.turnEndsMs = clock.monotonicMs() + TURN_MS;
-    for (const { job } of group) {
-      replies.push(await this.runOne(job, run));
-      if (clock.monotonicMs() > endsMs) break;
-    }
-    return replies;
-  }
-
-  private async runOne(job: ScriptJob, { commands, copies, at }: Run): Promise<Reply> {
-    for (let restarts = 0; restarts < RESTARTS_MAX; restarts++) {
-      const takeBack = commands.mark();
-      try {
-        return job.reject?.(commands) ?? job.combine(await this.takeSteps(job, commands));
-      } catch (error) {
-        takeBack();
-        if (error instanceof MissingCopy) await this.copy(error.keys, copies, at);
-        else if (error instanceof NeedsViewAnswer) commands.remember(error, await error.run());
-        else if (error instanceof ScriptStopped) return errorReply(error.message);
-        else throw error;
-      }
-    }
-    return errorReply(`ERR the script asks for more than ${RESTARTS_MAX} entries`);
-  }
-
-  /** Yields between steps, because a transaction may have thousands of scripts and the node must stay responsive. */
-  private async takeSteps({ steps }: ScriptJob, commands: ScriptedCommands): Promise<readonly Reply[]> {
-    const replies: Reply[] = [];
-    const { clock, scheduler } = this.server.services.time;
-    for (const step of steps) {
-      if (clock.monotonicMs() > this.turnEndsMs) {
-        await new Promise<void>((resolve) => void scheduler.after(0, resolve));
-        this.turnEndsMs = clock.monotonicMs() + TURN_MS;
-      }
-      replies.push(step(commands));
-    }
-    return replies;
-  }
-
-  /** Copies entries synchronously from a local view. Code under the watchdog may be aborted at any point, so it must not touch the view. */
-  private copyNow(keys: readonly Buffer[], copies: EntryCopies, at: ReadPoint): boolean {
-    const { view, partition } = this;
-    const copied = this.interpreter.isWatched
-      ? null
-      : this.server.services.reads.copiesNow({ view, partition, at }, keys);
-    for (const [i, state] of copied?.states.entries() ?? []) copies.add(keys[i], state, copied!.position.offset);
-    return copied !== null;
-  }
-
-  private async copy(keys: readonly Buffer[], copies: EntryCopies, at: ReadPoint): Promise<void> {
-    const { view, partition } = this;
-    const { results, position } = await this.server.services.reads.copies({ view, partition, at }, keys);
-    for (const [i, { ok, code, message, value }] of results.entries()) {
-      if (!ok) throw new TidelineError(code as ErrorCode, message);
-      copies.add(keys[i], copiedState(value!), position.offset);
-    }
-  }
-
-  /** Whether there was a moment at which all entries were as they were copied. */
-  private async isConsistentSnapshot(copies: EntryCopies): Promise<boolean> {
-    if (copies.isOfOneOffset) return true;
-    const now = new EntryCopies(BUILT_IN_COMMANDS, copies.time);
-    await this.copy(copies.keys, now, await this.server.services.reads.copyPoint(this));
-    return copies.hasVersionsOf(now);
-  }
-
-  /** Appends the changes. Returns false, with no effect, if an entry has changed since it was copied. @throws (rejects) TidelineError */
-  private async tryCommit({ user }: Waiting, copies: EntryCopies): Promise<boolean> {
+  /**
+   * Returns the replies to the first waiting scripts, which may be fewer or more than the group. A group that keeps conflicting or is too large is halved, so that
+   * a script fails only when it has run alone. @throws (rejects) TidelineError if the partition cannot be read
+   */
+  private async runGroup(all: readonly Waiting[]): Promise<readonly Reply[]> {
     const { services } = this.server;
-    const records = copies.records();
-    if (records.length === 0) return this.isConsistentSnapshot(copies);
-    const guard = { key: records[0].key, op: encodeGuard(copies.conditions(), records.length) };
-    const target = { topic: this.view, partition: this.partition };
-    const { results } = await services.writes.appendTo(user, target, [guard, ...records], true);
-    if (results instanceof TidelineError) throw results;
-    if (!results[0].ok) return false;
-    const rejected = results.find(({ ok }) => !ok);
-    if (rejected !== undefined) throw new TidelineError('internal', `a view has rejected steps: ${rejected.message}`);
-    return true;
+    const { clock, scheduler } = services.time;
+    const retriesEndMs = clock.monotonicMs() + this.retriesMs;
+    let group = all;
+    for (let attempts = 1; ; attempts++) {
+      const { replies, isDone } = await this.attempt(group, attempts === 1);
+      if (isDone) return replies;
+      const isLast = attempts >= CONFLICTS_MAX || clock.monotonicMs() > retriesEndMs;
+      if (isLast && replies.length === 1) return [errorReply(BUSY)];
+      if (attempts === 1 && !isLast) continue;
+      group = group.slice(0, Math.ceil(replies.length / 2));
+      await pause(scheduler, 1 + randomBelow(services.rng, PAUSE_MS_MAX));
+    }
   }
 
-  private pause(): Promise<void> {
-    const { rng, time } = this.server.services;
-    return new Promise((resolve) => {
-      time.scheduler.after(1 + randomBelow(rng, PAUSE_MS_MAX), resolve);
-    });
+  /** A script begins again only within this time of its first attempt. */
+  private get retriesMs(): number {
+    return 2 * this.server.services.limits.scriptMsMax;
   }
-}
 
-interface Run {
-  readonly commands: ScriptedCommands;
-  readonly copies: EntryCopies;
-  readonly at: ReadPoint;
+  /** Returns the copies for a group, and the monotonic time of their read point. @throws (rejects) TidelineError */
+  private async open(isFirstAttempt: boolean): Promise<{ partition: PartitionCopies; openedMs: number }> {
+    const { services } = this.server;
+    const { lastAppend } = this;
+    const nowMs = services.time.clock.monotonicMs();
+    this.lastAppend = null;
+    return isFirstAttempt && lastAppend !== null && nowMs - lastAppend.sentMs <= POINT_AGE_MS_MAX
+      ? { partition: PartitionCopies.behind(services, this, lastAppend.at), openedMs: lastAppend.sentMs }
+      : { partition: await PartitionCopies.open(services, this), openedMs: nowMs };
+  }
+
+  /** Returns the first group once the commands that have reached this node's sockets are read. */
+  private async groupWithArrivals(): Promise<readonly Waiting[]> {
+    const { scheduler } = this.server.services.time;
+    // Sockets are read between two turns of the event loop.
+    await new Promise<void>((resolve) => scheduler.defer(() => scheduler.defer(resolve)));
+    return this.firstGroup();
+  }
+
+  /** Runs the first waiting scripts and appends their changes. Unless it is done, it has had no effect. */
+  private async attempt(
+    given: readonly Waiting[],
+    isFirstAttempt: boolean,
+  ): Promise<{ readonly replies: readonly Reply[]; readonly isDone: boolean }> {
+    const { services, scripts } = this.server;
+    const { clock } = services.time;
+    const { partition, openedMs } = await this.open(isFirstAttempt);
+    let group = given;
+    const commands = new ScriptedCommands(this.server, group[0], partition, this.interpreter);
+    const replies: Reply[] = [];
+    let isDone = false;
+    try {
+      scripts.turns.beginIfIdle();
+      const endsMs = clock.monotonicMs() + (isFirstAttempt ? GROUP_MS : GROUP_MS_AFTER_CONFLICT);
+      while (replies.length < group.length) {
+        replies.push(await this.runOne(group[replies.length], commands));
+        const nowMs = clock.monotonicMs();
+        if (commands.isFull || nowMs > endsMs) break;
+        const mayGrow = isFirstAttempt && partition.hasChanges && nowMs - openedMs <= POINT_AGE_MS_MAX;
+        if (mayGrow && replies.length === group.length) group = await this.groupWithArrivals();
+      }
+      const sentMs = clock.monotonicMs();
+      isDone = await partition.tryCommit(group[0].user);
+      if (isDone && partition.end !== null) this.lastAppend = { at: partition.end, sentMs };
+      if (isDone) commands.publish();
+      return { replies, isDone };
+    } catch (error) {
+      const isTooLarge = isTidelineError(error, 'record-too-large') || isTidelineError(error, 'request-too-large');
+      isDone = !isTooLarge || replies.length === 1 || toTidelineError(error).outcome === 'unknown';
+      const reply = isTidelineError(error, 'cross-partition') ? errorReply(TRY_AGAIN) : replyOf(error, { wrote: true });
+      return { replies: replies.map(() => reply), isDone };
+    } finally {
+      commands.end();
+      if (isDone) for (let i = 0; i < replies.length; i++) group[i].tracked?.report(() => partition.access);
+    }
+  }
+
+  /** Never rejects. A job that fails has no effect. */
+  private async runOne({ job, user, tracked, keys }: Waiting, commands: ScriptedCommands): Promise<Reply> {
+    const topic = this.server.services.topics.known(this.view);
+    if (topic?.splits !== undefined && keys.some((key) => partitionOf(key, topic.partitions) !== this.partition))
+      return errorReply(TRY_AGAIN);
+    const { clock } = this.server.services.time;
+    const retriesEndMs = clock.monotonicMs() + this.retriesMs;
+    commands.begin(tracked);
+    for (;;) {
+      try {
+        return await job(commands);
+      } catch (thrown) {
+        const isInterrupted = thrown instanceof ScriptInterrupted;
+        if (isInterrupted && clock.monotonicMs() <= retriesEndMs) {
+          commands.restart();
+          continue;
+        }
+        commands.abandon();
+        const error = isInterrupted ? new ScriptStopped('time', `waited for entries for ${this.retriesMs} ms`) : thrown;
+        if (!(error instanceof ScriptStopped)) return replyOf(error, { wrote: false });
+        this.server.scripts.report.stopped({ view: this.view, user: user.name, digest: commands.digest }, error);
+        return errorReply(error.message);
+      }
+    }
+  }
 }

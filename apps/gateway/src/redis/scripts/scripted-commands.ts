@@ -1,27 +1,38 @@
-import { MissingCopy, type EntryCopies } from '#views';
+import { MissingCopy, type CopiesSize, type EntryCopies } from '#views';
+import {
+  SCRIPT_MEMORY_BYTES_MAX,
+  ScriptStopped,
+  outOfMemory,
+  type Interpreter,
+  type Reply,
+  type ScriptCall,
+  type ScriptHost,
+} from '#redis';
 import type { User } from '../../access/user.js';
-import { replyOfResult } from '../arrival.js';
-import { checked } from '../commands/checked-plan.js';
-import type { EntryPlan, Plan } from '../commands/command.js';
-import type { Interpreter } from '../lua/script-interpreter.js';
-import { RedisError, argumentErrorReply, errorReply } from '../errors.js';
+import { checked, keysOf } from '../commands/checked-plan.js';
+import type { EntryPlan, KeyedRecord, Plan } from '../commands/command.js';
+import { RedisError, RefusedCommand, argumentErrorReply, errorReply, replyOf, replyOfResult } from '../errors.js';
 import type { RedisServer } from '../redis-server.js';
 import { RedisSession } from '../redis-session.js';
-import type { Reply } from '../resp-writer.js';
-import type { ScriptJob } from './script-queue.js';
-
-/** Thrown for a command that needs the whole view. The command runs outside the script, which then restarts with the answer. */
-export class NeedsViewAnswer extends Error {
-  constructor(
-    readonly question: string,
-    readonly run: () => Promise<Reply> | Reply,
-  ) {
-    super('the script needs an answer from the view');
-  }
-}
+import type { TrackedCommand } from '../tracking/tracked-command.js';
+import type { PartitionCopies } from './partition-copies.js';
 
 /** Commands that `redis.call` has beside those on entries. */
-const ALLOWED = new Set(['ping', 'echo', 'time', 'publish', 'spublish', 'keys', 'scan', 'dbsize', 'randomkey', 'role']);
+const ALLOWED = new Set(
+  'ping echo time role info select publish spublish pubsub keys scan dbsize randomkey memory'.split(' '),
+);
+const NOT_ALLOWED = 'ERR This Redis command is not allowed from script';
+
+/** Limits of one job. Views apply all its writes without a pause. */
+const ENTRIES_MAX = 100_000;
+const WRITES_MAX = 200_000;
+/** No further job joins a group that has this many bytes of writes and copies, or this many keys. */
+const GROUP_BYTES = 4 * 1024 * 1024;
+const GROUP_ENTRIES = 4096;
+/** The memory of a message or an answer beside its text. */
+const KEPT_BYTES = 256;
+
+type WaitPlan = Extract<Plan, { readonly does: 'wait' }>;
 
 /** A stub client for sessions without a connection. */
 export const NO_CLIENT = {
@@ -49,46 +60,118 @@ export const scriptSession = (server: RedisServer, { user, database, partition }
   return session;
 };
 
-/** Carries out commands on copies of entries, in the name of a user. */
-export class ScriptedCommands {
+/** Carries out the commands of one group's jobs on copies of entries, in the name of a user. */
+export class ScriptedCommands implements ScriptHost {
+  readonly owner: string;
+  readonly runMsMax: number;
+  /** The bytes of the replies of this job's scripts. */
+  replyBytes = 0;
+  /** The digest of the script that began last. */
+  digest = '';
   private readonly session: RedisSession;
+  private readonly copies: EntryCopies;
   /** Messages to publish once the writes are in the log. */
-  private published: (() => void)[] = [];
+  private readonly published: (() => void)[] = [];
+  /** The answers to this job's commands that need more than entries, such as KEYS. */
   private readonly answers = new Map<string, Reply>();
+  /** The memory of this job's messages and questions. */
+  private keptBytes = 0;
+  private tracked: TrackedCommand | undefined;
+  /** The state before this job. */
+  private before!: CopiesSize & { readonly published: number };
 
   constructor(
     private readonly server: RedisServer,
     private readonly place: ScriptPlace,
-    private readonly copies: EntryCopies,
-    readonly interpreter: Interpreter,
+    private readonly partition: PartitionCopies,
+    private readonly interpreter: Interpreter,
   ) {
     this.session = scriptSession(server, place);
+    this.copies = partition.copies;
+    this.owner = place.user.name;
+    this.runMsMax = server.services.limits.scriptMsMax;
   }
 
   end(): void {
     this.session.end();
   }
 
-  /** Marks the present state and returns a function that goes back to it. */
-  mark(): () => void {
-    this.copies.mark();
-    const before = this.published.length;
-    return () => {
-      this.copies.revert();
-      this.published = this.published.slice(0, before);
-    };
+  /** Whether the group should be appended before another job runs. */
+  get isFull(): boolean {
+    const { entries, logBytes, valueBytes } = this.copies.size;
+    return entries > GROUP_ENTRIES || logBytes + valueBytes + this.keptBytes > GROUP_BYTES;
   }
 
-  remember({ question }: NeedsViewAnswer, answer: Reply): void {
-    this.answers.set(question, answer);
+  /** Begins a job. */
+  begin(tracked?: TrackedCommand): void {
+    this.tracked = tracked;
+    this.copies.mark();
+    const { entries, steps, logBytes, valueBytes } = this.copies.size;
+    this.before = { entries, steps, logBytes, valueBytes, published: this.published.length };
+    this.answers.clear();
+    this.replyBytes = 0;
+    this.keptBytes = 0;
+  }
+
+  /** Undoes the job's changes, and keeps what it has fetched. */
+  restart(): void {
+    this.copies.revert();
+    this.published.length = this.before.published;
+    this.replyBytes = 0;
+    this.keptBytes = 0;
+  }
+
+  /** Leaves no trace of the job. */
+  abandon(): void {
+    this.restart();
+    this.copies.abandon();
   }
 
   publish(): void {
     for (const send of this.published) send();
   }
 
-  /** Carries out a command for `redis.call` and returns the reply. @throws MissingCopy · NeedsViewAnswer */
-  call(command: readonly Buffer[], isReadOnly: boolean): Reply {
+  get isTurnOver(): boolean {
+    return this.server.scripts.turns.isOver;
+  }
+
+  pause(): Promise<void> {
+    return this.server.scripts.turns.next();
+  }
+
+  /** @throws (rejects) ScriptStopped · ScriptInterrupted · TidelineError if an entry cannot be read */
+  runScript(call: ScriptCall): Promise<Reply> {
+    this.digest = call.script.digest;
+    return this.interpreter.run(call, this);
+  }
+
+  /** Runs a command of a transaction. It pauses, because there may be thousands. @throws (rejects) as `runScript` */
+  async runCommand(plan: EntryPlan): Promise<Reply> {
+    if (this.isTurnOver) await this.pause();
+    return this.fetching(() => this.execute(plan));
+  }
+
+  /** The version of an entry that WATCH compares. @throws (rejects) TidelineError */
+  versionOf(key: Buffer): Promise<number> {
+    return this.fetching(() => this.copies.versionOf(key));
+  }
+
+  /** Repeats `use` until it has all its entries. @throws (rejects) ScriptStopped · TidelineError */
+  async fetching<Result>(use: () => Result): Promise<Result> {
+    for (;;) {
+      try {
+        const result = use();
+        this.checkSize();
+        return result;
+      } catch (error) {
+        if (!(error instanceof MissingCopy)) throw error;
+        await this.partition.fetch(error.keys);
+      }
+    }
+  }
+
+  /** Carries out a command for `redis.call`. */
+  call(command: readonly Buffer[], isReadOnly: boolean): Reply | Promise<void> {
     const name = command[0].toString('latin1').toLowerCase();
     const known = this.server.commands.get(name);
     if (known === undefined) return errorReply('ERR Unknown Redis command called from script');
@@ -98,57 +181,82 @@ export class ScriptedCommands {
       return errorReply('ERR Wrong number of args calling Redis command from script');
     }
     const isOfEntries = kind === 'read' || kind === 'write' || kind === 'blocking';
-    if (!isOfEntries && !ALLOWED.has(name)) return errorReply('ERR This Redis command is not allowed from script');
-    if (isReadOnly && ['write', 'blocking', 'pubsub'].includes(kind)) {
+    if (!isOfEntries && !ALLOWED.has(name)) return errorReply(NOT_ALLOWED);
+    const publishes = name === 'publish' || name === 'spublish';
+    if (isReadOnly && (kind === 'write' || kind === 'blocking' || publishes)) {
       return errorReply('ERR Write commands are not allowed from read-only scripts.');
     }
+    let reply: Reply | Promise<void>;
     try {
       const plan = checked(known.plan(args, this.session), this.session);
-      return this.runPlan(name, args, plan);
+      if (plan.does === 'answer') reply = plan.reply;
+      else if (plan.does === 'read' || plan.does === 'write') reply = this.execute(plan);
+      else if (plan.does === 'script') reply = plan.runNow?.(this) ?? errorReply(NOT_ALLOWED);
+      else if (publishes) reply = this.publishLater(args, plan);
+      else reply = ALLOWED.has(name) ? this.ask(command, plan) : errorReply(NOT_ALLOWED);
     } catch (error) {
-      if (error instanceof MissingCopy || error instanceof NeedsViewAnswer) throw error;
-      return argumentErrorReply(name, error);
+      if (error instanceof MissingCopy) return this.partition.fetch(error.keys);
+      if (name === 'select' && error instanceof RefusedCommand) return errorReply('ERR a script works on one database');
+      reply = argumentErrorReply(name, error);
+    }
+    if ('tag' in reply) this.checkSize();
+    return reply;
+  }
+
+  /** Carries out a command on entries for a job of the gateway's own, such as SORT. @throws MissingCopy */
+  callNow([name, ...args]: readonly Buffer[]): Reply {
+    const known = this.server.commands.get(name.toString('latin1'))!;
+    try {
+      return this.execute(checked(known.plan(args, this.session), this.session) as EntryPlan);
+    } catch (error) {
+      if (error instanceof MissingCopy) throw error;
+      return argumentErrorReply(known.name, error);
     }
   }
 
-  private runPlan(name: string, args: readonly Buffer[], plan: Plan): Reply {
-    if (plan.does === 'answer') return plan.reply;
-    if (plan.does === 'script') return this.runJob(plan.job);
-    if (plan.does !== 'wait') return this.execute(plan);
-    if (name === 'publish' || name === 'spublish') {
-      this.published.push(() => void Promise.resolve(plan.run()).catch(() => undefined));
-      return { tag: 'integer', value: 0 };
+  private publishLater([channel, message]: readonly Buffer[], { run }: WaitPlan): Reply {
+    this.published.push(() => void Promise.resolve(run()).catch(() => undefined));
+    this.keptBytes += KEPT_BYTES + channel.length + message.length;
+    return { tag: 'integer', value: 0 };
+  }
+
+  /** Returns the answer to a command that runs outside the script, once it has arrived. */
+  private ask(command: readonly Buffer[], { run }: WaitPlan): Reply | Promise<void> {
+    const question = command.map((word) => `${word.length} ${word.toString('latin1')}`).join('');
+    const fetch = async (): Promise<void> => {
+      this.keptBytes += KEPT_BYTES + question.length;
+      try {
+        this.answers.set(question, await run());
+      } catch (error) {
+        this.answers.set(question, replyOf(error, { wrote: false }));
+      }
+    };
+    return this.answers.get(question) ?? fetch();
+  }
+
+  /** @throws ScriptStopped */
+  private checkSize(): void {
+    const { before } = this;
+    const { entries, steps, logBytes, valueBytes } = this.copies.size;
+    if (entries - before.entries > ENTRIES_MAX) throw new ScriptStopped('size', `used more than ${ENTRIES_MAX} keys`);
+    if (steps - before.steps > WRITES_MAX) throw new ScriptStopped('size', `made more than ${WRITES_MAX} writes`);
+    if (valueBytes - before.valueBytes + this.keptBytes > SCRIPT_MEMORY_BYTES_MAX) throw outOfMemory();
+    if (logBytes - before.logBytes <= GROUP_BYTES) return;
+    const { transactionBytesMax } = this.server.services.writes;
+    if (logBytes - before.logBytes > transactionBytesMax) {
+      throw new ScriptStopped('size', `wrote more than ${transactionBytesMax} bytes`);
     }
-    if (!ALLOWED.has(name)) return errorReply('ERR This Redis command is not allowed from script');
-    const question = [name, ...args.map((arg) => arg.toString('latin1'))].join('\0');
-    const answer = this.answers.get(question);
-    if (answer === undefined) throw new NeedsViewAnswer(question, plan.run);
-    return answer;
   }
 
-  /** Runs a job nested in another one. @throws as its steps */
-  runJob({ steps, combine }: ScriptJob): Reply {
-    return combine(steps.map((step) => step(this)));
-  }
-
-  /** The version of an entry that WATCH compares. @throws MissingCopy */
-  versionOf(key: Buffer): number {
-    return this.copies.versionOf(key);
-  }
-
-  /** @throws MissingCopy */
-  execute(plan: EntryPlan): Reply {
-    if (plan.does === 'read') {
-      for (const { key, otherKeys } of plan.calls) this.checkPlace([key, ...otherKeys]);
-      return plan.combine(plan.calls.map((call) => replyOfResult(this.copies.read(call))));
-    }
-    return plan.combine(
-      plan.records.map(({ key, ...record }) => {
-        if (key === null) throw new RedisError('ERR This Redis command is not allowed from script');
-        this.checkPlace([key]);
-        return replyOfResult(this.copies.apply({ key, ...record }));
-      }),
-    );
+  /** @throws MissingCopy before anything has changed · RedisError */
+  private execute(plan: EntryPlan): Reply {
+    const keys = keysOf(plan);
+    this.checkPlace(keys);
+    if (keys.length > 1) this.copies.ensureCopied(keys);
+    if (plan.does === 'write' && keys.length < plan.records.length) throw new RedisError(NOT_ALLOWED);
+    this.tracked?.add(plan);
+    if (plan.does === 'read') return plan.combine(plan.calls.map((call) => replyOfResult(this.copies.read(call))));
+    return plan.combine(plan.records.map((record) => replyOfResult(this.copies.apply(record as KeyedRecord))));
   }
 
   /** Undeclared keys are checked, too, because a key in another partition cannot be written atomically. @throws RedisError `CROSSSLOT` */

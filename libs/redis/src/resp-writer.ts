@@ -16,6 +16,8 @@ export type Reply =
   | { readonly tag: 'list' | 'set' | 'push' | 'several'; readonly value: readonly Reply[] }
   /** `by-key`, the values found under each key: a map, and in version 2 a list of pairs. */
   | { readonly tag: 'map' | 'pairs' | 'by-key'; readonly value: readonly (readonly [Reply, Reply])[] }
+  /** Only scripts make this reply. In version 2 it is 1 or 0. */
+  | { readonly tag: 'boolean'; readonly value: boolean }
   /** The bytes of a reply that another node has written. */
   | { readonly tag: 'raw'; readonly value: Buffer }
   /** The command has been answered already. */
@@ -75,6 +77,10 @@ export const writeReply = (writer: ByteWriter, reply: Reply, version: RespVersio
       return;
     case 'integer':
       line(writer, ':', reply.value);
+      return;
+    case 'boolean':
+      if (version === 3) words(writer, '#', reply.value ? 't' : 'f');
+      else line(writer, ':', Number(reply.value));
       return;
     case 'bytes':
       bulk(writer, reply.value);

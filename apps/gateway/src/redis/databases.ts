@@ -1,0 +1,95 @@
+import { Subscription, type Observable } from 'rxjs';
+import { asLogTime, isTidelineError } from '#kernel';
+import type { LogTopic } from '#command-log';
+import type { Reply } from '#redis';
+import { BUILT_IN_COMMANDS, EntryCopies } from '#views';
+import { SYSTEM_USER, type User } from '../access/user.js';
+import type { EntryPlan } from './commands/command.js';
+import { replyOfResult } from './errors.js';
+import type { RedisServer } from './redis-server.js';
+import { restartingWatch } from './restarting-watch.js';
+
+/** Whether the topic of a database is created when a client first needs it. Until then the database is empty and costs nothing. */
+export const isCreatedOnUse = ({ settings }: RedisServer, database: number): boolean =>
+  settings.databases[database] === `redis-${database}`;
+
+/** Whether this node knows no topic of such a database. Another node may just have created it. */
+export const seemsUnused = (server: RedisServer, database: number): boolean =>
+  isCreatedOnUse(server, database) && server.services.topics.known(server.settings.databases[database]) === null;
+
+/** Tells, by asking the cluster, whether a database has no topic yet. */
+export const isUnused = async (server: RedisServer, database: number): Promise<boolean> => {
+  if (!seemsUnused(server, database)) return false;
+  try {
+    await server.services.topics.view(server.settings.databases[database]);
+    return false;
+  } catch (error) {
+    if (isTidelineError(error, 'unknown-view')) return true;
+    throw error;
+  }
+};
+
+/** Creates the topic of a database for a user with any right to it. @throws (rejects) TidelineError `forbidden` · `no-leader` … */
+export const createDatabase = async (server: RedisServer, database: number, user: User): Promise<LogTopic> => {
+  const { topics } = server.services;
+  const name = server.settings.databases[database];
+  user.know(name);
+  if (await isUnused(server, database)) await topics.create(SYSTEM_USER, name, {});
+  return topics.view(name);
+};
+
+/** Returns the reply of a read from a database without entries. */
+export const replyWithoutEntries = ({
+  calls,
+  combine,
+  tracked,
+}: Extract<EntryPlan, { readonly does: 'read' }>): Reply => {
+  tracked?.report(() => ({ partition: 0, seenOffset: 0, appended: [] }));
+  const copies = new EntryCopies(BUILT_IN_COMMANDS, asLogTime(0));
+  for (const { key, otherKeys } of calls) for (const each of [key, ...otherKeys]) copies.add(each, null, 0);
+  return combine(calls.map((call) => replyOfResult(copies.read(call))));
+};
+
+/** Watches the partitions of one database. */
+export interface DatabaseWatcher<Item> {
+  readonly database: number;
+  /** Opens the watch of a partition. It must emit once when it has begun. */
+  watch(place: { readonly view: string; readonly partition: number }): Observable<Item>;
+  take(item: Item): void;
+}
+
+/**
+ * Keeps all partitions of a database watched until `watches` is ended, and resolves when they are. An unused database is watched from its
+ * creation on. @throws (rejects) TidelineError `unknown-view`
+ */
+export const watchDatabase = async <Item>(
+  server: RedisServer,
+  watcher: DatabaseWatcher<Item>,
+  watches: Subscription,
+): Promise<void> => {
+  const { topics, time } = server.services;
+  const { database } = watcher;
+  let watched = 0;
+  const follow = ({ name: view, partitions }: LogTopic): Promise<unknown> =>
+    Promise.all(
+      Array.from({ length: Math.max(0, partitions - watched) }, () => watched++).map(
+        (partition) =>
+          new Promise<void>((begun) => {
+            const items = restartingWatch(() => watcher.watch({ view, partition }), time.scheduler);
+            watches.add(
+              items.subscribe((item) => {
+                begun();
+                watcher.take(item);
+              }),
+            );
+          }),
+      ),
+    );
+  if (!seemsUnused(server, database)) await follow(await server.database({ database, user: SYSTEM_USER }));
+  // The database may be created later, and may gain partitions.
+  const changes = topics.changes.subscribe(() => {
+    const known = topics.knownView(server.settings.databases[database]);
+    if (known !== null) void follow({ ...known.topic, name: known.view });
+  });
+  watches.add(changes);
+};

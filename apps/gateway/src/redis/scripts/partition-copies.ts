@@ -1,0 +1,116 @@
+import { COMMANDS_MAX, TidelineError, asLogTime, type ErrorCode } from '#kernel';
+import { BUILT_IN_COMMANDS, EntryCopies, copiedState, type ReadPoint } from '#views';
+import { encodeGuard, type KeyCondition, type RecordInput } from '#wire';
+import type { User } from '../../access/user.js';
+import type { GatewayServices } from '../../service/gateway-services.js';
+import type { AppendedRange, PartitionAccess } from '../tracking/tracking-client.js';
+import type { ScriptTarget } from './leader-scripts.js';
+
+/** A guard has conditions up to this size, so that it fits in a record. */
+const GUARD_BYTES_MAX = 512 * 1024;
+const CONDITION_BYTES = 16;
+
+/** Returns as many guards as the conditions need. Each also skips the guards behind it if it fails. */
+const guardsOf = (conditions: readonly KeyCondition[], records: readonly RecordInput[]): RecordInput[] => {
+  const parts: KeyCondition[][] = [];
+  let bytes = Infinity;
+  for (const condition of conditions) {
+    if (bytes > GUARD_BYTES_MAX) {
+      parts.push([]);
+      bytes = 0;
+    }
+    bytes += condition.key.length + CONDITION_BYTES;
+    parts[parts.length - 1].push(condition);
+  }
+  return parts.map((part, i) => ({
+    key: records[0].key,
+    op: encodeGuard(part, records.length + parts.length - 1 - i),
+  }));
+};
+
+/** The copies on which one group of scripts runs: it fetches them from the view, and appends their changes. */
+export class PartitionCopies {
+  readonly copies: EntryCopies;
+  /** The offsets at which the copies were read and their changes appended. */
+  readonly access: PartitionAccess & { readonly appended: AppendedRange[] };
+  /** The end of the append of the changes; null before it. */
+  end: ReadPoint | null = null;
+  private readonly place: ScriptTarget & { readonly at: ReadPoint };
+
+  private constructor(
+    private readonly services: GatewayServices,
+    { view, partition }: ScriptTarget,
+    at: ReadPoint,
+    /** Whether the read point is a barrier that was requested after the scripts had arrived. */
+    private readonly isAtBarrier: boolean,
+  ) {
+    this.place = { view, partition, at };
+    this.access = { partition, seenOffset: at.offset, appended: [] };
+    this.copies = new EntryCopies(BUILT_IN_COMMANDS, at.time ?? asLogTime(0), this, services.level.current);
+  }
+
+  /** Begins at a barrier. @throws (rejects) TidelineError */
+  static async open(services: GatewayServices, target: ScriptTarget): Promise<PartitionCopies> {
+    return new PartitionCopies(services, target, await services.reads.copyPoint(target), true);
+  }
+
+  /** Begins at the end of an earlier append. Others may have written since. */
+  static behind(services: GatewayServices, target: ScriptTarget, end: ReadPoint): PartitionCopies {
+    return new PartitionCopies(services, target, end, false);
+  }
+
+  get hasChanges(): boolean {
+    return this.copies.size.steps > 0;
+  }
+
+  /** Copies entries synchronously from a local view. Returns false if there is none, or if it has not reached the barrier. */
+  copyNow(keys: readonly Buffer[]): boolean {
+    const copied = this.services.reads.copiesNow(this.place, keys);
+    if (copied === null) return false;
+    for (let i = 0; i < keys.length; i++) this.copies.add(keys[i], copied.states[i], copied.position.offset);
+    return true;
+  }
+
+  /** @throws (rejects) TidelineError */
+  async fetch(keys: readonly Buffer[]): Promise<void> {
+    for (let start = 0; start < keys.length;) {
+      const asked = keys.slice(start, start + COMMANDS_MAX);
+      const { results, position } = await this.services.reads.copies(this.place, asked);
+      // A local view has now reached the barrier. Its own copies share their blocks, and may be larger than an answer.
+      if (this.copyNow(asked)) {
+        start += asked.length;
+        continue;
+      }
+      for (const { ok, code, message, value } of results) {
+        if (!ok) throw new TidelineError(code as ErrorCode, message);
+        this.copies.add(keys[start++], copiedState(value!), position.offset);
+      }
+    }
+  }
+
+  /** Appends the changes. Returns false, with no effect, if an entry has changed since it was copied. @throws (rejects) TidelineError */
+  async tryCommit(user: User): Promise<boolean> {
+    const { copies, place } = this;
+    const records = copies.records();
+    if (records.length === 0) return this.isConsistentSnapshot();
+    const guards = guardsOf(copies.conditions(), records);
+    const target = { topic: place.view, partition: place.partition };
+    const appended = await this.services.writes.appendTo(user, target, [...guards, ...records], true);
+    this.access.appended.push(appended);
+    const { results, lastOffset, logTime } = appended;
+    this.end = { offset: lastOffset, time: logTime };
+    if (results instanceof TidelineError) throw results;
+    const rejected = results.findIndex(({ ok }) => !ok);
+    if (rejected < guards.length) return rejected < 0;
+    throw new TidelineError('internal', `a view has rejected steps: ${results[rejected].message}`);
+  }
+
+  /** Whether there was a moment since the scripts arrived at which all entries were as they were copied. */
+  private async isConsistentSnapshot(): Promise<boolean> {
+    if (this.isAtBarrier && this.copies.isOfOneOffset) return true;
+    const now = await PartitionCopies.open(this.services, this.place);
+    const { keys } = this.copies;
+    if (!now.copyNow(keys)) await now.fetch(keys);
+    return this.copies.hasVersionsOf(now.copies);
+  }
+}
