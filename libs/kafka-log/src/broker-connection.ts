@@ -19,6 +19,10 @@ import { login } from './sasl-client.js';
 /** Largest accepted response. A broker limits a response to the requested bytes, and exceeds them by one batch at most. */
 const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 const CONNECT_TIMEOUT_MS = 5_000;
+/** The part of a login's lifetime after which a connection takes no more requests. The rest is for those that are under way. */
+const LOGIN_PART_USED = 0.7;
+const TIMER_MS_MAX = 2 ** 31 - 1;
+const KEEP_ALIVE_MS = 60_000;
 const CLIENT_ID = 'tideline';
 
 export type RequestFor<A extends AnyApi> = Parameters<A['request']['write']>[1];
@@ -40,7 +44,13 @@ export class BrokerConnection {
   private versions: ReadonlyMap<number, readonly [first: number, last: number]> = new Map();
   private correlationId = 0;
   private closedBy: TidelineError | null = null;
-  private readonly closeListeners: (() => void)[] = [];
+  private isRetired = false;
+  private readonly retireListeners: (() => void)[] = [];
+  private cancelRetirement: () => void = () => undefined;
+  /** The throttle time of the last answer. The broker reads no request for so long. */
+  private mutedMs = 0;
+  /** Called after an answer that says that this node is over a quota. */
+  onThrottled: () => void = () => undefined;
 
   private constructor(
     private readonly socket: Socket,
@@ -61,8 +71,9 @@ export class BrokerConnection {
     const { host, port } = address;
     const socket =
       tls === null
-        ? connectPlain({ host, port, noDelay: true, keepAlive: true })
-        : connectTls({ ...tls, host, port, ...(isIP(host) === 0 && { servername: host }) }).setNoDelay();
+        ? connectPlain({ host, port })
+        : connectTls({ ...tls, host, port, ...(isIP(host) === 0 && { servername: host }) });
+    socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);
     const connection = new BrokerConnection(socket, address, scheduler);
     const cancelConnectTimeout = scheduler.after(CONNECT_TIMEOUT_MS, () =>
       connection.close(lost(address, 'it does not answer')),
@@ -89,16 +100,31 @@ export class BrokerConnection {
     }
     await login(sasl, async (authBytes) => {
       const answer = await this.ask(saslAuthenticate, { authBytes });
+      if (answer.sessionLifetimeMs > 0) this.retireAfter(answer.sessionLifetimeMs * LOGIN_PART_USED);
       if (answer.errorCode === KafkaError.none) return answer.authBytes;
       const reason = answer.errorMessage ?? `error ${answer.errorCode}`;
       throw new TidelineError('unauthorized', `${host}:${port} refuses user ${sasl.username}: ${reason}`);
     });
   }
 
-  /** Calls the listener when the connection is closed; at once if it is. */
-  onClose(listener: () => void): void {
-    if (this.closedBy === null) this.closeListeners.push(listener);
-    else listener();
+  /** A broker with `connections.max.reauth.ms` closes a connection at its first request after the login has expired. */
+  private retireAfter(ms: number): void {
+    this.cancelRetirement();
+    this.cancelRetirement = this.scheduler.after(Math.min(ms, TIMER_MS_MAX), () => this.retire());
+  }
+
+  /** Leaves new requests to another connection, and closes this one when it has all its answers. */
+  private retire(): void {
+    this.isRetired = true;
+    this.cancelRetirement();
+    for (const listener of this.retireListeners.splice(0)) listener();
+    if (this.pending.length === 0) this.close(lost(this.address, 'its login has expired'));
+  }
+
+  /** Calls the listener when the connection is closed or its login is about to expire; at once if that has happened. */
+  onRetired(listener: () => void): void {
+    if (this.isRetired) listener();
+    else this.retireListeners.push(listener);
   }
 
   /** Uses the highest common version. @throws (rejects) TidelineError `connection-lost` · `unsupported-version` · `timeout` */
@@ -127,7 +153,7 @@ export class BrokerConnection {
       const cancelTimeout =
         timeoutMs === null
           ? () => undefined
-          : this.scheduler.after(timeoutMs, () => this.close(lost(this.address, 'it does not answer')));
+          : this.scheduler.after(timeoutMs + this.mutedMs, () => this.close(lost(this.address, 'it does not answer')));
       const correlationId = this.correlationId++ & 0x7fffffff;
       this.pending.push({ api, version, correlationId, resolve, reject, cancelTimeout });
       const header = { version, correlationId, clientId: CLIENT_ID };
@@ -147,6 +173,9 @@ export class BrokerConnection {
         this.pending.shift();
         cancelTimeout();
         resolve(value as never);
+        this.mutedMs = Math.min((value as { throttleTimeMs?: number }).throttleTimeMs ?? 0, TIMER_MS_MAX >> 1);
+        if (this.mutedMs > 0) this.onThrottled();
+        if (this.isRetired) this.retire();
       }
     } catch (error) {
       this.close(lost(this.address, `it sent what is no answer: ${(error as Error).message}`));
@@ -161,7 +190,7 @@ export class BrokerConnection {
       cancelTimeout();
       reject(why);
     }
-    for (const listener of this.closeListeners) listener();
+    this.retire();
   }
 }
 

@@ -1,3 +1,4 @@
+import type { Target } from '#command-log';
 import { KafkaError, metadata, type AnyApi, type ResponseOf } from '#kafka';
 import { TidelineError, toTidelineError, type Scheduler } from '#kernel';
 import type { BrokerAccess, BrokerAddress } from './broker-access.js';
@@ -6,12 +7,14 @@ import { BrokerConnection, type RequestFor } from './broker-connection.js';
 /** Since Kafka 2.8: topics have ids. */
 const METADATA_VERSION_MIN = 10;
 const ANSWER_TIMEOUT_MS = 5_000;
+/** This node counts as over its quota for this long after a throttled answer. */
+const THROTTLED_MS = 30_000;
 
 /**
  * The use of a connection. A broker answers one connection's requests in order, and some of them block. So there are separate connections
- * for fetches of lagging partitions, long-polling fetches, immediate requests, and writes.
+ * for fetches of lagging partitions, long-polling fetches, single pages of records, immediate requests, and writes.
  */
-export type Purpose = 'backlog' | 'long-poll' | 'immediate' | 'writes';
+export type Purpose = 'backlog' | 'long-poll' | 'pages' | 'immediate' | 'writes';
 
 export type TopicMetadata = ResponseOf<typeof metadata>['topics'][number];
 
@@ -21,11 +24,21 @@ export class Brokers {
   /** Connections by broker and purpose. */
   private readonly connections = new Map<string, Promise<BrokerConnection>>();
   private closed = false;
+  private cancelThrottled: (() => void) | null = null;
 
   constructor(
     private readonly access: BrokerAccess,
     private readonly scheduler: Scheduler,
   ) {}
+
+  get isThrottled(): boolean {
+    return this.cancelThrottled !== null;
+  }
+
+  private noteThrottled(): void {
+    this.cancelThrottled?.();
+    this.cancelThrottled = this.scheduler.after(THROTTLED_MS, () => (this.cancelThrottled = null));
+  }
 
   /** Describes topics, and learns where the brokers are. */
   async metadata(names: readonly string[]): Promise<readonly TopicMetadata[]> {
@@ -73,7 +86,8 @@ export class Brokers {
       if (this.connections.get(key) === connecting) this.connections.delete(key);
     };
     connecting.then((connection) => {
-      connection.onClose(forget);
+      connection.onRetired(forget);
+      connection.onThrottled = () => this.noteThrottled();
       if (this.closed) connection.close(CLOSED);
     }, forget);
     return connecting;
@@ -81,6 +95,7 @@ export class Brokers {
 
   close(): void {
     this.closed = true;
+    this.cancelThrottled?.();
     for (const connecting of this.connections.values())
       connecting.then(
         (connection) => connection.close(CLOSED),
@@ -88,6 +103,8 @@ export class Brokers {
       );
   }
 }
+
+export const nameOf = ({ topic, partition }: Target): string => `partition ${partition} of topic ${topic}`;
 
 export const CLOSED = new TidelineError('shutting-down', 'the command log is closed');
 

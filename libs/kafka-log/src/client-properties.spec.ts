@@ -94,8 +94,37 @@ test('a password in the URL of the schema registry is a login, and stays out of 
   const registryOf = (url: string) =>
     new ClientProperties(write('client.properties', `schema.registry.url=${url}`)).registry;
   expect(registryOf('https://ada:hunter%402@registry/v1')).toEqual({
-    url: 'https://registry/v1',
+    urls: ['https://registry/v1'],
+    tls: {},
     login: 'ada:hunter@2',
   });
   expect(() => registryOf('https://ada:hunter2@registry:port')).toThrow(/client\.properties is no URL$/);
+});
+
+test.each([`username='tide' password='li"ne';`, `username=tide password='li"ne' ;`])(
+  'a login is read as Java reads it: %s',
+  (login) => {
+    const lines = [
+      '# from C:\\kafka\\',
+      'security.protocol=SASL_SSL ',
+      'bootstrap.servers=a:1',
+      'sasl.mechanism=PLAIN',
+    ];
+    expect(accessOf(...lines, `sasl.jaas.config=PlainLoginModule required ${login}`)).toMatchObject({
+      tls: {},
+      sasl: { username: 'tide', password: 'li"ne' },
+    });
+  },
+);
+
+test('a certificate on continued lines gets its line ends back, for brokers and for the registry', () => {
+  const pem = readFileSync(resolve('test/support/certificates/authority.pem'), 'utf8');
+  const setting = `ssl.truststore.certificates=${pem.trim().replaceAll('\n', ' \\\n')}`;
+  expect(accessOf('bootstrap.servers=a:1', 'security.protocol=SSL', setting).tls).toEqual({ ca: pem });
+  const file = write('client.properties', `schema.registry.url=https://a, https://b\nschema.registry.${setting}`);
+  expect(new ClientProperties(file).registry).toEqual({
+    urls: ['https://a/', 'https://b/'],
+    login: null,
+    tls: { ca: pem },
+  });
 });

@@ -11,7 +11,7 @@ import { SASL_MECHANISMS, type SaslAccount } from './sasl-client.js';
  *
  *     bootstrap.servers · security.protocol · sasl.mechanism · sasl.jaas.config with username and password
  *     ssl.truststore.location or .certificates · ssl.keystore.location, or .certificate.chain and .key · ssl.key.password, all in PEM
- *     ssl.endpoint.identification.algorithm · schema.registry.url · basic.auth.user.info
+ *     ssl.endpoint.identification.algorithm · schema.registry.url · basic.auth.user.info · schema.registry.ssl.*, as ssl.*
  *
  * Other settings, such as those of consumers, are ignored, as Java's clients do.
  */
@@ -29,7 +29,7 @@ export class ClientProperties {
 
   /** The value; empty if there is none. */
   get(name: string): string {
-    return this.values.get(name) ?? '';
+    return this.values.get(name)?.trim() ?? '';
   }
 
   /** If `seeds` is empty, the file's `bootstrap.servers` are used. @throws TidelineError `bad-option` */
@@ -38,24 +38,23 @@ export class ClientProperties {
     if (!/^(SASL_)?(PLAINTEXT|SSL)$/.test(protocol)) throw this.reject('security.protocol', `is ${protocol}`);
     return {
       seeds: seeds.length > 0 ? seeds : this.seeds(),
-      tls: protocol.endsWith('SSL') ? this.tls() : null,
+      tls: protocol.endsWith('SSL') ? this.tls('') : null,
       sasl: protocol.startsWith('SASL') ? this.account() : null,
     };
   }
 
   /** Null: there is no schema registry. */
   get registry(): RegistryAccess | null {
-    const url = this.get('schema.registry.url').split(',')[0];
-    if (url === '') return null;
-    if (!URL.canParse(url)) throw this.reject('schema.registry.url', 'is no URL');
-    const login = this.get('basic.auth.user.info') || this.get('schema.registry.basic.auth.user.info');
-    const parsed = new URL(url);
-    if (parsed.username === '' && parsed.password === '') return { url, login: login || null };
-    // `fetch` rejects a URL with credentials, and quotes them in its error.
-    const loginOfUrl = unescape(`${parsed.username}:${parsed.password}`);
-    parsed.username = '';
-    parsed.password = '';
-    return { url: parsed.href, login: login || loginOfUrl };
+    const texts = this.get('schema.registry.url')
+      .split(/\s*,\s*/)
+      .filter(Boolean);
+    if (texts.length === 0) return null;
+    if (!texts.every((text) => URL.canParse(text))) throw this.reject('schema.registry.url', 'is no URL');
+    const urls = texts.map((text) => new URL(text));
+    const { username, password } = urls[0];
+    const loginOfUrl = username === '' && password === '' ? null : unescape(`${username}:${password}`);
+    const login = this.get('basic.auth.user.info') || this.get('schema.registry.basic.auth.user.info') || loginOfUrl;
+    return { urls: urls.map(({ origin, pathname }) => origin + pathname), login, tls: this.tls('schema.registry.') };
   }
 
   private seeds(): BrokerAddress[] {
@@ -74,22 +73,23 @@ export class ClientProperties {
     if (mechanism === undefined) {
       throw this.reject('sasl.mechanism', `is ${name}; known are ${SASL_MECHANISMS.join(', ')}`);
     }
-    const jaas = this.get('sasl.jaas.config');
+    const options = jaasOptionsOf(this.get('sasl.jaas.config'));
     const valueOf = (option: string): string => {
-      const [, text] = new RegExp(`\\b${option}\\s*=\\s*"((?:[^"\\\\]|\\\\.)*)"`).exec(jaas) ?? [];
-      if (text === undefined) throw this.reject('sasl.jaas.config', `has no ${option}="…"`);
-      return text.replaceAll(/\\(.)/g, '$1');
+      if (!options.has(option)) throw this.reject('sasl.jaas.config', `has no ${option}="…"`);
+      return options.get(option)!;
     };
     return { mechanism, username: valueOf('username'), password: valueOf('password') };
   }
 
-  private tls(): ConnectionOptions {
-    const ca = this.get('ssl.truststore.certificates') || this.pem('truststore');
-    const store = this.pem('keystore');
-    const cert = this.get('ssl.keystore.certificate.chain') || store;
-    const key = this.get('ssl.keystore.key') || store;
-    const passphrase = this.get('ssl.key.password');
-    const isNameChecked = this.values.get('ssl.endpoint.identification.algorithm') !== '';
+  /** `prefix` is empty for the brokers' settings. */
+  private tls(prefix: string): ConnectionOptions {
+    const inline = (name: string): string => withPemLines(this.get(`${prefix}ssl.${name}`));
+    const ca = inline('truststore.certificates') || this.pem(prefix, 'truststore');
+    const store = this.pem(prefix, 'keystore');
+    const cert = inline('keystore.certificate.chain') || store;
+    const key = inline('keystore.key') || store;
+    const passphrase = this.get(`${prefix}ssl.key.password`);
+    const isNameChecked = this.values.get(`${prefix}ssl.endpoint.identification.algorithm`)?.trim() !== '';
     return {
       ...(ca && { ca }),
       ...(cert && { cert, key }),
@@ -99,8 +99,8 @@ export class ClientProperties {
   }
 
   /** The content of a store; empty if there is none. */
-  private pem(store: 'truststore' | 'keystore'): string {
-    const name = `ssl.${store}.location`;
+  private pem(prefix: string, store: 'truststore' | 'keystore'): string {
+    const name = `${prefix}ssl.${store}.location`;
     const path = this.get(name);
     if (path === '') return '';
     let text: string;
@@ -109,7 +109,7 @@ export class ClientProperties {
     } catch (error) {
       throw this.reject(name, `cannot be read: ${(error as Error).message}`);
     }
-    if (text.includes('-----BEGIN')) return text;
+    if (text.includes('-----BEGIN')) return withPemLines(text);
     const pem =
       store === 'truststore'
         ? `keytool -exportcert -rfc -keystore ${path} -alias ALIAS > ca.pem`
@@ -124,14 +124,30 @@ export class ClientProperties {
 
 const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' };
 
-/** Parses the format of java.util.Properties. A line that ends in a backslash continues in the next, without its leading space. */
+/** Java accepts PEM with spaces in place of its line ends, as a continued line leaves it. OpenSSL does not. */
+const withPemLines = (text: string): string =>
+  text.replaceAll(
+    /(-----BEGIN [^-]+-----)([\s\d+/=A-Za-z]+)(-----END [^-]+-----)[ \t]*\n?/g,
+    (_, begin: string, body: string, end: string) =>
+      `${begin}\n${body.replaceAll(/\s/g, '').replaceAll(/.{1,64}/g, '$&\n')}${end}\n`,
+  );
+
+/** Returns the options of a JAAS login module. A value is a bare word, or stands in double or single quotes. */
+const jaasOptionsOf = (text: string): ReadonlyMap<string, string> => {
+  const options = text.matchAll(/([\w.]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;]+))/g);
+  return new Map([...options].map(([, name, double, single, bare]) => [name, bare ?? unescaped(double ?? single)]));
+};
+
+/** Parses the format of java.util.Properties. A line that ends in a backslash continues in the next, unless it is a comment. */
 const parseProperties = (text: string): ReadonlyMap<string, string> => {
   const values = new Map<string, string>();
-  const lines = text.replaceAll(/(?<!\\)((?:\\\\)*)\\\r?\n[ \t\f]*/g, '$1').split(/\r?\n/);
-  for (const line of lines) {
-    const [, name, value] = /^\s*((?:\\.|[^\\=:\s])+)\s*[=:]?\s*(.*)$/.exec(line) ?? [];
-    if (name === undefined || /^[#!]/.test(name)) continue;
-    values.set(unescaped(name), unescaped(value));
+  const lines = text.split(/\r\n|\r|\n/).map((line) => line.trimStart());
+  for (let at = 0; at < lines.length; at++) {
+    let line = lines[at];
+    if (/^[#!]/.test(line)) continue;
+    while (/(?<!\\)(?:\\\\)*\\$/.test(line)) line = line.slice(0, -1) + (lines[++at] ?? '');
+    const [, name, value] = /^((?:\\.|[^\\=:\s])+)\s*[=:]?\s*(.*)$/.exec(line) ?? [];
+    if (name !== undefined) values.set(unescaped(name), unescaped(value));
   }
   return values;
 };

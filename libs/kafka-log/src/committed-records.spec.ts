@@ -5,6 +5,13 @@ import { asOffset, systemClock } from '#kernel';
 import { batchIsControl, batchLastOffset, batchLength, checkBatch, decodeRecords, forEachBatch } from '#wire';
 import { CommittedRecords } from './committed-records.js';
 import { Documents } from './schemas/documents.js';
+import { TopicFindings } from './topic-findings.js';
+
+const newCommittedRecords = (): CommittedRecords => {
+  const findings = new TopicFindings('rows', { findingsChanged: () => undefined, report: () => undefined });
+  const documents = new Documents({ topic: 'rows', registry: null, clock: systemClock, findings });
+  return new CommittedRecords(systemClock, { leaders: [1], findings, documents }, 0);
+};
 
 const ABORT = Buffer.from([0, 0, 0, 0]);
 const COMMIT = Buffer.from([0, 0, 0, 1]);
@@ -24,7 +31,7 @@ const marker = (offset: number, key: Buffer, producerId: number): Buffer =>
   });
 
 const take = async (records: Buffer, abortedTransactions: { producerId: number; firstOffset: number }[]) => {
-  const committed = new CommittedRecords(systemClock, new Documents(null), { partition: 0, partitions: 1 });
+  const committed = newCommittedRecords();
   const { batches, nextOffset } = await committed.take({ records, abortedTransactions }, asOffset(1));
   const values: string[] = [];
   let last = 0;
@@ -72,7 +79,7 @@ test('every record keeps its key, value, headers and timestamp, also when some a
     fc.asyncProperty(fc.array(arbitraryRecord, { minLength: 1, maxLength: 20 }), async (list) => {
       let next = 0;
       const records = list.map(({ gap, ...record }) => ({ ...record, offset: (next += gap + 1) }));
-      const committed = new CommittedRecords(systemClock, new Documents(null), { partition: 0, partitions: 1 });
+      const committed = newCommittedRecords();
       const log = { records: writeBatch({ records }), abortedTransactions: null };
       const { batches } = await committed.take(log, asOffset(1));
       const read: object[] = [];
@@ -89,4 +96,22 @@ test('every record keeps its key, value, headers and timestamp, also when some a
       expect(read).toEqual(withTime);
     }),
   );
+});
+
+test('a timestamp ahead of the clock moves log time only to the clock, and one in nanoseconds stays readable', async () => {
+  const times = [Date.now() + 3_000_000, 1.7e18];
+  const records = times.map((timestamp, offset) =>
+    writeBatch({ records: [{ offset, timestamp, key: null, value: null, headers: [] }] }),
+  );
+  const { batches } = await newCommittedRecords().take(
+    { records: Buffer.concat(records), abortedTransactions: null },
+    asOffset(1),
+  );
+  const read: number[] = [];
+  forEachBatch(batches, (at) => {
+    const [{ timestamp, logTime }] = decodeRecords(batches, at);
+    expect(logTime).toBeLessThanOrEqual(Date.now());
+    read.push(timestamp);
+  });
+  expect(read).toEqual([times[0], Date.parse('9999-12-31T23:59:59.999Z')]);
 });

@@ -1,3 +1,4 @@
+import { UNCHANGED_HEADER } from '#command-log';
 import { openRecords, readBatches, recordsOf, type KafkaBatch, type KafkaRecord, type KafkaRecordCursor } from '#kafka';
 import {
   CONTENT_TYPE_HEADER,
@@ -14,25 +15,29 @@ import {
   BATCH_HEADER_BYTES,
   USER_HEADER,
   BatchBuilder,
+  CLEAR,
   ControlKind,
   encodeControlBatch,
+  encodeOp,
   stampBatch,
   type BatchMemory,
   type RecordHeader,
   type RecordInput,
 } from '#wire';
-import { staysUnchanged, type Documents, type KeyAndValue } from './schemas/documents.js';
+import { SCHEMA_HEADERS, staysUnchanged, type ReadRecord } from './schemas/documents.js';
+import type { KafkaTopic } from './topics.js';
 
 /** Kafka's offsets start at 0, and Tideline's at 1, because 0 means "none". */
 export const offsetOfKafka = (offset: number): Offset => asOffset(offset + 1);
 export const kafkaOffsetOf = (offset: Offset): number => Math.max(0, offset - 1);
 
-/** Furthest that a timestamp may move log time ahead of the clock. Log time never decreases, so a far one would expire every entry. */
-const AHEAD_MS_MAX = 3_600_000;
+/** The end of the year 9999. A later timestamp, such as one in nanoseconds, becomes this one, which every reader can show. */
+const TIMESTAMP_MAX = 253_402_300_799_999;
+/** Kafka limits only the compressed size of a batch. */
+const UNPACKED_BYTES_MAX = 256 * 1024 * 1024;
 /** A Kafka batch is split into Tideline batches of about this size. */
 const BATCH_BYTES_MAX = 512 * 1024;
 const NO_GROUP = asGroupId(0);
-const NO_TERM = asTerm(0);
 const NO_BYTES = Buffer.alloc(0);
 /** The key of a control record is int16 version, int16 type. */
 const CONTROL_TYPE_AT = 2;
@@ -52,19 +57,26 @@ export interface FetchedRecords {
 export interface CommittedBatches {
   readonly batches: Buffer;
   readonly nextOffset: Offset;
+  /** The leader epoch of the last batch; −1: none. */
+  readonly leaderEpoch: number;
+  /** Whether compaction has removed records before `nextOffset`. */
+  readonly hasGaps: boolean;
 }
 
-/** Converts the Kafka batches of one partition, in order, to Tideline batches. */
+/** Converts the Kafka batches of one partition, in order, to Tideline batches. A batch's term is its leader epoch plus one. */
 export class CommittedRecords {
   private logTime = 0;
-  /** True once a key was found in another partition than `partitionOf` gives. */
-  hasMisplacedKeys = false;
+  private leaderEpoch = -1;
+  /** False once a key was found in another partition than `partitionOf` gives. */
+  private checksPlaces: boolean;
 
   constructor(
     private readonly clock: Clock,
-    private readonly documents: Documents,
-    private readonly place: { readonly partition: number; readonly partitions: number },
-  ) {}
+    private readonly topic: Pick<KafkaTopic, 'leaders' | 'findings' | 'documents'>,
+    private readonly partition: number,
+  ) {
+    this.checksPlaces = topic.leaders.length > 1;
+  }
 
   /**
    * Converts the committed and the non-transactional records. Offsets without a record become gaps between batches. A trailing gap ends in
@@ -77,13 +89,16 @@ export class CommittedRecords {
     const made = new BatchRun(records?.length ?? 0);
     let next = first;
     let covered = first;
+    let hasGaps = false;
     for (const batch of readBatches(records ?? NO_BYTES)) {
+      if (batch.lastOffset < first) continue;
+      this.leaderEpoch = batch.leaderEpoch;
+      hasGaps ||= batch.baseOffset > next || batch.count <= batch.lastOffset - batch.baseOffset;
       while (aborted.length > 0 && aborted[0].firstOffset <= batch.lastOffset) dropped.add(aborted.shift()!.producerId);
       if (batch.isControl) {
         if (await endsAborted(batch)) dropped.delete(batch.producerId);
-      } else if (batch.lastOffset >= first && !(batch.isTransactional && dropped.has(batch.producerId))) {
-        if (this.documents.needsSchemas) await this.documents.prepare(await recordsOf(batch));
-        covered = this.add(await openRecords(batch), first, made) ?? covered;
+      } else if (!(batch.isTransactional && dropped.has(batch.producerId))) {
+        covered = (await this.add(await openRecords(batch, UNPACKED_BYTES_MAX), first, made)) ?? covered;
       }
       next = Math.max(next, batch.lastOffset + 1);
     }
@@ -92,15 +107,16 @@ export class CommittedRecords {
       this.stamp(end, next - 1);
       made.append(end);
     }
-    return { batches: made.bytes, nextOffset: offsetOfKafka(next) };
+    return { batches: made.bytes, nextOffset: offsetOfKafka(next), leaderEpoch: this.leaderEpoch, hasGaps };
   }
 
   /** Returns the offset after the last record; null: there was none to add. */
-  private add(cursor: KafkaRecordCursor, first: number, made: BatchRun): number | null {
+  private async add(cursor: KafkaRecordCursor, first: number, made: BatchRun): Promise<number | null> {
     let next: number | null = null;
     let begin = 0;
     const builder = new BatchBuilder(() => Math.max(0, cursor.timestamp), BATCH_HEADER_BYTES, made);
-    const latest = this.clock.wallMs() + AHEAD_MS_MAX;
+    // Log time never decreases, so a time ahead of the clock would expire other entries early.
+    const latest = Math.max(this.logTime, this.clock.wallMs());
     const finish = (): void => {
       if (builder.recordCount > 0) this.stamp(builder.finish(), begin);
     };
@@ -112,36 +128,44 @@ export class CommittedRecords {
         begin = offset;
       }
       if (timestamp > this.logTime) this.logTime = Math.min(timestamp, latest);
-      this.addRecord(cursor, builder);
+      if (timestamp > TIMESTAMP_MAX) cursor.timestamp = TIMESTAMP_MAX;
+      const { bytes, keyStart } = cursor;
+      if (cursor.headerCount === 0 && staysUnchanged(bytes, keyStart, cursor.valueStart)) {
+        if (keyStart >= 0) this.checkPlace(bytes, keyStart, cursor.keyEnd);
+        builder.addPlaced(cursor);
+      } else {
+        const { record } = cursor;
+        const loading = this.topic.documents.prepare(record);
+        if (loading !== null) await loading;
+        builder.add(this.converted(record));
+      }
       next = offset + 1;
     }
     finish();
     return next;
   }
 
-  private addRecord(cursor: KafkaRecordCursor, builder: BatchBuilder): void {
-    const { bytes, keyStart, keyEnd } = cursor;
-    if (cursor.headerCount === 0 && staysUnchanged(bytes, keyStart) && staysUnchanged(bytes, cursor.valueStart)) {
-      if (keyStart >= 0) this.checkPlace(bytes, keyStart, keyEnd);
-      builder.addPlaced(cursor);
-      return;
-    }
-    const { record } = cursor;
-    const read = this.documents.read(record);
+  private converted(record: KafkaRecord): RecordInput {
+    const { documents, findings, leaders } = this.topic;
+    const read = documents.read(record);
     // A decoded key is looked up by its text, but was partitioned by its encoded bytes.
     if (read.key !== null) this.checkPlace(read.key, 0, read.key.length);
-    builder.add(recordOf(record, read));
+    const warning = read.isTruncation === true && leaders.length > 1 ? PARTIAL_TRUNCATION : read.warning;
+    if (warning !== undefined)
+      findings.warn(warning, { partition: this.partition, offset: offsetOfKafka(record.offset) });
+    return recordOf(record, read);
   }
 
   private checkPlace(bytes: Buffer, start: number, end: number): void {
-    const { partition, partitions } = this.place;
-    if (partitions === 1 || this.hasMisplacedKeys) return;
-    this.hasMisplacedKeys = partitionOf(bytes, partitions, start, end) !== partition;
+    if (!this.checksPlaces || partitionOf(bytes, this.topic.leaders.length, start, end) === this.partition) return;
+    this.checksPlaces = false;
+    this.topic.findings.add('misplaced-keys');
   }
 
   private stamp(batch: Buffer, firstOffset: number): void {
     const logTime = asLogTime(this.logTime);
-    stampBatch(batch, { firstOffset: offsetOfKafka(firstOffset), term: NO_TERM, logTime, group: NO_GROUP });
+    const term = asTerm(this.leaderEpoch + 1);
+    stampBatch(batch, { firstOffset: offsetOfKafka(firstOffset), term, logTime, group: NO_GROUP });
   }
 }
 
@@ -195,15 +219,36 @@ export const TYPE_HEADER = 'tideline-type';
 
 const JSON_HEADER: RecordHeader = { name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) };
 
-const recordOf = ({ headers, timestamp }: KafkaRecord, { key, value, isDocument }: KeyAndValue): RecordInput => {
-  const record: RecordInput = timestamp >= 0 ? { key, value, timestamp } : { key, value };
-  if (headers.length === 0) return isDocument ? { ...record, headers: [JSON_HEADER] } : record;
+const CLEAR_OP = encodeOp(CLEAR, []);
+const PARTIAL_TRUNCATION = {
+  kind: 'truncations remove only the rows of their own partition',
+  detail: 'a table that is truncated needs a topic of one partition',
+};
+
+/** A record's author is known only in a Tideline cluster, so the user header is dropped. */
+const NOT_COPIED: readonly string[] = [TYPE_HEADER, USER_HEADER, UNCHANGED_HEADER];
+/** The producer's description of a value does not hold for the document. */
+const NOT_COPIED_TO_DOCUMENTS: readonly string[] = [
+  ...NOT_COPIED,
+  CONTENT_TYPE_HEADER,
+  ...Object.values(SCHEMA_HEADERS),
+];
+
+const recordOf = ({ headers, timestamp }: KafkaRecord, read: ReadRecord): RecordInput => {
+  const { key, value, isDocument, isTruncation, unchanged } = read;
   const type = headers.find(({ name }) => name === TYPE_HEADER)?.value?.toString();
-  // A record's author is known only in a Tideline cluster, so the user header is dropped.
-  const others = headers.filter(({ name }) => name !== TYPE_HEADER && name !== USER_HEADER);
-  const shown = others.map(headerOf);
+  const dropped = isDocument ? NOT_COPIED_TO_DOCUMENTS : NOT_COPIED;
+  const shown = headers.filter(({ name }) => !dropped.includes(name)).map(headerOf);
   if (isDocument) shown.push(JSON_HEADER);
-  return { ...record, headers: shown, ...(type !== undefined && { type }) };
+  if (unchanged !== undefined) shown.push({ name: UNCHANGED_HEADER, value: Buffer.from(JSON.stringify(unchanged)) });
+  return {
+    key,
+    value,
+    headers: shown,
+    ...(timestamp >= 0 && { timestamp }),
+    ...(type !== undefined && { type }),
+    ...(isTruncation === true && { op: CLEAR_OP }),
+  };
 };
 
 const headerOf = ({ name, value }: { readonly name: string; readonly value: Buffer | null }): RecordHeader => ({

@@ -1,11 +1,13 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { first, firstValueFrom } from 'rxjs';
+import { first, firstValueFrom, take, tap, toArray } from 'rxjs';
 import type { LogTopic, TailChunk } from '#command-log';
-import { listOffsets } from '#kafka';
+import { KafkaError, listOffsets } from '#kafka';
 import { asOffset, systemClock, systemScheduler, type Clock, type Offset } from '#kernel';
-import { batchIsControl, decodeRecords, forEachBatch } from '#wire';
-import { KafkaCommandLog } from './kafka-command-log.js';
+import { batchIsControl, decodeRecords, encodeBatch, forEachBatch } from '#wire';
+import { KafkaCommandLog, type KafkaCommandLogOptions } from './kafka-command-log.js';
 import { ScriptedBroker } from './testing/index.js';
 
 let broker: ScriptedBroker;
@@ -19,7 +21,11 @@ afterEach(async () => {
   for (const close of cleanups.splice(0).toReversed()) await close();
 });
 
-const open = (topics: string, clock: Clock = systemClock): KafkaCommandLog => {
+const open = (
+  topics: string,
+  clock: Clock = systemClock,
+  more: Partial<KafkaCommandLogOptions> = {},
+): KafkaCommandLog => {
   const access = { seeds: [broker.address], tls: null, sasl: null };
   const log = new KafkaCommandLog({
     access,
@@ -27,6 +33,7 @@ const open = (topics: string, clock: Clock = systemClock): KafkaCommandLog => {
     isWritable: false,
     clock,
     scheduler: systemScheduler,
+    ...more,
   });
   cleanups.push(() => log.close());
   return log;
@@ -155,7 +162,7 @@ test('the TTL and snapshot age limit of a view derive from the topic configurati
   expect(await log.topic('events')).toMatchObject({ view: { defaultTtlMs: 1000 }, shared: { snapshotAgeMsMax: null } });
 });
 
-test('a tail of a compacted topic fails after a pause beyond delete.retention.ms', async () => {
+test('a tail of a compacted topic fails if it finds a gap after a pause beyond delete.retention.ms', async () => {
   const [partition] = broker.create('orders', 1, { 'cleanup.policy': 'compact', 'delete.retention.ms': '60000' });
   partition.append(record('a'));
   let lateMs = 0;
@@ -166,6 +173,7 @@ test('a tail of a compacted topic fails after a pause beyond delete.retention.ms
       next: ({ release }) => {
         release();
         lateMs = 61_000;
+        partition.append(record('b', 5));
       },
       error: reject,
     });
@@ -191,4 +199,66 @@ test('a partition with large batches does not starve the other partitions', asyn
     }
   });
   expect(order.indexOf(1)).toBeLessThan(order.lastIndexOf(0));
+});
+
+const ORDERS = { topic: 'orders', partition: 0 };
+
+test('a tail that finds no gap has missed nothing, however short delete.retention.ms is', async () => {
+  const [partition] = broker.create('orders', 1, { 'cleanup.policy': 'compact', 'delete.retention.ms': '0' });
+  partition.append(record('a', 7));
+  let lateMs = 0;
+  const log = open('orders', { ...systemClock, wallMs: () => Date.now() + (lateMs += 10) });
+  const chunks = log.tail(ORDERS, asOffset(1)).pipe(
+    tap(() => partition.append(record('b'))),
+    take(3),
+    toArray(),
+  );
+  expect((await firstValueFrom(chunks)).flatMap(({ batches }) => valuesOf(batches))).toEqual(['a', 'b', 'b']);
+});
+
+test('a write that a deposed leader leaves in doubt is sent again and is in the log once', async () => {
+  const [partition] = broker.create('orders', 1);
+  const log = open('orders', systemClock, { isWritable: true });
+  partition.writeErrors.push(KafkaError.notLeaderOrFollower);
+  const written = await Promise.all(
+    ['a', 'b'].map((value) => log.append(ORDERS, encodeBatch([record(value)], { createTime: 1 }))),
+  );
+  expect(written.map(({ firstOffset }) => firstOffset)).toEqual([1, 2]);
+  expect(await readAll(log)).toEqual(['a', 'b']);
+});
+
+test('a throttled page is asked for again, and refused as overloaded if the wait is long', async () => {
+  broker.create('orders', 1)[0].append(record('a'));
+  const log = open('orders');
+  const page = async (): Promise<string[]> =>
+    valuesOf((await log.fetch(ORDERS, asOffset(1), { maxBytes: 100, maxWaitMs: 0 })).batches);
+  broker.throttleTimesMs.push(1);
+  expect(await page()).toEqual(['a']);
+  broker.throttleTimesMs.push(60_000);
+  await expect(page()).rejects.toMatchObject({ code: 'overloaded' });
+});
+
+test('a silent registry holds up only its topic, whose reader learns the lag, and a refusal is reported', async () => {
+  const waiting: ServerResponse[] = [];
+  const server = createServer((_, response) => waiting.push(response));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  cleanups.push(async () => void server.close().closeAllConnections());
+  broker.create('typed', 1)[0].append({ value: Buffer.from([0, 0, 0, 0, 1, 0]) });
+  broker.create('orders', 1)[0].append(record('a'));
+  const registry = { urls: [`http://127.0.0.1:${(server.address() as AddressInfo).port}`], login: null, tls: {} };
+  const reports: string[] = [];
+  const log = open('typed,orders', systemClock, { registry, report: (message) => reports.push(message) });
+  const chunks: TailChunk[] = [];
+  log
+    .tail({ topic: 'typed', partition: 0 }, asOffset(1))
+    .subscribe({ next: (chunk) => chunks.push(chunk), error: () => undefined });
+  while (waiting.length === 0) await nextTurn();
+  expect(await readAll(log)).toEqual(['a']);
+  expect(chunks).toMatchObject([{ nextOffset: 1, commitOffset: 1 }]);
+  waiting[0].writeHead(429, { 'retry-after': '30' }).end('{}');
+  while (log.problems.length === 0) await nextTurn();
+  expect(reports).toEqual([
+    'partition 0 of topic typed cannot be read: the schema registry does not give schemas/ids/1: status 429',
+  ]);
+  expect(log.problems).toEqual(reports);
 });

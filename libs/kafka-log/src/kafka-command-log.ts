@@ -8,6 +8,7 @@ import {
   type LogExtent,
   type LogTopic,
   type TailChunk,
+  type TailOptions,
   type Target,
 } from '#command-log';
 import {
@@ -17,39 +18,35 @@ import {
   isTidelineError,
   retryDelayMs,
   pause,
-  type Clock,
+  toTidelineError,
   type LogTime,
   type Offset,
-  type Scheduler,
 } from '#kernel';
 import { DeadlineWheel } from '#net';
-import { Observable, catchError, defer, firstValueFrom, switchMap, takeUntil } from 'rxjs';
+import { Observable, catchError, defer, filter, firstValueFrom, switchMap, takeUntil } from 'rxjs';
 import type { BrokerAccess } from './broker-access.js';
-import { Brokers, errorOfPartition } from './brokers.js';
+import { Brokers, errorOfPartition, nameOf } from './brokers.js';
 import { CommittedRecords, kafkaOffsetOf, offsetOfKafka } from './committed-records.js';
-import { PartitionOffsets, nameOf } from './partition-offsets.js';
+import { PartitionOffsets } from './partition-offsets.js';
+import { PartitionProducer } from './partition-producer.js';
+import type { PartitionAnswer } from './partition-tail.js';
 import { FETCH_VERSION_MIN, PartitionTails } from './partition-tails.js';
-import { plainRecordsOf, sendRecords } from './produced-records.js';
-import { Documents } from './schemas/documents.js';
+import { plainRecordsOf } from './produced-records.js';
 import { SchemaRegistry, type RegistryAccess } from './schemas/schema-registry.js';
-import { Topics } from './topics.js';
+import { Topics, type KafkaTopic, type TopicsOptions } from './topics.js';
 
-export interface KafkaCommandLogOptions {
+export interface KafkaCommandLogOptions extends TopicsOptions {
   readonly access: BrokerAccess;
-  /** Names of the topics that are read. */
-  readonly topics: readonly string[];
   /** Null if there is no schema registry. Values are then JSON, or stay unchanged. */
   readonly registry?: RegistryAccess | null;
   /** Whether plain records may be appended. */
   readonly isWritable: boolean;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
 }
 
 const ANSWER_TIMEOUT_MS = 5_000;
 const BARRIER_TIMEOUT_MS = 10_000;
 const WRITE_TIMEOUT_MS = 10_000;
-const RETRY_MS = 100;
+const THROTTLED_WAIT_MS_MAX = 2_000;
 const CREDIT_BYTES = 4 * 1024 * 1024;
 
 /**
@@ -62,20 +59,20 @@ export class KafkaCommandLog implements CommandLog {
   private readonly brokers: Brokers;
   private readonly topicList: Topics;
   private readonly offsets: PartitionOffsets;
-  private readonly documents: Documents;
   private readonly tails: PartitionTails;
   private readonly deadlines: DeadlineWheel;
   /** Barrier gates by topic id and partition, so that a recreated topic gets new ones. */
   private readonly gates = new Map<string, BarrierGate>();
+  /** Producers by topic id and partition. */
+  private readonly producers = new Map<string, PartitionProducer>();
   private isClosed = false;
 
   constructor(private readonly options: KafkaCommandLogOptions) {
-    const { access, clock, scheduler, topics, registry = null } = options;
+    const { access, clock, scheduler, registry = null } = options;
     this.brokers = new Brokers(access, scheduler);
-    this.topicList = new Topics(topics, this.brokers, scheduler);
-    this.offsets = new PartitionOffsets(this.brokers, this.topicList);
-    this.documents = new Documents(registry === null ? null : new SchemaRegistry(registry));
-    this.tails = new PartitionTails(this.brokers, this.topicList, this.documents, options);
+    this.topicList = new Topics(options, this.brokers, registry && new SchemaRegistry(registry));
+    this.tails = new PartitionTails(this.brokers, this.topicList, options);
+    this.offsets = new PartitionOffsets(this.brokers, this.topicList, this.tails);
     this.deadlines = new DeadlineWheel(clock, scheduler);
     this.topicList.onRefresh = () => this.tails.wakeAll();
     void this.topicList.refresh();
@@ -96,37 +93,35 @@ export class KafkaCommandLog implements CommandLog {
 
   /** Messages about topics that cannot be read. */
   get problems(): readonly string[] {
-    return [...this.topicList.problems.values(), ...this.tails.rejections];
+    return [...this.topicList.problems.values(), ...this.tails.problems];
   }
 
-  /** Messages about records that open transactions hide from readers. */
-  get hidden(): readonly string[] {
-    return this.tails.hidden;
+  /** Messages about records that open transactions hide from readers, or that are not decoded or applied as their producers meant. */
+  get warnings(): readonly string[] {
+    return [...this.tails.hidden, ...this.topicList.warnings];
   }
 
   async topic(name: string): Promise<LogTopic> {
     return (await this.topicList.find({ topic: name, partition: 0 })).logTopic;
   }
 
-  /** The batch is sent again only after an error which proves that the broker did not take it. */
   async append(target: Target, batch: Buffer, { timeoutMs = WRITE_TIMEOUT_MS } = {}): Promise<AppendResult> {
-    const { clock, isWritable } = this.options;
-    const deadlineMs = clock.monotonicMs() + timeoutMs;
-    for (;;) {
-      const { leaders } = await this.topicList.find(target);
-      if (!isWritable)
-        throw new TidelineError('method-not-allowed', `topic ${target.topic} is only read: see --kafka-write`);
-      const records = plainRecordsOf(batch);
-      const leftMs = deadlineMs - clock.monotonicMs();
-      try {
-        const connection = await this.brokers.connection(leaders[target.partition], 'writes');
-        return await sendRecords(connection, target, records, Math.max(1, Math.ceil(leftMs)));
-      } catch (error) {
-        if (!isTidelineError(error, 'no-leader') || leftMs < RETRY_MS) throw error;
-        await this.topicList.refresh();
-        await pause(this.options.scheduler, RETRY_MS);
-      }
+    const { logTopic, findings } = await this.topicList.find(target);
+    if (!this.options.isWritable)
+      throw new TidelineError('method-not-allowed', `topic ${target.topic} is only read: see --kafka-write`);
+    if (findings.has('decoded')) {
+      const message = `topic ${target.topic} has records with schemas or of Kafka Connect: its other consumers could not read a plain one`;
+      throw new TidelineError('method-not-allowed', message);
     }
+    const key = `${logTopic.id}/${target.partition}`;
+    const producer =
+      this.producers.get(key) ??
+      new PartitionProducer(
+        { ...target, id: logTopic.id },
+        { ...this.options, brokers: this.brokers, topics: this.topicList },
+      );
+    this.producers.set(key, producer);
+    return producer.append(plainRecordsOf(batch), timeoutMs);
   }
 
   async fetch(
@@ -135,28 +130,14 @@ export class KafkaCommandLog implements CommandLog {
     { maxBytes, maxWaitMs }: { readonly maxBytes: number; readonly maxWaitMs: number },
   ): Promise<FetchResult> {
     const topic = await this.topicList.find(target);
-    const { partition } = target;
-    const connection = await this.brokers.connection(topic.leaders[partition], 'immediate');
-    const asked = { partition, fetchOffset: kafkaOffsetOf(from), partitionMaxBytes: maxBytes };
-    const { topics } = await connection.ask(
-      fetch,
-      {
-        maxWaitMs: 0,
-        minBytes: 0,
-        maxBytes,
-        isolationLevel: READ_COMMITTED,
-        topics: [{ topicId: topic.uuid, partitions: [asked] }],
-      },
-      { versionMin: FETCH_VERSION_MIN, timeoutMs: ANSWER_TIMEOUT_MS },
-    );
-    const [answer] = topics[0].partitions;
+    const answer = await this.page(topic, target.partition, from, maxBytes);
     if (answer.errorCode === KafkaError.offsetOutOfRange) throw await this.outOfRange(target, from);
     if (answer.errorCode !== KafkaError.none) throw errorOfPartition(answer.errorCode, nameOf(target));
+    const records = new CommittedRecords(this.options.clock, topic, target.partition);
+    const { batches, nextOffset } = await records.take(answer, from);
     const found = {
-      ...(await new CommittedRecords(this.options.clock, this.documents, { partition, partitions: 1 }).take(
-        answer,
-        from,
-      )),
+      batches,
+      nextOffset,
       commitOffset: asOffset(answer.lastStableOffset),
       logStartOffset: offsetOfKafka(answer.logStartOffset),
     };
@@ -164,18 +145,44 @@ export class KafkaCommandLog implements CommandLog {
     const overdue = new Observable<void>((subscriber) =>
       this.options.scheduler.after(maxWaitMs, () => subscriber.next()),
     );
-    const chunk = await firstValueFrom(this.tail(target, from, { creditBytes: maxBytes }).pipe(takeUntil(overdue)), {
+    const chunks = this.tail(target, from, { creditBytes: maxBytes }).pipe(
+      filter(({ nextOffset }) => nextOffset > from),
+    );
+    const chunk = await firstValueFrom(chunks.pipe(takeUntil(overdue)), {
       defaultValue: null,
     });
     return chunk === null ? found : { ...found, ...chunk };
   }
 
-  tail(target: Target, from: Offset, { creditBytes = CREDIT_BYTES } = {}): Observable<TailChunk> {
+  /** Over a quota, a broker answers without topics and names a time to wait. @throws (rejects) TidelineError `overloaded` … */
+  private async page(topic: KafkaTopic, partition: number, from: Offset, maxBytes: number): Promise<PartitionAnswer> {
+    const partitions = [{ partition, fetchOffset: kafkaOffsetOf(from), partitionMaxBytes: maxBytes }];
+    const asked = [{ topicId: topic.uuid, partitions }];
+    const request = { maxWaitMs: 0, minBytes: 0, maxBytes, isolationLevel: READ_COMMITTED, topics: asked };
+    const limits = { versionMin: FETCH_VERSION_MIN, timeoutMs: ANSWER_TIMEOUT_MS };
+    for (let waitedMs = 0; ;) {
+      const connection = await this.brokers.connection(topic.leaders[partition], 'pages');
+      const { topics, errorCode, throttleTimeMs } = await connection.ask(fetch, request, limits);
+      if (topics.length > 0) return topics[0].partitions[0];
+      if (throttleTimeMs <= 0) throw errorOfPartition(errorCode, nameOf({ topic: topic.logTopic.name, partition }));
+      if ((waitedMs += throttleTimeMs) > THROTTLED_WAIT_MS_MAX)
+        throw new TidelineError('overloaded', `this node is over its quota at Kafka for the next ${throttleTimeMs} ms`);
+      await pause(this.options.scheduler, throttleTimeMs);
+    }
+  }
+
+  tail(target: Target, from: Offset, { creditBytes = CREDIT_BYTES, resumed }: TailOptions = {}): Observable<TailChunk> {
+    const leaderEpoch = (resumed?.term ?? 0) - 1;
     return defer(() => this.topicList.find(target)).pipe(
-      switchMap((topic) => this.tails.open(topic, target.partition, { from, creditBytes })),
+      switchMap((topic) => {
+        for (const finding of resumed?.findings ?? []) topic.findings.add(finding);
+        return this.tails.open({ topic, partition: target.partition, from, leaderEpoch, creditBytes });
+      }),
       catchError((error: unknown) =>
         defer(async () => {
-          throw isTidelineError(error, 'offset-out-of-range') ? await this.outOfRange(target, from) : error;
+          const isExplained =
+            !isTidelineError(error, 'offset-out-of-range') || 'divergedAfter' in toTidelineError(error).details;
+          throw isExplained ? error : await this.outOfRange(target, from);
         }),
       ),
     );
@@ -220,9 +227,10 @@ export class KafkaCommandLog implements CommandLog {
   }
 
   private async outOfRange(target: Target, from: Offset): Promise<TidelineError> {
-    const logStartOffset = offsetOfKafka(await this.offsets.at(target, EARLIEST));
+    const { firstOffset: logStartOffset, lastOffset } = await this.extent(target);
     const message = `offset ${from} is not in ${nameOf(target)}, which begins at ${logStartOffset}`;
-    return new TidelineError('offset-out-of-range', message, { details: { logStartOffset } });
+    const details = { logStartOffset, ...(from > lastOffset + 1 && { divergedAfter: lastOffset }) };
+    return new TidelineError('offset-out-of-range', message, { details });
   }
 
   async close(): Promise<void> {

@@ -1,8 +1,8 @@
 import type { Target } from '#command-log';
 import { KafkaError, LATEST, READ_COMMITTED, fetch, listOffsets, metadata } from '#kafka';
 import { unknownTopic } from '#kernel';
-import { errorOfPartition, type Brokers } from './brokers.js';
-import { FETCH_VERSION_MIN } from './partition-tails.js';
+import { errorOfPartition, nameOf, type Brokers } from './brokers.js';
+import { FETCH_VERSION_MIN, type PartitionTails } from './partition-tails.js';
 import type { KafkaTopic, Topics } from './topics.js';
 
 const ANSWER_TIMEOUT_MS = 5_000;
@@ -21,6 +21,7 @@ export class PartitionOffsets {
   constructor(
     private readonly brokers: Brokers,
     private readonly topics: Topics,
+    private readonly tails: PartitionTails,
   ) {}
 
   /**
@@ -30,8 +31,10 @@ export class PartitionOffsets {
   async end(target: Target): Promise<number> {
     const topic = await this.topics.find(target);
     const key = `${topic.logTopic.id}/${target.partition}`;
-    const known = this.ends.get(key);
+    // Over a quota, a broker answers a Fetch late and mutes its connection. The quota does not count ListOffsets.
+    const known = this.brokers.isThrottled ? undefined : this.ends.get(key);
     const end = (known && (await this.endFrom(topic, target.partition, known))) ?? (await this.ask(target, LATEST));
+    if (end.leaderEpoch !== this.ends.get(key)?.leaderEpoch) this.tails.checkEnd(key, end);
     this.ends.set(key, end);
     return end.offset;
   }
@@ -92,5 +95,3 @@ export class PartitionOffsets {
     }
   }
 }
-
-export const nameOf = ({ topic, partition }: Target): string => `partition ${partition} of topic ${topic}`;

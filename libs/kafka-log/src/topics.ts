@@ -1,47 +1,50 @@
-import { KafkaError, TOPIC_RESOURCE, describeConfigs } from '#kafka';
-import type { LogTopic, Target } from '#command-log';
+import { KafkaError } from '#kafka';
+import type { LogTopic, SharedTopic, Target } from '#command-log';
 import {
-  LIFETIME_MS_MAX,
   PARTITIONS_MAX,
   TOPIC_NAME_PATTERN,
   TidelineError,
   VIEW_DEFAULTS,
   toTidelineError,
   unknownTopic,
+  type Clock,
   type Scheduler,
 } from '#kernel';
 import { BehaviorSubject } from 'rxjs';
 import { CLOSED, errorOfPartition, type Brokers, type TopicMetadata } from './brokers.js';
+import { Documents } from './schemas/documents.js';
+import type { SchemaRegistry } from './schemas/schema-registry.js';
+import { TopicFindings, type FindingsListener } from './topic-findings.js';
+import { KnownSettings, type TopicSettings } from './topic-settings.js';
 
 const REFRESH_MS = 5_000;
 /** The refresh interval while a partition has no leader, or no broker answers. */
 const URGENT_REFRESH_MS = 200;
-/** Kafka's default of `delete.retention.ms`, for topics whose settings this node may not read. */
-const DELETIONS_KEPT_MS = 24 * 3_600_000;
 const NO_LEADER = -1;
 
 /** A topic as the brokers describe it now. */
 export interface KafkaTopic {
   readonly logTopic: LogTopic;
   readonly uuid: Buffer;
-  /** The broker that leads each partition, or NOBODY. */
+  /** The broker that leads each partition, or NO_LEADER. */
   readonly leaders: readonly number[];
+  readonly findings: TopicFindings;
+  readonly documents: Documents;
 }
 
-interface TopicSettings {
-  readonly isCompacted: boolean;
-  readonly retentionMs: number | null;
-  readonly deletionsKeptMs: number;
+export interface TopicsOptions {
+  /** Names of the topics that are read. */
+  readonly topics: readonly string[];
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** Writes a warning to the log. */
+  report?(message: string): void;
 }
-const UNKNOWN_SETTINGS: TopicSettings = { isCompacted: true, retentionMs: null, deletionsKeptMs: DELETIONS_KEPT_MS };
 
 /** The latest metadata of the topics that are read. It is refreshed every few seconds, and after errors. */
-export class Topics {
+export class Topics implements FindingsListener {
   private known: ReadonlyMap<string, KafkaTopic> = new Map();
-  /** Settings by the id of the topic: a view keeps the settings that it was made with. */
-  private readonly settings = new Map<string, TopicSettings>();
-  /** Ids of topics with a key in another partition than `partitionOf` gives. */
-  private readonly scattered = new Set<string>();
+  private readonly settings: KnownSettings;
   readonly changes = new BehaviorSubject<readonly LogTopic[]>([]);
   /** Called after each answer of the brokers. */
   onRefresh: () => void = () => undefined;
@@ -54,10 +57,12 @@ export class Topics {
   isDescribed = false;
 
   constructor(
-    private readonly names: readonly string[],
+    private readonly options: TopicsOptions,
     private readonly brokers: Brokers,
-    private readonly scheduler: Scheduler,
-  ) {}
+    private readonly registry: SchemaRegistry | null,
+  ) {
+    this.settings = new KnownSettings(brokers, options.clock);
+  }
 
   /** Refreshes the metadata. Concurrent callers share one request. Never rejects. */
   refresh(): Promise<void> {
@@ -73,69 +78,53 @@ export class Topics {
           this.problems.has('') ||
           [...this.problems.keys()].some((name) => this.known.has(name)) ||
           [...this.known.values()].some(({ leaders }) => leaders.includes(NO_LEADER));
-        this.stopPolling = this.scheduler.after(isUrgent ? URGENT_REFRESH_MS : REFRESH_MS, () => void this.refresh());
+        this.stopPolling = this.options.scheduler.after(
+          isUrgent ? URGENT_REFRESH_MS : REFRESH_MS,
+          () => void this.refresh(),
+        );
         this.onRefresh();
       });
     return this.asking;
   }
 
   private async ask(): Promise<void> {
-    const described = await this.brokers.metadata(this.names);
+    const described = await this.brokers.metadata(this.options.topics);
+    const settings = await Promise.all(
+      described.map(async (topic) => (problemOf(topic) === null ? this.settings.of(topic.name!, idOf(topic)) : null)),
+    );
     const missing = new Set(this.problems.keys());
     this.problems.clear();
-    const found: TopicMetadata[] = [];
-    const kept: KafkaTopic[] = [];
-    for (const topic of described) {
-      const problem = problemOf(topic);
-      if (problem === null) found.push(topic);
+    const known = new Map<string, KafkaTopic>();
+    for (const [at, topic] of described.entries()) {
+      const name = topic.name!;
+      if (settings[at] !== null) known.set(name, this.describe(topic, settings[at]));
       else {
-        this.problems.set(topic.name!, problem);
+        this.problems.set(name, problemOf(topic) ?? `Kafka does not give the settings of topic ${name}`);
         // One broker may not know the topic for a moment, so the topic is dropped only when it is missing twice.
-        const known = this.known.get(topic.name!);
-        if (known !== undefined && !missing.has(topic.name!)) kept.push(known);
+        if (this.known.has(name) && !missing.has(name)) known.set(name, this.known.get(name)!);
       }
     }
-    const known = await Promise.all(found.map((topic) => this.describe(topic)));
-    this.known = new Map([...known, ...kept].map((topic) => [topic.logTopic.name, topic]));
+    this.known = known;
     this.publish();
     this.isDescribed = true;
   }
 
-  private async describe({ name, topicId, partitions }: TopicMetadata): Promise<KafkaTopic> {
-    const id = `kafka-${topicId.toString('hex')}`;
-    let settings = this.settings.get(id);
-    if (settings === undefined) this.settings.set(id, (settings = await this.settingsOf(name!)));
-    const { isCompacted, retentionMs, deletionsKeptMs } = settings;
+  private describe(topic: TopicMetadata, { isCompacted, retentionMs, deletionsKeptMs }: TopicSettings): KafkaTopic {
+    const { topicId, partitions } = topic;
+    const name = topic.name!;
+    const id = idOf(topic);
+    const before = this.known.get(name)?.logTopic.id === id ? this.known.get(name) : undefined;
+    const findings = before?.findings ?? new TopicFindings(name, this);
+    const { registry, options } = this;
+    const documents = before?.documents ?? new Documents({ topic: name, registry, clock: options.clock, findings });
     // Keys stay where they were when partitions are added.
-    const before = this.known.get(name!)?.logTopic;
-    if (before?.id === id && before.partitions < partitions.length) this.scattered.add(id);
+    if (before !== undefined && before.leaders.length < partitions.length) findings.add('misplaced-keys');
     const leaders = Array.from(partitions, () => NO_LEADER);
     for (const { partition, leaderId } of partitions) leaders[partition] = leaderId;
     const view = { kind: 'map', ...VIEW_DEFAULTS, defaultTtlMs: retentionMs } as const;
-    const shared = {
-      snapshotAgeMsMax: isCompacted ? deletionsKeptMs : null,
-      hasKeysInAnyPartition: this.scattered.has(id),
-    };
-    const logTopic = { name: name!, id, partitions: partitions.length, view, shared };
-    return { logTopic, uuid: Buffer.from(topicId), leaders };
-  }
-
-  /** Returns the topic's settings that matter to a view. Reading them needs the right DESCRIBE_CONFIGS. */
-  private async settingsOf(name: string): Promise<TopicSettings> {
-    const configurationKeys = ['cleanup.policy', 'retention.ms', 'delete.retention.ms'];
-    const { results } = await this.brokers.askAny(describeConfigs, {
-      resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configurationKeys }],
-    });
-    const [{ errorCode, configs }] = results;
-    if (errorCode !== KafkaError.none) return UNKNOWN_SETTINGS;
-    const valueOf = (key: string): string => configs.find((config) => config.name === key)?.value ?? '';
-    const policies = valueOf('cleanup.policy').split(',');
-    const retentionMs = Number(valueOf('retention.ms'));
-    return {
-      isCompacted: policies.includes('compact'),
-      retentionMs: policies.includes('delete') && retentionMs > 0 ? Math.min(retentionMs, LIFETIME_MS_MAX) : null,
-      deletionsKeptMs: Number(valueOf('delete.retention.ms')),
-    };
+    const shared = { snapshotAgeMsMax: isCompacted ? deletionsKeptMs : null, ...sharedOf(findings) };
+    const logTopic = { name, id, partitions: partitions.length, view, shared };
+    return { logTopic, uuid: Buffer.from(topicId), leaders, findings, documents };
   }
 
   private publish(): void {
@@ -143,21 +132,23 @@ export class Topics {
     if (JSON.stringify(topics) !== JSON.stringify(this.changes.value)) this.changes.next(topics);
   }
 
-  /** Marks the topic as having misplaced keys, so that a key is looked up in all partitions from now on. */
-  scatter(id: string): void {
-    if (this.scattered.has(id)) return;
-    this.scattered.add(id);
+  findingsChanged(): void {
     this.known = new Map(
       [...this.known].map(([name, topic]) => {
-        const { logTopic } = topic;
-        if (logTopic.id !== id) return [name, topic];
-        return [
-          name,
-          { ...topic, logTopic: { ...logTopic, shared: { ...logTopic.shared!, hasKeysInAnyPartition: true } } },
-        ];
+        const shared = { ...topic.logTopic.shared!, ...sharedOf(topic.findings) };
+        return [name, { ...topic, logTopic: { ...topic.logTopic, shared } }];
       }),
     );
     this.publish();
+  }
+
+  report(message: string): void {
+    this.options.report?.(message);
+  }
+
+  /** Messages about records that may not have the effect that their producers meant. */
+  get warnings(): readonly string[] {
+    return [...this.known.values()].flatMap(({ findings }) => findings.warnings);
   }
 
   /** Returns the target's cached topic. @throws TidelineError `unknown-topic` · `unknown-partition` · `not-ready` if no broker answers */
@@ -184,7 +175,7 @@ export class Topics {
   }
 
   has(name: string): boolean {
-    return this.names.includes(name);
+    return this.options.topics.includes(name);
   }
 
   close(): void {
@@ -193,9 +184,16 @@ export class Topics {
   }
 }
 
+export const idOf = ({ topicId }: { readonly topicId: Buffer }): string => `kafka-${topicId.toString('hex')}`;
+
+const sharedOf = (findings: TopicFindings): Omit<SharedTopic, 'snapshotAgeMsMax'> => ({
+  hasKeysInAnyPartition: findings.has('misplaced-keys'),
+  findings: findings.all,
+});
+
 const problemOf = ({ errorCode, name, partitions }: TopicMetadata): string | null => {
   if (errorCode !== KafkaError.none) return errorOfPartition(errorCode, `topic ${name}`).message;
-  if (!TOPIC_NAME_PATTERN.test(name!)) return `topic ${name}: names have at most 128 characters here`;
+  if (!TOPIC_NAME_PATTERN.test(name!)) return `topic ${name}: names have at most 249 characters`;
   if (partitions.length > PARTITIONS_MAX) return `topic ${name} has more than ${PARTITIONS_MAX} partitions`;
   return null;
 };

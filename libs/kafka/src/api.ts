@@ -1,5 +1,6 @@
+import { wordsOf } from '#kernel';
 import type { Field, ReadOf } from './field.js';
-import { KafkaReader, KafkaWriter } from './message-bytes.js';
+import { KafkaReader, KafkaWriter, byteLengthOf } from './message-bytes.js';
 import { nullableString } from './field.js';
 
 /**
@@ -79,18 +80,21 @@ export const writeRequest = <Written>(
   return withLength(to.finish());
 };
 
+/** Returns the frame in parts, so that the records of a Fetch response reach the socket without a copy. */
 export const writeResponse = <Written>(
   { key, flexibleFrom, response }: Pick<Api<unknown, never, unknown, Written>, 'key' | 'flexibleFrom' | 'response'>,
   { version, correlationId }: Pick<RequestHeader, 'version' | 'correlationId'>,
   value: Written,
-): Buffer => {
+): readonly Uint8Array[] => {
   const to = new KafkaWriter();
   to.int32(0);
   to.int32(correlationId);
   to.flexible = version >= flexibleFrom;
   if (key !== API_VERSIONS_KEY) to.noTaggedFields();
   response.write(to, value, version);
-  return withLength(to.finish());
+  const parts = to.finishInParts();
+  wordsOf(parts[0]).setInt32(0, byteLengthOf(parts) - LENGTH_BYTES);
+  return parts;
 };
 
 /** `frame` is a response without its length. */

@@ -1,9 +1,11 @@
-import { malformed, type KafkaReader, type KafkaWriter } from './message-bytes.js';
+import { KafkaReader, KafkaWriter, byteLengthOf, malformed } from './message-bytes.js';
 
 /** A part of a message, which reads and writes itself. Where `Written` takes undefined, the writer may leave it out. */
 export interface Field<Read, Written = Read> {
   read(from: KafkaReader, version: number): Read;
   write(to: KafkaWriter, value: Written, version: number): void;
+  /** Present for a tagged field. */
+  readonly tag?: number;
 }
 
 // Any field, whatever it holds: `never` and `unknown` are the ends that every value type lies between.
@@ -62,6 +64,16 @@ export const nullableBytes: Field<Buffer | null, Uint8Array | null> = {
   },
 };
 
+/** Bytes that can also be written from several parts, which the message shares. */
+export const nullableParts: Field<Buffer | null, Uint8Array | readonly Uint8Array[] | null> = {
+  read: (from, version) => nullableBytes.read(from, version),
+  write: (to, value, version) => {
+    if (value === null || ArrayBuffer.isView(value)) return nullableBytes.write(to, value, version);
+    to.length(byteLengthOf(value), 'int32');
+    for (const part of value) to.share(part);
+  },
+};
+
 const present = <Read, Written>(field: Field<Read | null, Written | null>): Field<Read, Written> => ({
   read: (from, version) => {
     const value = field.read(from, version);
@@ -92,19 +104,41 @@ export const nullableArray = <Read, Written>(
 export const array = <Read, Written>(element: Field<Read, Written>): Field<Read[], readonly Written[]> =>
   present(nullableArray(element));
 
-/** Fields in the order in which they are sent. */
+/** A field that flexible versions may send at the end of a struct. It reads as null if it was not sent. */
+export const tagged = <Read, Written>(
+  tag: number,
+  field: Field<Read, Written>,
+): Field<Read | null, Written | null | undefined> => ({ ...field, tag });
+
+/** Fields in the order in which they are sent, and tagged fields in the order of their tags. */
 export const struct = <S extends Fields>(fields: S): Field<StructRead<S>, StructWritten<S>> => {
-  const named = Object.entries(fields);
+  const named = Object.entries(fields).filter(([, { tag }]) => tag === undefined);
+  const optional = Object.entries(fields).filter(([, { tag }]) => tag !== undefined);
   return {
     read: (from, version) => {
       const value: Record<string, unknown> = {};
       for (const [name, field] of named) value[name] = field.read(from, version);
-      from.skipTaggedFields();
+      for (const [name] of optional) value[name] = null;
+      from.taggedFields((tag, sent) => {
+        for (const [name, field] of optional)
+          if (field.tag === tag) value[name] = field.read(new KafkaReader(sent, true), version);
+      });
       return value as StructRead<S>;
     },
     write: (to, value, version) => {
-      for (const [name, field] of named) field.write(to, (value as Record<string, unknown>)[name], version);
-      to.noTaggedFields();
+      const values = value as Record<string, unknown>;
+      for (const [name, field] of named) field.write(to, values[name], version);
+      if (!to.flexible) return;
+      const given = optional.filter(([name]) => (values[name] ?? null) !== null);
+      to.unsignedVarint(given.length);
+      for (const [name, field] of given) {
+        const part = new KafkaWriter(true);
+        field.write(part, values[name], version);
+        const sent = part.finish();
+        to.unsignedVarint(field.tag!);
+        to.unsignedVarint(sent.length);
+        to.raw(sent);
+      }
     },
   };
 };

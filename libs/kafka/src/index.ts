@@ -2,14 +2,22 @@ export * from './api.js';
 export * from './error-numbers.js';
 export { FrameReader, frameOf } from './frame-reader.js';
 export * from './messages/index.js';
+export {
+  BatchWriter,
+  writeBatch,
+  type BatchToWrite,
+  type HeaderRanges,
+  type RangeSource,
+} from './records/batch-writer.js';
 export { openRecords, recordsOf } from './records/codecs.js';
 export type { KafkaRecordCursor } from './records/record-cursor.js';
 export {
+  BATCH_HEAD_BYTES,
+  gzipBatch,
   readBatches,
-  writeBatch,
-  type BatchToWrite,
   type KafkaBatch,
   type KafkaHeader,
   type KafkaRecord,
 } from './records/record-batch.js';
 export * from './consumer-protocol.js';
+export { UNPACKED_BYTES_MAX } from './records/unpacked-bytes.js';

@@ -3,6 +3,9 @@ import { TidelineError } from '#kernel';
 export const malformed = (what: string): TidelineError =>
   new TidelineError('bad-request', `malformed Kafka message: ${what}`);
 
+export const byteLengthOf = (parts: readonly Uint8Array[]): number =>
+  parts.reduce((sum, { length }) => sum + length, 0);
+
 /** Most bytes of an unsigned varint with 32 bits. */
 const VARINT_BYTES_MAX = 5;
 
@@ -62,11 +65,13 @@ export class KafkaReader {
 
   /** Skips the tagged fields at the end of a struct. None of them is needed. */
   skipTaggedFields(): void {
+    this.taggedFields(() => undefined);
+  }
+
+  taggedFields(visit: (tag: number, bytes: Buffer) => void): void {
     if (!this.flexible) return;
-    for (let count = this.unsignedVarint(); count > 0; count--) {
-      this.unsignedVarint();
-      this.take(this.unsignedVarint());
-    }
+    for (let count = this.unsignedVarint(); count > 0; count--)
+      visit(this.unsignedVarint(), this.lend(this.unsignedVarint()));
   }
 
   private take(length: number): number {
@@ -78,11 +83,15 @@ export class KafkaReader {
 }
 
 const FIRST_CAPACITY = 512;
+/** Shorter parts are copied, which costs less than handing them to a socket one by one. */
+const SHARED_BYTES_MIN = 8 * 1024;
 
 /** Writes a message of Kafka's protocol into a buffer that grows. */
 export class KafkaWriter {
   private bytes = Buffer.allocUnsafe(FIRST_CAPACITY);
   private position = 0;
+  /** The parts that are not copied, each with the position in `bytes` before which it belongs. */
+  private readonly shared: { readonly at: number; readonly part: Uint8Array }[] = [];
 
   constructor(public flexible = false) {}
 
@@ -126,13 +135,32 @@ export class KafkaWriter {
     this.bytes.set(value, at);
   }
 
+  /** Writes bytes like `raw`, but may keep a reference to them instead of a copy. They must not change afterwards. */
+  share(part: Uint8Array): void {
+    if (part.length < SHARED_BYTES_MIN) this.raw(part);
+    else this.shared.push({ at: this.position, part });
+  }
+
   noTaggedFields(): void {
     if (this.flexible) this.unsignedVarint(0);
   }
 
   /** Returns the bytes that were written. Nothing may be written after. */
   finish(): Buffer {
-    return this.bytes.subarray(0, this.position);
+    return this.shared.length === 0 ? this.bytes.subarray(0, this.position) : Buffer.concat(this.finishInParts());
+  }
+
+  /** Ends like `finish`, without copying the shared parts. */
+  finishInParts(): Uint8Array[] {
+    const parts: Uint8Array[] = [];
+    let start = 0;
+    for (const { at, part } of this.shared) {
+      if (at > start) parts.push(this.bytes.subarray(start, at));
+      parts.push(part);
+      start = at;
+    }
+    if (this.position > start) parts.push(this.bytes.subarray(start, this.position));
+    return parts;
   }
 
   private reserve(length: number): number {

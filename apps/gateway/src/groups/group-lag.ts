@@ -1,6 +1,7 @@
+import type { PartitionProgress } from '#api';
 import { SYSTEM_USER } from '../access/user.js';
 import type { GatewayTime } from '../service/gateway-options.js';
-import type { Groups, PartitionProgress } from './groups.js';
+import type { Groups } from './groups.js';
 
 /** The least time between two refreshes of the lag. */
 const REFRESH_MS = 5_000;

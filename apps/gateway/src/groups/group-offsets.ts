@@ -1,8 +1,9 @@
 import type { LogTopic } from '#command-log';
-import { TidelineError, isTidelineError } from '#kernel';
+import { TidelineError, ancestryOf, isTidelineError } from '#kernel';
+import type { CommittedOffset, GroupStore, PartitionOfTopic } from '#groups';
 import { SYSTEM_USER } from '../access/user.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
-import { partitionName, type CommittedOffset, type GroupStore, type PartitionOfTopic } from './group-store.js';
+import { partitionName } from './view-group-store.js';
 
 export interface TopicPartition {
   readonly topic: string;
@@ -14,6 +15,10 @@ export interface TopicOffset extends TopicPartition {
   readonly offset: number;
   readonly metadata: string;
 }
+
+/** Returns where a group continues, or null if it has committed no position. */
+export const positionOf = (committed: TopicOffset | null): number | null =>
+  committed === null || committed.offset < 0 ? null : committed.offset;
 
 /** The most bytes of metadata that a client may commit with an offset. */
 export const METADATA_BYTES_MAX = 4_096;
@@ -45,18 +50,27 @@ export class GroupOffsets {
           if (isTidelineError(error, 'unknown-topic') || isTidelineError(error, 'unknown-partition')) return null;
           throw error;
         });
-        const found = known === null ? undefined : committed.get(partitionName(known));
-        return found === undefined ? null : { ...place, offset: found.offset, metadata: found.metadata };
+        if (known === null) return null;
+        const found = committed.get(partitionName(known));
+        if (found !== undefined) return { ...place, offset: found.offset, metadata: found.metadata };
+        // A group that was reading the parent continues with the child's first record, whatever its `auto.offset.reset` says.
+        const ancestry = ancestryOf(this.topics.known(place.topic) ?? {}, place.partition);
+        const read = ancestry
+          .map(({ parent }) => committed.get(partitionName({ ...known, partition: parent })))
+          .find((each) => each !== undefined);
+        return read === undefined || read.offset < 0 ? null : { ...place, offset: ancestry[0].fence + 1, metadata: '' };
       }),
     );
   }
 
-  /** @throws (rejects) TidelineError `unknown-topic` · `unknown-partition` · `bad-request` */
+  /**
+   * A negative offset is stored, as in Kafka, and means that the group has no position. kafkajs commits −1 or −2 to begin anew.
+   * @throws (rejects) TidelineError `unknown-topic` · `unknown-partition` · `bad-request`
+   */
   commitsOf(offsets: readonly TopicOffset[]): Promise<readonly CommittedOffset[]> {
     return Promise.all(
       offsets.map(async ({ topic, partition, offset, metadata }) => {
-        if (!Number.isSafeInteger(offset) || offset < 0)
-          throw new TidelineError('bad-request', `${offset} is not an offset`);
+        if (!Number.isSafeInteger(offset)) throw new TidelineError('bad-request', `${offset} is not an offset`);
         if (Buffer.byteLength(metadata) > METADATA_BYTES_MAX)
           throw new TidelineError('record-too-large', `metadata have at most ${METADATA_BYTES_MAX} bytes`);
         return { ...(await this.placeOf({ topic, partition })), offset, metadata };

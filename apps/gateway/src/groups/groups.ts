@@ -1,56 +1,22 @@
-import type { CommandLog, GroupCalls, GroupHost } from '#command-log';
+import type { GroupProgress, GroupSummary, PartitionProgress } from '#api';
+import type { GroupCalls } from '#command-log';
 import { readAssignment } from '#kafka';
 import { TidelineError, asOffset, type Offset } from '#kernel';
+import { GroupCoordinator, type GroupRecord, type StoredGroup } from '#groups';
 import { SYSTEM_USER, type User } from '../access/user.js';
-import type { GatewayTime } from '../service/gateway-options.js';
-import type { SystemServices } from '../service/gateway-services.js';
-import type { RecordsEnd } from '../service/records-end.js';
+import type { RecordsEnd } from '../service/records/records-end.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
-import { GroupCoordinator } from './group-coordinator.js';
-import { GroupOffsets, type TopicOffset, type TopicPartition } from './group-offsets.js';
-import type { GroupRecord } from './group-record.js';
-import { ViewGroupStore, type StoredGroup } from './group-store.js';
+import { GroupLeadership, type LeadershipParts } from './group-leadership.js';
+import { GroupOffsets, positionOf, type TopicOffset, type TopicPartition } from './group-offsets.js';
+import { HeldChildren } from './held-children.js';
+import { ViewGroupStore } from './view-group-store.js';
 import { TopicConsumers } from './topic-consumers.js';
 
-export interface GroupsParts {
-  readonly system: SystemServices;
+export interface GroupsParts extends LeadershipParts {
   readonly topics: TopicDirectory;
   readonly recordsEnd: RecordsEnd;
-  readonly log: CommandLog;
-  readonly time: GatewayTime;
   /** Undefined if the log is not a Tideline cluster. */
   readonly calls: GroupCalls | undefined;
-  /** Undefined if this process has no log node, and so cannot be the coordinator. */
-  readonly localNode: GroupHost | undefined;
-}
-
-export interface GroupSummary {
-  readonly group: string;
-  readonly state: 'empty' | 'rebalancing' | 'stable';
-  /** The members' assignment strategy, or null if the group is empty. */
-  readonly protocol: string | null;
-  readonly members: number;
-}
-
-/** `lag` counts the offsets from the committed one to the end of the records. It is null if nothing was committed. */
-export interface PartitionProgress extends TopicPartition {
-  readonly committedOffset: number | null;
-  readonly endOffset: number | null;
-  readonly lag: number | null;
-  readonly member: string | null;
-}
-
-export interface GroupDescription extends Omit<GroupSummary, 'members'> {
-  readonly generation: number;
-  readonly members: readonly {
-    readonly id: string;
-    readonly instanceId: string | null;
-    readonly clientId: string;
-    readonly clientHost: string;
-    readonly partitions: readonly TopicPartition[];
-  }[];
-  readonly partitions: readonly PartitionProgress[];
-  readonly lag: number;
 }
 
 const GROUP_NAME_BYTES_MAX = 255;
@@ -62,26 +28,25 @@ const GROUP_NAME_BYTES_MAX = 255;
 export class Groups {
   readonly offsets: GroupOffsets;
   readonly store: ViewGroupStore;
-  /** Null if this process has no log node. */
+  readonly leadership: GroupLeadership;
+  /** Null if the log is not a Tideline cluster. */
   readonly coordinator: GroupCoordinator | null = null;
+  /** Takes the members' `sync` calls in the coordinator's place. Null if there is no coordinator. */
+  readonly children: HeldChildren | null = null;
+  /** The coordinator's side of members' calls, which log nodes offer. Null if there is no coordinator. */
+  readonly consumers: GroupCalls | null = null;
 
   constructor(private readonly parts: GroupsParts) {
-    const { system, topics, log, time, localNode } = parts;
+    const { system, topics, time, calls } = parts;
     this.store = new ViewGroupStore(system);
     this.offsets = new GroupOffsets(this.store, topics);
-    if (localNode === undefined) return;
-    const leadership = {
-      get isHere(): boolean {
-        return system.groups.leader.node === localNode.id;
-      },
-      async confirm(): Promise<boolean> {
-        if (system.topics.known(system.groups.target.topic) === null) return false;
-        await log.barrier(system.groups.target);
-        return leadership.isHere;
-      },
-    };
+    const leadership = (this.leadership = new GroupLeadership(parts));
+    if (calls === undefined) return;
     this.coordinator = new GroupCoordinator({ store: this.store, leadership, time });
-    localNode.groupCoordinator = new TopicConsumers({ coordinator: this.coordinator, offsets: this.offsets, time });
+    const coordinating = { ...parts, coordinator: this.coordinator, offsets: this.offsets };
+    this.children = new HeldChildren(coordinating);
+    this.consumers = new TopicConsumers({ ...coordinating, children: this.children });
+    leadership.serve(this.consumers);
   }
 
   /** @throws TidelineError `forbidden` · `bad-request` */
@@ -107,11 +72,11 @@ export class Groups {
   }
 
   /** @throws (rejects) TidelineError `unknown-group` · `forbidden` */
-  async describe(user: User, group: string): Promise<GroupDescription> {
+  async describe(user: User, group: string): Promise<GroupProgress> {
     this.allow(user, group);
     const { record } = await this.existing(group);
     const members = record.members.map(({ id, instanceId, clientId, clientHost, assignment }) => {
-      const partitions = assignedTo(record, assignment);
+      const partitions = assignedTo(record, assignment).filter(({ topic }) => user.mayKnow(topic));
       return { id, instanceId, clientId, clientHost, partitions };
     });
     const partitions = await this.progress(user, await this.offsets.of(group), members);
@@ -138,15 +103,19 @@ export class Groups {
     if (forgotten.length > 0) await this.store.change(group, version, { forgotten });
   }
 
-  /** Removes an empty group and its offsets. @throws (rejects) TidelineError `unknown-group` · `group-not-empty` */
+  /** Removes an empty group and its offsets. @throws (rejects) TidelineError `forbidden` · `unknown-group` · `group-not-empty` */
   async remove(user: User, group: string): Promise<void> {
     this.allow(user, group);
     await this.existing(group);
+    if ((await this.offsets.of(group)).some(({ topic }) => !user.may('read', topic)))
+      throw new TidelineError('forbidden', `group ${group} has offsets in a topic that this user may not read`);
     await this.store.remove(group, (await this.empty(group)).version);
   }
 
   close(): void {
+    this.leadership.close();
     this.coordinator?.close();
+    this.children?.close();
   }
 
   private async existing(group: string): Promise<StoredGroup> {
@@ -174,7 +143,7 @@ export class Groups {
       if (!place) found.set(name, (place = { topic, partition, offset: null, member: null }));
       return place;
     };
-    for (const each of committed) at(each).offset = each.offset;
+    for (const each of committed) at(each).offset = positionOf(each);
     for (const { id, partitions } of members) for (const each of partitions) at(each).member = id;
     const shown = [...found.values()]
       .filter(({ topic }) => user.mayKnow(topic))

@@ -9,10 +9,10 @@ import {
 } from '#kafka';
 import { TidelineError } from '#kernel';
 import type { GroupAssignment, GroupJoinRequest } from '#wire';
+import type { Joined, GroupCoordinator } from '#groups';
 import type { GatewayTime } from '../service/gateway-options.js';
-import type { Joined } from './consumer-group.js';
-import type { GroupCoordinator } from './group-coordinator.js';
-import type { GroupOffsets, TopicOffset } from './group-offsets.js';
+import { positionOf, type GroupOffsets, type TopicOffset } from './group-offsets.js';
+import { HeldChildren } from './held-children.js';
 
 interface GroupMember {
   readonly group: string;
@@ -34,6 +34,7 @@ export class TopicConsumers implements GroupCalls {
   constructor(
     private readonly parts: {
       readonly coordinator: GroupCoordinator;
+      readonly children: HeldChildren;
       readonly offsets: GroupOffsets;
       readonly time: GatewayTime;
     },
@@ -66,7 +67,7 @@ export class TopicConsumers implements GroupCalls {
   }
 
   private async joinAndSync({ group, member, topics, ...request }: GroupJoinRequest): Promise<GroupAssignment> {
-    const { coordinator, offsets } = this.parts;
+    const { coordinator, children, offsets } = this.parts;
     const joined = await coordinator.join(group, {
       ...request,
       memberId: '',
@@ -77,7 +78,7 @@ export class TopicConsumers implements GroupCalls {
       protocols: [{ name: RANGE, metadata: writeSubscription(topics) }],
     });
     const { generation, leader } = joined;
-    const { assignment } = await coordinator.sync(group, {
+    const { assignment } = await children.sync(group, {
       ...identityOf({ member, generation }),
       protocolType: null,
       protocol: null,
@@ -87,7 +88,7 @@ export class TopicConsumers implements GroupCalls {
       partitions.map((partition) => ({ topic, partition })),
     );
     const committed = await offsets.at(group, places);
-    return { generation, partitions: places.map((place, i) => ({ ...place, offset: committed[i]?.offset ?? null })) };
+    return { generation, partitions: places.map((place, i) => ({ ...place, offset: positionOf(committed[i]) })) };
   }
 
   private async assign({ members }: Joined) {

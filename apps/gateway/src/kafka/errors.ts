@@ -1,7 +1,10 @@
-import { toTidelineError, type ErrorCode } from '#kernel';
+import { TidelineError, isMemoryFull, toTidelineError, type ErrorCode } from '#kernel';
 import { KafkaError } from '#kafka';
 
 export { KafkaError };
+
+export const NO_TRANSACTIONS =
+  'Tideline does not support Kafka transactions: remove transactional.id, and keep enable.idempotence';
 
 const NUMBERS: Partial<Record<ErrorCode, number>> = {
   'unknown-topic': KafkaError.unknownTopicOrPartition,
@@ -17,24 +20,61 @@ const NUMBERS: Partial<Record<ErrorCode, number>> = {
   'not-leader': KafkaError.leaderNotAvailable,
   'no-leader': KafkaError.leaderNotAvailable,
   'not-ready': KafkaError.leaderNotAvailable,
+  repartitioned: KafkaError.leaderNotAvailable,
   'shutting-down': KafkaError.leaderNotAvailable,
   overloaded: KafkaError.notEnoughReplicas,
   'storage-full': KafkaError.storageError,
   'sequence-gap': KafkaError.outOfOrderSequence,
+  'sequence-reused': KafkaError.duplicateSequence,
   'unsupported-version': KafkaError.unsupportedVersion,
   unauthorized: KafkaError.saslAuthenticationFailed,
   forbidden: KafkaError.topicAuthorizationFailed,
 };
 
+/** A refusal for which Kafka has a more exact number than Tideline has a code. */
+export class KafkaRefusal extends TidelineError {
+  constructor(
+    readonly errorNumber: number,
+    message: string,
+  ) {
+    super('bad-request', message);
+  }
+}
+
 /** Returns Kafka's error number for a call about topics or records. */
 export const errorNumberOf = (thrown: unknown): number => {
-  const { code, outcome } = toTidelineError(thrown);
+  if (thrown instanceof KafkaRefusal) return thrown.errorNumber;
+  const { code, outcome, details } = toTidelineError(thrown);
   if (code === 'internal') return KafkaError.unknownServerError;
-  return outcome === 'unknown' ? KafkaError.requestTimedOut : (NUMBERS[code] ?? KafkaError.unknownServerError);
+  if (outcome === 'unknown') return KafkaError.requestTimedOut;
+  // Producers would retry a storage error in silence until their timeout.
+  if (isMemoryFull({ code, details })) return KafkaError.policyViolation;
+  if (details['isOldEpoch'] === true) return KafkaError.invalidProducerEpoch;
+  return NUMBERS[code] ?? KafkaError.unknownServerError;
 };
+
+/** The codes of a fetch that may succeed later, besides those that are always retriable. A view may be slow, or not know a new topic yet. */
+const PASSING_IN_FETCHES: readonly ErrorCode[] = ['timeout', 'unknown-view'];
+
+/** Returns Kafka's error number for a partition of a fetch. Java's consumer throws at the numbers that tell a producer to retry. */
+export const fetchErrorNumberOf = (thrown: unknown): number => {
+  const { code, retriable } = toTidelineError(thrown);
+  return retriable || PASSING_IN_FETCHES.includes(code) ? KafkaError.notLeaderOrFollower : errorNumberOf(thrown);
+};
+
+export interface Rejection {
+  readonly errorCode: number;
+  readonly errorMessage: string;
+}
+
+export const rejectionOf = (thrown: unknown): Rejection => ({
+  errorCode: errorNumberOf(thrown),
+  errorMessage: toTidelineError(thrown).message,
+});
 
 const GROUP_NUMBERS: Partial<Record<ErrorCode, number>> = {
   'not-leader': KafkaError.notCoordinator,
+  overloaded: KafkaError.coordinatorNotAvailable,
   'unknown-group': KafkaError.groupIdNotFound,
   'group-not-empty': KafkaError.nonEmptyGroup,
   'group-full': KafkaError.groupMaxSizeReached,

@@ -12,6 +12,7 @@ import {
 } from '#kafka';
 import type { SaslLogin } from '../access/sasl-login.js';
 import type { User } from '../access/user.js';
+import type { Sender } from '../service/memory/arriving-requests.js';
 import { KafkaError } from './errors.js';
 import { HANDLER_TABLE, versionsAnswer } from './handlers/handler-table.js';
 import type { AnyHandler, KafkaClient } from './handlers/handler.js';
@@ -40,7 +41,7 @@ interface Request {
   readonly handler: AnyHandler;
   state: 'waiting' | 'begun' | 'done';
   /** Null until the request is done, and if the client expects no answer. */
-  answer: Buffer | null;
+  answer: readonly Uint8Array[] | null;
 }
 
 const mayShare = (earlier: AnyHandler, later: AnyHandler): boolean =>
@@ -51,10 +52,12 @@ const mayShare = (earlier: AnyHandler, later: AnyHandler): boolean =>
 const isProduce = ({ handler }: Request): boolean => handler.sharesConnection === 'with-all';
 
 /** One Kafka client's connection. Requests are answered in order, although some run concurrently. */
-export class KafkaConnection implements KafkaClient {
+export class KafkaConnection implements KafkaClient, Sender {
   readonly host: string;
+  software = '';
   login: SaslLogin | null = null;
   sendsBareTokens = false;
+  fetchedBytes = 0;
   private isAnsweringToken = false;
   private currentUser: User;
   private forgetUser = (): void => undefined;
@@ -80,6 +83,7 @@ export class KafkaConnection implements KafkaClient {
       this.frames.push(chunk);
       this.readFrames();
     });
+    server.services.arrivals.follow(socket, this);
     // A `close` event follows every error.
     socket.on('error', () => undefined);
     socket.on('drain', () => {
@@ -116,6 +120,18 @@ export class KafkaConnection implements KafkaClient {
     this.socket.destroy();
   }
 
+  get requestBytes(): number {
+    return this.frames.pendingBytes + this.bytesInFlight;
+  }
+
+  answerBytes(): number {
+    return this.fetchedBytes + this.socket.writableLength;
+  }
+
+  drop(): void {
+    this.close();
+  }
+
   private get isFull(): boolean {
     return (
       this.isAnsweringToken ||
@@ -141,7 +157,7 @@ export class KafkaConnection implements KafkaClient {
       return;
     }
     if (this.isFull) socket.pause();
-    else if (socket.isPaused()) socket.resume();
+    else if (socket.isPaused() && !server.services.arrivals.holdsBack(this)) socket.resume();
   }
 
   private receive(frame: Buffer): void {
@@ -218,17 +234,23 @@ export class KafkaConnection implements KafkaClient {
     }
   }
 
-  private end(request: Request, answer: Buffer | null): void {
+  private end(request: Request, answer: Request['answer']): void {
     request.state = 'done';
     request.answer = answer;
     if (isProduce(request) && this.inState('begun').length === 0) this.pace.ended(this.inState('waiting').length);
     while (this.requests.at(0)?.state === 'done') {
       const { answer: next, bytes } = this.requests.shift()!;
       this.bytesInFlight -= bytes;
-      if (next !== null && !this.socket.destroyed) this.socket.write(next);
+      if (next !== null && !this.socket.destroyed) this.send(next);
     }
     this.beginNext();
     if (this.socket.isPaused()) this.readFrames();
+  }
+
+  private send(parts: readonly Uint8Array[]): void {
+    this.socket.cork();
+    for (const part of parts) this.socket.write(part);
+    this.socket.uncork();
   }
 
   /** Closes the connection, because a request that cannot be parsed cannot be answered. */

@@ -1,35 +1,53 @@
 import type { Socket } from 'node:net';
+import { Logger } from '@nestjs/common';
+import { seldom } from '#platform';
 import type { ClusterDescription } from '#command-log';
-import type { Address } from '#platform';
 import type { Access } from '../access/access.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { Brokers } from './brokers.js';
+import { Brokers, NO_BROKER, type Broker } from './brokers.js';
+import { RecordTimes } from './record-times.js';
 import { KafkaConnection } from './kafka-connection.js';
+import { LogStarts } from './log-starts.js';
 import { MisplacedKeys } from './misplaced-keys.js';
 import { FetchWaiters } from './fetch-waiters.js';
 import { EmptyRanges } from './empty-ranges.js';
+import { PageSource } from './page-source.js';
+import { SharedPages } from './shared-pages.js';
 import { TopicIds } from './topic-ids.js';
 
 /** The state that all Kafka clients of this node share. */
 export class KafkaServer {
   readonly topicIds: TopicIds;
+  readonly pages: SharedPages;
   readonly fetchWaiters: FetchWaiters;
+  readonly logStarts: LogStarts;
+  readonly recordTimes: RecordTimes;
   readonly emptyRanges = new EmptyRanges();
   readonly misplacedKeys = new MisplacedKeys();
-  /** The address at which clients reach this node. */
-  address: Address = { host: '', port: 0 };
+  /** This gateway as clients know it. It is set once the port is open. */
+  broker: Broker = { nodeId: NO_BROKER, host: '', port: 0, rack: null };
   private readonly connections = new Set<KafkaConnection>();
+  private readonly warn: (line: string) => void;
 
   constructor(
     readonly services: GatewayServices,
     readonly access: Access,
   ) {
+    this.warn = seldom(services.time.clock, (line) => new Logger('kafka').warn(line));
     this.topicIds = new TopicIds(services.topics);
-    this.fetchWaiters = new FetchWaiters(services.records);
+    this.pages = new SharedPages(new PageSource(services), services);
+    this.fetchWaiters = new FetchWaiters(this.pages, services.time.clock);
+    this.logStarts = new LogStarts(services);
+    this.recordTimes = new RecordTimes(services);
   }
 
   brokersOf(cluster: ClusterDescription): Brokers {
-    return new Brokers(cluster, this.address);
+    return new Brokers(cluster, this.broker, this.services.peers.all);
+  }
+
+  /** Logs why a client is refused, since not every client shows the message that it is sent. */
+  noteRefusal(clientId: string, reason: string): void {
+    this.warn(`client ${JSON.stringify(clientId.slice(0, 100))} is refused. ${reason}`);
   }
 
   accept(socket: Socket): void {
@@ -40,5 +58,6 @@ export class KafkaServer {
 
   close(): void {
     for (const connection of this.connections) connection.close();
+    this.pages.cache.close();
   }
 }

@@ -16,13 +16,17 @@ export class MisplacedKeys {
 
   /** Checks only the first key of a batch, since all its keys come from one client. */
   check(
-    { id, name, partitions, view }: LogTopic,
+    { id, name, partitions, view, splits }: LogTopic,
     partition: number,
     records: readonly KafkaRecord[],
     clientId: string,
   ): void {
     if (partitions === 1 || view.kind === 'none' || this.warned.has(id) || this.warned.size >= WARNED_TOPICS_MAX)
       return;
+    // The keys of a topic that was split are forwarded to their partitions.
+    if (splits !== undefined) return;
+    // Kafka Streams writes a changelog record to the partition of its task, whatever the key, and no partitioner changes that.
+    if (name.endsWith('-changelog')) return;
     const key = records.find((record) => record.key !== null)?.key;
     if (!key || partitionOf(key, partitions) === partition) return;
     this.warned.add(id);

@@ -1,74 +1,129 @@
 import { asOffset, type Offset } from '#kernel';
-import { writeBatch, type KafkaRecord } from '#kafka';
-import type { Target } from '#command-log';
-import { batchIsControl, decodeRecords, forEachBatch } from '#wire';
+import type { LogExtent, Target } from '#command-log';
 import type { User } from '../access/user.js';
-import { newLogStart, type RecordReader } from '../service/record-reader.js';
-import { KafkaError, errorNumberOf } from './errors.js';
-import type { EmptyRanges } from './empty-ranges.js';
-import { toKafka } from './records.js';
+import { newLogStart } from '../service/records/record-reader.js';
+import { KafkaError, fetchErrorNumberOf } from './errors.js';
+import type { FetchedBatch } from './fetched-batches.js';
+import type { KafkaServer } from './kafka-server.js';
+import type { PageReader } from './shared-pages.js';
+
+export interface Room {
+  /** The bytes that the answer may still take. */
+  readonly bytes: number;
+  /** Whether the answer has no records yet. Its first batch may exceed every limit, or its reader could never pass that batch. */
+  readonly isEmpty: boolean;
+}
 
 /** Reads one partition for one request, and holds the records found so far. */
-export class PartitionRead {
+export class PartitionRead implements PageReader {
   errorCode: number = KafkaError.none;
-  records: Buffer | null = null;
   /** At the end of the log, this is the offset after the last record, because clients compute their lag from it. */
   highWatermark = -1;
   logStartOffset = -1;
   /** The next offset to read. It skips Raft's own entries. */
   next: Offset;
+  bytes = 0;
+  /** Whether the partition has more records than fit into the answer. */
+  isFull = false;
+  /** The batches found so far. They are parts of shared pages. */
+  readonly records: Buffer[] = [];
+  readonly arrivedAt: number;
+  extent: LogExtent | null = null;
+  /** The offset after the last record found, or the one that was asked for. */
+  private recordsEnd: number;
   private readonly partition: string;
 
   constructor(
+    private readonly server: KafkaServer,
     private readonly user: User,
     readonly target: Target,
-    private readonly fetchOffset: number,
-    private readonly emptyRanges: EmptyRanges,
+    private readonly asked: { readonly fetchOffset: number; readonly partitionMaxBytes: number },
   ) {
     this.partition = `${target.id ?? target.topic}/${target.partition}`;
-    this.next = emptyRanges.skipFrom(this.partition, asOffset(Math.max(1, fetchOffset)));
+    this.arrivedAt = server.pages.tick();
+    this.recordsEnd = asked.fetchOffset;
+    this.next = server.emptyRanges.skipFrom(this.partition, asOffset(Math.max(1, asked.fetchOffset)));
   }
 
+  /** Whether waiting could add nothing. */
   get isDone(): boolean {
-    return this.records !== null || this.errorCode !== KafkaError.none;
+    return this.isFull || this.errorCode !== KafkaError.none;
   }
 
-  get bytes(): number {
-    return this.records?.length ?? 0;
-  }
-
-  /** Reads the available records without waiting. */
-  async run(reader: RecordReader, maxBytes: number): Promise<void> {
+  /** Adds the available records that fit, without waiting. */
+  async run(room: Room): Promise<void> {
+    const bytesMax = Math.min(this.asked.partitionMaxBytes, this.bytes + room.bytes);
     try {
-      while (!this.isDone) if (await this.readPage(reader, maxBytes)) return;
+      if (this.bytes >= bytesMax && !room.isEmpty) await this.findEnd();
+      else while (!this.isFull) if (await this.readPage(bytesMax, room.isEmpty)) return;
     } catch (error) {
-      const moved = this.fetchOffset === 0 ? newLogStart(error, this.next) : null;
-      if (moved === null) this.errorCode = errorNumberOf(error);
-      else {
+      const moved = this.recordsEnd === 0 ? newLogStart(error, this.next) : null;
+      if (moved !== null) {
         this.next = moved;
-        await this.run(reader, maxBytes);
+        await this.run(room);
       }
+      // The records found so far are sent, and the next fetch meets the error.
+      else if (this.bytes > 0) this.isFull = true;
+      else this.errorCode = fetchErrorNumberOf(error);
     }
   }
 
+  /** Whether the log is known to end at `next`, so that it need not be read. It then fills in the offsets of the answer. */
+  isQuiet(): boolean {
+    const { server, user, target, next } = this;
+    const start = server.fetchWaiters.startIfQuiet(target, next);
+    if (start === null || start > next || !user.may('read', target.topic)) return false;
+    this.logStartOffset = start;
+    this.highWatermark = this.recordsEnd;
+    return true;
+  }
+
+  /** Begins to convert the records that the consumer will ask for next, if this answer leaves some. */
+  readAhead(): void {
+    if (this.isFull && this.next < this.highWatermark)
+      this.server.pages.readAhead(this.target, this.next, this.asked.partitionMaxBytes);
+  }
+
+  /** Finds the offsets of a partition for whose records there is no room. */
+  private async findEnd(): Promise<void> {
+    const { server, user, target } = this;
+    this.highWatermark = await server.services.recordsEnd.of(user, target);
+    this.logStartOffset = await server.logStarts.of(target);
+    this.isFull = true;
+  }
+
   /** Returns whether the end of the log is reached. */
-  private async readPage(reader: RecordReader, maxBytes: number): Promise<boolean> {
-    const from = this.next;
-    const page = await reader.fetch(this.user, this.target, from, { maxBytes, maxWaitMs: 0 });
-    const records: KafkaRecord[] = [];
-    forEachBatch(page.batches, (at) => {
-      if (batchIsControl(page.batches, at)) return;
-      for (const record of decodeRecords(page.batches, at)) if (record.offset >= from) records.push(toKafka(record));
-    });
-    const isAtEnd = page.nextOffset > page.commitOffset || page.nextOffset <= from;
-    const last = records.at(-1);
+  private async readPage(bytesMax: number, isFirst: boolean): Promise<boolean> {
+    const { user, target, next: from } = this;
+    const { pages, emptyRanges } = this.server;
+    user.allowAll('read', target.topic);
+    const page = await pages.pageAt(this, from, this.asked.partitionMaxBytes);
+    // The user's rights may have changed during the read.
+    user.allowAll('read', target.topic);
+    // A shared page may be older than the request.
+    const commitOffset = Math.max(page.commitOffset, this.extent?.lastOffset ?? 0);
+    const logStartOffset = this.extent?.firstOffset ?? Infinity;
+    this.logStartOffset = logStartOffset <= from ? logStartOffset : Math.min(page.logStartOffset, from);
+    this.highWatermark = commitOffset + 1;
+    for (const batch of page.batches) {
+      if (batch.lastOffset < from || this.take(batch, bytesMax, isFirst)) continue;
+      this.isFull = true;
+      return false;
+    }
+    pages.cache.markRead(page);
+    const quietFrom = this.next;
     this.next = asOffset(Math.max(from, page.nextOffset));
-    this.logStartOffset = page.logStartOffset;
-    if (isAtEnd) this.highWatermark = last === undefined ? this.fetchOffset : last.offset + 1;
-    else this.highWatermark = page.commitOffset + 1;
-    if (last !== undefined) this.records = writeBatch({ records });
-    const quietFrom = last === undefined ? from : asOffset(last.offset + 1);
-    if (this.next > quietFrom) this.emptyRanges.add(this.partition, { from: quietFrom, next: this.next });
+    if (this.next > quietFrom) emptyRanges.add(this.partition, { from: quietFrom, next: this.next });
+    const isAtEnd = page.nextOffset > commitOffset || page.nextOffset <= from;
+    if (isAtEnd) this.highWatermark = this.recordsEnd;
     return isAtEnd;
+  }
+
+  private take({ bytes, lastOffset }: FetchedBatch, bytesMax: number, isFirst: boolean): boolean {
+    if (this.bytes + bytes.length > bytesMax && !(isFirst && this.bytes === 0)) return false;
+    this.records.push(bytes);
+    this.bytes += bytes.length;
+    this.recordsEnd = this.next = asOffset(lastOffset + 1);
+    return true;
   }
 }

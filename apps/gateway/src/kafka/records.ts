@@ -1,35 +1,50 @@
 import { TidelineError } from '#kernel';
-import type { KafkaHeader, KafkaRecord } from '#kafka';
-import { TTL_MS_MAX, USER_HEADER, decodeOp, type LogRecord, type RecordInput } from '#wire';
-import type { GatewayLimits } from '../service/gateway-options.js';
-import { checkRecordBytes, checkRecordKey } from '../service/record-json.js';
+import type { HeaderRanges, KafkaHeader, KafkaRecord } from '#kafka';
+import {
+  OP_HEADER,
+  TTL_MS_MAX,
+  USER_HEADER,
+  asEvent,
+  decodeOp,
+  type LogRecord,
+  type RecordCursor,
+  type RecordHeader,
+  type RecordInput,
+} from '#wire';
 
 /*
  * Converts between Kafka's records and Tideline's. Both have key, value, headers and timestamp. Tideline's other fields become headers:
  * `tideline-ttl` (time to live in ms), `tideline-type` (event type), and, only towards Kafka's clients, `tideline-op` (name of a command).
+ *
+ * A header of Kafka may have no value. It is stored with an empty one, and a last header `tideline-null-headers` lists the positions of
+ * such headers, such as `0,2`. The header that names the writer does not count.
  */
 const TTL_HEADER = 'tideline-ttl';
 const TYPE_HEADER = 'tideline-type';
-const OP_HEADER = 'tideline-op';
+const NULLS_HEADER = 'tideline-null-headers';
+const OWN_HEADERS: ReadonlySet<string> = new Set([TTL_HEADER, TYPE_HEADER, NULLS_HEADER, USER_HEADER]);
 
 const NO_BYTES = Buffer.alloc(0);
 
-/** @throws TidelineError `key-too-large` · `record-too-large` · `bad-request` */
-export const fromKafka = ({ key, value, headers, timestamp }: KafkaRecord, limits: GatewayLimits): RecordInput => {
-  if (key !== null) checkRecordKey({ key, value }, limits);
-  const sizes = headers.reduce((sum, header) => sum + header.name.length + (header.value?.length ?? 0), 0);
-  checkRecordBytes((key?.length ?? 0) + (value?.length ?? 0) + sizes, limits);
+/** A negative timestamp is left out. @throws TidelineError `bad-request` */
+export const fromKafka = ({ key, value, headers, timestamp }: KafkaRecord): RecordInput => {
+  const plain = timestamp < 0 ? { key, value } : { key, value, timestamp };
+  if (headers.length === 0) return plain;
   const ttl = headers.find(({ name }) => name === TTL_HEADER);
   const type = headers.find(({ name }) => name === TYPE_HEADER)?.value?.toString();
-  const others = headers.filter(({ name }) => name !== TTL_HEADER && name !== TYPE_HEADER);
+  const others = headers.filter(({ name }) => !OWN_HEADERS.has(name));
   return {
-    key,
-    value,
-    ...(others.length > 0 && { headers: others.map((header) => ({ ...header, value: header.value ?? NO_BYTES })) }),
-    ...(timestamp >= 0 && { timestamp }),
+    ...plain,
+    ...(others.length > 0 && { headers: storedHeaders(others) }),
     ...(ttl && { ttlMs: ttlOf(ttl) }),
     ...(type !== undefined && { type }),
   };
+};
+
+const storedHeaders = (headers: readonly KafkaHeader[]): readonly RecordHeader[] => {
+  const stored = headers.map(({ name, value }) => ({ name, value: value ?? NO_BYTES }));
+  const nulls = headers.flatMap(({ value }, position) => (value === null ? [position] : []));
+  return nulls.length === 0 ? stored : [...stored, { name: NULLS_HEADER, value: Buffer.from(nulls.join(',')) }];
 };
 
 const ttlOf = ({ value }: KafkaHeader): number => {
@@ -38,11 +53,50 @@ const ttlOf = ({ value }: KafkaHeader): number => {
   throw new TidelineError('bad-request', `the header ${TTL_HEADER} is a whole number of milliseconds, at least 1`);
 };
 
-export const toKafka = ({ offset, timestamp, key, value, headers, ttlMs, type, op }: LogRecord): KafkaRecord => {
-  const shown: KafkaHeader[] = [];
-  for (const { name, value: bytes } of headers) {
-    if (name !== USER_HEADER) shown.push({ name, value: bytes as Buffer });
+const shownHeaders = (headers: readonly RecordHeader[]): KafkaHeader[] => {
+  const shown = headers.filter(({ name }) => name !== USER_HEADER && name !== NULLS_HEADER) as KafkaHeader[];
+  const nulls = headers.find(({ name }) => name === NULLS_HEADER);
+  if (nulls === undefined) return shown;
+  const positions = new Set(Buffer.from(nulls.value).toString().split(',').map(Number));
+  return shown.map((header, i) =>
+    positions.has(i) && header.value!.length === 0 ? { ...header, value: null } : header,
+  );
+};
+
+const USER_NAME = Buffer.from(USER_HEADER);
+const NULLS_NAME = Buffer.from(NULLS_HEADER);
+
+/** Finds the headers that `toKafka` shows as ranges of the record's batch. One object serves any number of records. */
+export class ShownHeaders implements HeaderRanges {
+  count = 0;
+  readonly ranges: number[] = [];
+
+  /** Returns false if the record has headers without a value, which no range can express. */
+  find(cursor: RecordCursor): boolean {
+    this.count = 0;
+    if (cursor.headerCount === 0) return true;
+    const { ranges } = this;
+    cursor.placeHeaders(ranges);
+    for (let at = 0; at < 4 * cursor.headerCount; at += 4) {
+      if (this.isNamed(cursor.bytes, at, NULLS_NAME)) return false;
+      if (this.isNamed(cursor.bytes, at, USER_NAME)) continue;
+      for (let i = 0; i < 4; i++) ranges[4 * this.count + i] = ranges[at + i];
+      this.count++;
+    }
+    return true;
   }
+
+  private isNamed(bytes: Buffer, at: number, name: Buffer): boolean {
+    const start = this.ranges[at];
+    if (this.ranges[at + 1] - start !== name.length) return false;
+    for (let i = 0; i < name.length; i++) if (bytes[start + i] !== name[i]) return false;
+    return true;
+  }
+}
+
+export const toKafka = (record: LogRecord): KafkaRecord => {
+  const { offset, timestamp, key, value, headers, ttlMs, type, op } = asEvent(record);
+  const shown = shownHeaders(headers);
   if (ttlMs !== undefined) shown.push({ name: TTL_HEADER, value: Buffer.from(String(ttlMs)) });
   if (type !== undefined) shown.push({ name: TYPE_HEADER, value: Buffer.from(type) });
   if (op === undefined) return { offset, timestamp, key, value, headers: shown };

@@ -1,118 +1,208 @@
-import { TidelineError, type Retention } from '#kernel';
+import {
+  CLEANUP_POLICY,
+  COMPACTION_LAG_MS_MAX,
+  COMPACTION_LAG_MS_MIN,
+  HISTORY_DEFAULT,
+  LIFETIME_MS_MAX,
+  RETENTION_BYTES,
+  RETENTION_MS,
+  TidelineError,
+  allowsTrimming,
+  changedConfigs,
+  keepsEveryKey,
+  policiesOf,
+  type ConfigChanges,
+  type GivenTopicSettings,
+  type Retention,
+  type TopicConfigs,
+  type WithConfigs,
+} from '#kernel';
+import { CONFIG_TABLE, IN_SYNC_MIN, UNLIMITED, checkedValue, definitionOf, isList } from './config-table.js';
 
-/** A setting that Kafka's clients give a topic, by its name in Kafka. */
-export interface TopicConfig {
-  readonly name: string;
-  readonly value: string | null;
+/* Translates between the configs of Kafka's clients and a topic's settings, in both directions. Pure. */
+
+export interface ConfiguredTopic extends WithConfigs {
+  readonly view: { readonly kind: 'map' | 'none'; readonly defaultTtlMs?: number | null };
+  readonly compact?: boolean;
+  readonly retention: Retention;
+  readonly partitions: number;
+  /** The copies that each partition is to have. */
+  readonly copies: number;
+  /** The copies that a partition has now. They are fewer while the cluster has too few nodes. */
+  readonly replicas: number;
 }
 
-const POLICY = 'cleanup.policy';
-const RETENTION_MS = 'retention.ms';
-const RETENTION_BYTES = 'retention.bytes';
-const UNLIMITED = '-1';
-const LONGEST = String(2n ** 63n - 1n);
+export const ConfigOperation = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
+
+export interface ConfigEdit {
+  readonly name: string;
+  /** Setting null restores the default. */
+  readonly value: string | null;
+  /** One of ConfigOperation; `set` by default. */
+  readonly operation?: number;
+}
+
+export interface DescribedConfig {
+  readonly name: string;
+  readonly value: string;
+  /** False if the value is the default. */
+  readonly isSet: boolean;
+}
+
+const RETENTION_CONFIGS = [CLEANUP_POLICY, RETENTION_MS, RETENTION_BYTES];
+const HISTORY_CONFIGS = [COMPACTION_LAG_MS_MIN, COMPACTION_LAG_MS_MAX];
+/** A reader that falls behind the history makes the view sort its offsets again, so the history is not shorter than this. */
+const HISTORY_MS_MIN = 1_000;
+
+const majorityOf = (copies: number): number => Math.floor(copies / 2) + 1;
+
+/** Returns the configs that say what a consumer can expect of a topic with these settings. Defaults are left out. */
+const impliedConfigs = (topic: ConfiguredTopic): TopicConfigs => {
+  const { view, retention, partitions } = topic;
+  // The log of a topic with this retention keeps no record for any certain time.
+  if (retention === 'state') return { [RETENTION_MS]: '0' };
+  const { ms, bytes } = retention;
+  if (topic.compact) return impliedByCompaction(topic, ms);
+  return {
+    ...(view.kind === 'map' && { [CLEANUP_POLICY]: allowsTrimming(retention) ? 'compact,delete' : 'compact' }),
+    ...(ms !== null && { [RETENTION_MS]: String(ms) }),
+    ...(bytes !== null && { [RETENTION_BYTES]: String(Math.floor(bytes / partitions)) }),
+  };
+};
+
+const impliedByCompaction = (topic: ConfiguredTopic, historyMs: number | null): TopicConfigs => {
+  const { defaultTtlMs = null } = topic.view;
+  const policy: TopicConfigs =
+    topic.configs?.[CLEANUP_POLICY] !== undefined
+      ? {}
+      : defaultTtlMs === null
+        ? { [CLEANUP_POLICY]: 'compact' }
+        : { [CLEANUP_POLICY]: 'compact,delete', [RETENTION_MS]: String(defaultTtlMs) };
+  if (historyOf({ ...policy, ...topic.configs }, topic).ms === historyMs) return policy;
+  const lagMs = historyMs ?? Number.MAX_SAFE_INTEGER;
+  return { ...policy, [lagMs > HISTORY_DEFAULT.ms ? COMPACTION_LAG_MS_MIN : COMPACTION_LAG_MS_MAX]: String(lagMs) };
+};
+
+/** The configs that were given, and those that follow from settings which were made in other ways. */
+const setConfigsOf = (topic: ConfiguredTopic): TopicConfigs => ({ ...impliedConfigs(topic), ...topic.configs });
+
+/** Returns all configs of a topic with their current values. */
+export const configsOf = (topic: ConfiguredTopic): readonly DescribedConfig[] => {
+  const set = setConfigsOf(topic);
+  return [...CONFIG_TABLE].map(([name, { byDefault }]) => {
+    const own = name === IN_SYNC_MIN ? String(majorityOf(topic.replicas)) : byDefault;
+    return { name, value: set[name] ?? own, isSet: name in set };
+  });
+};
+
+/** Returns null for no limit. The least limit of a retention is 1. */
+const limitOf = (value = UNLIMITED, factor = 1): number | null => {
+  const limit = Number(value) * factor;
+  return limit < 0 || limit > Number.MAX_SAFE_INTEGER ? null : Math.max(1, limit);
+};
+
+/** As in Kafka, the limits apply only if the policy has `delete`, and the limit of bytes is that of each partition. */
+const retentionOf = (configs: TopicConfigs, partitions: number): Exclude<Retention, 'state'> =>
+  keepsEveryKey(configs)
+    ? { ms: null, bytes: null }
+    : { ms: limitOf(configs[RETENTION_MS]), bytes: limitOf(configs[RETENTION_BYTES], partitions) };
 
 /**
- * The topic configurations and their defaults. Three have an effect; the others are accepted with any value and ignored.
- *
- *     cleanup.policy     with `compact` the topic has a map view
- *     retention.ms       the age up to which records stay
- *     retention.bytes    how much stays, of the whole topic
+ * Returns the retention of a compacted topic. A view's TTL is fixed, so if the configs promise keys for longer, or promise every record,
+ * the log keeps them.
  */
-export const TOPIC_CONFIGS: Readonly<Record<string, string>> = {
-  [POLICY]: 'delete',
-  [RETENTION_MS]: UNLIMITED,
-  [RETENTION_BYTES]: UNLIMITED,
-  'compression.gzip.level': '-1',
-  'compression.lz4.level': '9',
-  'compression.type': 'producer',
-  'compression.zstd.level': '3',
-  'delete.retention.ms': '86400000',
-  'file.delete.delay.ms': '60000',
-  'flush.messages': '1',
-  'flush.ms': LONGEST,
-  'follower.replication.throttled.replicas': '',
-  'index.interval.bytes': '4096',
-  'leader.replication.throttled.replicas': '',
-  'local.retention.bytes': '-2',
-  'local.retention.ms': '-2',
-  'max.compaction.lag.ms': LONGEST,
-  'max.message.bytes': '1048576',
-  'message.downconversion.enable': 'true',
-  'message.format.version': '3.0-IV1',
-  'message.timestamp.after.max.ms': LONGEST,
-  'message.timestamp.before.max.ms': LONGEST,
-  'message.timestamp.difference.max.ms': LONGEST,
-  'message.timestamp.type': 'CreateTime',
-  'min.cleanable.dirty.ratio': '0.5',
-  'min.compaction.lag.ms': '0',
-  'min.insync.replicas': '2',
-  preallocate: 'false',
-  'remote.log.copy.disable': 'false',
-  'remote.log.delete.on.disable': 'false',
-  'remote.storage.enable': 'false',
-  'segment.bytes': '67108864',
-  'segment.index.bytes': '10485760',
-  'segment.jitter.ms': '0',
-  'segment.ms': '43200000',
-  'unclean.leader.election.enable': 'false',
+const historyOf = (
+  configs: TopicConfigs,
+  { view, partitions }: Pick<ConfiguredTopic, 'view' | 'partitions'>,
+): Exclude<Retention, 'state'> => {
+  const promised = retentionOf(configs, partitions);
+  const promisedMs = promised.ms ?? Infinity;
+  if (!hasCompactPolicy(configs) || (view.defaultTtlMs ?? Infinity) < promisedMs) return promised;
+  const lagMs = Math.min(HISTORY_DEFAULT.ms, Number(configs[COMPACTION_LAG_MS_MAX] ?? Infinity));
+  const ms = Math.min(promisedMs, Math.max(HISTORY_MS_MIN, lagMs, Number(configs[COMPACTION_LAG_MS_MIN] ?? 0)));
+  return ms >= Number.MAX_SAFE_INTEGER ? promised : { ms, bytes: promised.bytes };
 };
 
-export interface ConfiguredSettings {
-  readonly view: { readonly kind: 'map' | 'none' };
-  readonly retention: Retention;
-}
+const hasCompactPolicy = (configs: TopicConfigs): boolean =>
+  policiesOf(configs[CLEANUP_POLICY] ?? '').includes('compact');
 
-/** @throws TidelineError `bad-option` for a name that Kafka does not know, or a value that makes no sense */
-export const settingsOfConfigs = (configs: readonly TopicConfig[]): ConfiguredSettings => {
-  const values = { ...TOPIC_CONFIGS };
-  for (const { name, value } of configs) {
-    if (!Object.hasOwn(TOPIC_CONFIGS, name))
-      throw new TidelineError('bad-option', `a topic has no configuration ${name}`);
-    values[name] = value ?? TOPIC_CONFIGS[name];
-  }
-  const policies = values[POLICY].split(',').map((policy) => policy.trim());
-  if (!policies.every((policy) => policy === 'compact' || policy === 'delete'))
-    throw new TidelineError('bad-option', `${POLICY} is compact, delete, or both`);
+/** @throws TidelineError `bad-option` if a client would count on more copies of an acknowledged record than there are */
+const checkInSync = (changes: ConfigChanges, copies: number): void => {
+  const majority = majorityOf(copies);
+  if (Number(changes[IN_SYNC_MIN] ?? 1) <= majority) return;
+  const message = `${IN_SYNC_MIN} is at most ${majority}: a record is acknowledged when ${majority} of the topic's ${copies} replicas have it on disk`;
+  throw new TidelineError('bad-option', message);
+};
+
+const editedValue = (
+  set: TopicConfigs,
+  { name, value, operation = ConfigOperation.set }: ConfigEdit,
+): string | null => {
+  const definition = definitionOf(name);
+  if (operation === ConfigOperation.delete || value === null) return null;
+  if (operation === ConfigOperation.set) return checkedValue(name, value);
+  if (!isList(definition) || (operation !== ConfigOperation.append && operation !== ConfigOperation.subtract))
+    throw new TidelineError('bad-option', `${name} can only be set or deleted`);
+  const [before, given] = [policiesOf(set[name] ?? definition.byDefault), policiesOf(value)];
+  const after =
+    operation === ConfigOperation.append
+      ? [...new Set([...before, ...given])]
+      : before.filter((word) => !given.includes(word));
+  return checkedValue(name, after.join(','));
+};
+
+const changesOf = (set: TopicConfigs, edits: readonly ConfigEdit[]): ConfigChanges =>
+  Object.fromEntries(edits.map((edit) => [edit.name, editedValue(set, edit)]));
+
+/**
+ * Returns the configs to keep and the settings of a new topic. A policy with `compact` gives it a view. With `delete` beside it, entries
+ * expire like their records, because producers then write no tombstones. Unless the cluster `mayCompact`, the log keeps what is promised.
+ * @throws TidelineError `bad-option`
+ */
+export const configuredTopic = (
+  given: readonly ConfigEdit[],
+  { partitions, copies }: Pick<ConfiguredTopic, 'partitions' | 'copies'>,
+  mayCompact = true,
+): Pick<ConfiguredTopic, 'view' | 'retention' | 'compact'> &
+  Pick<GivenTopicSettings, 'view'> &
+  Required<WithConfigs> => {
+  const configs = changedConfigs({}, changesOf({}, given));
+  checkInSync(configs, copies);
+  const retention = retentionOf(configs, partitions);
+  if (!hasCompactPolicy(configs)) return { configs, retention, view: { kind: 'none' } };
+  const defaultTtlMs = retention.ms !== null && retention.ms <= LIFETIME_MS_MAX ? retention.ms : null;
+  const view = { kind: 'map', defaultTtlMs } as const;
+  if (!mayCompact) return { configs, retention, view };
+  return { configs, retention: historyOf(configs, { view, partitions }), view, compact: true };
+};
+
+/**
+ * Returns what the edits change. The retention is null if they do not concern it. A topic's view stays as it was created, and a
+ * compacted topic stays compacted, since its view has the only copy of the older records.
+ * @throws TidelineError `bad-option`
+ */
+export const alteration = (
+  topic: ConfiguredTopic,
+  edits: readonly ConfigEdit[],
+): { readonly configs: ConfigChanges; readonly retention: Retention | null } => {
+  const set = setConfigsOf(topic);
+  const changes = changesOf(set, edits);
+  checkInSync(changes, topic.copies);
+  const after = changedConfigs(set, changes);
+  // A tool that writes back what it has read must not replace a retention that configs only approximate.
+  const concerned = topic.compact ? [...RETENTION_CONFIGS, ...HISTORY_CONFIGS] : RETENTION_CONFIGS;
+  if (concerned.every((name) => after[name] === set[name])) return { configs: changes, retention: null };
+  // Without a policy of its own, a topic with a view would be described by the policy that the view implies.
+  const policy = after[CLEANUP_POLICY] ?? (topic.view.kind === 'map' ? 'delete' : null);
+  const limits = { [RETENTION_MS]: after[RETENTION_MS] ?? null, [RETENTION_BYTES]: after[RETENTION_BYTES] ?? null };
   return {
-    view: { kind: policies.includes('compact') ? 'map' : 'none' },
-    retention: { ms: limitOf(values, RETENTION_MS), bytes: limitOf(values, RETENTION_BYTES) },
+    configs: { ...changes, ...limits, [CLEANUP_POLICY]: policy },
+    retention: topic.compact ? historyOf(after, topic) : retentionOf(after, topic.partitions),
   };
 };
 
-const limitOf = (values: Readonly<Record<string, string>>, name: string): number | null => {
-  const value = values[name];
-  if (value === UNLIMITED || value === LONGEST) return null;
-  const limit = Number(value);
-  if (/^\d+$/.test(value) && Number.isSafeInteger(limit) && limit > 0) return limit;
-  throw new TidelineError('bad-option', `${name} is a whole number from 1, or -1 for no limit`);
-};
-
-export interface ConfigChange extends TopicConfig {
-  /** 0 sets the value, 1 restores the default, 2 appends the value to a list, and 3 removes it from a list. */
-  readonly operation: number;
-}
-
-/** Returns the configurations with the changes applied. */
-export const changedConfigs = (
-  configs: readonly TopicConfig[],
-  changes: readonly ConfigChange[],
-): readonly TopicConfig[] => {
-  const values = new Map(configs.map(({ name, value }) => [name, value]));
-  for (const { name, value, operation } of changes) {
-    const listed = (values.get(name) ?? '').split(',').filter((each) => each !== '' && each !== value);
-    values.set(name, [value, null, [...listed, value].join(','), listed.join(',')][operation] ?? null);
-  }
-  return [...values].map(([name, value]) => ({ name, value }));
-};
-
-/** Returns all configurations of a topic with their current values. */
-export const configsOf = ({ view, retention }: ConfiguredSettings): readonly TopicConfig[] => {
-  const { ms, bytes } = retention === 'state' ? { ms: null, bytes: null } : retention;
-  const own: Readonly<Record<string, string>> = {
-    [POLICY]: view.kind === 'map' ? 'compact' : 'delete',
-    [RETENTION_MS]: ms === null ? UNLIMITED : String(ms),
-    [RETENTION_BYTES]: bytes === null ? UNLIMITED : String(bytes),
-  };
-  return Object.entries({ ...TOPIC_CONFIGS, ...own }).map(([name, value]) => ({ name, value }));
-};
+/** Returns the edits that replace all configs of a topic. The policy changes only if it is named, so that no slip lets keys be trimmed. */
+export const replacingAll = (topic: ConfiguredTopic, given: readonly ConfigEdit[]): readonly ConfigEdit[] => [
+  ...Object.keys(setConfigsOf(topic)).flatMap((name) => (name === CLEANUP_POLICY ? [] : [{ name, value: null }])),
+  ...given,
+];

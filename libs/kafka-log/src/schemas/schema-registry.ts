@@ -1,43 +1,54 @@
+import { get as getPlain, type IncomingMessage } from 'node:http';
+import { get as getTls } from 'node:https';
+import { text } from 'node:stream/consumers';
+import type { ConnectionOptions } from 'node:tls';
 import { TidelineError } from '#kernel';
-import { decoderOf, type Decode, type RegisteredSchema } from './formats.js';
+import type { RegisteredSchema } from './formats.js';
 
 const TIMEOUT_MS = 5_000;
-/** Limit on cached schemas. A topic has only a few. */
-const SCHEMAS_MAX = 10_000;
 /** Limit on one schema's direct and indirect references. */
 const IMPORTS_MAX = 1_000;
+const REDIRECTS_MAX = 5;
 
 export interface RegistryAccess {
-  readonly url: string;
+  /** Addresses of one registry, which are tried in turn. */
+  readonly urls: readonly string[];
   /** `user:password`, or null for no authentication. */
   readonly login: string | null;
+  /** Settings for https. */
+  readonly tls: ConnectionOptions;
 }
 
-/** A cache of a schema registry's decoders by schema id. A registry never reuses an id. */
+export interface SchemaWithImports {
+  readonly schema: RegisteredSchema;
+  /** The referenced schemas, each after its own references. */
+  readonly imports: readonly string[];
+}
+
+/** A client of Confluent's schema registry API. It keeps no schemas. */
 export class SchemaRegistry {
-  /** Null: there is no such schema, or it cannot be read. */
-  private readonly decoders = new Map<number, Decode | null>();
+  /** The index of the address that answered last. */
+  private preferred = 0;
 
   constructor(private readonly access: RegistryAccess) {}
 
-  /** Returns the decoder of a schema; null: the schema is not loaded, does not exist or cannot be read. */
-  decoder(id: number): Decode | null {
-    return this.decoders.get(id) ?? null;
-  }
-
-  /** @throws (rejects) TidelineError `not-ready` while the registry does not answer */
-  async load(id: number): Promise<void> {
-    if (this.decoders.has(id) || this.decoders.size >= SCHEMAS_MAX) return;
-    const schema = await this.ask(`schemas/ids/${id}`);
+  /**
+   * `path` is `ids/ID` or `guids/GUID`. Returns null if the registry has no such schema, in its default context or in one with the subject.
+   * @throws (rejects) TidelineError `not-ready`, with the detail `retryAfterMs` if the registry has named a time
+   */
+  async find(path: string, subject: string): Promise<SchemaWithImports | null> {
+    const schema =
+      (await this.ask(`schemas/${path}`)) ?? (await this.ask(`schemas/${path}?subject=${encodeURIComponent(subject)}`));
+    if (schema === null) return null;
     const imports: string[] = [];
-    if (schema !== null) await this.addImports(schema, imports, new Set());
-    this.decoders.set(id, schema && (await decoderOf(schema, imports).catch(() => null)));
+    await this.addImports(schema, imports, new Set());
+    return { schema, imports };
   }
 
-  /** Adds the referenced schemas, each after its own references. */
-  private async addImports({ references = [] }: RegisteredSchema, imports: string[], seen: Set<string>): Promise<void> {
-    for (const { subject, version } of references) {
-      const path = `subjects/${encodeURIComponent(subject)}/versions/${version}`;
+  private async addImports({ references }: RegisteredSchema, imports: string[], seen: Set<string>): Promise<void> {
+    for (const { subject, version } of references ?? []) {
+      // Records outlive the soft deletion of a version that their schema refers to.
+      const path = `subjects/${encodeURIComponent(subject)}/versions/${version}?deleted=true`;
       if (seen.has(path) || seen.size >= IMPORTS_MAX) continue;
       seen.add(path);
       const imported = await this.ask(path);
@@ -47,22 +58,42 @@ export class SchemaRegistry {
     }
   }
 
-  /** Returns null for status 404. @throws (rejects) TidelineError `not-ready` */
+  /** Returns null for status 404. */
   private async ask(path: string): Promise<RegisteredSchema | null> {
-    const { url, login } = this.access;
-    const headers: Record<string, string> =
-      login === null ? {} : { authorization: `Basic ${Buffer.from(login).toString('base64')}` };
-    try {
-      const answer = await fetch(`${url.replace(/\/$/, '')}/${path}`, {
-        headers,
-        signal: AbortSignal.timeout(TIMEOUT_MS),
+    const { urls } = this.access;
+    let reason = '';
+    let retryAfterMs = 0;
+    for (const index of [...urls.keys()].map((step) => (this.preferred + step) % urls.length)) {
+      const signal = AbortSignal.timeout(TIMEOUT_MS);
+      try {
+        const answer = await this.get(new URL(`${urls[index].replace(/\/$/, '')}/${path}`), signal);
+        const body = await text(answer);
+        retryAfterMs = 1000 * Number(answer.headers['retry-after']) || 0;
+        if (answer.statusCode !== 200 && answer.statusCode !== 404) throw new Error(`status ${answer.statusCode}`);
+        // A 404 that is no JSON comes from a proxy or a wrong URL, and says nothing about the schema.
+        if (!body.trimStart().startsWith('{')) throw new Error(`status ${answer.statusCode} without JSON`);
+        this.preferred = index;
+        return answer.statusCode === 200 ? (JSON.parse(body) as RegisteredSchema) : null;
+      } catch (error) {
+        reason = signal.aborted ? `no answer within ${TIMEOUT_MS} ms` : (error as Error).message;
+      }
+    }
+    const message = `the schema registry does not give ${path}: ${reason}`;
+    throw new TidelineError('not-ready', message, { details: { retryAfterMs } });
+  }
+
+  /** Follows redirects. The login is sent only to the origin that it was given for. */
+  private async get(first: URL, signal: AbortSignal): Promise<IncomingMessage> {
+    const { login, tls } = this.access;
+    for (let url = first, redirects = 0; ; redirects++) {
+      const options = { ...tls, signal, auth: url.origin === first.origin ? login : null };
+      const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+        (url.protocol === 'https:' ? getTls : getPlain)(url, options, resolve).on('error', reject);
       });
-      if (!answer.ok && answer.status !== 404) throw new Error(`status ${answer.status}`);
-      const schema = (await answer.json()) as RegisteredSchema;
-      return answer.ok ? schema : null;
-    } catch (cause) {
-      const message = `the schema registry does not give ${path}: ${(cause as Error).message}`;
-      throw new TidelineError('not-ready', message, { cause });
+      const { location } = answer.headers;
+      if (location === undefined || answer.statusCode === 200 || redirects === REDIRECTS_MAX) return answer;
+      answer.resume();
+      url = new URL(location, url);
     }
   }
 }

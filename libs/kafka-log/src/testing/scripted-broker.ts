@@ -9,6 +9,7 @@ import {
   apiVersions,
   describeConfigs,
   fetch,
+  initProducerId,
   listOffsets,
   metadata,
   produce,
@@ -25,10 +26,13 @@ import {
 
 const REQUEST_BYTES_MAX = 1024 * 1024;
 const NODE = 1;
+const LEADER_EPOCH_AT = 12;
 
 /** Batches of one partition as a broker stores them. */
 export class ScriptedPartition {
   readonly batches: { readonly bytes: Buffer; readonly first: number; readonly last: number }[] = [];
+  /** Error numbers for the next writes, which the partition takes nevertheless. */
+  readonly writeErrors: number[] = [];
   abortedTransactions: readonly { readonly producerId: number; readonly firstOffset: number }[] = [];
   logStart = 0;
   /** The term of its leader. */
@@ -51,8 +55,21 @@ export class ScriptedPartition {
   }
 
   addBatch(bytes: Buffer, first: number, last: number): void {
+    bytes.writeInt32BE(this.leaderEpoch, LEADER_EPOCH_AT);
     this.batches.push({ bytes, first, last });
     this.end = last + 1;
+  }
+
+  /** Elects a leader that has only the batches before this offset. */
+  electUncleanly(end: number): void {
+    while ((this.batches.at(-1)?.last ?? -1) >= end) this.batches.pop();
+    this.end = end;
+    this.leaderEpoch++;
+  }
+
+  /** Returns the offset at which the batches of later leaders begin. */
+  endOfEpoch(epoch: number): number {
+    return this.batches.find(({ bytes }) => bytes.readInt32BE(LEADER_EPOCH_AT) > epoch)?.first ?? this.end;
   }
 }
 
@@ -70,6 +87,9 @@ export class ScriptedBroker {
   readonly topics = new Map<string, ScriptedTopic>();
   /** The API keys of the requests received. */
   readonly asked: number[] = [];
+  /** Throttle times for the next requests of single pages, which get no topics. */
+  readonly throttleTimesMs: number[] = [];
+  private producers = 0;
   private readonly sockets = new Set<Socket>();
   private readonly news = new Set<() => void>();
 
@@ -130,7 +150,7 @@ export class ScriptedBroker {
     const { header, body } = readRequestHeader(frame);
     this.asked.push(header.key);
     const [api, answer] = [...this.answers].find(([{ key }]) => key === header.key)!;
-    return writeResponse(api, header, await answer(readRequest(api, header.version, body) as never));
+    return Buffer.concat(writeResponse(api, header, await answer(readRequest(api, header.version, body) as never)));
   }
 
   private readonly answers: Answers = new Map<AnyApi, (request: never) => object | Promise<object>>([
@@ -139,6 +159,7 @@ export class ScriptedBroker {
     [describeConfigs, (request: RequestOf<typeof describeConfigs>) => this.describeConfigs(request)],
     [listOffsets, (request: RequestOf<typeof listOffsets>) => this.listOffsets(request)],
     [fetch, (request: RequestOf<typeof fetch>) => this.fetch(request)],
+    [initProducerId, () => ({ errorCode: KafkaError.none, producerId: this.producers++, producerEpoch: 0 })],
     [produce, (request: RequestOf<typeof produce>) => this.produce(request)],
   ]);
 
@@ -197,11 +218,16 @@ export class ScriptedBroker {
       partitions: partitions.map(({ index, records }) => {
         const partition = this.topics.get(name)!.partitions[index];
         const baseOffset = partition.end;
-        const [{ count }] = readBatches(records!);
+        const [{ count, producerId, baseSequence }] = readBatches(records!);
+        const earlier = partition.batches.find(({ bytes }) => {
+          const [stored] = readBatches(bytes);
+          return producerId >= 0 && stored.producerId === producerId && stored.baseSequence === baseSequence;
+        });
+        if (earlier !== undefined) return { index, errorCode: KafkaError.none, baseOffset: earlier.first };
         const batch = Buffer.from(records!);
         batch.writeBigInt64BE(BigInt(baseOffset));
         partition.addBatch(batch, baseOffset, baseOffset + count - 1);
-        return { index, errorCode: KafkaError.none, baseOffset };
+        return { index, errorCode: partition.writeErrors.shift() ?? KafkaError.none, baseOffset };
       }),
     }));
     this.changed();
@@ -210,9 +236,11 @@ export class ScriptedBroker {
 
   private async fetch(request: RequestOf<typeof fetch>): Promise<Answer<typeof fetch>> {
     const { topics, maxWaitMs } = request;
+    if (request.minBytes === 0 && this.throttleTimesMs.length > 0)
+      return { throttleTimeMs: this.throttleTimesMs.shift(), topics: [] };
     const answer = this.read(topics);
     const isEmpty = answer.topics.every(({ partitions }) =>
-      partitions.every(({ errorCode, records }) => errorCode === KafkaError.none && records!.length === 0),
+      partitions.every(({ errorCode, records }) => errorCode === KafkaError.none && records?.length === 0),
     );
     if (!isEmpty || maxWaitMs === 0) return answer;
     await new Promise<void>((resolve) => {
@@ -235,31 +263,39 @@ export class ScriptedBroker {
         const topic = [...this.topics.values()].find(({ uuid }) => uuid.equals(topicId));
         return {
           topicId,
-          partitions: partitions.map(({ partition, currentLeaderEpoch, fetchOffset, partitionMaxBytes }) => {
-            const found = topic?.partitions[partition];
-            const base = { partition, highWatermark: found?.end ?? -1, records: null };
-            if (found === undefined) return { ...base, errorCode: KafkaError.unknownTopicId };
-            if (!found.isReadable) return { ...base, errorCode: KafkaError.topicAuthorizationFailed };
-            if (currentLeaderEpoch >= 0 && currentLeaderEpoch !== found.leaderEpoch)
-              return { ...base, errorCode: KafkaError.fencedLeaderEpoch };
-            if (fetchOffset < found.logStart || fetchOffset > found.end)
-              return { ...base, errorCode: KafkaError.offsetOutOfRange };
-            const wanted = found.batches.filter(({ last }) => last >= fetchOffset);
-            let bytes = 0;
-            const returned = wanted.filter((batch, i) => {
-              bytes += batch.bytes.length;
-              return bytes <= partitionMaxBytes || (i === 0 && isFirst);
-            });
-            isFirst &&= returned.length === 0;
-            return {
-              ...base,
-              errorCode: KafkaError.none,
-              lastStableOffset: found.end,
-              logStartOffset: found.logStart,
-              abortedTransactions: found.abortedTransactions,
-              records: Buffer.concat(returned.map((batch) => batch.bytes)),
-            };
-          }),
+          partitions: partitions.map(
+            ({ partition, currentLeaderEpoch, lastFetchedEpoch: epoch, fetchOffset, partitionMaxBytes }) => {
+              const found = topic?.partitions[partition];
+              const base = { partition, highWatermark: found?.end ?? -1, records: null };
+              if (found === undefined) return { ...base, errorCode: KafkaError.unknownTopicId };
+              if (!found.isReadable) return { ...base, errorCode: KafkaError.topicAuthorizationFailed };
+              if (currentLeaderEpoch >= 0 && currentLeaderEpoch !== found.leaderEpoch)
+                return { ...base, errorCode: KafkaError.fencedLeaderEpoch };
+              if (epoch >= 0 && found.endOfEpoch(epoch) < fetchOffset)
+                return {
+                  ...base,
+                  errorCode: KafkaError.none,
+                  divergingEpoch: { epoch, endOffset: found.endOfEpoch(epoch) },
+                };
+              if (fetchOffset < found.logStart || fetchOffset > found.end)
+                return { ...base, errorCode: KafkaError.offsetOutOfRange };
+              const wanted = found.batches.filter(({ last }) => last >= fetchOffset);
+              let bytes = 0;
+              const returned = wanted.filter((batch, i) => {
+                bytes += batch.bytes.length;
+                return bytes <= partitionMaxBytes || (i === 0 && isFirst);
+              });
+              isFirst &&= returned.length === 0;
+              return {
+                ...base,
+                errorCode: KafkaError.none,
+                lastStableOffset: found.end,
+                logStartOffset: found.logStart,
+                abortedTransactions: found.abortedTransactions,
+                records: Buffer.concat(returned.map((batch) => batch.bytes)),
+              };
+            },
+          ),
         };
       }),
     };

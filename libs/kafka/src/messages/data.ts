@@ -8,10 +8,12 @@ import {
   int8,
   nullableArray,
   nullableBytes,
+  nullableParts,
   nullableString,
   since,
   string,
   struct,
+  tagged,
   until,
   uuid,
   UUID_BYTES,
@@ -113,7 +115,8 @@ export const fetch = api({
             logStartOffset: since(5, int64, -1),
             abortedTransactions: withDefault(nullableArray(struct({ producerId: int64, firstOffset: int64 })), null),
             preferredReadReplica: since(11, int32, -1),
-            records: nullableBytes,
+            records: nullableParts,
+            divergingEpoch: tagged(0, struct({ epoch: int32, endOffset: int64 })),
           }),
         ),
       }),
@@ -125,10 +128,11 @@ export const fetch = api({
 export const LATEST = -1;
 export const EARLIEST = -2;
 export const MAX_TIMESTAMP = -3;
+export const EARLIEST_LOCAL = -4;
 
 export const listOffsets = api({
   key: 2,
-  versions: [1, 6],
+  versions: [1, 8],
   flexibleFrom: 6,
   request: struct({
     replicaId: withDefault(int32, -1),

@@ -1,3 +1,4 @@
+export * from './administration.js';
 export * from './connection.js';
 export * from './data.js';
 export * from './groups.js';

@@ -6,15 +6,15 @@ import { unpackLz4 } from './lz4.js';
 import { unpackSnappy } from './snappy.js';
 import { UNPACKED_BYTES_MAX, unpacksTooLarge } from './unpacked-bytes.js';
 
-type Unpack = (packed: Buffer) => Buffer;
+type Unpack = (packed: Buffer, bytesMax: number) => Buffer;
 
 const withZlib =
   (unpack: (packed: Buffer, options: { readonly maxOutputLength: number }) => Buffer): Unpack =>
-  (packed) => {
+  (packed, bytesMax) => {
     try {
-      return unpack(packed, { maxOutputLength: UNPACKED_BYTES_MAX });
+      return unpack(packed, { maxOutputLength: bytesMax });
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') throw unpacksTooLarge();
+      if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') throw unpacksTooLarge(bytesMax);
       throw malformed(`compressed records: ${(error as Error).message}`);
     }
   };
@@ -24,18 +24,18 @@ const { zstdDecompressSync } = zlib as { zstdDecompressSync?: typeof zlib.gunzip
 const loadZstd = async (): Promise<Unpack> => {
   if (zstdDecompressSync) return withZlib(zstdDecompressSync);
   const { Decompress } = await import('fzstd');
-  return (packed) => {
+  return (packed, bytesMax) => {
     const parts: Uint8Array[] = [];
     let length = 0;
     const stream = new Decompress((part) => {
       length += part.length;
-      if (length > UNPACKED_BYTES_MAX) throw unpacksTooLarge();
+      if (length > bytesMax) throw unpacksTooLarge(bytesMax);
       parts.push(part);
     });
     try {
       stream.push(packed, true);
     } catch (error) {
-      if (length > UNPACKED_BYTES_MAX) throw error;
+      if (length > bytesMax) throw error;
       throw malformed(`compressed records: ${(error as Error).message}`);
     }
     return Buffer.concat(parts);
@@ -50,9 +50,9 @@ const unpackers: Partial<Record<CodecName, Unpack>> = {
 };
 
 /** Returns a cursor before the batch's first record, for any codec. @throws (rejects) TidelineError `bad-request` | `record-too-large` */
-export const openRecords = async (batch: KafkaBatch): Promise<KafkaRecordCursor> => {
+export const openRecords = async (batch: KafkaBatch, bytesMax = UNPACKED_BYTES_MAX): Promise<KafkaRecordCursor> => {
   const unpack = (unpackers[batch.codec] ??= await loadZstd());
-  return new KafkaRecordCursor(batch, unpack(batch.payload));
+  return new KafkaRecordCursor(batch, unpack(batch.payload, bytesMax));
 };
 
 /** The records of a batch as objects. @throws (rejects) as `openRecords` */

@@ -1,5 +1,5 @@
 import { malformed } from '../message-bytes.js';
-import { UnpackedBytes } from './unpacked-bytes.js';
+import { UNPACKED_BYTES_MAX, UnpackedBytes } from './unpacked-bytes.js';
 
 /**
  * LZ4's frame format, as far as records need it (checksums are skipped, since the batch has its own):
@@ -18,7 +18,7 @@ const NOT_COMPRESSED = 2 ** 31;
 const MATCH_MIN = 4;
 const LONGER = 15;
 
-export const unpackLz4 = (frame: Buffer): Buffer => {
+export const unpackLz4 = (frame: Buffer, bytesMax = UNPACKED_BYTES_MAX): Buffer => {
   const u32 = (at: number): number => {
     if (at + 4 > frame.length) throw malformed('an LZ4 frame ends too early');
     return frame.readUInt32LE(at);
@@ -26,7 +26,7 @@ export const unpackLz4 = (frame: Buffer): Buffer => {
   if (u32(0) !== MAGIC) throw malformed('no LZ4 frame');
   const flags = frame[4];
   if (flags & HAS_DICTIONARY) throw malformed('an LZ4 frame with a dictionary');
-  const out = new UnpackedBytes(4 * frame.length);
+  const out = new UnpackedBytes(4 * frame.length, bytesMax);
   let at = 7 + (flags & HAS_CONTENT_SIZE ? 8 : 0);
   for (let size = u32(at); size !== 0; size = u32(at)) {
     at += 4;

@@ -1,9 +1,9 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
+import { writeBatch } from './batch-writer.js';
 import { recordsOf } from './codecs.js';
-import { crc32c } from './crc32c.js';
-import { CODECS, readBatches, writeBatch, type KafkaRecord } from './record-batch.js';
+import { CODECS, readBatches, type KafkaRecord } from './record-batch.js';
 
 const bytes = fc.uint8Array({ maxLength: 300 }).map((value) => Buffer.from(value));
 const nullable = fc.option(bytes);
@@ -22,11 +22,6 @@ const records = fc
     let offset = 0;
     return given.map(({ gap, ...record }) => ({ ...record, offset: (offset += gap + 1) }));
   });
-
-test('the checksum is the CRC-32C of RFC 3720', () => {
-  expect(crc32c(Buffer.from('123456789'))).toBe(0xe3069283);
-  expect(crc32c(Buffer.alloc(32))).toBe(0x8a9136aa);
-});
 
 test('batches round-trip, and a trailing partial batch is ignored', async () => {
   await fc.assert(

@@ -1,3 +1,5 @@
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
 import { malformed } from '../message-bytes.js';
 import { crc32c } from './crc32c.js';
 
@@ -17,6 +19,7 @@ export const BATCH_HEAD_BYTES = 61;
 const LENGTH_AT = 8;
 const BYTES_BEFORE_LENGTH = 12;
 const CHECKED_FROM = 21;
+const MAGIC_AT = 16;
 const MAGIC = 2;
 
 export const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const;
@@ -43,6 +46,8 @@ export interface KafkaHeader {
 export interface KafkaBatch {
   readonly baseOffset: number;
   readonly lastOffset: number;
+  /** The epoch of the leader that appended the batch; −1: none. */
+  readonly leaderEpoch: number;
   readonly codec: CodecName;
   readonly isTransactional: boolean;
   /** Whether the batch is a transaction marker, without user records. */
@@ -64,6 +69,8 @@ export interface KafkaBatch {
  */
 export function* readBatches(bytes: Buffer): Generator<KafkaBatch> {
   for (let at = 0; at + BYTES_BEFORE_LENGTH <= bytes.length;) {
+    const magic = bytes[at + MAGIC_AT] ?? MAGIC;
+    if (magic !== MAGIC) throw malformed(`records of format ${magic}; this one is ${MAGIC}, of Kafka 0.11 and later`);
     const length = bytes.readInt32BE(at + LENGTH_AT);
     if (length < BATCH_HEAD_BYTES - BYTES_BEFORE_LENGTH) throw malformed(`a batch of ${length} bytes`);
     const end = at + BYTES_BEFORE_LENGTH + length;
@@ -74,8 +81,6 @@ export function* readBatches(bytes: Buffer): Generator<KafkaBatch> {
 }
 
 const readBatch = (bytes: Buffer): KafkaBatch => {
-  const magic = bytes[16];
-  if (magic !== MAGIC) throw malformed(`records of format ${magic}; this one is ${MAGIC}, of Kafka 0.11 and later`);
   if (crc32c(bytes.subarray(CHECKED_FROM)) !== bytes.readUInt32BE(17)) throw malformed('a batch with a wrong checksum');
   const attributes = bytes.readInt16BE(21);
   const codec = CODECS[attributes & CODEC_BITS];
@@ -86,6 +91,7 @@ const readBatch = (bytes: Buffer): KafkaBatch => {
   return {
     baseOffset,
     lastOffset: baseOffset + bytes.readInt32BE(23),
+    leaderEpoch: bytes.readInt32BE(12),
     codec,
     isTransactional: (attributes & TRANSACTIONAL) !== 0,
     isControl: (attributes & CONTROL) !== 0,
@@ -99,114 +105,70 @@ const readBatch = (bytes: Buffer): KafkaBatch => {
   };
 };
 
-export interface BatchToWrite {
-  /** The records in the order of their offsets, at least one. */
-  readonly records: readonly KafkaRecord[];
+/** The parts of a batch's head that do not follow from its records. */
+export interface BatchProperties {
   readonly producerId?: number;
   readonly producerEpoch?: number;
   readonly baseSequence?: number;
   readonly isTransactional?: boolean;
   /** The records mark the end of a transaction. */
   readonly isControl?: boolean;
+  /** The records all have the time of their append. */
+  readonly isAppendTime?: boolean;
 }
 
-/** One batch, uncompressed. */
-export const writeBatch = ({
-  records,
-  producerId = -1,
-  producerEpoch = -1,
-  baseSequence = -1,
-  isTransactional = false,
-  isControl = false,
-}: BatchToWrite): Buffer => {
-  const [first] = records;
-  const last = records.at(-1)!;
-  const to = new VarintWriter(BATCH_HEAD_BYTES);
-  let largestTimestamp = first.timestamp;
-  for (const record of records) {
-    largestTimestamp = Math.max(largestTimestamp, record.timestamp);
-    to.record(record, first);
-  }
-  const bytes = to.finish();
-  bytes.writeBigInt64BE(BigInt(first.offset), 0);
+/** The parts of a batch's head that follow from its records. */
+export interface BatchContents {
+  readonly count: number;
+  readonly firstOffset: number;
+  readonly lastOffset: number;
+  readonly baseTimestamp: number;
+  readonly largestTimestamp: number;
+}
+
+/** Fills in the head of a batch whose records are written. */
+export const writeBatchHead = (
+  bytes: Buffer,
+  { count, firstOffset, lastOffset, baseTimestamp, largestTimestamp }: BatchContents,
+  {
+    producerId = -1,
+    producerEpoch = -1,
+    baseSequence = -1,
+    isTransactional = false,
+    isControl = false,
+    isAppendTime = false,
+  }: BatchProperties,
+): void => {
+  bytes.writeBigInt64BE(BigInt(firstOffset), 0);
   bytes.writeInt32BE(bytes.length - BYTES_BEFORE_LENGTH, LENGTH_AT);
   bytes.writeInt32BE(-1, 12);
-  bytes[16] = MAGIC;
-  bytes.writeInt16BE((isTransactional ? TRANSACTIONAL : 0) | (isControl ? CONTROL : 0), 21);
-  bytes.writeInt32BE(last.offset - first.offset, 23);
-  bytes.writeBigInt64BE(BigInt(first.timestamp), 27);
+  bytes[MAGIC_AT] = MAGIC;
+  bytes.writeInt16BE(
+    (isTransactional ? TRANSACTIONAL : 0) | (isControl ? CONTROL : 0) | (isAppendTime ? LOG_APPEND_TIME : 0),
+    21,
+  );
+  bytes.writeInt32BE(lastOffset - firstOffset, 23);
+  bytes.writeBigInt64BE(BigInt(baseTimestamp), 27);
   bytes.writeBigInt64BE(BigInt(largestTimestamp), 35);
   bytes.writeBigInt64BE(BigInt(producerId), 43);
   bytes.writeInt16BE(producerEpoch, 51);
   bytes.writeInt32BE(baseSequence, 53);
-  bytes.writeInt32BE(records.length, 57);
+  bytes.writeInt32BE(count, 57);
+  bytes.writeUInt32BE(crc32c(bytes.subarray(CHECKED_FROM)), 17);
+};
+
+/** Smaller batches gain too little from compression. */
+const COMPRESSED_BYTES_MIN = 200;
+const gzipped = promisify(gzip);
+
+/** Compresses the records of an uncompressed batch in the thread pool. Resolves with the batch itself if that would not be shorter. */
+export const gzipBatch = async (plain: Buffer): Promise<Buffer> => {
+  if (plain.length < COMPRESSED_BYTES_MIN) return plain;
+  const records = await gzipped(plain.subarray(BATCH_HEAD_BYTES), { level: 1 });
+  if (BATCH_HEAD_BYTES + records.length >= plain.length) return plain;
+  const bytes = Buffer.concat([plain.subarray(0, BATCH_HEAD_BYTES), records]);
+  bytes.writeInt32BE(bytes.length - BYTES_BEFORE_LENGTH, LENGTH_AT);
+  bytes.writeInt16BE(bytes.readInt16BE(21) | CODECS.indexOf('gzip'), 21);
   bytes.writeUInt32BE(crc32c(bytes.subarray(CHECKED_FROM)), 17);
   return bytes;
 };
-
-const ZIGZAG_BYTES_MAX = 10;
-const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);
-const varintBytes = (value: number): number => {
-  let bytes = 1;
-  for (let rest = zigzag(value); rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes++;
-  return bytes;
-};
-const nullableSize = (value: Uint8Array | null): number =>
-  value === null ? varintBytes(-1) : varintBytes(value.length) + value.length;
-
-class VarintWriter {
-  private bytes: Buffer;
-
-  constructor(private position: number) {
-    this.bytes = Buffer.allocUnsafe(16 * 1024);
-  }
-
-  record({ offset, timestamp, key, value, headers }: KafkaRecord, first: KafkaRecord): void {
-    const named = headers.map((header) => ({ name: Buffer.from(header.name), value: header.value }));
-    const length =
-      1 +
-      varintBytes(timestamp - first.timestamp) +
-      varintBytes(offset - first.offset) +
-      nullableSize(key) +
-      nullableSize(value) +
-      varintBytes(headers.length) +
-      named.reduce((sum, header) => sum + nullableSize(header.name) + nullableSize(header.value), 0);
-    this.reserve(length + ZIGZAG_BYTES_MAX);
-    this.varint(length);
-    this.bytes[this.position++] = 0;
-    this.varint(timestamp - first.timestamp);
-    this.varint(offset - first.offset);
-    this.nullable(key);
-    this.nullable(value);
-    this.varint(headers.length);
-    for (const header of named) {
-      this.nullable(header.name);
-      this.nullable(header.value);
-    }
-  }
-
-  finish(): Buffer {
-    return this.bytes.subarray(0, this.position);
-  }
-
-  private varint(value: number): void {
-    let rest = zigzag(value);
-    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.bytes[this.position++] = (rest % 0x80) + 0x80;
-    this.bytes[this.position++] = rest;
-  }
-
-  private nullable(value: Uint8Array | null): void {
-    this.varint(value?.length ?? -1);
-    if (value === null) return;
-    this.bytes.set(value, this.position);
-    this.position += value.length;
-  }
-
-  private reserve(length: number): void {
-    const needed = this.position + length;
-    if (needed <= this.bytes.length) return;
-    const larger = Buffer.allocUnsafe(Math.max(2 * this.bytes.length, needed));
-    this.bytes.copy(larger, 0, 0, this.position);
-    this.bytes = larger;
-  }
-}

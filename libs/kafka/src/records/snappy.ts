@@ -13,8 +13,8 @@ const FRAMED = Buffer.from('\x82SNAPPY\0', 'latin1');
 const FRAME_HEAD_BYTES = 16;
 const LONG_LITERALS = 60;
 
-export const unpackSnappy = (packed: Buffer): Buffer => {
-  const out = new UnpackedBytes(4 * packed.length);
+export const unpackSnappy = (packed: Buffer, bytesMax = UNPACKED_BYTES_MAX): Buffer => {
+  const out = new UnpackedBytes(4 * packed.length, bytesMax);
   if (!packed.subarray(0, FRAMED.length).equals(FRAMED)) {
     unpackBlock(packed, out);
     return out.finish();
@@ -42,7 +42,7 @@ const unpackBlock = (block: Buffer, out: UnpackedBytes): void => {
   for (let factor = 1, byte = 0x80; byte >= 0x80; factor *= 0x80) {
     byte = little(1);
     promised += (byte & 0x7f) * factor;
-    if (promised > UNPACKED_BYTES_MAX) throw unpacksTooLarge();
+    if (promised > out.bytesMax) throw unpacksTooLarge(out.bytesMax);
   }
   while (at < block.length) {
     const tag = block[at++];

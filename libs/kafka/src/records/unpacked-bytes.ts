@@ -1,19 +1,22 @@
 import { TidelineError } from '#kernel';
 import { malformed } from '../message-bytes.js';
 
-/** Limit on the decompressed bytes of one batch. */
+/** The default limit on the decompressed bytes of one batch. */
 export const UNPACKED_BYTES_MAX = 16 * 1024 * 1024;
 
-export const unpacksTooLarge = (): TidelineError =>
-  new TidelineError('record-too-large', `the records of a batch unpack to more than ${UNPACKED_BYTES_MAX} bytes`);
+export const unpacksTooLarge = (bytesMax: number): TidelineError =>
+  new TidelineError('record-too-large', `the records of a batch unpack to more than ${bytesMax} bytes`);
 
 /** The output buffer of LZ4 and Snappy, which append literals and repeat earlier output. */
 export class UnpackedBytes {
   length = 0;
   private bytes: Buffer;
 
-  constructor(capacity: number) {
-    this.bytes = Buffer.allocUnsafe(Math.min(capacity, UNPACKED_BYTES_MAX));
+  constructor(
+    capacity: number,
+    readonly bytesMax: number,
+  ) {
+    this.bytes = Buffer.allocUnsafe(Math.min(capacity, bytesMax));
   }
 
   literal(source: Buffer, start: number, length: number): void {
@@ -39,8 +42,8 @@ export class UnpackedBytes {
   private reserve(length: number): void {
     const needed = this.length + length;
     if (needed <= this.bytes.length) return;
-    if (needed > UNPACKED_BYTES_MAX) throw unpacksTooLarge();
-    const larger = Buffer.allocUnsafe(Math.min(Math.max(2 * this.bytes.length, needed), UNPACKED_BYTES_MAX));
+    if (needed > this.bytesMax) throw unpacksTooLarge(this.bytesMax);
+    const larger = Buffer.allocUnsafe(Math.min(Math.max(2 * this.bytes.length, needed), this.bytesMax));
     this.bytes.copy(larger, 0, 0, this.length);
     this.bytes = larger;
   }

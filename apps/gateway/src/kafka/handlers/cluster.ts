@@ -23,14 +23,24 @@ const clusterHandler = handler({
 /** The name under which clients see the data directory of a node. */
 const LOG_DIRECTORY = 'data';
 
-/** Describes this node's logs, as it last reported them to the leader of the metadata. */
+/** Describes the logs of this node, or of the leaders that this gateway represents, as last reported to the leader of the metadata. */
 const logsHandler = handler({
   api: describeLogDirs,
   async answer({ topics: asked }, { server, client }) {
     try {
       const cluster = server.services.administration.cluster(client.user, 'monitor');
       const { topics, nodes } = await cluster.controller.status();
-      const { node } = cluster.describe();
+      const brokers = server.brokersOf(cluster.describe());
+      const node = brokers.own.nodeId;
+      const holderOf = (topic: string, partition: number): number => {
+        const described = cluster.describe().topics.find(({ name }) => name === topic)?.partitions[partition];
+        const { node: leader } = cluster.leaderOf({ topic, partition });
+        return described !== undefined &&
+          !nodes.some(({ id }) => id === node) &&
+          brokers.for(described, leader) === brokers.own
+          ? leader
+          : node;
+      };
       const wanted = (topic: string, partition: number): boolean =>
         asked?.some((each) => each.topic === topic && each.partitions.includes(partition)) ?? true;
       const disk = nodes.find(({ id }) => id === node)?.disk;
@@ -41,7 +51,7 @@ const logsHandler = handler({
           name,
           partitions: partitions.flatMap(({ partition, ends }) =>
             ends
-              .filter((end) => end.node === node && wanted(name, partition))
+              .filter((end) => end.node === holderOf(name, partition) && wanted(name, partition))
               .map(({ bytes }) => ({ partition, partitionSize: bytes, offsetLag: 0, isFutureKey: false })),
           ),
         })),

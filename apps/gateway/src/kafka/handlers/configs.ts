@@ -1,19 +1,29 @@
-import { TidelineError, toTidelineError } from '#kernel';
+import { TidelineError } from '#kernel';
 import { BROKER_RESOURCE, TOPIC_RESOURCE, alterConfigs, describeConfigs, incrementalAlterConfigs } from '#kafka';
-import { KafkaError, errorNumberOf } from '../errors.js';
+import { CONFIG_TABLE } from '../config-table.js';
+import { KafkaError, rejectionOf, type Rejection } from '../errors.js';
 import {
-  TOPIC_CONFIGS,
-  changedConfigs,
+  alteration,
   configsOf,
-  settingsOfConfigs,
-  type ConfigChange,
-  type ConfiguredSettings,
-  type TopicConfig,
+  replacingAll,
+  type ConfigEdit,
+  type ConfiguredTopic,
+  type DescribedConfig,
 } from '../topic-configs.js';
 import { handler, type AnyHandler, type KafkaCall } from './handler.js';
 
 /** Kafka's numbers for the source of a configuration value. */
 const SOURCE = { topic: 1, default: 5 };
+
+export const configAnswerOf = ({ name, value, isSet }: DescribedConfig) => ({
+  name,
+  value,
+  isDefault: !isSet,
+  configSource: isSet ? SOURCE.topic : SOURCE.default,
+  configType: CONFIG_TABLE.get(name)?.type ?? 0,
+  readOnly: !CONFIG_TABLE.has(name),
+  isSensitive: false,
+});
 
 /** Settings of brokers that clients look for before they create topics. */
 const BROKER_CONFIGS: Readonly<Record<string, string>> = {
@@ -28,23 +38,24 @@ interface Resource {
   readonly resourceName: string;
 }
 
-const topicOf = async (name: string, { server, client }: KafkaCall): Promise<ConfiguredSettings> => {
+const topicOf = async (name: string, { server, client }: KafkaCall): Promise<ConfiguredTopic> => {
   client.user.know(name);
   // This call fetches a topic that this node has not cached yet.
   await server.services.topics.topic(name);
   const { topics } = await server.services.topics.describe(client.user);
   const found = topics.find((topic) => topic.name === name);
   if (found === undefined) throw new TidelineError('unknown-topic', `there is no topic ${name}`);
-  return found;
+  return { ...found, partitions: found.partitions.length, replicas: found.partitions[0].replicas.length };
 };
 
 const configsOfResource = async (
   { resourceType, resourceName }: Resource,
   call: KafkaCall,
-): Promise<readonly TopicConfig[]> => {
+): Promise<readonly DescribedConfig[]> => {
   if (resourceType === TOPIC_RESOURCE) return configsOf(await topicOf(resourceName, call));
   call.client.user.enter();
-  if (resourceType === BROKER_RESOURCE) return Object.entries(BROKER_CONFIGS).map(([name, value]) => ({ name, value }));
+  if (resourceType === BROKER_RESOURCE)
+    return Object.entries(BROKER_CONFIGS).map(([name, value]) => ({ name, value, isSet: false }));
   throw new TidelineError('bad-request', 'only topics and brokers have configurations here');
 };
 
@@ -58,15 +69,7 @@ const describeHandler = handler({
           ...resource,
           errorCode: KafkaError.none,
           errorMessage: null,
-          configs: configs
-            .filter(({ name }) => configurationKeys?.includes(name) ?? true)
-            .map((config) => {
-              const isDefault =
-                resource.resourceType === BROKER_RESOURCE || TOPIC_CONFIGS[config.name] === config.value;
-              const configSource = isDefault ? SOURCE.default : SOURCE.topic;
-              const readOnly = resource.resourceType === BROKER_RESOURCE;
-              return { ...config, isDefault, configSource, readOnly, isSensitive: false };
-            }),
+          configs: configs.filter(({ name }) => configurationKeys?.includes(name) ?? true).map(configAnswerOf),
         };
       } catch (error) {
         return { ...resource, ...rejectionOf(error), configs: [] };
@@ -76,50 +79,32 @@ const describeHandler = handler({
   },
 });
 
-const rejectionOf = (error: unknown): { readonly errorCode: number; readonly errorMessage: string } => ({
-  errorCode: errorNumberOf(error),
-  errorMessage: toTidelineError(error).message,
-});
-
-/** Applies configuration changes. A topic's retention can change, but its view cannot. */
 const alter = async (
   { resourceType, resourceName: name }: Resource,
-  changes: readonly ConfigChange[],
+  editsOf: (topic: ConfiguredTopic) => readonly ConfigEdit[],
   validateOnly: boolean,
   call: KafkaCall,
-): Promise<{ readonly errorCode: number; readonly errorMessage: string | null }> => {
+): Promise<Rejection | { readonly errorCode: 0; readonly errorMessage: null }> => {
   const { server, client } = call;
   try {
     client.user.allowAll('admin', name);
     if (resourceType !== TOPIC_RESOURCE) throw new TidelineError('bad-request', 'brokers take no configurations');
-    const before = await topicOf(name, call);
-    const { view, retention } = settingsOfConfigs(changedConfigs(configsOf(before), changes));
-    if (view.kind !== before.view.kind)
-      throw new TidelineError(
-        'bad-option',
-        'cleanup.policy says whether a topic has a view, and stays as it was created',
-      );
-    const touchesRetention = changes.some((change) => change.name.startsWith('retention.'));
-    if (touchesRetention && !validateOnly) await server.services.topics.alter(client.user, name, { retention });
+    const topic = await topicOf(name, call);
+    const { configs, retention } = alteration(topic, editsOf(topic));
+    if (!validateOnly) await server.services.topics.alter(client.user, name, { retention }, configs);
     return { errorCode: KafkaError.none, errorMessage: null };
   } catch (error) {
     return rejectionOf(error);
   }
 };
 
-const SET = 0;
-
 const alterHandler = handler({
   api: alterConfigs,
   async answer({ resources, validateOnly }, call) {
-    const responses = resources.map(async ({ configs, ...resource }) => {
-      // Settings that are not named return to their defaults, except those that cannot change.
-      const named = new Set(configs.map(({ name }) => name));
-      const others = ['retention.ms', 'retention.bytes'].filter((name) => !named.has(name));
-      const changes = [...configs, ...others.map((name) => ({ name, value: null }))];
-      const set = changes.map((change) => ({ ...change, operation: SET }));
-      return { ...resource, ...(await alter(resource, set, validateOnly, call)) };
-    });
+    const responses = resources.map(async ({ configs, ...resource }) => ({
+      ...resource,
+      ...(await alter(resource, (topic) => replacingAll(topic, configs), validateOnly, call)),
+    }));
     return { responses: await Promise.all(responses) };
   },
 });
@@ -129,7 +114,7 @@ const incrementalHandler = handler({
   async answer({ resources, validateOnly }, call) {
     const responses = resources.map(async ({ configs, ...resource }) => ({
       ...resource,
-      ...(await alter(resource, configs, validateOnly, call)),
+      ...(await alter(resource, () => configs, validateOnly, call)),
     }));
     return { responses: await Promise.all(responses) };
   },

@@ -7,13 +7,9 @@ import { handler, type KafkaCall } from './handler.js';
 type FetchRequest = RequestOf<typeof fetch>;
 type FetchTopic = FetchRequest['topics'][number];
 
-interface Wanted {
-  readonly read: PartitionRead;
-  readonly maxBytes: number;
-}
 interface WantedTopic {
   readonly asked: FetchTopic;
-  readonly partitions: readonly Wanted[];
+  readonly partitions: readonly PartitionRead[];
 }
 
 export const fetchHandler = handler({
@@ -21,7 +17,7 @@ export const fetchHandler = handler({
   // Fetches run one at a time, because the results of later ones would wait in memory for the first one's answer.
   sharesConnection: 'with-others',
   async answer(request, call) {
-    const { clock } = call.server.services.time;
+    const { clock, scheduler } = call.server.services.time;
     const { fetchWaitMsMax } = call.server.services.limits;
     const deadlineMs = clock.monotonicMs() + Math.min(Math.max(request.maxWaitMs, 0), fetchWaitMsMax);
     const topics = await Promise.all(request.topics.map((topic) => wantedOf(topic, call)));
@@ -32,24 +28,26 @@ export const fetchHandler = handler({
       if (isAnswer || leftMs <= 0) break;
       await waitForRecords(all, leftMs, call);
     }
+    call.client.fetchedBytes = 0;
+    // The answer is sent first, so that the consumer works on it meanwhile.
+    if (all.some(({ isFull }) => isFull)) scheduler.defer(() => all.forEach((read) => read.readAhead()));
     return {
       topics: topics.map(({ asked, partitions }) => ({
         name: asked.name,
         topicId: asked.topicId,
-        partitions: partitions.map(({ read }, i) => ({
+        partitions: partitions.map((read, i) => ({
           partition: asked.partitions[i].partition,
           errorCode: read.errorCode,
           highWatermark: read.highWatermark,
           lastStableOffset: read.highWatermark,
           logStartOffset: read.logStartOffset,
-          records: read.records ?? NO_RECORDS,
+          records: read.records,
         })),
       })),
     };
   },
 });
 
-const NO_RECORDS = Buffer.alloc(0);
 /** From this version on topics are named by their ids. */
 const TOPIC_IDS_SINCE = 13;
 
@@ -61,40 +59,49 @@ const wantedOf = async (asked: FetchTopic, { server, client, version }: KafkaCal
     return id === undefined ? {} : { id };
   };
   const named = byId ? await server.topicIds.find(asked.topicId) : { topic: asked.name, ...idOf(asked.name) };
-  const partitions = asked.partitions.map(({ partition, fetchOffset, partitionMaxBytes }) => {
-    const read = new PartitionRead(client.user, { topic: '', ...named, partition }, fetchOffset, server.emptyRanges);
+  const partitions = asked.partitions.map(({ partition, ...limits }) => {
+    const read = new PartitionRead(server, client.user, { topic: '', ...named, partition }, limits);
     if (named === undefined) read.errorCode = KafkaError.unknownTopicId;
-    return { read, maxBytes: partitionMaxBytes };
+    return read;
   });
   return { asked, partitions };
 };
 
-/** Reads all unfinished partitions. Returns whether the request can be answered: `minBytes` are there, or a partition failed. */
+/** Reads all unfinished partitions. Returns whether to answer: `minBytes` are there, or a partition has failed or has more than fits. */
 const readAll = async (
-  all: readonly Wanted[],
-  { minBytes, maxBytes }: FetchRequest,
-  { server }: KafkaCall,
+  all: readonly PartitionRead[],
+  { minBytes, maxBytes, maxWaitMs }: FetchRequest,
+  { server, client }: KafkaCall,
 ): Promise<boolean> => {
-  const { records, limits } = server.services;
-  let leftBytes = Math.min(maxBytes, limits.fetchBytesMax);
-  let bytes = 0;
-  for (const { read, maxBytes: partitionBytes } of all) {
-    // A record larger than the remaining budget is still sent, or its reader could never pass it.
-    if (!read.isDone && leftBytes > 0) await read.run(records, Math.max(1, Math.min(partitionBytes, leftBytes)));
-    leftBytes -= read.bytes;
-    bytes += read.bytes;
+  const { limits, memory } = server.services;
+  // A request that does not wait reads every log, so that it sees each record that was acknowledged before it.
+  const mayWait = minBytes > 0 && maxWaitMs > 0;
+  const foundBefore = all.reduce((sum, read) => sum + read.bytes, 0);
+  // A consumer gets less while memory is short. After a wait in vain it gets what is found so far, and asks again.
+  const share = await memory
+    .share(Math.max(0, Math.min(maxBytes, limits.fetchBytesMax) - foundBefore))
+    .catch(() => null);
+  if (share === null) return true;
+  const bytesMax = foundBefore + share.bytes;
+  let bytes = foundBefore;
+  for (const read of all) {
+    if (read.isDone || (mayWait && read.isQuiet())) continue;
+    const before = read.bytes;
+    await read.run({ bytes: bytesMax - bytes, isEmpty: bytes === 0 });
+    bytes += read.bytes - before;
   }
-  return bytes >= minBytes || all.some(({ read }) => read.errorCode !== KafkaError.none);
+  client.fetchedBytes = bytes;
+  share.release(bytes - foundBefore);
+  return bytes >= minBytes || all.some(({ isDone }) => isDone);
 };
 
 /** Resolves when one of the partitions has grown, or after `ms`. */
-const waitForRecords = (all: readonly Wanted[], ms: number, { server }: KafkaCall): Promise<void> =>
+const waitForRecords = (all: readonly PartitionRead[], ms: number, { server }: KafkaCall): Promise<void> =>
   new Promise((resolve) => {
     const done = (): void => {
       for (const cancel of cancels) cancel();
       resolve();
     };
     const cancels = [server.services.time.scheduler.after(ms, done)];
-    for (const { read } of all)
-      if (!read.isDone) cancels.push(server.fetchWaiters.listen(read.target, read.next, done));
+    for (const read of all) if (!read.isDone) cancels.push(server.fetchWaiters.listen(read.target, read.next, done));
   });

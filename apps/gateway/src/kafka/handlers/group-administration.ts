@@ -1,7 +1,15 @@
-import { deleteGroups, describeGroups, listGroups } from '#kafka';
+import {
+  CONSUMER_PROTOCOL,
+  deleteGroups,
+  describeGroups,
+  listGroups,
+  readAssignment,
+  readSubscription,
+  writeAssignment,
+  writeSubscription,
+} from '#kafka';
+import type { GroupState, GroupRecord } from '#groups';
 import type { User } from '../../access/user.js';
-import type { GroupState } from '../../groups/consumer-group.js';
-import type { GroupRecord } from '../../groups/group-record.js';
 import type { Groups } from '../../groups/groups.js';
 import { KafkaError, groupErrorNumberOf } from '../errors.js';
 import { handler } from './handler.js';
@@ -20,6 +28,27 @@ const NO_BYTES = Buffer.alloc(0);
 
 const storedState = ({ members, assigned }: GroupRecord): GroupState =>
   members.length === 0 ? 'empty' : assigned ? 'stable' : 'assigning';
+
+interface MemberBytes {
+  readonly memberMetadata: Buffer;
+  readonly memberAssignment: Buffer;
+}
+
+/** Leaves out the topics that the user may not know. The assignor's own bytes may name them too, and are then dropped. */
+const knownTo = (user: User, protocolType: string, bytes: MemberBytes): MemberBytes => {
+  if (protocolType !== CONSUMER_PROTOCOL) return bytes;
+  try {
+    const subscribed = bytes.memberMetadata.length === 0 ? [] : readSubscription(bytes.memberMetadata);
+    const assigned = readAssignment(bytes.memberAssignment);
+    if ([...subscribed, ...assigned.map(({ topic }) => topic)].every((topic) => user.mayKnow(topic))) return bytes;
+    return {
+      memberMetadata: writeSubscription(subscribed.filter((topic) => user.mayKnow(topic))),
+      memberAssignment: writeAssignment(assigned.filter(({ topic }) => user.mayKnow(topic))),
+    };
+  } catch {
+    return { memberMetadata: NO_BYTES, memberAssignment: NO_BYTES };
+  }
+};
 
 const describeGroup = async (groups: Groups, user: User, groupId: string) => {
   const absentGroup = { groupId, groupState: NO_GROUP, protocolType: '', protocolData: '', members: [] };
@@ -41,8 +70,10 @@ const describeGroup = async (groups: Groups, user: User, groupId: string) => {
         groupInstanceId: instanceId,
         clientId,
         clientHost,
-        memberMetadata: protocols.find(({ name }) => name === protocol)?.metadata ?? NO_BYTES,
-        memberAssignment: assignment,
+        ...knownTo(user, protocolType, {
+          memberMetadata: protocols.find(({ name }) => name === protocol)?.metadata ?? NO_BYTES,
+          memberAssignment: assignment,
+        }),
       })),
     };
   } catch (error) {

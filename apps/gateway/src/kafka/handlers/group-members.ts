@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { heartbeat, joinGroup, leaveGroup, syncGroup } from '#kafka';
 import { TidelineError, toTidelineError } from '#kernel';
-import type { GroupCoordinator } from '../../groups/group-coordinator.js';
+import type { GroupCoordinator } from '#groups';
 import { KafkaError, groupErrorNumberOf } from '../errors.js';
 import { handler, type KafkaCall } from './handler.js';
 
@@ -35,7 +35,7 @@ export const joinGroupHandler = handler({
         clientId,
         clientHost: client.host,
         sessionTimeoutMs,
-        rebalanceTimeoutMs: times.rebalanceTimeoutMs < 0 ? sessionTimeoutMs : times.rebalanceTimeoutMs,
+        rebalanceTimeoutMs: times.rebalanceTimeoutMs <= 0 ? sessionTimeoutMs : times.rebalanceTimeoutMs,
         protocolType,
         // The metadata is copied because it outlives the request's buffer.
         protocols: protocols.map(({ name, metadata }) => ({ name, metadata: Buffer.from(metadata) })),
@@ -56,6 +56,7 @@ export const joinGroupHandler = handler({
     } catch (thrown) {
       const error = toTidelineError(thrown);
       const given = error.details['memberId'];
+      if (error.code === 'overloaded' || error.code === 'group-full') call.server.noteRefusal(clientId, error.message);
       return {
         errorCode: joinErrorNumberOf(error),
         protocolName: version >= NO_PROTOCOL_SINCE ? null : '',
@@ -69,7 +70,8 @@ export const syncGroupHandler = handler({
   api: syncGroup,
   async answer({ groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments }, call) {
     try {
-      const synced = await coordinatorFor(groupId, call).sync(groupId, {
+      coordinatorFor(groupId, call);
+      const synced = await call.server.services.groups.children!.sync(groupId, {
         memberId,
         instanceId: groupInstanceId,
         generation: generationId,

@@ -1,5 +1,5 @@
 import { offsetCommit, offsetDelete, offsetFetch, type RequestOf } from '#kafka';
-import type { CommittedOffset } from '../../groups/group-store.js';
+import type { CommittedOffset } from '#groups';
 import type { TopicOffset } from '../../groups/group-offsets.js';
 import { KafkaError, errorNumberOf, groupErrorNumberOf } from '../errors.js';
 import { coordinatorFor } from './group-members.js';

@@ -1,7 +1,9 @@
 import { apiVersions, type ResponseOf } from '#kafka';
 import { KafkaError } from '../errors.js';
+import { ADMINISTRATION_HANDLERS } from './administration.js';
 import { CLUSTER_HANDLERS } from './cluster.js';
 import { CONFIG_HANDLERS } from './configs.js';
+import { createPartitionsHandler } from './create-partitions.js';
 import { createTopicsHandler } from './create-topics.js';
 import { deleteTopicsHandler } from './delete-topics.js';
 import { fetchHandler } from './fetch.js';
@@ -16,7 +18,13 @@ import { produceHandler } from './produce.js';
 import { producerIdHandler } from './producer-id.js';
 import { SASL_HANDLERS } from './sasl.js';
 
-const versionsHandler = handler({ api: apiVersions, answer: () => versionsAnswer(KafkaError.none) });
+const versionsHandler = handler({
+  api: apiVersions,
+  answer({ clientSoftwareName }, { client }) {
+    client.software = clientSoftwareName;
+    return versionsAnswer(KafkaError.none);
+  },
+});
 
 /** Handlers of requests, by the key of their API. */
 export const HANDLER_TABLE: ReadonlyMap<number, AnyHandler> = new Map(
@@ -28,9 +36,11 @@ export const HANDLER_TABLE: ReadonlyMap<number, AnyHandler> = new Map(
     listOffsetsHandler,
     metadataHandler,
     createTopicsHandler,
+    createPartitionsHandler,
     deleteTopicsHandler,
     ...CONFIG_HANDLERS,
     ...CLUSTER_HANDLERS,
+    ...ADMINISTRATION_HANDLERS,
     ...SASL_HANDLERS,
     findCoordinatorHandler,
     joinGroupHandler,

@@ -8,10 +8,14 @@ export interface KafkaClient {
   readonly host: string;
   /** The user in whose name requests are carried out. */
   readonly user: User;
+  /** The client library's name from ApiVersions, or empty. */
+  software: string;
   /** The SASL exchange, or null if none has begun. */
   login: SaslLogin | null;
   /** After SaslHandshake v0, the login's messages and their answers have no Kafka headers. */
   sendsBareTokens: boolean;
+  /** Bytes of the records that the running fetch has found so far. */
+  fetchedBytes: number;
   /** Switches the connection to this user. The connection closes when the user's credentials become invalid. */
   become(user: User): void;
   /** Runs the tasks of this connection one after the other. */

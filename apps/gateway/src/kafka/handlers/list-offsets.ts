@@ -1,6 +1,7 @@
-import { asLogTime, asOffset } from '#kernel';
-import { EARLIEST, LATEST, MAX_TIMESTAMP, listOffsets } from '#kafka';
+import { TidelineError, asLogTime, asOffset } from '#kernel';
+import { EARLIEST, EARLIEST_LOCAL, LATEST, MAX_TIMESTAMP, listOffsets } from '#kafka';
 import type { Target } from '#command-log';
+import { usesAppendTime } from '../config-table.js';
 import { KafkaError, errorNumberOf } from '../errors.js';
 import { handler, type KafkaCall } from './handler.js';
 
@@ -32,16 +33,25 @@ const find = async (
   time: number,
   { server, client }: KafkaCall,
 ): Promise<{ readonly offset: number; readonly timestamp?: number }> => {
-  const { records, recordsEnd } = server.services;
+  const { records, topics } = server.services;
   const { user } = client;
-  if (time === EARLIEST) return { offset: (await records.extent(user, target)).firstOffset };
-  const end = await recordsEnd.of(user, target);
+  if (time === EARLIEST || time === EARLIEST_LOCAL)
+    return { offset: await records.earliest(user, target, { effects: true }) };
+  const end = await records.latest(user, target);
   if (time === LATEST) return { offset: end };
+  if (time < 0 && time !== MAX_TIMESTAMP)
+    throw new TidelineError('unsupported-version', `${time} stands for no offset`);
+  if (!usesAppendTime(await topics.topic(target.topic))) {
+    const { recordTimes } = server;
+    const found =
+      time === MAX_TIMESTAMP ? recordTimes.latest(user, target) : recordTimes.firstAtOrAfter(user, target, time);
+    return (await found) ?? NONE;
+  }
   // Log time never decreases, so the last record is the latest.
-  const from =
-    time === MAX_TIMESTAMP ? asOffset(Math.max(1, end - 1)) : await records.offsetAtTime(user, target, asLogTime(time));
-  if (from >= end) return NONE;
-  const page = await records.read(user, target, { kind: 'offset', offset: from }, { limit: 1, maxBytes: 1, waitMs: 0 });
+  const place = time === MAX_TIMESTAMP ? end - 1 : await records.offsetAtTime(user, target, asLogTime(time));
+  const offset = asOffset(Math.max(place, await records.earliest(user, target)));
+  if (offset >= end) return NONE;
+  const page = await records.read(user, target, { kind: 'offset', offset }, { limit: 1, maxBytes: 1, waitMs: 0 });
   const [record] = page.records;
-  return record === undefined ? NONE : { offset: record.offset, timestamp: record.timestamp };
+  return record === undefined ? NONE : { offset: record.offset, timestamp: record.logTime };
 };

@@ -1,4 +1,4 @@
-import { nameProblem, type GivenTopicSettings } from '#kernel';
+import { topicNameProblem, type GivenTopicSettings } from '#kernel';
 import { metadata, type RequestOf, type WrittenResponseOf } from '#kafka';
 import type { ClusterDescription, PartitionDescription, TopicDescription } from '#command-log';
 import { SYSTEM_USER } from '../../access/user.js';
@@ -11,6 +11,8 @@ type TopicAnswer = WrittenResponseOf<typeof metadata>['topics'][number];
 
 /** An auto-created topic has no view, like one that a Kafka client creates without settings. */
 const NEW_TOPIC: GivenTopicSettings = { view: { kind: 'none' } };
+
+const FIRST_LEADERS_MS = 1_000;
 
 export const metadataHandler = handler({
   api: metadata,
@@ -25,6 +27,8 @@ export const metadataHandler = handler({
         missing.set(topic, await createMissing(topic, allowAutoTopicCreation, call));
     }
     if ([...missing.values()].includes(KafkaError.none)) cluster = await describe();
+    // Kafka lists a new topic with its leaders. kafkajs fails a listing of all topics for one partition without a leader.
+    if (wantsAll) await server.services.topics.untilFirstLeaders(cluster.topics, FIRST_LEADERS_MS);
     const brokers = server.brokersOf(cluster);
     const answerFor = (topic: AskedTopic): TopicAnswer => {
       const found = findTopic(topic, cluster, call);
@@ -69,7 +73,7 @@ const createMissing = async (
   if (name === null) return KafkaError.unknownTopicId;
   // Clients fail at once on this error number, whereas they retry others for a minute.
   if (!user.mayKnow(name)) return KafkaError.topicAuthorizationFailed;
-  if (nameProblem(name) !== null) return KafkaError.invalidTopic;
+  if (topicNameProblem(name) !== null) return KafkaError.invalidTopic;
   if (!allowAutoTopicCreation || !user.may('admin', name)) return KafkaError.unknownTopicOrPartition;
   try {
     await server.services.topics.create(user, name, NEW_TOPIC);
@@ -88,18 +92,17 @@ const describeTopic = (topic: TopicDescription, brokers: Brokers, call: KafkaCal
 
 const describePartition = (
   topic: string,
-  { partition, replicas }: PartitionDescription,
+  description: PartitionDescription,
   brokers: Brokers,
   { server }: KafkaCall,
 ): TopicAnswer['partitions'][number] => {
-  const leader = brokers.for(server.services.topics.leaderOf({ topic, partition }).node);
-  const isUp = (id: number): boolean => brokers.all.some(({ nodeId }) => nodeId === id);
+  const { partition } = description;
+  const { node } = server.services.topics.leaderOf({ topic, partition });
+  const leader = brokers.for(description, node);
   return {
     errorCode: leader === null ? KafkaError.leaderNotAvailable : KafkaError.none,
     partition,
     leaderId: leader?.nodeId ?? NO_BROKER,
-    replicaNodes: replicas,
-    isrNodes: replicas.filter(isUp),
-    offlineReplicas: replicas.filter((id) => !isUp(id)),
+    ...brokers.replicasOf(description, node, leader),
   };
 };

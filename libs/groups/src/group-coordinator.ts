@@ -1,5 +1,4 @@
-import { TidelineError, isTidelineError, toTidelineError, type Offset } from '#kernel';
-import type { GatewayTime } from '../service/gateway-options.js';
+import { TidelineError, isTidelineError, toTidelineError, type Clock, type Offset, type Scheduler } from '#kernel';
 import {
   ConsumerGroup,
   type JoinRequest,
@@ -48,7 +47,7 @@ const notCoordinator = (): TidelineError =>
   new TidelineError('not-leader', 'another node coordinates the consumer groups');
 
 /**
- * Coordinates all groups of the cluster, on the node that leads their topic. A change is stored before it is answered, conditionally on the
+ * Coordinates all groups of the cluster, on one gateway. A change is stored before it is answered, conditionally on the
  * group's version. So a deposed coordinator that still thinks it leads can neither assign partitions nor commit offsets.
  */
 export class GroupCoordinator {
@@ -62,7 +61,11 @@ export class GroupCoordinator {
   private hasTakenOver = false;
 
   constructor(
-    private readonly parts: { readonly store: GroupStore; readonly leadership: Leadership; readonly time: GatewayTime },
+    private readonly parts: {
+      readonly store: GroupStore;
+      readonly leadership: Leadership;
+      readonly time: { readonly clock: Clock; readonly scheduler: Scheduler };
+    },
   ) {
     this.lastTickMs = parts.time.clock.monotonicMs();
     this.scheduleTick();
@@ -110,6 +113,15 @@ export class GroupCoordinator {
         throw notCoordinator();
       }
     }
+  }
+
+  rebalance(group: string): Promise<void> {
+    return this.withGroup(group, async ({ machine }) => machine.rebalance(this.nowMs));
+  }
+
+  /** The names of the groups that are loaded on this node. */
+  get names(): readonly string[] {
+    return [...this.groups.keys()];
   }
 
   get leads(): boolean {

@@ -74,7 +74,8 @@ export const FIRST_ROUND_MS = 200;
 export const MEMBERS_MAX = 1_000;
 const PROTOCOLS_MAX = 32;
 export const SESSION_TIMEOUT_MS = { min: 1_000, max: 1_800_000 } as const;
-const REBALANCE_TIMEOUT_MS_MAX = 86_400_000;
+/** The largest number that Kafka's protocol can carry, which clients send to mean no limit. */
+const REBALANCE_TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 const NOTHING = Buffer.alloc(0);
 
@@ -252,6 +253,11 @@ export class ConsumerGroup {
     this.renewSession(member, nowMs);
     // A member has no partitions to commit for until it receives its assignment of the new generation.
     if (this.current === 'assigning') throw rebalancing();
+  }
+
+  /** Makes the members of a stable group join again, because there are further partitions to assign. */
+  rebalance(nowMs: number): void {
+    if (this.current === 'stable') this.beginRound(nowMs);
   }
 
   /** Removes members whose sessions have expired, and ends a round whose deadline has passed. */

@@ -1,49 +1,19 @@
 import { GROUPS_TOPIC, TidelineError, asOffset, isTidelineError, type Offset } from '#kernel';
 import { encodeOp, type Result } from '#wire';
+import {
+  NO_GROUP,
+  decodeGroup,
+  encodeGroup,
+  type CommittedOffset,
+  type GroupChange,
+  type GroupStore,
+  type PartitionOfTopic,
+  type StoredGroup,
+} from '#groups';
 import { SYSTEM_USER } from '../access/user.js';
-import type { EntryCommand } from '../service/commands.js';
+import type { EntryCommand } from '../service/records/commands.js';
 import type { SystemServices } from '../service/gateway-services.js';
-import type { Consistency } from '../service/consistency.js';
-import { NO_GROUP, decodeGroup, encodeGroup, type GroupRecord } from './group-record.js';
-
-/** A partition of a topic. A later topic of the same name has another id, and so offsets of its own. */
-export interface PartitionOfTopic {
-  readonly topicId: string;
-  readonly partition: number;
-}
-
-/** The offset of the first record that the group has not processed yet. */
-export interface CommittedOffset extends PartitionOfTopic {
-  readonly offset: number;
-  /** Free text from the committing client. */
-  readonly metadata: string;
-}
-
-export interface StoredGroup {
-  readonly record: GroupRecord;
-  /** The version changes with each change of the record. It is 0 if the group does not exist. */
-  readonly version: Offset;
-}
-
-/** A change of a stored group. Parts that are not named stay as they are. */
-export interface GroupChange {
-  readonly record?: GroupRecord;
-  readonly commits?: readonly CommittedOffset[];
-  readonly forgotten?: readonly PartitionOfTopic[];
-}
-
-export interface GroupStore {
-  read(group: string): Promise<StoredGroup>;
-  /**
-   * Applies the change atomically if the record still has this version, and resolves with the resulting version.
-   * Otherwise it rejects with `condition-failed`, which fences all competing coordinators but one.
-   */
-  change(group: string, version: Offset, change: GroupChange): Promise<Offset>;
-  offsets(group: string): Promise<readonly CommittedOffset[]>;
-  /** Removes the group and its offsets. Rejects with `condition-failed` if the version differs. */
-  remove(group: string, version: Offset): Promise<void>;
-  list(): Promise<readonly (StoredGroup & { readonly group: string })[]>;
-}
+import type { Consistency } from '../service/reads/consistency.js';
 
 /** How long an empty group and its offsets are kept. */
 export const EMPTY_GROUP_TTL_MS = 7 * 24 * 3_600_000;
@@ -65,7 +35,7 @@ const command = (key: Buffer, name: string, ...args: readonly (string | Buffer)[
 /**
  * The groups as entries of the view of a topic that no user reaches:
  *
- *     g/GROUP   the record (group-record.ts)
+ *     g/GROUP   the record (libs/groups/src/group-record.ts)
  *     o/GROUP   a hash: `TOPIC ID/PARTITION` → {"offset":12,"metadata":""}
  */
 export class ViewGroupStore implements GroupStore {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { VirtualTime } from '../../../../libs/kernel/src/testing/index.js';
+import { VirtualTime } from '../../kernel/src/testing/index.js';
 import type { JoinRequest, Joined } from './consumer-group.js';
 import { GroupCoordinator, type Leadership } from './group-coordinator.js';
 import { MemoryGroupStore } from './testing/memory-group-store.js';
