@@ -1,7 +1,15 @@
 import { createServer, type AddressInfo, type Server, type ServerOpts, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { TidelineError } from '#kernel';
-import { formatAddress, tlsOf, type HealthRegistry, type Metrics, type TidelineOptions } from '#platform';
+import type { ClientWatch } from '#net';
+import {
+  formatAddress,
+  type ConnectionLimits,
+  type HealthRegistry,
+  type Metrics,
+  type TidelineOptions,
+  type TlsFiles,
+} from '#platform';
 import type { Access } from './access/access.js';
 import type { UserAdministration } from './access/user-administration.js';
 import type { GatewayServices } from './service/gateway-services.js';
@@ -9,6 +17,9 @@ import type { GatewayServices } from './service/gateway-services.js';
 /** The parts of the gateway that every protocol uses. */
 export interface Gateway {
   readonly options: TidelineOptions;
+  /** The node's certificate; null without TLS. */
+  readonly tls: TlsFiles | null;
+  readonly connections: ConnectionLimits;
   readonly services: GatewayServices;
   readonly access: Access;
   readonly users: UserAdministration;
@@ -29,22 +40,41 @@ type PortOption = {
 /** A protocol that listens on a port of its own. Its folder exports one, and doors.ts lists them. */
 export interface Door {
   readonly portOption: PortOption;
-  /** The protocol is served by standalone nodes only, not by separate gateway processes. */
-  readonly needsWholeNode?: true;
   /** @throws (rejects) TidelineError `address-in-use` · `bad-option` */
   listen(gateway: Gateway, port: number): Promise<OpenDoor>;
 }
 
+/** Puts the connections of a listener of libs/net under the node's limits. `name` is the port's in log lines. */
+export const clientWatchOf = ({ connections, services }: Gateway, name: string): ClientWatch => ({
+  opened: (server) => connections.guard(server, name),
+  accepted(socket, client) {
+    services.arrivals.follow(socket, client);
+    return connections.refusalOf(socket);
+  },
+});
+
+interface ListenOptions extends ServerOpts {
+  /** The port's name in log lines. */
+  readonly name: string;
+  readonly alpn?: string;
+  /** Returns the last bytes for a connection beyond a limit, if the protocol can tell its client why. */
+  readonly refusalOf?: (error: TidelineError) => string | Buffer;
+}
+
 /** Opens a TCP listener, with TLS if the node has a certificate. Its `close` resolves when all its sockets are closed. */
 export const listenForSockets = async (
-  options: TidelineOptions,
+  { options: { bind }, tls, connections }: Gateway,
   port: number,
-  accept: (socket: Socket) => void,
-  { alpn, connectionsMax, ...more }: ServerOpts & { readonly alpn?: string; readonly connectionsMax?: number } = {},
+  serve: (socket: Socket) => void,
+  { name, alpn, refusalOf = () => '', ...more }: ListenOptions,
 ): Promise<OpenDoor> => {
-  const { bind } = options;
+  const accept = (socket: Socket): void => {
+    const refusal = connections.refusalOf(socket);
+    if (refusal === null) return serve(socket);
+    socket.on('error', () => undefined);
+    socket.resume().end(refusalOf(refusal));
+  };
   const socketOptions = { noDelay: true, keepAlive: true, ...more };
-  const tls = tlsOf(options);
   let listener: Server;
   if (tls === null) listener = createServer(socketOptions, accept);
   else {
@@ -56,7 +86,7 @@ export const listenForSockets = async (
     );
     listener = server;
   }
-  if (connectionsMax !== undefined) listener.maxConnections = connectionsMax;
+  connections.guard(listener, name);
   await new Promise<void>((resolve, reject) => {
     listener.once('error', (cause: NodeJS.ErrnoException) => {
       const address = formatAddress({ host: bind, port });

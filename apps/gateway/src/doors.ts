@@ -1,5 +1,6 @@
 import { Inject, Injectable, type BeforeApplicationShutdown, type OnApplicationBootstrap } from '@nestjs/common';
-import { HealthRegistry, Metrics, OPTIONS, type TidelineOptions } from '#platform';
+import { ConnectionLimits, HealthRegistry, Metrics, OPTIONS, TlsFiles, type TidelineOptions } from '#platform';
+import { whenShortOfFiles } from '#storage';
 import { Access } from './access/access.js';
 import { UserAdministration } from './access/user-administration.js';
 import type { Door, Gateway, OpenDoor } from './door.js';
@@ -23,16 +24,19 @@ const DOORS = {
 export class Doors implements OnApplicationBootstrap, BeforeApplicationShutdown {
   private readonly gateway: Gateway;
   private readonly open = new Map<string, OpenDoor>();
+  private stopShedding = (): void => undefined;
 
   constructor(
     @Inject(OPTIONS) options: TidelineOptions,
+    @Inject(TlsFiles) tls: TlsFiles | null,
+    @Inject(ConnectionLimits) connections: ConnectionLimits,
     @Inject(GatewayServices) services: GatewayServices,
     @Inject(Access) access: Access,
     @Inject(UserAdministration) users: UserAdministration,
     @Inject(HealthRegistry) health: HealthRegistry,
     @Inject(Metrics) metrics: Metrics,
   ) {
-    this.gateway = { options, services, access, users, health, metrics };
+    this.gateway = { options, tls, connections, services, access, users, health, metrics };
   }
 
   /** Returns the bound port, which the system chose if port 0 was requested. */
@@ -41,13 +45,14 @@ export class Doors implements OnApplicationBootstrap, BeforeApplicationShutdown 
   }
 
   async onApplicationBootstrap(): Promise<void> {
-    const { options } = this.gateway;
+    const { options, connections } = this.gateway;
+    this.stopShedding = whenShortOfFiles(() => connections.shed());
     for (const [name, door] of Object.entries<Door>(DOORS))
-      if (!door.needsWholeNode || options.app === 'standalone')
-        this.open.set(name, await door.listen(this.gateway, options[door.portOption]));
+      this.open.set(name, await door.listen(this.gateway, options[door.portOption]));
   }
 
   async beforeApplicationShutdown(): Promise<void> {
+    this.stopShedding();
     await Promise.all([...this.open.values()].map((door) => door.close()));
   }
 }

@@ -1,13 +1,15 @@
-import { Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
+import { Logger, Module, type DynamicModule, type InjectionToken, type ModuleMetadata } from '@nestjs/common';
 import type { LogPorts } from '#command-log';
 import { systemClock } from '#kernel';
 import {
+  ConnectionLimits,
   HealthRegistry,
   Metrics,
   MetricsHistory,
-  PlatformModule,
   isLoopback,
   joinSecretOf,
+  seldom,
+  type Platform,
   type TidelineOptions,
 } from '#platform';
 import type { ViewQuery } from '#views';
@@ -19,6 +21,7 @@ import type { TokenIssuer } from './access/token-issuer.js';
 import { GatewayServices } from './service/gateway-services.js';
 import { MeasuredLog } from './service/measured-log.js';
 import { UserAdministration } from './access/user-administration.js';
+import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
 import { Doors } from './doors.js';
 import { HttpEndpoint } from './rest/http-endpoint.js';
 import { RoutingCheck } from './routing-check.js';
@@ -34,7 +37,7 @@ export type PortSource<Port> =
   | { readonly useFactory: (...dependencies: never[]) => Port | Promise<Port>; readonly inject?: InjectionToken[] };
 
 export interface GatewayModuleOptions {
-  readonly options: TidelineOptions;
+  readonly platform: Platform;
   readonly commandLog: PortSource<LogPorts>;
   readonly viewQuery: PortSource<ViewQuery>;
   /** Modules that export what the sources inject. */
@@ -51,6 +54,7 @@ export const limitsOf = (options: TidelineOptions): Partial<GatewayLimits> => ({
   headerBytesMax: options.headerBytesMax,
   jsonDepthMax: options.jsonDepthMax,
   fetchBytesMax: options.requestBytesMax,
+  requestMemory: options.requestMemory,
   streamsMax: options.tailSubscribersMax,
   writeTimeoutMs: options.requestTimeoutMs,
   readTimeoutMs: options.requestTimeoutMs,
@@ -60,9 +64,10 @@ export const limitsOf = (options: TidelineOptions): Partial<GatewayLimits> => ({
 @Module({})
 export class GatewayModule {
   static forRoot(parts: GatewayModuleOptions): DynamicModule {
+    const { options } = parts.platform;
     return {
       module: GatewayModule,
-      imports: [PlatformModule.forRoot(parts.options), ...(parts.imports ?? [])],
+      imports: [parts.platform.module, ...(parts.imports ?? [])],
       providers: [
         { provide: COMMAND_LOG, ...parts.commandLog } as never,
         { provide: VIEW_QUERY, ...parts.viewQuery } as never,
@@ -78,20 +83,25 @@ export class GatewayModule {
           ) => {
             const routing = new RoutingCheck(ports, systemClock);
             health.register('routing', () => routing.check());
-            const limits = { ...limitsOf(parts.options), ...parts.limits };
-            const joinSecret = (): string | null => joinSecretOf(parts.options);
-            return new GatewayServices({
+            const limits = { ...limitsOf(options), ...parts.limits };
+            const joinSecret = (): string | null => joinSecretOf(options);
+            const services = new GatewayServices({
               ...ports,
               log: new MeasuredLog(ports.log, metrics),
               readSeconds: metrics.histogram('tideline_gateway_read_seconds'),
               history,
+              warn: seldom(systemClock, (line) => new Logger('Limits').warn(line)),
               views,
+              ...(views instanceof RoutingViewQuery && { hostMemory: views.fullHosts }),
               limits,
               joinSecret,
               ...(parts.time && { time: parts.time }),
             });
+            if (services.groups.consumers !== null) ports.localNode?.groupService.provide(services.groups.consumers);
+            return services;
           },
         },
+        { provide: ConnectionLimits, useValue: parts.platform.connections },
         Rejections,
         {
           provide: Access,
@@ -101,7 +111,7 @@ export class GatewayModule {
               cluster: cluster ?? null,
               time: parts.time ?? SYSTEM_TIME,
               refused: (rejection) => rejections.report(rejection),
-              usersRequired: usersRequired(parts.options),
+              usersRequired: usersRequired(options),
               issuer: await issuerOf(parts, rejections),
             }),
         },
@@ -125,7 +135,7 @@ const usersRequired = ({ bind, insecure, adminPasswordFile, jwtIssuer }: Tidelin
   adminPasswordFile !== null || jwtIssuer !== null || (!isLoopback(bind) && !insecure);
 
 const issuerOf = async (
-  { options, time = SYSTEM_TIME }: GatewayModuleOptions,
+  { platform: { options }, time = SYSTEM_TIME }: GatewayModuleOptions,
   rejections: Rejections,
 ): Promise<TokenIssuer | null> => {
   const { jwtIssuer, jwtAudience, jwtClaim, jwtUser } = options;

@@ -6,6 +6,7 @@ export {
   type GatewayModuleOptions,
   type PortSource,
 } from './gateway.module.js';
+export { SYSTEM_USER } from './access/user.js';
 export { Doors } from './doors.js';
 export { DEFAULT_LIMITS, SYSTEM_TIME, type GatewayLimits, type GatewayTime } from './service/gateway-options.js';
 export { GatewayServices, type GatewayParts } from './service/gateway-services.js';

@@ -2,16 +2,8 @@ import 'reflect-metadata';
 import { Inject, Module, type DynamicModule, type OnApplicationShutdown } from '@nestjs/common';
 import { RemoteLogNodeDirectory, RoutingCommandLog, type LogPorts } from '#command-log';
 import { NO_NODE, systemClock, systemRng, systemScheduler } from '#kernel';
-import { tcpTransportWith } from '#net';
-import {
-  HealthRegistry,
-  PlatformModule,
-  formatAddress,
-  peerTlsOf,
-  portsOf,
-  runServer,
-  type TidelineOptions,
-} from '#platform';
+import { tcpTransportWith, type Transport } from '#net';
+import { HealthRegistry, formatAddress, portsOf, runServer, type Platform, type TidelineOptions } from '#platform';
 import { GatewayModule } from './gateway.module.js';
 import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
 
@@ -25,16 +17,18 @@ class RemotePortsModule implements OnApplicationShutdown {
     @Inject(RoutingViewQuery) private readonly views: RoutingViewQuery,
   ) {}
 
-  static forRoot(options: TidelineOptions): DynamicModule {
+  static forRoot(platform: Platform): DynamicModule {
+    const { options } = platform;
+    const transport = tcpTransportWith(platform.peerTls());
     return {
       module: RemotePortsModule,
-      imports: [PlatformModule.forRoot(options)],
+      imports: [platform.module],
       providers: [
-        { provide: REMOTE_LOG, useFactory: () => remoteLog(options) },
+        { provide: REMOTE_LOG, useFactory: () => remoteLog(options, transport) },
         {
           provide: RoutingViewQuery,
           inject: [HealthRegistry, REMOTE_LOG],
-          useFactory: (health: HealthRegistry, ports: LogPorts) => remoteViews(options, health, ports),
+          useFactory: (health: HealthRegistry, ports: LogPorts) => remoteViews(options, transport, health, ports),
         },
       ],
       exports: [REMOTE_LOG, RoutingViewQuery],
@@ -47,9 +41,9 @@ class RemotePortsModule implements OnApplicationShutdown {
   }
 }
 
-const remoteLog = (options: TidelineOptions): LogPorts => {
+const remoteLog = (options: TidelineOptions, transport: Transport): LogPorts => {
   const directory = new RemoteLogNodeDirectory({
-    transport: tcpTransportWith(peerTlsOf(options)),
+    transport,
     hello: { nodeId: NO_NODE, clusterId: '', software: 'tideline', addresses: {} },
     seeds: options.join.map(formatAddress),
   });
@@ -58,9 +52,14 @@ const remoteLog = (options: TidelineOptions): LogPorts => {
 };
 
 /** Routes queries to the hosts of views, which the cluster's metadata names. */
-const remoteViews = (options: TidelineOptions, health: HealthRegistry, { cluster }: LogPorts): RoutingViewQuery => {
+const remoteViews = (
+  options: TidelineOptions,
+  transport: Transport,
+  health: HealthRegistry,
+  { cluster }: LogPorts,
+): RoutingViewQuery => {
   const views = new RoutingViewQuery({
-    transport: tcpTransportWith(peerTlsOf(options)),
+    transport,
     clock: systemClock,
     scheduler: systemScheduler,
     rng: systemRng,
@@ -80,14 +79,14 @@ await runServer({
   app: 'gateway',
   usage: 'node dist/apps/gateway/src/main.js --join host,… [options]',
   argv: process.argv.slice(2),
-  module: (options) =>
+  module: (platform) =>
     GatewayModule.forRoot({
-      options,
-      imports: [RemotePortsModule.forRoot(options)],
+      platform,
+      imports: [RemotePortsModule.forRoot(platform)],
       commandLog: { useExisting: REMOTE_LOG },
       viewQuery: { useExisting: RoutingViewQuery },
     }),
-  started: (options, logger) =>
+  started: ({ options, logger }) =>
     logger.log(
       portsOf(options)
         .map(({ option, port }) => `${option} ${options.bind}:${port}`)

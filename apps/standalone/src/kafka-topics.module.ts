@@ -1,9 +1,16 @@
-import { Inject, Module, type DynamicModule, type OnApplicationShutdown, type OnModuleInit } from '@nestjs/common';
+import {
+  Inject,
+  Logger,
+  Module,
+  type DynamicModule,
+  type OnApplicationShutdown,
+  type OnModuleInit,
+} from '@nestjs/common';
 import { COMMAND_LOG } from '#apps/raft-log';
 import { withSharedTopics, type LogPorts } from '#command-log';
 import { ClientProperties, KafkaCommandLog } from '#kafka-log';
 import { systemClock, systemScheduler } from '#kernel';
-import { HealthRegistry, PlatformModule, type TidelineOptions } from '#platform';
+import { HealthRegistry, type Platform } from '#platform';
 
 /** Injection token of the LogPorts that have the topics of a Kafka beside those of the cluster. */
 export const PORTS_WITH_KAFKA = Symbol('LogPorts with topics of a Kafka');
@@ -17,11 +24,11 @@ export class KafkaTopicsModule implements OnModuleInit, OnApplicationShutdown {
   ) {}
 
   /** @throws TidelineError `bad-option` */
-  static forRoot(options: TidelineOptions, raftLog: DynamicModule): DynamicModule {
+  static forRoot({ options, module }: Platform, raftLog: DynamicModule): DynamicModule {
     const properties = options.kafkaConfig === null ? null : new ClientProperties(options.kafkaConfig);
     return {
       module: KafkaTopicsModule,
-      imports: [PlatformModule.forRoot(options), raftLog],
+      imports: [module, raftLog],
       providers: [
         {
           provide: KafkaCommandLog,
@@ -33,6 +40,7 @@ export class KafkaTopicsModule implements OnModuleInit, OnApplicationShutdown {
               isWritable: options.kafkaWrite,
               clock: systemClock,
               scheduler: systemScheduler,
+              report: (message) => new Logger('KafkaTopics').warn(message),
             }),
         },
         {
@@ -47,9 +55,9 @@ export class KafkaTopicsModule implements OnModuleInit, OnApplicationShutdown {
 
   onModuleInit(): void {
     this.health.register('kafka', () => {
-      const { problems, hidden, topics, isDescribed } = this.kafka;
+      const { problems, warnings, topics, isDescribed } = this.kafka;
       const detail = isDescribed ? `${topics.length} topics` : 'the brokers have not named the topics yet';
-      return { ok: isDescribed && problems.length === 0, detail: [...problems, ...hidden].join('; ') || detail };
+      return { ok: isDescribed && problems.length === 0, detail: [...problems, ...warnings].join('; ') || detail };
     });
   }
 

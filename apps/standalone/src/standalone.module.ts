@@ -1,25 +1,25 @@
 import { Module, type DynamicModule } from '@nestjs/common';
-import { peerTlsOf, type TidelineLogger, type TidelineOptions } from '#platform';
+import type { Platform } from '#platform';
 import { GatewayModule, RoutingViewQuery } from '#apps/gateway';
 import { MaterializerModule, VIEW_QUERY, type ViewFiles, type ViewHost } from '#apps/materializer';
 import { COMMAND_LOG, RaftLogModule } from '#apps/raft-log';
 import type { LogPorts } from '#command-log';
 import { systemClock, systemRng, systemScheduler } from '#kernel';
-import { tcpTransportWith } from '#net';
-import type { ViewType } from '#views';
+import { tcpTransportWith, type Transport } from '#net';
+import type { ViewDeclaration } from '#views';
 import { KafkaTopicsModule, PORTS_WITH_KAFKA } from './kafka-topics.module.js';
 
 export interface StandaloneParts {
-  /** Projections: classes marked with `@View`. */
-  readonly views?: readonly ViewType[];
+  /** Classes marked with `@View`, and derived views. */
+  readonly views?: readonly ViewDeclaration[];
 }
 
 /** Views that this node does not host are read from other nodes. */
 const viewsOfCluster =
-  (options: TidelineOptions) =>
+  (transport: Transport) =>
   (views: ViewHost, { cluster, beats }: LogPorts): RoutingViewQuery =>
     new RoutingViewQuery({
-      transport: tcpTransportWith(peerTlsOf(options)),
+      transport,
       clock: systemClock,
       scheduler: systemScheduler,
       rng: systemRng,
@@ -32,23 +32,25 @@ const viewsOfCluster =
 export class StandaloneModule {
   /** @throws TidelineError `bad-option` for a view that cannot be hosted */
   static forRoot(
-    options: TidelineOptions,
-    logger: TidelineLogger,
+    platform: Platform,
     parts: StandaloneParts & { readonly viewFiles?: ViewFiles | null } = {},
   ): DynamicModule {
-    const raftLog = RaftLogModule.forRoot(options, logger);
-    const hasKafka = options.kafkaTopics.length > 0;
-    const log = hasKafka ? KafkaTopicsModule.forRoot(options, raftLog) : raftLog;
+    const transport = tcpTransportWith(platform.peerTls());
+    const raftLog = RaftLogModule.forRoot(platform, transport);
+    const hasKafka = platform.options.kafkaTopics.length > 0;
+    const log = hasKafka ? KafkaTopicsModule.forRoot(platform, raftLog) : raftLog;
     const commandLog = { useExisting: hasKafka ? PORTS_WITH_KAFKA : COMMAND_LOG };
     const materializer = MaterializerModule.forRoot({
-      options,
+      platform,
+      transport,
       imports: [log],
       commandLog,
-      viewQuery: viewsOfCluster(options),
+      viewQuery: viewsOfCluster(transport),
       ...parts,
     });
     const gateway = GatewayModule.forRoot({
-      options,
+      time: { clock: platform.clock, scheduler: systemScheduler },
+      platform,
       imports: [log, materializer],
       commandLog,
       viewQuery: { useExisting: VIEW_QUERY },

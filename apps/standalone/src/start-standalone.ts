@@ -10,9 +10,9 @@ export const startStandalone = (argv: readonly string[], parts: StandaloneParts 
     app: 'standalone',
     usage: 'npm start -- [options]   or   tideline start [options]',
     argv,
-    module: async (options, logger) =>
-      StandaloneModule.forRoot(options, logger, { ...parts, viewFiles: await ViewFiles.of(options) }),
-    started: (options) => process.stdout.write(banner(options)),
+    module: async (platform) =>
+      StandaloneModule.forRoot(platform, { ...parts, viewFiles: await ViewFiles.of(platform.options) }),
+    started: ({ options }) => process.stdout.write(banner(options)),
   });
 
 /** Docker and Podman leave these files in every container. */

@@ -36,7 +36,27 @@ const joined = (one: ProjectionDescription, other: ProjectionDescription): Proje
     one.building && other.building ? joinedBuilding(one.building, other.building) : (one.building ?? other.building),
   halted: [...one.halted, ...other.halted],
   deadLetters: one.deadLetters + other.deadLetters,
+  ...(one.derived && other.derived && joinedDerived(one, other)),
+  missedOutcomes: one.missedOutcomes || other.missedOutcomes,
 });
+
+/** The hosts of a derived view may all read the same source partitions, so the figures of the worst host count. */
+const joinedDerived = (one: ProjectionDescription, other: ProjectionDescription): Partial<ProjectionDescription> => {
+  const sources = one.derived!.sources.map((source) => {
+    const { lag, lateEvents, problem } = other.derived!.sources.find(({ view }) => view === source.view) ?? source;
+    return {
+      ...source,
+      lag: Math.max(source.lag, lag),
+      lateEvents: Math.max(source.lateEvents, lateEvents),
+      problem: source.problem || problem,
+    };
+  });
+  const [first, second] = [one.derived!.publishTo, other.derived!.publishTo];
+  const publishTo = first &&
+    second && { ...first, lag: first.lag + second.lag, problem: first.problem || second.problem };
+  const deadLetters = Math.max(one.deadLetters, other.deadLetters);
+  return { derived: { ...one.derived!, sources, publishTo }, deadLetters };
+};
 
 const joinedBuilding = (one: ProjectionBuilding, other: ProjectionBuilding): ProjectionBuilding => {
   const offset = one.offset + other.offset;

@@ -56,17 +56,19 @@ const host = async (name: string): Promise<FakeHost> => {
       methodsCalled.push(method);
       if (fake.reject) return responder.fail(fake.reject);
       if (method === viewServiceV1.get.method) {
-        awaitedOffsets.push(viewServiceV1.get.decodeRequest(payload).at.offset);
-        responder.ok(viewServiceV1.get.encodeResponse({ entry, position }));
+        awaitedOffsets.push(viewServiceV1.get.decodeRequest(payload, responder.level).at.offset);
+        responder.ok(viewServiceV1.get.encodeResponse({ entry, position }, responder.level));
       } else if (method === viewServiceV1.getMany.method) {
-        const { keys } = viewServiceV1.getMany.decodeRequest(payload);
+        const { keys } = viewServiceV1.getMany.decodeRequest(payload, responder.level);
         const writer = new ByteWriter();
         for (const key of keys) writeFound(writer, key.equals(entry.key) ? entry : null);
-        responder.ok(viewServiceV1.getMany.encodeResponse({ found: writer.finish(), position }));
+        responder.ok(viewServiceV1.getMany.encodeResponse({ found: writer.finish(), position }, responder.level));
       } else if (method === viewServiceV1.archive.method) {
-        const { key, limit } = viewServiceV1.archive.decodeRequest(payload);
+        const { key, limit } = viewServiceV1.archive.decodeRequest(payload, responder.level);
         const archived = { ...entry, key: key!, expiresAt: asLogTime(7), partition: 2, archivedAt: 8, evicted: true };
-        responder.ok(viewServiceV1.archive.encodeResponse({ entries: [archived], cursor: `after ${limit}` }));
+        responder.ok(
+          viewServiceV1.archive.encodeResponse({ entries: [archived], cursor: `after ${limit}` }, responder.level),
+        );
       } else responder.fail(new TidelineError('result-evicted', 'long ago'));
     },
     stream: (method, _payload, producer) => {
@@ -76,7 +78,7 @@ const host = async (name: string): Promise<FakeHost> => {
         { type: 'put', partition: 0, entry },
         { type: 'live', partition: 0, offset: asOffset(5) },
       ];
-      producer.item(viewServiceV1.watch.encodeItem(events));
+      producer.item(viewServiceV1.watch.encodeItem(events, producer.level));
       producer.end(new TidelineError('shutting-down', 'bye'));
     },
     post: () => undefined,

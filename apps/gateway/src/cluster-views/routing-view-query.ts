@@ -4,7 +4,7 @@ import {
   NO_OFFSET,
   TidelineError,
   isTidelineError,
-  partitionOf,
+  partitionsOfKey,
   toTidelineError,
   type Clock,
   type NodeId,
@@ -22,12 +22,22 @@ import type {
   ReadCommandsRequest,
   ReadPoint,
   SnapshotInfo,
+  ViewBackups,
   ViewQuery,
   ViewUpkeep,
   WatchChunk,
 } from '#views';
-import { projectionServiceV1, snapshotServiceV1, viewServiceV1, type Answers, type RequestCall } from '#wire';
+import {
+  projectionServiceV1,
+  snapshotServiceV1,
+  viewBackupServiceV1,
+  viewServiceV1,
+  type Answers,
+  type FullHost,
+  type RequestCall,
+} from '#wire';
 import { Observable, catchError, concat, defer, from, map, of, switchMap } from 'rxjs';
+import { FullHosts } from './full-hosts.js';
 import { mergeArchivePages, mergeProjections, mergeStats } from './merged-views.js';
 import { ShownOffsets } from './shown-offsets.js';
 import { ViewHosts } from './view-hosts.js';
@@ -35,8 +45,11 @@ import { ViewHosts } from './view-hosts.js';
 /** The views that this process hosts. */
 export interface LocalViews extends ViewQuery {
   readonly upkeep: ViewUpkeep;
+  readonly memoryMax?: { fullness(): FullHost | null };
   /** Whether this process has the partition and is not behind the other hosts. */
   isReady(view: string, partition: number): boolean;
+  /** Whether the view is built from a topic that other programs write. */
+  isShared?(view: string): boolean;
 }
 
 export interface RoutingViewQueryOptions {
@@ -65,15 +78,16 @@ const RETRY_PAUSE_MS_MAX = 50;
 const CONNECTION_WAITS_MAX = 4;
 
 /** The calls to remote hosts. Their names are those of the local host's methods. */
-const CALLS = { ...viewServiceV1, ...projectionServiceV1, ...snapshotServiceV1 };
+const CALLS = { ...viewServiceV1, ...projectionServiceV1, ...snapshotServiceV1, ...viewBackupServiceV1 };
 type Name = Exclude<keyof typeof CALLS, 'watch' | 'resumableWatch'>;
 /** Reads of one partition, whose requests carry their own timeout. */
-type ReadName = Exclude<keyof typeof viewServiceV1 & Name, 'stats' | 'archive'> | 'lookup' | 'parked';
+type ReadName = Exclude<keyof typeof viewServiceV1 & Name, 'stats' | 'archive'> | 'lookup' | 'range' | 'parked';
 type Request<N extends Name> = Parameters<Answers<typeof CALLS>[N]>[0];
 type Response<N extends Name> = Awaited<ReturnType<Answers<typeof CALLS>[N]>>;
 
 const answerHere = <N extends Name>(views: LocalViews, name: N, request: Request<N>): Promise<Response<N>> => {
-  const answers = (name in snapshotServiceV1 ? views.upkeep : views) as unknown as Answers<typeof CALLS>;
+  const port = name in snapshotServiceV1 ? views.upkeep : name in viewBackupServiceV1 ? views.backups : views;
+  const answers = port as unknown as Answers<typeof CALLS>;
   return answers[name](request as never) as Promise<Response<N>>;
 };
 
@@ -113,15 +127,17 @@ interface Answer<Value> {
  * the partition, and to the next one if that is unreachable, starting or overloaded. Queries change nothing, so retries are safe.
  */
 export class RoutingViewQuery implements ViewQuery {
+  readonly fullHosts: FullHosts;
   private readonly hosts: ViewHosts;
   /** Topics of projections, as hosts have described them. */
   private readonly projected = new Map<string, string>();
-  private readonly shown = new ShownOffsets();
+  private readonly shown = new ShownOffsets((view) => this.options.local?.views.isShared?.(view) === true);
   private readonly firstAnswer: FirstAnswer;
   private closed = false;
 
   constructor(private readonly options: RoutingViewQueryOptions) {
     this.hosts = new ViewHosts({ ...options, own: options.local?.node ?? NO_NODE });
+    this.fullHosts = new FullHosts(this.hosts, options);
     this.firstAnswer = new FirstAnswer(options);
     options.changes.subscribe({
       next: (description) => {
@@ -144,13 +160,23 @@ export class RoutingViewQuery implements ViewQuery {
   readonly scan = this.read('scan');
   readonly scanHashes = this.read('scanHashes');
   readonly results = this.read('results');
+  readonly outcomes = this.read('outcomes');
+  readonly compacted = this.read('compacted');
+  readonly effects = this.read('effects');
+  readonly nextExpiry = this.read('nextExpiry');
   readonly lookup = this.read('lookup');
+  readonly range = this.read('range');
   readonly parked = this.read('parked');
 
   getNow(request: Parameters<NonNullable<ViewQuery['getNow']>>[0]): ReturnType<NonNullable<ViewQuery['getNow']>> {
     const read = this.viewsFor(request)?.getNow?.(this.shown.atLeast(request)) ?? null;
     if (read !== null) this.shown.note(request, read.position);
     return read;
+  }
+
+  /** Only a standalone node has shared topics, and it hosts all their partitions. */
+  keyPlaces(request: Parameters<NonNullable<ViewQuery['keyPlaces']>>[0]): Promise<(key: Buffer) => number> {
+    return this.options.local!.views.keyPlaces!(request);
   }
 
   readCommandsNow(request: ReadCommandsRequest): ReturnType<NonNullable<ViewQuery['readCommandsNow']>> {
@@ -203,9 +229,13 @@ export class RoutingViewQuery implements ViewQuery {
 
   async archive(request: ArchiveRequest): Promise<ArchivePage> {
     const { view, key, newestFirst = false, limit } = request;
-    const { length } = this.hosts.places(await this.topicOf(view));
-    const asked = { ...request, newestFirst, partition: key === null ? null : partitionOf(key, length) };
-    const pages = await this.askPartitions('archive', asked, ARCHIVE_TIMEOUT_MS);
+    const layout = this.hosts.layoutOf(await this.topicOf(view));
+    // Rows keep the partition that archived them.
+    const partitions = key === null ? [null] : partitionsOfKey(layout, key);
+    const asked = partitions.map((partition) =>
+      this.askPartitions('archive', { ...request, newestFirst, partition }, ARCHIVE_TIMEOUT_MS),
+    );
+    const pages = (await Promise.all(asked)).flat();
     return pages.length === 1 ? pages[0] : mergeArchivePages(pages, { newestFirst, limit });
   }
 
@@ -232,8 +262,15 @@ export class RoutingViewQuery implements ViewQuery {
     },
   };
 
+  readonly backups: ViewBackups = {
+    offerSnapshots: (request) => this.ask('offerSnapshots', request, partOfBackup(request, SNAPSHOT_TIMEOUT_MS)),
+    readSnapshot: (request) => this.ask('readSnapshot', request, partOfBackup(request, ARCHIVE_TIMEOUT_MS)),
+    readArchive: (request) => this.ask('readArchive', request, partOfBackup(request, ARCHIVE_TIMEOUT_MS)),
+  };
+
   close(): void {
     this.closed = true;
+    this.fullHosts.close();
     this.hosts.close();
   }
 
@@ -289,6 +326,8 @@ export class RoutingViewQuery implements ViewQuery {
   /** Whether another host may succeed: this one is unreachable, starting or overloaded, or does not know the topic yet. */
   private mayAskAnother({ code }: TidelineError, { view, partition }: PartitionOfView): boolean {
     const topic = this.knownTopicOf(view);
+    // The host has not learned of a split yet.
+    if (code === 'unknown-partition') return this.hosts.isChild({ topic, partition });
     if (this.hosts.othersOf({ topic, partition }).length === 0) return false;
     if (code === 'unknown-view') return topic === view && this.hosts.knows(topic);
     return ['connection-lost', 'not-ready', 'overloaded', 'shutting-down'].includes(code);
@@ -408,6 +447,12 @@ export class RoutingViewQuery implements ViewQuery {
   }
 }
 
+const partOfBackup = ({ topic, partition }: PartitionPlace, timeoutMs: number): PartitionRequest => ({
+  view: topic,
+  partition,
+  timeoutMs,
+});
+
 const includes = (places: readonly PartitionPlace[], topic: string, partition: number): boolean =>
   places.some((place) => place.topic === topic && place.partition === partition);
 
@@ -442,8 +487,8 @@ const watchAt = (host: WatchHost, request: WatchRequest): Observable<WatchChunk>
   );
 };
 
-const withoutPositions = (host: WatchHost, { view, partition, prefix, current = true }: WatchRequest) => {
-  const asked = { view, partition, prefix, current };
+const withoutPositions = (host: WatchHost, { view, partition, prefix, current = true, partitions }: WatchRequest) => {
+  const asked = { view, partition, prefix, current, partitions };
   return new Observable(readChunks(host, viewServiceV1.watch, asked, WATCH_CREDIT_BYTES)).pipe(
     map(({ item: events, release }): WatchChunk => ({ events, release })),
   );

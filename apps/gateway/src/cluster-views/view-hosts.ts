@@ -1,5 +1,5 @@
 import type { ClusterDescription, PartitionDescription } from '#command-log';
-import { NO_NODE, type NodeId, type Rng, type Scheduler } from '#kernel';
+import { NO_NODE, birthOf, layoutOf, type Layout, type NodeId, type Rng, type Scheduler } from '#kernel';
 import { ReconnectingPeer, type Hello, type Transport } from '#net';
 import type { PartitionPlace } from '#views';
 
@@ -18,6 +18,7 @@ export class ViewHosts {
   private readonly addresses = new Map<NodeId, string>();
   private readonly peers = new Map<NodeId, ReconnectingPeer>();
   private partitions = new Map<string, readonly PartitionDescription[]>();
+  private layouts = new Map<string, Layout>();
   private readonly regions = new Map<NodeId, string>();
   /** The host last chosen for each partition, by `keyOf`. */
   private readonly preferred = new Map<string, NodeId>();
@@ -28,6 +29,7 @@ export class ViewHosts {
   follow({ nodes, topics }: ClusterDescription): void {
     if (this.closed) return;
     this.partitions = new Map(topics.map(({ name, partitions }) => [name, partitions]));
+    this.layouts = new Map(topics.map((topic) => [topic.name, layoutOf(topic)]));
     this.addresses.clear();
     for (const { id, addresses } of nodes) if (addresses['view']) this.addresses.set(id, addresses['view']);
     this.regions.clear();
@@ -60,6 +62,15 @@ export class ViewHosts {
     return new Set(this.regions.values()).size > 1;
   }
 
+  layoutOf(topic: string): Layout {
+    return this.layouts.get(topic) ?? { partitions: 1 };
+  }
+
+  /** Whether a split has made the partition. */
+  isChild({ topic, partition }: PartitionPlace): boolean {
+    return birthOf(this.layoutOf(topic), partition) !== null;
+  }
+
   knows(topic: string): boolean {
     return this.partitions.has(topic);
   }
@@ -75,6 +86,12 @@ export class ViewHosts {
   /** Returns the partition's hosts other than this node. */
   othersOf(place: PartitionPlace): readonly NodeId[] {
     return this.hostsOf(place).filter((id) => id !== this.options.own);
+  }
+
+  /** Returns every other node that can host views, and connects to those that are not connected yet. */
+  allOthers(): ReadonlyMap<NodeId, ReconnectingPeer> {
+    for (const id of this.addresses.keys()) this.peer(id);
+    return this.closed ? new Map() : this.peers;
   }
 
   /** Whether the same nodes host all of the partitions. */

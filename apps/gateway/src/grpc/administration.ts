@@ -52,8 +52,18 @@ export const administrationMethods = (services: GatewayServices): Methods => {
       return { topics: (topics as Message[]).map(topicMessage) };
     }),
     DescribeTopic: reading(async (caller, { name: topic = '' }) => topicMessage(await get(caller, { topic }))),
-    AlterTopic: writing(async (caller, { name: topic = '', ...changes }) =>
-      topicMessage(await alter(caller, { topic }, settingsOf(changes))),
+    AlterTopic: writing(async (caller, { name: topic = '', noExpiredTo, compact, noCompact, ...changes }) =>
+      topicMessage(
+        await alter(
+          caller,
+          { topic },
+          {
+            ...settingsOf(changes),
+            ...(noExpiredTo === true && { expiredTo: null }),
+            ...((compact === true || noCompact === true) && { compact: compact === true }),
+          },
+        ),
+      ),
     ),
     DeleteTopic: writing(async (caller, { name: topic = '' }) => {
       await remove(caller, { topic });

@@ -1,14 +1,15 @@
 import { Type } from 'typebox';
 import { TidelineError } from '#kernel';
+import type { Entry } from '#views';
 import { reject, text, wholeNumber } from '../json/request-schema.js';
 import { acks, consistencyAsked, consistencyParameters, scanOf, scanParameters, tagOf } from '../json/requests.js';
 import { recordsOf } from '../json/records-body.js';
-import { COUNTED_ANSWER_BYTES_MIN } from '../service/answer-memory.js';
-import type { EntryCommand } from '../service/commands.js';
-import { writeCondition } from '../service/entry-precondition.js';
+import type { EntryCommand } from '../service/records/commands.js';
+import { writeCondition } from '../service/records/entry-precondition.js';
+import { cursorOf } from '../service/reads/merged-pages.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { checkTtlMs, opOfJson } from '../service/record-json.js';
-import { checkIdempotencyKey, type WriteAcks, type WriteOptions } from '../service/write-path.js';
+import { checkTtlMs, opOfJson } from '../service/records/record-json.js';
+import { checkIdempotencyKey, type WriteAcks, type WriteOptions } from '../service/writes/write-path.js';
 import {
   NO_BYTES,
   appliedMessage,
@@ -25,6 +26,21 @@ import {
   type GivenRecord,
 } from './messages.js';
 import { reading, writing, type Methods } from './method.js';
+
+/** Clients accept messages of up to 4 MiB by default. The rest is left for the cursor. */
+const PAGE_BYTES_MAX = 4 * 1024 * 1024 - 64 * 1024;
+/** The most bytes of an entry's message besides its key, value and content type. */
+const ENTRY_FRAME_BYTES = 48;
+
+/** Returns the first entries that fit a page, at least one. A scan can exceed its limit by one entry for each partition. */
+const withinPage = (entries: readonly Entry[]): readonly Entry[] => {
+  let bytes = 0;
+  const end = entries.findIndex(({ key, value, contentType }) => {
+    bytes += key.length + value.length + Buffer.byteLength(contentType ?? '') + ENTRY_FRAME_BYTES;
+    return bytes > PAGE_BYTES_MAX;
+  });
+  return end < 0 ? entries : entries.slice(0, Math.max(1, end));
+};
 
 const idempotencyKey = text('A retry takes effect once');
 export const writeFields = { acks, idempotencyKey };
@@ -88,22 +104,24 @@ export const entryMethods = (services: GatewayServices): Methods => {
       const given = checkDelete(message);
       return writes.delete(user, given.view, keyOf(given, limits), conditionOf(given), writeOptionsOf(given));
     }),
-    Get: reading(async ({ user, reserve }, message) => {
+    Get: reading(async ({ user }, message) => {
       const given = checkGet(message);
       const key = keyOf(given, limits);
       const { entry: found } = await reads.get(user, given.view, key, consistencyAsked(given), given.timeoutMs);
       if (found === null) throw new TidelineError('unknown-entry', 'the view has no entry under that key');
-      if (found.value.length >= COUNTED_ANSWER_BYTES_MIN) await reserve(found.value.length);
       return entryMessage(found);
     }),
-    Scan: reading(async ({ user, reserve }, message) => {
+    Scan: reading(async ({ user }, message) => {
       const given = checkScan(message);
-      const request = scanOf(given, limits);
-      await reserve(limits.scanBytesMax);
+      const request = { ...scanOf(given, limits), bytesMax: Math.min(limits.scanBytesMax, PAGE_BYTES_MAX) };
       const page = await reads.scan(user, given.view, request, consistencyAsked(given), given.timeoutMs);
+      const entries = withinPage(page.entries);
       return {
-        entries: page.entries.map((each) => entryMessage(each, request.values)),
-        cursor: page.more ? page.entries.at(-1)?.key.toString('base64url') : '',
+        entries: entries.map((each) => entryMessage(each, request.values)),
+        cursor:
+          page.more || entries.length < page.entries.length
+            ? entries.slice(-1).map(cursorOf)[0]?.toString('base64url')
+            : '',
       };
     }),
     Command: writing(async ({ user }, message) => {

@@ -2,11 +2,18 @@ import type { Socket } from 'node:net';
 import { listenForSockets, type Door } from '../door.js';
 import type { GrpcServer } from './grpc-server.js';
 
+/** Returns an empty SETTINGS frame, with which a server must begin, and GOAWAY with ENHANCE_YOUR_CALM and the reason (RFC 9113 §6.8). */
+const goAway = ({ message }: Error): Buffer => {
+  const frames = Buffer.from(['000000040000000000', '000000070000000000', '000000000000000b'].join(''), 'hex');
+  const reason = Buffer.from(message);
+  frames.writeUIntBE(8 + reason.length, 9, 3);
+  return Buffer.concat([frames, reason]);
+};
+
 /** Serves gRPC. The server is loaded on the first connection, because importing @grpc/grpc-js takes a tenth of a second. */
 export const grpcDoor: Door = {
   portOption: 'grpcPort',
   async listen(gateway, port) {
-    const { options } = gateway;
     let server: Promise<GrpcServer> | null = null;
     const accept = async (socket: Socket): Promise<void> => {
       socket.on('error', () => undefined);
@@ -14,9 +21,10 @@ export const grpcDoor: Door = {
       const loaded = await server;
       if (!socket.destroyed) loaded.accept(socket);
     };
-    const listener = await listenForSockets(options, port, (socket) => void accept(socket), {
+    const listener = await listenForSockets(gateway, port, (socket) => void accept(socket), {
       alpn: 'h2',
-      connectionsMax: options.connectionsMax,
+      name: 'gRPC',
+      refusalOf: goAway,
     });
     return {
       port: listener.port,

@@ -16,11 +16,12 @@ import { toTidelineError } from '#kernel';
 import type { Access } from '../access/access.js';
 import { credentialsOf } from '../access/authorization.js';
 import type { User } from '../access/user.js';
-import type { AnswerReceiver } from '../service/answer-memory.js';
 import type { Gateway } from '../door.js';
 import type { GatewayServices } from '../service/gateway-services.js';
+import { reserving } from '../service/memory/reserving.js';
 import { requestTimes, type RequestOutcome } from '../service/request-times.js';
 import { administrationMethods } from './administration.js';
+import { countedCalls } from './counted-calls.js';
 import { entryMethods } from './entries.js';
 import { healthService } from './health.js';
 import type { Message } from './messages.js';
@@ -37,8 +38,6 @@ const CALLS_MAX = 1000;
 const PING_EVERY_MS = 30_000;
 /** At shutdown, calls still open after this time are aborted. */
 const DRAIN_MS = 3_000;
-/** Pings hide a stalled reader from an idle timeout. So a large answer gets a fixed deadline of this many times `slowReaderMs`. */
-const SLOW_READER_FACTOR = 4;
 
 /** A method's name, and the function that records the duration and outcome of its calls. */
 interface TimedMethod {
@@ -51,13 +50,14 @@ const outcomeOf = (code: status | undefined): RequestOutcome =>
 
 const protoFile = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
 
-/** Serves gRPC clients. grpc-door.ts loads it on the first connection. */
+/**
+ * Serves gRPC clients. grpc-door.ts loads it on the first connection. Most of a call's cost is HTTP/2 itself: a server on raw streams would
+ * save only an eighth of what @grpc/grpc-js takes.
+ */
 export class GrpcServer {
   private readonly logger = new Logger('grpc');
   private readonly server: Server;
   private readonly connections: ReturnType<Server['createConnectionInjector']>;
-  /** Sockets by the name that `call.getPeer()` returns. */
-  private readonly sockets = new Map<string, Socket>();
 
   private readonly services: GatewayServices;
   private readonly access: Access;
@@ -68,7 +68,7 @@ export class GrpcServer {
     const methods = { ...entryMethods(services), ...recordMethods(services), ...administrationMethods(services) };
     const writes = Object.keys(methods).filter((name) => methods[name].isWrite);
     this.server = new Server({
-      interceptors: [codedErrors(new Set(writes.map((name) => `/${SERVICE}/${name}`)))],
+      interceptors: [countedCalls(services), codedErrors(new Set(writes.map((name) => `/${SERVICE}/${name}`)))],
       'grpc.max_receive_message_length': services.limits.requestBytesMax,
       'grpc.max_send_message_length': -1,
       'grpc.max_concurrent_streams': CALLS_MAX,
@@ -95,9 +95,6 @@ export class GrpcServer {
   }
 
   accept(socket: Socket): void {
-    const peer = `${socket.remoteAddress}:${socket.remotePort}`;
-    this.sockets.set(peer, socket);
-    socket.once('close', () => this.sockets.delete(peer));
     this.connections.injectConnection(socket);
   }
 
@@ -110,10 +107,8 @@ export class GrpcServer {
   private unary(timed: TimedMethod, method: Method) {
     return (call: ServerUnaryCall<Message, object>, answer: sendUnaryData<object>): void => {
       const began = performance.now();
-      const reserve = (bytes: number): Promise<void> =>
-        this.services.answerMemory.reserve(this.receiverOf(call), bytes);
       this.userOf(call)
-        .then((user) => method.run({ user, reserve }, call.request))
+        .then((user) => reserving(this.services.memory, (reserve) => method.run({ user, reserve }, call.request)))
         .then(
           (message) => {
             timed.ended((performance.now() - began) / 1000, 'ok');
@@ -134,21 +129,6 @@ export class GrpcServer {
       } catch (error) {
         call.emit('error', this.failed(timed, began, error, false));
       }
-    };
-  }
-
-  /** grpc-js emits `cancelled` whenever a call is over: when the client has the whole answer, or has disconnected. */
-  private receiverOf(call: ServerUnaryCall<Message, object>): AnswerReceiver {
-    const { scheduler } = this.services.time;
-    return {
-      get closed() {
-        return call.cancelled;
-      },
-      setTimeout: (ms) => {
-        const cut = (): unknown => this.sockets.get(call.getPeer())?.destroy();
-        call.once('cancelled', scheduler.after(ms * SLOW_READER_FACTOR, cut));
-      },
-      once: (_event, listener) => call.once('cancelled', listener),
     };
   }
 

@@ -4,7 +4,7 @@ import type { ApplyResult, Entry } from '#views';
 import { decodeOp, type LogRecord, type RecordInput, type Result } from '#wire';
 import { parameters, reject, requestCheck, type Given } from '../json/request-schema.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
-import { checkKey, checkRecord, opOfJson } from '../service/record-json.js';
+import { checkKey, checkRecord, opOfJson } from '../service/records/record-json.js';
 
 /** A message of tideline.proto: only the fields that were sent, enums by their names, 64-bit numbers as doubles. */
 export type Message = Readonly<Record<string, unknown>>;

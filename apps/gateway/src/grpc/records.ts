@@ -1,7 +1,7 @@
 import { fetchParameters } from '../json/requests.js';
 import { recordsOf } from '../json/records-body.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { parseStart } from '../service/stream-position.js';
+import { parseStart } from '../service/streams/stream-position.js';
 import { writeFields, writeOptionsOf } from './entries.js';
 import { appliedMessage, listOf, messageCheck, name, recordMessage, recordOf, type GivenRecord } from './messages.js';
 import { reading, writing, type Methods } from './method.js';

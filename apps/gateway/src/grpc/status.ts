@@ -6,7 +6,7 @@ import {
   type ServerInterceptingCall,
   type ServiceError,
 } from '@grpc/grpc-js';
-import { ERROR_CODES, type ErrorCode } from '#kernel';
+import { ERROR_CODES, isMemoryFull, type ErrorCode } from '#kernel';
 import { toProblem } from '#platform';
 
 /** The gRPC status for each HTTP status. A write is UNAVAILABLE only if it had no effect, because clients retry that automatically. */
@@ -44,7 +44,9 @@ export const errorAnswer = (thrown: unknown, isWrite: boolean): Pick<ServiceErro
   if (body.outcome !== undefined) metadata.set('tideline-outcome', body.outcome);
   const about = body.details === undefined ? '' : asciiJson(body.details);
   if (about !== '' && about.length <= DETAILS_CHARS_MAX) metadata.set('tideline-details', about);
-  const code = STATUS_OF_CODE[body.code] ?? STATUS_OF_HTTP[http] ?? status.INVALID_ARGUMENT;
+  const code = isMemoryFull({ details: {}, ...body })
+    ? status.RESOURCE_EXHAUSTED
+    : (STATUS_OF_CODE[body.code] ?? STATUS_OF_HTTP[http] ?? status.INVALID_ARGUMENT);
   return { code, details: toUSVString(body.detail), metadata };
 };
 

@@ -3,10 +3,10 @@ import type { User } from '../access/user.js';
 import { tailOf, tailParameters, watchOf, watchParameters } from '../json/requests.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import type { StreamReader } from '../service/reader-stream.js';
-import { formatPosition } from '../service/stream-position.js';
-import type { TailedRecord } from '../service/tail-stream.js';
-import type { WatchItem } from '../service/watch-stream.js';
+import type { StreamReader } from '../service/streams/reader-stream.js';
+import { formatPosition } from '../service/streams/stream-position.js';
+import type { TailedRecord } from '../service/streams/tail-stream.js';
+import type { WatchItem } from '../service/streams/watch-stream.js';
 import { entryMessage, keyMessage, messageCheck, name, recordMessage, type Message } from './messages.js';
 
 /** A started stream, and the conversion of its items to messages. */

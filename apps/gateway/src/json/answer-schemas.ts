@@ -1,5 +1,5 @@
 import { Type, type TProperties, type TSchema } from 'typebox';
-import { CONSISTENCIES, ERROR_CODES } from '#kernel';
+import { CONSISTENCIES, ERROR_CODES, SPLIT_KEYS } from '#kernel';
 
 /** A part of the OpenAPI document. */
 export type Json = Readonly<Record<string, unknown>>;
@@ -59,7 +59,17 @@ export const components = {
   Command: object({ name: string, args: array(Type.Unknown({ description: 'A string, or {"base64": string}' })) }),
   Record: object(
     { ...place, timestamp: integer },
-    { ...keyAndValue, headers: members, ttlMs: integer, type: string, op: ref('Command'), opBase64: string },
+    {
+      ...keyAndValue,
+      headers: members,
+      ttlMs: integer,
+      type: string,
+      op: ref('Command'),
+      opBase64: string,
+      outcome: Type.Enum(['applied', 'rejected', 'unknown'], {
+        description: 'Of a write under a condition: with raw, or if it is unknown',
+      }),
+    },
   ),
   Appended: object(range, {
     partitions: array(object(range)),
@@ -81,22 +91,34 @@ export const components = {
     { ...place, expiresAt: time, archivedAt: time, cause: Type.Enum(['expired', 'evicted']) },
     { ...keyAndValue, contentType: string },
   ),
-  Topic: object({
-    name: string,
-    partitions: array(
-      object({
-        ...integers('partition', 'group', 'leader', 'term'),
-        ...all(orNull(integer), 'commitOffset', 'logStartOffset'),
-        ...all(array(integer), 'replicas', 'learners', 'hosts', 'nextHosts'),
-      }),
-    ),
-    copies: integer,
-    retention: Type.Union([Type.Literal('state'), object(all(orNull(integer), 'ms', 'bytes'))]),
-    regions: array(string),
-    spread: boolean,
-    reads: object({ consistency: Type.Enum([...CONSISTENCIES]), maxLagMs: orNull(integer) }),
-    view: object({ kind: Type.Enum(['map', 'none']), ...viewSettings }),
-  }),
+  Topic: object(
+    {
+      name: string,
+      partitions: array(
+        object({
+          ...integers('partition', 'group', 'leader', 'term'),
+          ...all(orNull(integer), 'commitOffset', 'logStartOffset'),
+          ...all(array(integer), 'replicas', 'learners', 'hosts', 'nextHosts'),
+        }),
+      ),
+      copies: integer,
+      retention: Type.Union([Type.Literal('state'), object(all(orNull(integer), 'ms', 'bytes'))]),
+      regions: array(string),
+      spread: boolean,
+      reads: object({ consistency: Type.Enum([...CONSISTENCIES]), maxLagMs: orNull(integer) }),
+      view: object({ kind: Type.Enum(['map', 'none']), ...viewSettings }),
+    },
+    {
+      compact: boolean,
+      expiredTo: string,
+      expiredSince: integer,
+      nextPartitions: { ...integer, description: 'The count of partitions to which the topic is growing' },
+      splits: array(
+        object({ ...integers('from', 'to', 'atMs'), fences: array(integer), keys: Type.Enum([...SPLIT_KEYS]) }),
+      ),
+      configs: Type.Record(Type.String(), string, { description: "The configs that Kafka's clients have set, if any" }),
+    },
+  ),
   View: object({
     ...all(string, 'view', 'topic'),
     kind: Type.Enum(['map']),
@@ -105,18 +127,41 @@ export const components = {
     settings: orNull(object(viewSettings)),
     partitions: array(object({ ...place, ...integers('commitOffset', 'entries', 'bytes', 'lag'), digest: string })),
   }),
-  Projection: object({
-    ...all(string, 'view', 'topic', 'rejection'),
-    kind: Type.Enum(['projection']),
-    ...integers('version', 'deadLetters'),
-    state: Type.Enum(['live', 'building', 'halted', 'rejected']),
-    indexes: array(string),
-    archive: boolean,
-    building: orNull(
-      object({ ...integers('version', 'offset', 'target'), percent: number, etaSeconds: orNull(integer) }),
-    ),
-    halted: array(object({ ...integers('partition', 'offset'), reason: string })),
-  }),
+  Projection: object(
+    {
+      ...all(string, 'view', 'topic', 'rejection'),
+      kind: Type.Enum(['projection']),
+      ...integers('version', 'deadLetters'),
+      state: Type.Enum(['live', 'building', 'halted', 'rejected']),
+      indexes: array(string),
+      sorted: Type.Optional(array(string)),
+      archive: boolean,
+      missedOutcomes: {
+        ...boolean,
+        description: 'Releases before 0.3.0 may have given it rejected writes; raise its version',
+      },
+      building: orNull(
+        object({ ...integers('version', 'offset', 'target'), percent: number, etaSeconds: orNull(integer) }),
+      ),
+      halted: array(object({ ...integers('partition', 'offset'), reason: string })),
+    },
+    {
+      derived: {
+        ...object({
+          isPartitioned: boolean,
+          sources: array(
+            object({
+              kind: Type.Enum(['table', 'events']),
+              ...all(string, 'view', 'topic', 'problem'),
+              ...integers('lag', 'lateEvents'),
+            }),
+          ),
+          publishTo: orNull(object({ ...all(string, 'topic', 'problem'), lag: integer })),
+        }),
+        description: 'Present for a derived view: its sources, each with the committed records that the view lacks',
+      },
+    },
+  ),
   Group: object({
     group: string,
     state: Type.Enum(['empty', 'rebalancing', 'stable']),
@@ -236,6 +281,7 @@ export const components = {
       }),
     ),
     moves: array(object({ topic: string, ...integers('partition', 'percent'), ...all(orNull(integer), 'from', 'to') })),
+    splits: Type.Optional(array(object({ ...all(string, 'topic', 'waitsFor'), ...integers('from', 'to', 'percent') }))),
     problems: array(object(all(string, 'code', 'detail'))),
     events: {
       ...array(object({ at: time, ...all(string, 'code', 'detail') })),

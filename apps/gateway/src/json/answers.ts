@@ -1,22 +1,23 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ApplyResult, ArchivePage, ParkedEvent } from '#views';
-import type { HistoryPage } from '../service/entry-history.js';
+import type { HistoryPage } from '../service/history/entry-history.js';
 import { recordToJson, resultToJson } from '#wire';
+import { cursorOf } from '../service/reads/merged-pages.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import type { EntryRead, ScanRead } from '../service/read-path.js';
+import type { EntryRead, ScanRead } from '../service/reads/read-path.js';
 import {
   removedEntryToJson,
   entryToJson,
   keyToJson,
   parkedEventToJson,
   versionToJson,
-} from '../service/record-json.js';
-import type { RecordPage } from '../service/record-reader.js';
-import { formatPosition } from '../service/stream-position.js';
-import type { SearchPage } from '../service/topic-search.js';
-import type { WatchChange } from '../service/watch-stream.js';
-import type { TransactionAnswer } from '../service/transaction.js';
-import type { AppendAnswer, EntryWrite } from '../service/write-path.js';
+} from '../service/records/record-json.js';
+import type { RecordPage } from '../service/records/record-reader.js';
+import { formatPosition } from '../service/streams/stream-position.js';
+import type { SearchPage } from '../service/history/topic-search.js';
+import type { WatchChange } from '../service/streams/watch-stream.js';
+import type { TransactionAnswer } from '../service/writes/transaction.js';
+import type { AppendAnswer, EntryWrite } from '../service/writes/write-path.js';
 
 /** A write with acks `none` may be answered before its offsets are known. */
 export const isUnacknowledged = ({ partitions }: AppendAnswer): boolean => partitions[0].lastOffset === 0;
@@ -100,7 +101,7 @@ export const historyToJson = async (page: HistoryPage, services: GatewayServices
 export const scanToJson = async (page: ScanRead, values: boolean, services: GatewayServices): Promise<string> => {
   const entries = await arrayToJson(page.entries, (entry) => entryToJson(entry, services.isJson, values));
   const last = page.entries.at(-1);
-  return `{"entries":${entries},"cursor":${page.more && last ? `"${last.key.toString('base64url')}"` : 'null'}}`;
+  return `{"entries":${entries},"cursor":${page.more && last ? `"${cursorOf(last).toString('base64url')}"` : 'null'}}`;
 };
 
 /** Formats the live entry, or else the removed one. Returns null if there is neither. */

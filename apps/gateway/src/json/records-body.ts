@@ -3,7 +3,7 @@ import { TidelineError, isTidelineError } from '#kernel';
 import { parseJson } from '#platform';
 import type { RecordInput } from '#wire';
 import type { GatewayLimits } from '../service/gateway-options.js';
-import { recordOfJson } from '../service/record-json.js';
+import { recordOfJson } from '../service/records/record-json.js';
 
 /** Parses the records of a request, from a JSON object or from NDJSON. One invalid record rejects the whole request. */
 const NEWLINE = 0x0a;

@@ -42,6 +42,15 @@ const reasonOf = ({ keyword, params, message }: { keyword: string; params: objec
   return allowedValues ? `is one of ${allowedValues.join(', ')}` : message;
 };
 
+interface Field {
+  readonly type?: unknown;
+  readonly default?: unknown;
+  readonly anyOf?: readonly Field[];
+}
+
+/** Whether null is a value of the field. In any other field, null counts as absent. */
+const takesNull = ({ anyOf = [] }: Field): boolean => anyOf.some(({ type }) => type === 'null');
+
 /**
  * Returns a validator for a query, a JSON body or a message's payload. It rejects unknown members, fills in defaults, and treats null as
  * absent. Every rejection names the member in `details.parameter`.
@@ -49,7 +58,7 @@ const reasonOf = ({ keyword, params, message }: { keyword: string; params: objec
 export const requestCheck = <S extends TObject>(schema: S): ((given: unknown) => Static<S>) => {
   // The schema is compiled on first use. Compiling all routes would delay the start by a tenth of a second.
   let validator: ReturnType<typeof Compile<S>> | null = null;
-  const fields = new Map(Object.entries<{ type?: unknown; default?: unknown }>(schema.properties));
+  const fields = new Map(Object.entries<Field>(schema.properties));
   const defaults = Object.fromEntries(
     [...fields].flatMap(([name, field]) => ('default' in field ? [[name, field.default]] : [])),
   );
@@ -61,7 +70,7 @@ export const requestCheck = <S extends TObject>(schema: S): ((given: unknown) =>
       const field = fields.get(name);
       if (field === undefined)
         return reject(name, `is unknown here; there are ${[...fields.keys()].join(', ') || 'no parameters'}`);
-      if (value !== null && value !== undefined) read[name] = readAs(field.type, value);
+      if (value === null ? takesNull(field) : value !== undefined) read[name] = readAs(field.type, value);
     }
     validator ??= Compile(schema);
     if (validator.Check(read)) return read as Static<S>;

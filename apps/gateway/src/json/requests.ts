@@ -10,21 +10,21 @@ import {
   asOffset,
   type LogTime,
 } from '#kernel';
-import type { Moment } from '../service/entry-history.js';
-import type { EntryCommand } from '../service/commands.js';
-import { entityTag, writeCondition } from '../service/entry-precondition.js';
+import type { Moment } from '../service/history/entry-history.js';
+import type { EntryCommand } from '../service/records/commands.js';
+import { entityTag, writeCondition } from '../service/records/entry-precondition.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
-import { parseConditions } from '../service/member-conditions.js';
-import { consistencyOf, type Consistency } from '../service/consistency.js';
-import type { ScanRequest } from '../service/read-path.js';
-import type { RecordQuery } from '../service/record-filter.js';
-import { bytesOfBase64, checkKey, checkTtlMs, recordOfJson } from '../service/record-json.js';
-import { parsePosition, parseStart, type StreamPosition } from '../service/stream-position.js';
-import type { TailRequest } from '../service/tail-stream.js';
-import type { SearchRequest } from '../service/topic-search.js';
-import type { Transaction } from '../service/transaction.js';
-import type { WatchRequest } from '../service/watch-stream.js';
-import { WRITE_ACKS } from '../service/write-path.js';
+import { parseConditions } from '../service/records/member-conditions.js';
+import { consistencyOf, type Consistency } from '../service/reads/consistency.js';
+import type { ScanRequest } from '../service/reads/read-path.js';
+import type { RecordQuery } from '../service/records/record-filter.js';
+import { bytesOfBase64, checkKey, checkTtlMs, recordOfJson } from '../service/records/record-json.js';
+import { parsePosition, parseStart, type StreamPosition } from '../service/streams/stream-position.js';
+import type { TailRequest } from '../service/streams/tail-stream.js';
+import type { SearchRequest } from '../service/history/topic-search.js';
+import type { Transaction } from '../service/writes/transaction.js';
+import type { WatchRequest } from '../service/streams/watch-stream.js';
+import { WRITE_ACKS } from '../service/writes/write-path.js';
 import { recordsOfJson } from './records-body.js';
 import { flag, type Given, parameters, reject, text, wholeNumber, wholeNumberOr } from './request-schema.js';
 
@@ -97,6 +97,9 @@ export const timeOf = (given: string | undefined, name: string): LogTime | null 
   return asLogTime(parseRequestTimeMs(given) ?? reject(name, `is ${TIME_SYNTAX}, or milliseconds since 1970`));
 };
 
+const raw = flag('Also return guards and rejected writes, and give each write under a condition its outcome');
+const effects = flag('In place of each command, return a plain record with its result, as Kafka consumers get it');
+
 export const fetchParameters = ({ fetchRecordsMax, fetchBytesMax, fetchWaitMsMax }: GatewayLimits) => ({
   partition: wholeNumberOr(0, 'Partition to read', 0, PARTITION_MAX),
   from: Type.String({
@@ -111,15 +114,23 @@ export const fetchParameters = ({ fetchRecordsMax, fetchBytesMax, fetchWaitMsMax
     fetchBytesMax,
   ),
   waitMs: wholeNumberOr(0, 'How long to wait for the first record, in milliseconds', 0, fetchWaitMsMax),
+  raw,
+  effects,
 });
 
 export const cursor = text('The cursor from the previous page');
 
+/** Characters of a cursor besides the key: the value in a sorted index, with its zero bytes escaped, as Base64. */
+const PLACE_CHARS_MAX = 4096;
+
 export const scanParameters = ({ scanEntriesMax }: GatewayLimits) => ({
   ...consistencyParameters,
   prefix: text('Only keys with this prefix'),
-  index: text('Name of a projection index to look up entries in; requires value, and excludes prefix'),
+  index: text('Name of an index: with value for a lookup, or a sorted one with from, to and order; excludes prefix'),
   value: text('Value to look up in the index'),
+  from: text('In a sorted index: the least value, inclusive'),
+  to: text('In a sorted index: the greatest value, exclusive'),
+  order: Type.Optional(Type.Enum(['asc', 'desc'], { description: 'In a sorted index: the direction, asc by default' })),
   limit: wholeNumberOr(100, 'Maximum number of entries', 1, scanEntriesMax),
   cursor,
   values: flag('Include the values of the entries'),
@@ -131,15 +142,25 @@ export const scanOf = (
   asked: Given<ReturnType<typeof scanParameters>>,
   { keyBytesMax, scanBytesMax }: GatewayLimits,
 ): ScanRequest => {
-  const { prefix, index, value, limit, cursor: after, values, partition: one } = asked;
+  const { prefix, index, value, from, to, order, limit, cursor: after, values, partition: one } = asked;
   if (index === undefined && value !== undefined) reject('value', 'goes with index');
+  for (const name of ['from', 'to', 'order'] as const)
+    if (asked[name] !== undefined && (index === undefined || value !== undefined))
+      reject(name, 'goes with a sorted index, and without value');
   if (index !== undefined && prefix !== undefined) reject('prefix', 'does not go with index');
-  if (after && (!/^[\w-]+$/.test(after) || after.length > keyBytesMax * 2))
+  if (
+    after &&
+    (!/^[\w-]+$/.test(after) || after.length > keyBytesMax * 2 + (index === undefined ? 0 : PLACE_CHARS_MAX))
+  )
     reject('cursor', 'is the cursor of an answer before');
   return {
     prefix: Buffer.from(prefix ?? ''),
-    index: index === undefined ? null : { name: index, value: value ?? reject('value', 'is needed with index') },
-    /** The cursor is the last key of the previous page, so it stays valid whatever is written meanwhile. */
+    index: index === undefined || value === undefined ? null : { name: index, value },
+    range:
+      index === undefined || value !== undefined
+        ? null
+        : { index, from: from ?? null, to: to ?? null, descending: order === 'desc' },
+    /** The cursor is the last key or place of the previous page, so it stays valid whatever is written meanwhile. */
     after: after ? Buffer.from(after, 'base64url') : null,
     limit,
     values,
@@ -165,6 +186,7 @@ const recordParameters = {
     'Only records whose JSON value meets these conditions, e.g. qty>1 to.city="New York"; operators: = != < > <= >=',
   ),
   partition,
+  raw,
 };
 
 /** @throws TidelineError `bad-request` · `key-too-large` */
@@ -176,6 +198,7 @@ const recordQueryOf = (asked: Given<typeof recordParameters>, limits: GatewayLim
     type: asked.type || null,
     contains: bytesOf(asked.contains),
     where: asked.where ? parseConditions(asked.where) : null,
+    raw: asked.raw,
   };
 };
 
@@ -187,6 +210,7 @@ export const tailParameters = {
     default: 'latest',
     description: 'Where to start: latest, earliest, an offset, or an ISO 8601 time',
   }),
+  effects,
   lastEventId,
   positions: flag('For WebSocket and Nest TCP: send the starting position first, as Server-Sent Events always do'),
 };
@@ -200,6 +224,7 @@ export const tailOf = (topic: string, asked: Given<typeof tailParameters>, limit
   partition: asked.partition ?? null,
   start: parseStart(asked.from),
   after: afterOf(asked.lastEventId),
+  effects: asked.effects,
   ...recordQueryOf(asked, limits),
 });
 

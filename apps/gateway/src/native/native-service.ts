@@ -1,4 +1,4 @@
-import { asOffset, toTidelineError } from '#kernel';
+import { LEVEL_OF, NO_NODE, asOffset, toTidelineError } from '#kernel';
 import {
   parseAddress,
   sendChunks,
@@ -9,6 +9,7 @@ import {
   type StreamProducer,
 } from '#net';
 import {
+  backupServiceV1,
   gatewayLoginV1,
   gatewayServiceV1,
   type GatewayRead,
@@ -18,10 +19,13 @@ import {
 } from '#wire';
 import { Observable, takeUntil } from 'rxjs';
 import type { Access } from '../access/access.js';
+import { backupSourceFor } from '../service/backup-source.js';
+import { cursorOf } from '../service/reads/merged-pages.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { consistencyOf, type Consistency } from '../service/consistency.js';
-import type { ScanRequest } from '../service/read-path.js';
+import { consistencyOf, type Consistency } from '../service/reads/consistency.js';
+import type { ScanRequest } from '../service/reads/read-path.js';
 import type { User } from '../access/user.js';
+import { ReleasedClients } from './released-clients.js';
 
 /** Bytes that a tail reads ahead while its reader has no credit. */
 const TAIL_READ_AHEAD_BYTES = 256 * 1024;
@@ -47,8 +51,11 @@ const readOf = ({
     maxLagMs: consistency === 'bounded' ? maxLagMs : null,
   });
 
-/** Answers a user's requests over the native protocol (libs/wire gateway-service-v1.ts). Batches pass through as they were encoded. */
-const serveUser = (services: GatewayServices, user: User): ConnectionHandler => {
+/**
+ * Answers a user's requests over the native protocol (libs/wire gateway-service-v1.ts). Batches pass through as they were encoded.
+ * `released` is set for clients before 0.3.0.
+ */
+const serveUser = (services: GatewayServices, user: User, released: ReleasedClients | null): ConnectionHandler => {
   const { groups, limits, reads, records, writes, topics, streams } = services;
   const entriesOf = async (
     request: GatewayRead & Pick<GatewayScanRequest, 'seen'> & Omit<ScanRequest, 'index'> & { readonly view: string },
@@ -64,12 +71,15 @@ const serveUser = (services: GatewayServices, user: User): ConnectionHandler => 
   return serveCalls(
     'gateway',
     servedCalls(gatewayServiceV1, {
-      describe: () => topics.describe(user),
+      // Clients take gateways that name the same node for one process, so a gateway without a node names none.
+      describe: async () => ({ ...(await topics.describe(user)), node: services.ownNode ?? NO_NODE }),
       createTopic: ({ name, ...settings }) => topics.create(user, name, settings),
       alterTopic: ({ name, ...changes }) => topics.alter(user, name, changes),
       deleteTopic: ({ name }) => topics.delete(user, name),
-      append: ({ topic, partition, batch, acks, timeoutMs }) =>
-        writes.appendBatch(user, { topic, partition }, batch, { acks, timeoutMs }),
+      append: ({ topic, partition, batch, ...options }) => {
+        const appended = writes.appendBatch(user, { topic, partition }, batch, options);
+        return released === null ? appended : appended.catch((error: unknown) => released.refuse(error, batch));
+      },
       get: (request) => reads.get(user, request.view, request.key, readOf(request), request.timeoutMs || undefined),
       getMany: (request) => {
         const bytesMax = Math.min(request.bytesMax, limits.scanBytesMax);
@@ -80,6 +90,13 @@ const serveUser = (services: GatewayServices, user: User): ConnectionHandler => 
       scan: (request) => entriesOf(request, null),
       lookup: ({ index, value, ...request }) =>
         entriesOf({ ...request, prefix: Buffer.alloc(0) }, { name: index, value }),
+      range: async ({ index, from, to, descending, ...request }) => {
+        const page = await entriesOf(
+          { ...request, prefix: Buffer.alloc(0), range: { index, from, to, descending } },
+          null,
+        );
+        return { ...page, entries: page.entries.map((entry) => ({ ...entry, place: cursorOf(entry) })) };
+      },
       results: (request) => reads.results(user, request),
       archive: (request) => reads.archive(user, request),
       views: () => reads.stats(user),
@@ -91,7 +108,12 @@ const serveUser = (services: GatewayServices, user: User): ConnectionHandler => 
       fetch: async (request) => {
         const maxBytes = Math.min(Math.max(1, request.maxBytes), limits.fetchBytesMax);
         const maxWaitMs = Math.min(request.maxWaitMs, limits.fetchWaitMsMax);
-        return records.fetch(user, request, request.from, { maxBytes, maxWaitMs });
+        return records.fetchWithinBudget(user, request, request.from, {
+          maxBytes,
+          maxWaitMs,
+          raw: request.raw,
+          effects: request.effects,
+        });
       },
       joinGroup: async (request) => {
         for (const topic of request.topics) user.allowAll('read', topic);
@@ -103,13 +125,13 @@ const serveUser = (services: GatewayServices, user: User): ConnectionHandler => 
         return (await groups.membersOf(user, request.group)).commit(request);
       },
       leaveGroup: async (request) => (await groups.membersOf(user, request.group)).leave(request),
-      tail: ({ topic, partition, topicGroup, from }, producer) => {
+      tail: ({ topic, partition, topicGroup, from, raw, effects }, producer) => {
         const id = topicGroup > 0 ? topics.idOf(topicGroup) : undefined;
         const target = { topic, partition, ...(id !== undefined && { id }) };
         const chunks = records
-          .batches(user, target, from, { creditBytes: TAIL_READ_AHEAD_BYTES })
+          .batches(user, target, from, { creditBytes: TAIL_READ_AHEAD_BYTES, raw, effects })
           .pipe(takeUntil(new Observable((subscriber) => streams.add((error) => subscriber.error(error)))));
-        sendChunks(producer, chunks, gatewayServiceV1.tail.encodeItem);
+        sendChunks(producer, released?.untilSplit(topic, chunks) ?? chunks, gatewayServiceV1.tail.encodeItem);
       },
       watch: (request, producer) => {
         serveWatch(services, user, request, producer).then(
@@ -117,7 +139,7 @@ const serveUser = (services: GatewayServices, user: User): ConnectionHandler => 
           (thrown: unknown) => producer.end(toTidelineError(thrown)),
         );
       },
-    }),
+    }).concat(servedCalls(backupServiceV1, backupSourceFor(user, services.backupParts))),
   );
 };
 
@@ -137,11 +159,17 @@ export const serveGateway = (
       user.onEnd((error) => connection.goAway(error)),
     );
   };
-  const handlers = new WeakMap<User, ConnectionHandler>();
+  const released = new ReleasedClients(services.topics);
+  const handlersByAge = {
+    current: new WeakMap<User, ConnectionHandler>(),
+    released: new WeakMap<User, ConnectionHandler>(),
+  };
   const handlerOf = (connection: Connection): ConnectionHandler => {
     const user = users.get(connection)!;
+    const isReleased = connection.level < LEVEL_OF.splits;
+    const handlers = handlersByAge[isReleased ? 'released' : 'current'];
     let handler = handlers.get(user);
-    if (handler === undefined) handlers.set(user, (handler = serveUser(services, user)));
+    if (handler === undefined) handlers.set(user, (handler = serveUser(services, user, isReleased ? released : null)));
     return handler;
   };
   const logIn = async (payload: Buffer, connection: Connection): Promise<string> => {

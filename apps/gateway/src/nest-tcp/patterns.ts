@@ -12,11 +12,12 @@ import { recordsOfJson } from '../json/records-body.js';
 import { parameters, reject, requestCheck, text, type Given } from '../json/request-schema.js';
 import { tag, tagOf, tailOf, tailParameters, watchOf, watchParameters } from '../json/requests.js';
 import { namesIn, type AnyOperation, type Taken } from '../operations/operation.js';
-import { writeCondition } from '../service/entry-precondition.js';
+import { writeCondition } from '../service/records/entry-precondition.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { recordOfJson } from '../service/record-json.js';
-import { formatPosition } from '../service/stream-position.js';
-import { checkIdempotencyKey } from '../service/write-path.js';
+import { reserving } from '../service/memory/reserving.js';
+import { recordOfJson } from '../service/records/record-json.js';
+import { formatPosition } from '../service/streams/stream-position.js';
+import { checkIdempotencyKey } from '../service/writes/write-path.js';
 
 export type PatternHandler = (payload: unknown, context: TcpContext) => unknown;
 
@@ -44,7 +45,7 @@ const TAKEN: Readonly<Record<keyof Taken, TProperties>> = {
  */
 export class Patterns {
   readonly handlers = new Map<string, PatternHandler>();
-  private readonly logger = new Logger(Patterns.name);
+  private readonly logger = new Logger('Patterns');
   /** Users by the connections on which they have logged in. */
   private readonly users = new WeakMap<object, User>();
 
@@ -96,8 +97,8 @@ export class Patterns {
       const asked: Record<string, unknown> = { ...given };
       if (names.includes('key')) asked['key'] = this.keyOf(given);
       for (const name of takes) asked[name] = await this.taken(name, given);
-      // No memory is reserved, because the connection's backpressure already limits its answers.
-      const { json } = await run(asked, { user: this.userOf(context), reserve: () => Promise.resolve() });
+      const user = this.userOf(context);
+      const { json } = await reserving(this.services.memory, (reserve) => run(asked, { user, reserve }));
       return typeof json === 'string' ? (JSON.parse(json) as unknown) : json;
     });
   }

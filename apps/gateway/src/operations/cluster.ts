@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import type { Cluster, Recovery } from '#api';
 import { isCutOff, type ClusterAdmin, type ClusterDescription } from '#command-log';
 import { FIRST_PROGRAM, TidelineError, asNodeId, isReservedName, toTidelineError } from '#kernel';
 import type { ClusterStatus } from '#wire';
@@ -17,7 +18,8 @@ const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref
 export const clusterOperations = ({ administration, topics }: GatewayServices) => {
   const describe = async (user: User): Promise<Answer> => {
     const cluster = administration.cluster(user, 'monitor');
-    return { json: statusToJson(await statusOf(cluster), cluster.describe()) };
+    const [status, more] = await Promise.all([statusOf(cluster), administration.projectionProblems()]);
+    return { json: statusToJson({ ...status, problems: [...status.problems, ...more] }, cluster.describe()) };
   };
   const change = async (user: User, text: string, wish: 'stay' | 'drain' | 'remove' | 'replace'): Promise<Answer> => {
     const { controller } = administration.cluster(user, 'admin');
@@ -110,7 +112,9 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
         ),
       },
       run: async ({ lost, id = null, without = [] }, { user }) => ({
-        json: await administration.cluster(user, 'admin').recover({ lost, id, without: without.map(asNodeId) }),
+        json: (await administration
+          .cluster(user, 'admin')
+          .recover({ lost, id, without: without.map(asNodeId) })) satisfies Recovery,
       }),
     }),
     operation({
@@ -152,6 +156,9 @@ const CUT_OFF = {
     'This heals by itself with the network; if a region is lost for good: tideline cluster recover --lost REGION',
 };
 
+const SALVAGE =
+  '; if most disks are lost for good, stop this node and make its disk a new cluster: tideline salvage --data-dir DIR';
+
 const statusWithoutLeader = (description: ClusterDescription): ClusterStatus => {
   const { clusterId, node, nodes, topics } = description;
   const partitions = topics.flatMap((topic) => topic.partitions);
@@ -185,7 +192,7 @@ const statusWithoutLeader = (description: ClusterDescription): ClusterStatus => 
     problems: [
       {
         code: 'no-leader',
-        detail: `the metadata have no leader, so nothing is created or changed, and nobody knows how the nodes are${start}`,
+        detail: `the metadata have no leader, so nothing is created or changed, and nobody knows how the nodes are${start}${away.length > 0 ? SALVAGE : ''}`,
       },
       ...(isCutOff(description) ? [CUT_OFF] : []),
     ],
@@ -201,7 +208,7 @@ const statusWithoutLeader = (description: ClusterDescription): ClusterStatus => 
 const statusToJson = (
   { nodes, topics, events, home, ...status }: ClusterStatus,
   { level, nodes: described }: ClusterDescription,
-): object => ({
+): Cluster => ({
   ...status,
   home: home === '' ? null : home,
   level,

@@ -15,8 +15,7 @@ import { deadLettersToJson } from '../json/answers.js';
 import { parameters, reject, wholeNumberOr } from '../json/request-schema.js';
 import { cursor } from '../json/requests.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { formatPosition, parsePosition } from '../service/stream-position.js';
-import { partitionsOf } from '../service/topic-directory.js';
+import { formatPosition, parsePosition } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
 
 const LIMIT_MAX = 1000;
@@ -58,9 +57,9 @@ export const deadLetterOperations = (services: GatewayServices) => {
       },
       run: async ({ view }, { user }) => {
         user.allowAll('admin', view);
-        const { topic } = await topics.readable(view);
         const replays = [];
-        for (const partition of partitionsOf(topic)) {
+        for (const [partition, { topic }] of (await topics.deadLetterPlaces(view)).entries()) {
+          if (topic.derived) continue;
           const { offset } = await writes.replay(user, view, { partition, offset: null });
           replays.push({ partition, offset });
         }

@@ -1,5 +1,9 @@
+import { isUtf8 } from 'node:buffer';
 import { Type } from 'typebox';
-import { asLogTime, asOffset, type Offset } from '#kernel';
+import type { ItemElement, ItemPage } from '#api';
+import { TidelineError, asLogTime, asOffset, type Offset } from '#kernel';
+import { collectionPage } from '#views';
+import type { User } from '../access/user.js';
 import {
   array,
   dataHeaders,
@@ -9,10 +13,12 @@ import {
   json,
   logTimeHeader,
   object,
+  orNull,
   pageOf,
   progress,
   ref,
   sent,
+  string,
   valueAnswers,
 } from '../json/answer-schemas.js';
 import { commandToJson, historyToJson, readToJson, scanToJson, writtenToJson } from '../json/answers.js';
@@ -27,12 +33,33 @@ import {
   ttlMsOf,
 } from '../json/requests.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import type { EntryRead } from '../service/read-path.js';
-import { opOfJson } from '../service/record-json.js';
-import type { EntryWrite } from '../service/write-path.js';
+import type { EntryRead } from '../service/reads/read-path.js';
+import { opOfJson } from '../service/records/record-json.js';
+import type { EntryWrite } from '../service/writes/write-path.js';
 import { operation, type Answer } from './operation.js';
 
 const VERSIONS_MAX = 1000;
+const ITEMS_MAX = 1000;
+
+/** The parameters that choose which state of an entry is read. */
+const entryParameters = {
+  ...consistencyParameters,
+  at: text('Read the value as of this offset or ISO 8601 time; limited to the retained log'),
+  archived: flag(
+    'If the key has no live entry, return its most recently expired or evicted one, even if not yet archived',
+  ),
+};
+
+type EntryAsked = Parameters<typeof consistencyAsked>[0] & {
+  readonly view: string;
+  readonly key: Buffer;
+  readonly at?: string;
+  readonly archived?: boolean;
+  readonly timeoutMs?: number;
+};
+
+const elementOf = (bytes: Buffer): ItemElement =>
+  isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') };
 
 /** A write with acks `none` may be answered before its offset is known. */
 const writtenAnswer = (write: EntryWrite, entryOffset?: Offset): Answer => {
@@ -55,6 +82,12 @@ class EntryAnswer implements Answer {
 /** Operations on entries. A value is stored and returned as the bytes that were sent, with their content type. */
 export const entryOperations = (services: GatewayServices) => {
   const { reads, writes, history, limits } = services;
+  const readEntry = (user: User, query: EntryAsked): Promise<EntryRead> => {
+    const { view, key, at, archived } = query;
+    const asked = [user, view, key, consistencyAsked(query), query.timeoutMs] as const;
+    if (at === undefined) return archived ? reads.getOrRemoved(...asked) : reads.get(...asked);
+    return archived ? reject('archived', 'does not go with at') : history.at(user, view, key, momentOf(at));
+  };
   return [
     operation({
       id: 'putEntry',
@@ -86,43 +119,64 @@ export const entryOperations = (services: GatewayServices) => {
       route: 'GET /v1/views/:view/entries/:key',
       pattern: 'get',
       summary: 'Returns the value as stored, with its content type; HEAD returns only the headers',
-      query: parameters({
-        ...consistencyParameters,
-        at: text('Read the value as of this offset or ISO 8601 time; limited to the retained log'),
-        archived: flag(
-          'If the key has no live entry, return its most recently expired or evicted one, even if not yet archived',
-        ),
-      }),
+      query: parameters(entryParameters),
       answers: valueAnswers,
-      run: async ({ view, key, at, archived, ...query }, { user }) => {
-        const asked = [user, view, key, consistencyAsked(query), query.timeoutMs] as const;
-        if (at !== undefined && archived) reject('archived', 'does not go with at');
-        const entry = await (at !== undefined
-          ? history.at(user, view, key, momentOf(at))
-          : archived
-            ? reads.getOrRemoved(...asked)
-            : reads.get(...asked));
-        return new EntryAnswer(entry, services);
+      run: async (asked, { user }) => new EntryAnswer(await readEntry(user, asked), services),
+    }),
+    operation({
+      id: 'getEntryItems',
+      route: 'GET /v1/views/:view/entries/:key/items',
+      summary: 'Lists the items of a hash, list, set, sorted set or stream in their stored order, paginated',
+      query: parameters({
+        ...entryParameters,
+        from: wholeNumberOr(0, 'Index of the first item', 0, Number.MAX_SAFE_INTEGER),
+        limit: wholeNumberOr(100, 'Maximum number of items', 1, ITEMS_MAX),
+        contains: text('Only items with this text in a field, value or member'),
+      }),
+      answers: {
+        200: json(
+          "A page; next is the from of the following one. An item's elements are field and value; a member; member and score; or a stream entry's id, fields and values",
+          object({
+            type: string,
+            ...integers('offset', 'length'),
+            items: array(object({ index: integer, elements: array(Type.Union([string, object({ base64: string })])) })),
+            next: orNull(integer),
+          }),
+        ),
+      },
+      run: async ({ from, limit, contains = '', ...asked }, { user, reserve }) => {
+        const bytesMax = limits.scanBytesMax;
+        await reserve(bytesMax);
+        const read = await readEntry(user, asked);
+        const entry = read.entry ?? read.removed;
+        if (!entry) throw new TidelineError('unknown-entry', 'the view has no entry under that key');
+        const page = collectionPage(entry, { from, limit, bytesMax, contains: Buffer.from(contains) });
+        const items = page.items.map(({ index, elements }) => ({ index, elements: elements.map(elementOf) }));
+        return { json: { ...page, offset: entry.offset, items } satisfies ItemPage };
       },
     }),
     operation({
       id: 'scanEntries',
       route: 'GET /v1/views/:view/entries',
       pattern: 'scan',
-      summary: 'Lists entries in key order, paginated',
+      summary: 'Lists entries in key order or in the order of a sorted index, paginated',
       query: parameters(scanParameters(limits)),
       answers: {
         200: json('A page', pageOf({ entries: array(ref('Entry')) }), { ...dataHeaders, ...logTimeHeader }),
       },
-      run: async ({ view, ...query }, { user, reserve }) => {
-        await reserve(limits.scanBytesMax);
+      run: async ({ view, ...query }, { user }) => {
         const page = await reads.scan(user, view, scanOf(query, limits), consistencyAsked(query), query.timeoutMs);
         const { readPositions } = page;
-        const [{ position, term, node }] = readPositions;
+        const [{ position, term, node, consistency }] = readPositions;
         const offsets = readPositions.map((each) => `${each.partition}:${each.position.offset}`).join(',');
         return {
           json: await scanToJson(page, query.values, services),
-          reflects: { offset: readPositions.length === 1 ? position.offset : offsets, term, node },
+          reflects: {
+            offset: readPositions.length === 1 ? position.offset : offsets,
+            term,
+            node,
+            ...(consistency && { consistency }),
+          },
           logTime: asLogTime(Math.max(...readPositions.map(({ time }) => time))),
         };
       },

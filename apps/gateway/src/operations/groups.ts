@@ -1,17 +1,18 @@
 import { Type } from 'typebox';
+import type { GroupList } from '#api';
 import type { User } from '../access/user.js';
 import type { TopicPartition } from '../groups/group-offsets.js';
 import { array, done, json, object, ref } from '../json/answer-schemas.js';
 import { parameters, wholeNumber } from '../json/request-schema.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { parseStart, type StreamStart } from '../service/stream-position.js';
+import { parseStart, type StreamStart } from '../service/streams/stream-position.js';
 import { partitionsOf } from '../service/topic-directory.js';
 import { operation } from './operation.js';
 
 /** Operations that describe, reset and delete consumer groups. */
 export const groupOperations = ({ groups, records, recordsEnd, topics }: GatewayServices) => {
   const offsetOf = async (user: User, place: TopicPartition, start: StreamStart): Promise<number> => {
-    if (start.kind === 'earliest') return (await records.extent(user, place)).firstOffset;
+    if (start.kind === 'earliest') return records.earliest(user, place);
     return start.kind === 'latest' ? recordsEnd.of(user, place) : records.startOffset(place, start);
   };
   return [
@@ -21,7 +22,7 @@ export const groupOperations = ({ groups, records, recordsEnd, topics }: Gateway
       pattern: 'groups',
       summary: 'Lists all consumer groups',
       answers: { 200: json('Groups', object({ groups: array(ref('Group')) })) },
-      run: async (_asked, { user }) => ({ json: { groups: await groups.list(user) } }),
+      run: async (_asked, { user }) => ({ json: { groups: await groups.list(user) } satisfies GroupList }),
     }),
     operation({
       id: 'getGroup',

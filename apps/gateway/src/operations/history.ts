@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import type { NodeHistory } from '#api';
 import { asNodeId } from '#kernel';
 import { seriesOf } from '#platform';
 import { array, integer, json, object, orNull, string } from '../json/answer-schemas.js';
@@ -18,6 +19,7 @@ export const historyOperations = ({ administration }: GatewayServices) => [
       of: text(
         'Only the series of this topic, view or group; if empty, one series per name for the whole node, with rates summed and the highest lag',
       ),
+      name: text('Only the series with this name, such as recordsIn'),
     }),
     answers: {
       200: json(
@@ -36,10 +38,11 @@ export const historyOperations = ({ administration }: GatewayServices) => [
         }),
       ),
     },
-    run: async ({ node, of }, { user }) => {
+    run: async ({ node, of, name }, { user }) => {
       const history = await administration.history(user, node === undefined ? null : asNodeId(node));
-      const series = of === undefined ? history.series : seriesOf(history.series, of);
-      return { json: { ...history, series, at: new Date(history.at).toISOString() } };
+      const named = history.series.filter((each) => name === undefined || each.name === name);
+      const series = of === undefined ? named : seriesOf(named, of);
+      return { json: { ...history, series, at: new Date(history.at).toISOString() } satisfies NodeHistory };
     },
   }),
 ];

@@ -4,7 +4,7 @@ import type { LogTime, Offset } from '#kernel';
 import type { EntryCondition, RecordInput } from '#wire';
 import type { User } from '../access/user.js';
 import type { Json } from '../json/answer-schemas.js';
-import type { EntryRead } from '../service/read-path.js';
+import type { EntryRead } from '../service/reads/read-path.js';
 
 /** Inputs that each protocol carries differently: REST in headers and raw bodies, Nest TCP in members of the payload. */
 export interface Taken {

@@ -4,7 +4,7 @@ import { appendedOf, isUnacknowledged, pageToJson, searchToJson } from '../json/
 import { parameters } from '../json/request-schema.js';
 import { acks, fetchParameters, searchOf, searchParameters } from '../json/requests.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { parseStart } from '../service/stream-position.js';
+import { parseStart } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
 
 /** Records of a topic: appended, read page by page, and searched. */

@@ -1,3 +1,4 @@
+import type { SnapshotList } from '#api';
 import { asOffset } from '#kernel';
 import type { SnapshotInfo } from '#views';
 import { array, integer, json, object, ref, string } from '../json/answer-schemas.js';
@@ -8,7 +9,7 @@ import { operation } from './operation.js';
 
 const snapshots = object({ snapshots: array(ref('Snapshot')) });
 
-const toJson = (infos: readonly SnapshotInfo[]): object => ({
+const toJson = (infos: readonly SnapshotInfo[]): SnapshotList => ({
   snapshots: infos.map((info) => ({ ...info, createdAt: new Date(info.createdAt).toISOString() })),
 });
 

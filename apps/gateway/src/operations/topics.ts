@@ -1,15 +1,37 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Type } from 'typebox';
-import { CONSISTENCIES, PARTITIONS_MAX, TOPIC_COPIES, TOPIC_REGIONS_MAX, VIEW_LIMITS, unknownTopic } from '#kernel';
+import type { TopicList } from '#api';
+import {
+  CONSISTENCIES,
+  PARTITIONS_MAX,
+  TOPIC_COPIES,
+  TOPIC_REGIONS_MAX,
+  VIEW_LIMITS,
+  keptKeysNotice,
+  unknownTopic,
+} from '#kernel';
 import type { User } from '../access/user.js';
-import { array, done, json, object, ref } from '../json/answer-schemas.js';
-import { parameters, reject } from '../json/request-schema.js';
+import { array, done, integers, json, object, ref } from '../json/answer-schemas.js';
+import { parameters, reject, wholeNumber } from '../json/request-schema.js';
 import type { GatewayServices } from '../service/gateway-services.js';
+import { parseStart } from '../service/streams/stream-position.js';
+import { partitionsOf } from '../service/topic-directory.js';
 import { operation } from './operation.js';
 
 const orNone = (minimum: number, maximum: number, description: string) =>
   Type.Optional(Type.Union([Type.Integer({ minimum, maximum }), Type.Null()], { description }));
 const changeable = {
+  compact: Type.Optional(
+    Type.Boolean({
+      description:
+        'Readers get every record within the retention, one hour by default, and before it the latest record of each live key',
+    }),
+  ),
+  expiredTo: Type.Optional(
+    Type.Union([Type.String(), Type.Null()], {
+      description: 'Topic to which every entry that expires or is evicted is appended exactly once; null: none',
+    }),
+  ),
   copies: Type.Optional(
     Type.Enum([...TOPIC_COPIES], {
       description: 'Replicas per partition, 3 by default; fewer are kept until the cluster has enough nodes',
@@ -64,7 +86,7 @@ const fixed = {
     Type.Integer({
       minimum: 1,
       maximum: PARTITIONS_MAX,
-      description: 'Number of partitions, 1 by default; cannot be changed later',
+      description: 'Number of partitions, 1 by default; it can later grow to a multiple',
     }),
   ),
   view: Type.Optional(
@@ -103,7 +125,7 @@ const fixed = {
 
 const described = { 200: json('The topic', ref('Topic')) };
 
-export const topicOperations = ({ topics }: GatewayServices) => {
+export const topicOperations = ({ topics, records, deletion }: GatewayServices) => {
   const describe = async (user: User, name: string) => {
     user.know(name);
     const [topic] = await topics.describeTopics(user, name);
@@ -120,7 +142,9 @@ export const topicOperations = ({ topics }: GatewayServices) => {
       answers: described,
       run: async ({ name, ...settings }, { user }) => {
         await topics.create(user, name, settings);
-        return { json: await describe(user, name) };
+        const topic = await describe(user, name);
+        const notice = keptKeysNotice(topic);
+        return { json: { ...topic, ...(notice !== null && { notice }) } };
       },
     }),
     operation({
@@ -128,7 +152,7 @@ export const topicOperations = ({ topics }: GatewayServices) => {
       route: 'GET /v1/topics',
       summary: 'Lists all topics',
       answers: { 200: json('Topics', object({ topics: array(ref('Topic')) })) },
-      run: async (_asked, { user }) => ({ json: { topics: await topics.describeTopics(user) } }),
+      run: async (_asked, { user }) => ({ json: { topics: await topics.describeTopics(user) } satisfies TopicList }),
     }),
     operation({
       id: 'getTopic',
@@ -141,18 +165,51 @@ export const topicOperations = ({ topics }: GatewayServices) => {
       id: 'alterTopic',
       route: 'PATCH /v1/topics/:topic',
       summary:
-        "Changes a topic's retention, replica count, regions or default read consistency; omitted settings are unchanged",
-      body: parameters({ ...fixed, ...changeable }),
+        "Changes a topic's partitions, retention, compaction, replica count, regions, default read consistency or expiredTo; omitted settings are unchanged",
+      body: parameters({
+        ...fixed,
+        ...changeable,
+        unordered: Type.Optional(
+          Type.Boolean({ description: 'Lets a topic without views grow to any count; its keys lose their order' }),
+        ),
+      }),
       answers: described,
       run: async ({ topic: name, partitions, view, ...changes }, { user }) => {
         const topic = await describe(user, name);
         const another = 'create a topic with what you need, and write to that one';
-        if (partitions !== undefined && partitions !== topic.partitions.length)
-          return reject('partitions', `stay as they are, ${topic.partitions.length}: keys would move; ${another}`);
         if (view !== undefined && !isDeepStrictEqual({ ...topic.view, ...view }, topic.view))
           return reject('view', `stays as it was created; ${another}`);
-        await topics.alter(user, name, changes);
+        const isAsked =
+          partitions !== undefined && (partitions !== topic.partitions.length || topic.nextPartitions !== undefined);
+        await topics.alter(user, name, { ...changes, ...(isAsked && { partitions }) });
+        // A split that takes longer goes on, and the answer has `nextPartitions`.
+        if (isAsked) await topics.untilPartitions(name, partitions).catch(() => undefined);
         return { json: await describe(user, name) };
+      },
+    }),
+    operation({
+      id: 'trimTopic',
+      route: 'POST /v1/topics/:topic/trim',
+      summary: 'Deletes the oldest records of a topic; its views keep their entries',
+      body: parameters({
+        before: Type.String({ description: 'An offset, a time, or latest for all records' }),
+        partition: wholeNumber('Trim only this partition; by default all'),
+      }),
+      answers: {
+        200: json('The new starts', object({ partitions: array(object(integers('partition', 'logStartOffset'))) })),
+      },
+      run: async ({ topic, before, partition }, { user }) => {
+        user.allowAll('admin', topic);
+        const start = parseStart(before);
+        const numbers = partition === undefined ? partitionsOf(await topics.topic(topic)) : [partition];
+        if (start.kind === 'offset' && numbers.length > 1)
+          return reject('partition', 'is needed with an offset, since each partition has its own offsets');
+        const partitions = numbers.map(async (each) => {
+          const target = { topic, partition: each };
+          const offset = start.kind === 'latest' ? null : await records.startOffset(target, start);
+          return { partition: each, logStartOffset: await deletion.deleteBefore(user, target, offset) };
+        });
+        return { json: { partitions: await Promise.all(partitions) } };
       },
     }),
     operation({

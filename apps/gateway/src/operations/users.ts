@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import type { Token, User, UserList } from '#api';
 import type { UserRecord } from '#access';
 import type { UserAdministration } from '../access/user-administration.js';
 import { array, done, json, object, ref, string } from '../json/answer-schemas.js';
@@ -20,7 +21,7 @@ const changes = {
   ),
 };
 
-const toJson = ({ name, allow, passwords, tokens }: UserRecord): object => ({
+const toJson = ({ name, allow, passwords, tokens }: UserRecord): User => ({
   name,
   allow,
   passwords: passwords.length,
@@ -37,7 +38,7 @@ export const userOperations = (users: UserAdministration) => [
     route: 'GET /v1/users',
     summary: 'Lists all users, without their secrets',
     answers: { 200: json('Users', object({ users: array(ref('User')) })) },
-    run: (_asked, { user }) => ({ json: { users: users.list(user).map(toJson) } }),
+    run: (_asked, { user }) => ({ json: { users: users.list(user).map(toJson) } satisfies UserList }),
   }),
   operation({
     id: 'createUser',
@@ -77,7 +78,7 @@ export const userOperations = (users: UserAdministration) => [
     route: 'POST /v1/users/:user/tokens',
     summary: 'Creates a token for use as a bearer token or password; it is shown only in this response',
     answers: { 201: json('The token', object({ id: string, token: string })) },
-    run: async ({ user: name }, { user }) => ({ json: await users.addToken(user, name) }),
+    run: async ({ user: name }, { user }) => ({ json: (await users.addToken(user, name)) satisfies Token }),
   }),
   operation({
     id: 'deleteToken',

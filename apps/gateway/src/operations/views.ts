@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import type { ViewList } from '#api';
 import type { LogTopic } from '#command-log';
 import { TidelineError, type ViewSettings } from '#kernel';
 import type { PartitionHealth, ProjectionDescription, ViewStats } from '#views';
@@ -66,7 +67,7 @@ export const viewOperations = (services: GatewayServices) => {
       route: 'GET /v1/views',
       summary: 'Lists all views',
       answers: { 200: json('Views', object({ views: array(described) })) },
-      run: async (_asked, { user }) => ({ json: { views: await list(user) } }),
+      run: async (_asked, { user }) => ({ json: { views: await list(user) } satisfies ViewList }),
     }),
     operation({
       id: 'getView',
@@ -75,10 +76,11 @@ export const viewOperations = (services: GatewayServices) => {
       answers: { 200: json('The view', described) },
       run: async ({ view: name }, { user }) => {
         user.know(name);
+        const named = (await list(user)).filter((each) => each.view === name);
+        // A derived view is described even if its first source is missing, because the description gives the reason.
+        if (named.length === 1 && 'derived' in named[0]) return { json: named[0] };
         const { topic } = await topics.readable(name);
-        const found = (await list(user)).find(
-          (each) => each.view === name && (each.kind === 'map') === (topic.name === name),
-        );
+        const found = named.find(({ kind }) => (kind === 'map') === (topic.name === name));
         if (found) return { json: found };
         throw new TidelineError('not-ready', `no host of view ${name} has answered`);
       },

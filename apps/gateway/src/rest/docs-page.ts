@@ -15,7 +15,7 @@ interface Operation {
     readonly description?: string;
     readonly schema: { readonly enum?: readonly string[] };
   }[];
-  readonly requestBody?: { readonly content: object };
+  readonly requestBody?: { readonly content: Readonly<Record<string, { readonly schema?: object }>> };
   readonly responses: Readonly<Record<string, { readonly description: string; readonly content?: object }>>;
 }
 
@@ -23,6 +23,18 @@ const escape = (text: string): string =>
   text.replace(/[&<>"]/g, (char) => ({ '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' })[char]!);
 
 const typesOf = (content: object = {}): string => Object.keys(content).join(', ');
+
+/** Shows the media types of a body, and the schema of its JSON with links to the shared schemas. */
+const bodyPart = ({ content }: NonNullable<Operation['requestBody']>): string => {
+  const types = `<p>Body: <code>${escape(typesOf(content))}</code></p>`;
+  const schema = content['application/json']?.schema;
+  if (schema === undefined) return types;
+  const text = escape(JSON.stringify(schema, null, 2)).replace(
+    /#\/components\/schemas\/(\w+)/g,
+    '<a href="#$1">$1</a>',
+  );
+  return `${types}<details><summary>Schema</summary><pre>${text}</pre></details>`;
+};
 
 const operationSection = (path: string, method: string, operation: Operation): string => {
   const { summary, parameters = [], requestBody, responses } = operation;
@@ -37,7 +49,7 @@ const operationSection = (path: string, method: string, operation: Operation): s
   return (
     `<section><h3><b>${method.toUpperCase()}</b> <code>${escape(path)}</code></h3><p>${escape(summary)}</p>` +
     `<table>${rows.join('')}</table>` +
-    (requestBody ? `<p>Body: <code>${escape(typesOf(requestBody.content))}</code></p>` : '') +
+    (requestBody ? bodyPart(requestBody) : '') +
     `<ul>${answers.join('')}</ul></section>`
   );
 };
@@ -58,9 +70,9 @@ const render = (paths: Readonly<Record<string, Readonly<Record<string, Operation
   );
   return `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>${escape(info.title)}</title>
 <style>body{font:16px/1.5 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem;color:#1a2530;background:#fff}
-code,pre{font:14px/1.4 ui-monospace,monospace}section{border:1px solid #d5dde5;border-radius:6px;padding:.2rem 1rem;margin:1rem 0}
+code,pre{font:14px/1.4 ui-monospace,monospace;white-space:pre-wrap;overflow-wrap:anywhere}a{color:#0a6c8c}section{border:1px solid #d5dde5;border-radius:6px;padding:.2rem 1rem;margin:1rem 0}
 td{padding:.15rem .8rem .15rem 0;vertical-align:top}h3 b{color:#0a6c8c}i{color:#5a6875}
-@media(prefers-color-scheme:dark){body{color:#dbe4ec;background:#10171e}section{border-color:#2b3742}h3 b{color:#58c4e4}}</style>
+@media(prefers-color-scheme:dark){body{color:#dbe4ec;background:#10171e}section{border-color:#2b3742}h3 b,a{color:#58c4e4}i{color:#9aa9b5}}</style>
 <h1>${escape(info.title)}</h1><p>${escape(info.description)} As JSON: <a href="/openapi.json">/openapi.json</a></p>
 ${sections.join('\n')}<h2>Schemas</h2>${details.join('\n')}</html>`;
 };

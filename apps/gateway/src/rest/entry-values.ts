@@ -3,12 +3,11 @@ import { TidelineError } from '#kernel';
 import type { EntryCondition } from '#wire';
 import { reject } from '../json/request-schema.js';
 import type { Taken } from '../operations/operation.js';
-import { COUNTED_ANSWER_BYTES_MIN } from '../service/answer-memory.js';
-import { checkCondition, entityTag, headerCondition, matchesNoneOf } from '../service/entry-precondition.js';
+import { checkCondition, entityTag, headerCondition, matchesNoneOf } from '../service/records/entry-precondition.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { LINEARIZABLE } from '../service/consistency.js';
-import type { EntryRead } from '../service/read-path.js';
-import { causeOf, httpDate, isoTime } from '../service/record-json.js';
+import { LINEARIZABLE } from '../service/reads/consistency.js';
+import type { EntryRead } from '../service/reads/read-path.js';
+import { causeOf, httpDate, isoTime } from '../service/records/record-json.js';
 import { leaderHeaders } from './route-schema.js';
 
 /** Entries as resources of HTTP: the body is the value, conditions are headers (RFC 9110 §13). */
@@ -46,12 +45,9 @@ export const conditionOf = async (
 export const sendValue = (
   { headers }: FastifyRequest,
   reply: FastifyReply,
-  { answerMemory }: GatewayServices,
   { entry: current, removed = null, position, time, ...leader }: EntryRead,
 ): FastifyReply => {
   const entry = current ?? removed;
-  const bytes = entry?.value.length ?? 0;
-  if (bytes >= COUNTED_ANSWER_BYTES_MIN) answerMemory.add(reply.raw, bytes);
   const { 'if-match': ifMatch, 'if-unmodified-since': since, 'if-none-match': ifNoneMatch } = headers;
   if (ifMatch !== undefined || since !== undefined)
     checkCondition(headerCondition({ ...headers, 'if-none-match': undefined }), current);

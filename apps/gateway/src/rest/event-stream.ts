@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { afterRunningTime, type TidelineError } from '#kernel';
 import { toProblem } from '#platform';
 import type { GatewayServices } from '../service/gateway-services.js';
-import type { StreamReader } from '../service/reader-stream.js';
+import type { StreamReader } from '../service/streams/reader-stream.js';
 
 /**
  * Writes Server-Sent Events (HTML Living Standard §9.2). The events of one turn of the event loop go out in one write.

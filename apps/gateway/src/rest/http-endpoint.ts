@@ -10,6 +10,7 @@ import { requestTimes, type RequestOutcome } from '../service/request-times.js';
 import { UserAdministration } from '../access/user-administration.js';
 import { registerDocs } from './docs-page.js';
 import { operationsOf } from '../operations/operations.js';
+import { countAnswers } from './http-memory.js';
 import { identifyRequests } from './identity.js';
 import { registerLoginRoutes } from './login.js';
 import { useRouteSchemas, type RestServer } from './route-schema.js';
@@ -42,6 +43,7 @@ export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
     const { services } = this;
     const fastify = this.host.httpAdapter.getInstance<FastifyInstance>();
     identifyRequests(fastify, this.access);
+    countAnswers(fastify, services);
     registerDocs(fastify);
     acceptWebSockets(fastify);
     const operations = operationsOf(services, this.users);

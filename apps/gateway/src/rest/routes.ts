@@ -9,11 +9,13 @@ import { recordsOfJson, recordsOfLines } from '../json/records-body.js';
 import { parameters } from '../json/request-schema.js';
 import { keyEncoding, keyOf } from '../json/requests.js';
 import { namesIn, type AnyOperation, type Answer, type Taken } from '../operations/operation.js';
-import { entityTag } from '../service/entry-precondition.js';
+import { entityTag } from '../service/records/entry-precondition.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { isoTime } from '../service/record-json.js';
-import { checkIdempotencyKey } from '../service/write-path.js';
+import { reserving } from '../service/memory/reserving.js';
+import { isoTime } from '../service/records/record-json.js';
+import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import { conditionOf, sendValue, valueOf } from './entry-values.js';
+import { countBody, limitReadingTime } from './http-memory.js';
 import { READ_CONDITIONS, WRITE_CONDITIONS, headers, inPath, leaderHeaders } from './route-schema.js';
 
 const IDEMPOTENCY_KEY = {
@@ -90,6 +92,7 @@ export const registerOperation = (
       ...(content && { body: content }),
       response: answers,
     },
+    ...(content && { preParsing: countBody(services) }),
     handler: async (request, reply) => {
       const { user } = request;
       const asked: Record<string, unknown> = Object.assign({}, body && request.body, request.query, request.params);
@@ -98,9 +101,10 @@ export const registerOperation = (
         const input = read(request, services, asked);
         asked[name] = input instanceof Promise ? await input : input;
       }
-      const reserve = (bytes: number): Promise<void> => services.answerMemory.reserve(reply.raw, bytes);
-      const answer = await operation.run(asked, { user, reserve });
-      if (answer.entry !== undefined) return sendValue(request, reply, services, answer.entry);
+      const answer = await reserving(services.memory, (reserve) => operation.run(asked, { user, reserve }));
+      const bytes = typeof answer.json === 'string' ? answer.json.length : answer.entry?.entry?.value.length;
+      limitReadingTime(reply, bytes ?? 0, services);
+      if (answer.entry !== undefined) return sendValue(request, reply, answer.entry);
       return sendJson(reply.code(answer.status ?? success), answer);
     },
   });

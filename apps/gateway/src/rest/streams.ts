@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import { exportView } from '../service/view-export.js';
+import { exportView } from '../service/reads/view-export.js';
 import { toTidelineError, type ErrorCode } from '#kernel';
 import { toProblem } from '#platform';
 import { recordToJson } from '#wire';
@@ -11,9 +11,9 @@ import { EventStream } from './event-stream.js';
 import { webSocketTail, withLastEventId } from './web-socket.js';
 import { parameters } from '../json/request-schema.js';
 import { tailOf, tailParameters, watchOf, watchParameters } from '../json/requests.js';
-import { formatPosition } from '../service/stream-position.js';
-import type { ReaderStream } from '../service/reader-stream.js';
-import type { WatchItem } from '../service/watch-stream.js';
+import { formatPosition } from '../service/streams/stream-position.js';
+import type { ReaderStream } from '../service/streams/reader-stream.js';
+import type { WatchItem } from '../service/streams/watch-stream.js';
 import { headers, inPath, leaderHeaders, type RestServer } from './route-schema.js';
 
 const events = (description: string) => ({

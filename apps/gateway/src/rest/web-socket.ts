@@ -10,8 +10,8 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { GatewayServices } from '../service/gateway-services.js';
 import type { Given } from '../json/request-schema.js';
 import { tailOf, type tailParameters } from '../json/requests.js';
-import { allowReading } from '../service/record-filter.js';
-import type { TailRequest } from '../service/tail-stream.js';
+import { allowReading } from '../service/records/record-filter.js';
+import type { TailRequest } from '../service/streams/tail-stream.js';
 
 type TailQuery = Given<typeof tailParameters>;
 

@@ -1,10 +1,11 @@
 import type { Action } from '#access';
-import type { ClusterAdmin } from '#command-log';
-import { TidelineError, type NodeId } from '#kernel';
+import type { ClusterAdmin, Target } from '#command-log';
+import { LEVEL_OF, TidelineError, assertLevel, type NodeId } from '#kernel';
 import type { MetricsHistory, NodeHistory } from '#platform';
-import type { PartitionHealth, ViewQuery, ViewUpkeep } from '#views';
-import type { TopicDirectory } from './topic-directory.js';
-import type { User } from '../access/user.js';
+import { ownerOfPartials, type PartitionHealth, type ViewQuery, type ViewUpkeep } from '#views';
+import type { ActiveProducer } from '#wire';
+import { checkPartition, type TopicDirectory } from './topic-directory.js';
+import { SYSTEM_USER, type User } from '../access/user.js';
 
 /** Requests of operators to the cluster and to the hosts of views. */
 export class Administration {
@@ -41,6 +42,15 @@ export class Administration {
     return { node: ownNode, ...history.read() };
   }
 
+  /** Lists the idempotent producers of a partition. @throws (rejects) `forbidden` · `unknown-topic` · `unknown-partition` … */
+  async producers(user: User, target: Target): Promise<readonly ActiveProducer[]> {
+    user.allowAll('read', target.topic);
+    checkPartition(await this.parts.topics.topic(target.topic), target.partition);
+    const cluster = this.cluster(SYSTEM_USER, 'monitor');
+    assertLevel(cluster.describe(), LEVEL_OF.logAdministration, 'the list of producers');
+    return cluster.producersOf(target);
+  }
+
   /** The secret is for admins only: it lets a node join, and nodes have all rights. @throws TidelineError `forbidden` · `not-found` */
   joinSecret(user: User): string {
     user.allowEverywhere('admin');
@@ -56,15 +66,32 @@ export class Administration {
   async upkeep(user: User, view: string, action: Action = 'admin'): Promise<ViewUpkeep> {
     user.allowAll(action, view);
     const { topics, views } = this.parts;
-    await topics.readable(view);
+    if ((await topics.readable(view)).topic.derived)
+      throw new TidelineError(
+        'bad-request',
+        `view ${view} is derived: it has no snapshots, and is built from its sources`,
+      );
     if (views.upkeep) return views.upkeep;
     throw new TidelineError('not-found', 'the host of the views keeps no snapshots');
+  }
+
+  /** Names the projections whose states may be wrong, because earlier releases gave them rejected writes. */
+  async projectionProblems(): Promise<{ readonly code: string; readonly detail: string }[]> {
+    const projections = await this.parts.views.projections().catch(() => []);
+    return projections
+      .filter(({ missedOutcomes }) => missedOutcomes)
+      .map(({ view, version, topic }) => ({
+        code: 'projection-outdated',
+        detail:
+          `version ${version} of projection ${view} began before 0.3.0, and topic ${topic} has writes under conditions: it may have applied rejected transactions and missed conditional puts. ` +
+          'Once all nodes are upgraded, raise its version to build it anew; that needs the whole log',
+      }));
   }
 
   /** The health of the views that the user may know of. */
   async viewHealth(user: User): Promise<readonly PartitionHealth[]> {
     user.enter();
     const health = (await this.parts.views.upkeep?.health({ view: null })) ?? [];
-    return health.filter(({ view }) => user.mayKnow(view.split('@', 1)[0]));
+    return health.filter(({ view }) => ownerOfPartials(view) === null && user.mayKnow(view.split('@', 1)[0]));
   }
 }

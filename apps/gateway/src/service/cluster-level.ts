@@ -1,7 +1,7 @@
-import { LEVEL_OF, THIS_PROGRAM, assertLevel } from '#kernel';
+import { THIS_PROGRAM, assertLevel } from '#kernel';
 import type { ClusterAdmin } from '#command-log';
 import { levelOfCommand } from '#views';
-import { allowLarge, decodeOp, type Op, type RecordInput } from '#wire';
+import { decodeOp, flaggedOp, type Op, type RecordInput } from '#wire';
 
 /** The last known level that all nodes of the cluster support. LEVEL_OF in libs/kernel lists the features of each level. */
 export class ClusterLevel {
@@ -14,11 +14,15 @@ export class ClusterLevel {
   }
 
   /**
-   * Checks that all nodes know the command. Its flag for large collections is not checked: the client may have learned of that level before
+   * Checks that all nodes know the command. Its flags are not checked: the client may have learned of their level before
    * this node, and levels never fall. @throws TidelineError as `assert`
    */
   assertKnows({ name, args }: Op): void {
     this.assert(levelOfCommand(name, args), name);
+  }
+
+  get current(): number {
+    return this.cluster?.describe().level ?? THIS_PROGRAM.level;
   }
 
   has(level: number): boolean {
@@ -30,11 +34,9 @@ export class ClusterLevel {
     return this.has(THIS_PROGRAM.level);
   }
 
-  /** Returns the record with its command flagged for large collections, if the cluster's level supports them. */
+  /** Returns the record with the flags of the cluster's level on its command. */
   withLevelFlags(record: RecordInput): RecordInput {
-    return record.op !== undefined && this.has(LEVEL_OF.largeCollections)
-      ? { ...record, op: allowLarge(record.op) }
-      : record;
+    return record.op === undefined ? record : { ...record, op: flaggedOp(record.op, this.current) };
   }
 
   /** All nodes must know the commands of records that are to be appended. @throws TidelineError as `assert` */

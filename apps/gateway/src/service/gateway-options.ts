@@ -4,6 +4,7 @@ import {
   KEY_BYTES_MAX,
   RECORD_BYTES_MAX,
   REQUEST_BYTES_MAX,
+  REQUEST_MEMORY_BYTES,
   type Clock,
   type Scheduler,
   systemClock,
@@ -31,8 +32,8 @@ export interface GatewayLimits {
   readonly scanEntriesMax: number;
   /** A page of a scan ends once it is this large. */
   readonly scanBytesMax: number;
-  /** Bytes of large answers that clients have not read yet, across all connections. */
-  readonly answersBytesMax: number;
+  /** Bytes of all requests in flight and their unread answers; see memory/request-memory.ts. */
+  readonly requestMemory: number;
   /** Tails and watches open at once; one more is `overloaded`. */
   readonly streamsMax: number;
   /** The flow-control credit that a tail grants the log. */
@@ -48,6 +49,8 @@ export interface GatewayLimits {
   readonly readTimeoutMs: number;
   /** A page of a search or a history ends after reading the log for this long. */
   readonly searchMs: number;
+  /** A Redis script is stopped when it has run for this long, not counting its pauses. */
+  readonly scriptMsMax: number;
 }
 
 export const DEFAULT_LIMITS: GatewayLimits = {
@@ -63,7 +66,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   fetchWaitMsMax: 60_000,
   scanEntriesMax: 10_000,
   scanBytesMax: 8 * 1024 * 1024,
-  answersBytesMax: 128 * 1024 * 1024,
+  requestMemory: REQUEST_MEMORY_BYTES,
   streamsMax: 10_000,
   tailCreditBytes: 1024 * 1024,
   streamBufferBytesMax: 256 * 1024,
@@ -72,6 +75,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   writeTimeoutMs: 10_000,
   readTimeoutMs: 5_000,
   searchMs: 1_000,
+  scriptMsMax: 5_000,
 };
 
 export interface GatewayTime {

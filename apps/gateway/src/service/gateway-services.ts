@@ -1,33 +1,43 @@
-import { TidelineError, systemRng, type Rng } from '#kernel';
+import { TidelineError, systemRng, type NodeId, type Rng } from '#kernel';
 import { ChannelHub, NO_SESSIONS, type ChannelCalls, type LogPorts } from '#command-log';
 import { parseJson, type MetricsHistory } from '#platform';
 import { isReadCommand, type ViewQuery } from '#views';
 import { decodeOp } from '#wire';
 import type { JsonCheck } from '#wire';
 import { Administration } from './administration.js';
-import { AnswerMemory } from './answer-memory.js';
+import type { BackupSourceParts } from './backup-source.js';
 import { ClusterLevel } from './cluster-level.js';
-import { checkCommand, rejectionOf } from './commands.js';
-import { EntryHistory } from './entry-history.js';
+import { SplitReads } from './reads/split-reads.js';
+import { checkCommand, rejectionOf } from './records/commands.js';
+import { EntryHistory } from './history/entry-history.js';
 import { DEFAULT_LIMITS, SYSTEM_TIME, type GatewayLimits, type GatewayTime } from './gateway-options.js';
-import { GatewayProducer } from './gateway-producer.js';
+import { GatewayPeers } from '../groups/gateway-peers.js';
+import { GatewayProducer } from './writes/gateway-producer.js';
+import { GrowthLimit, type HostMemory } from './writes/growth-limit.js';
 import { Groups } from '../groups/groups.js';
 import { GroupsTopic } from './groups-topic.js';
-import { OpenStreams } from './open-streams.js';
-import { ProducerAppends } from './producer-appends.js';
-import type { Consistency } from './consistency.js';
-import { ReadPath, type ReadPathParts } from './read-path.js';
-import { RecordReader } from './record-reader.js';
-import { RecordsEnd } from './records-end.js';
-import { TailStream, type TailRequest } from './tail-stream.js';
+import { ArrivingRequests } from './memory/arriving-requests.js';
+import { RequestMemory } from './memory/request-memory.js';
+import { OpenStreams } from './streams/open-streams.js';
+import { ProducerAppends } from './writes/producer-appends.js';
+import type { Consistency } from './reads/consistency.js';
+import { ReadPath, type ReadPathParts } from './reads/read-path.js';
+import { CompactedReads } from './records/compacted-reads.js';
+import { OutcomeLog } from './records/outcome-log.js';
+import { RecordReader } from './records/record-reader.js';
+import { RecordDeletion } from './records/record-deletion.js';
+import { RecordsEnd } from './records/records-end.js';
+import { TailStream, type TailRequest } from './streams/tail-stream.js';
 import { TopicDirectory } from './topic-directory.js';
-import { TopicSearch } from './topic-search.js';
+import { TopicSearch } from './history/topic-search.js';
 import type { User } from '../access/user.js';
-import { WatchStream, type WatchRequest } from './watch-stream.js';
-import { WritePath, type EntryWrite, type RecordProducer } from './write-path.js';
+import { WatchStream, type WatchRequest } from './streams/watch-stream.js';
+import { WritePath, type EntryWrite, type RecordProducer } from './writes/write-path.js';
 
 export interface GatewayParts extends LogPorts {
   readonly views: ViewQuery;
+  /** Tells which hosts have reached `--memory-max`. If it is absent, no write is refused for that reason. */
+  readonly hostMemory?: HostMemory;
   readonly limits?: Partial<GatewayLimits>;
   readonly time?: GatewayTime;
   readonly rng?: Rng;
@@ -35,6 +45,8 @@ export interface GatewayParts extends LogPorts {
   readonly joinSecret?: () => string | null;
   /** The metrics of this process. Absent: it keeps none. */
   readonly history?: MetricsHistory;
+  /** Logs that clients were dropped for a limit. */
+  readonly warn?: (line: string) => void;
   /** Observes how long reads take. */
   readonly readSeconds?: ReadPathParts['readSeconds'];
 }
@@ -68,20 +80,27 @@ export class GatewayServices {
   readonly level: ClusterLevel;
   /** Scripts of Redis clients come to the leader of their partition through these ports. */
   readonly scriptPorts: Pick<LogPorts, 'localNode'> & { readonly calls: LogPorts['scripts'] };
+  /** The log node of this process, or null if it has none. */
+  readonly ownNode: NodeId | null;
   readonly time: GatewayTime;
   readonly rng: Rng;
   readonly topics: TopicDirectory;
+  readonly growth: GrowthLimit;
   readonly writes: WritePath;
   readonly reads: ReadPath;
   readonly producers: ProducerAppends;
   readonly records: RecordReader;
   readonly recordsEnd: RecordsEnd;
+  readonly deletion: RecordDeletion;
   readonly search: TopicSearch;
   readonly history: EntryHistory;
   readonly streams: OpenStreams;
-  readonly answerMemory: AnswerMemory;
+  readonly memory: RequestMemory;
+  readonly arrivals: ArrivingRequests;
   readonly administration: Administration;
+  readonly backupParts: BackupSourceParts;
   readonly system: SystemServices;
+  readonly peers: GatewayPeers;
   readonly groups: Groups;
   private readonly producer: RecordProducer;
   private readonly streamParts: AllStreamParts;
@@ -89,12 +108,14 @@ export class GatewayServices {
   constructor(given: GatewayParts) {
     const {
       views,
+      hostMemory,
       limits,
       time,
       rng = systemRng,
       joinSecret = () => null,
       history = null,
       readSeconds,
+      warn,
       ...ports
     } = given;
     const { log, cluster = null, sessions = NO_SESSIONS } = ports;
@@ -105,16 +126,38 @@ export class GatewayServices {
     this.topics = new TopicDirectory(ports, () => views.projections());
     const level = new ClusterLevel(cluster);
     this.level = level;
+    this.ownNode = ports.localNode?.id ?? null;
     this.scriptPorts = { calls: ports.scripts, localNode: ports.localNode };
-    const parts = { log, sessions, views, limits: this.limits, time: this.time, rng, topics: this.topics, level };
+    const outcomeLog = new OutcomeLog({ log, views, limits: this.limits, time: this.time });
+    this.growth = new GrowthLimit(hostMemory);
+    const memoryParts = { limits: this.limits, time: this.time, warn };
+    this.memory = new RequestMemory(memoryParts);
+    this.arrivals = new ArrivingRequests(this.memory, memoryParts);
+    const parts = {
+      memory: this.memory,
+      growth: this.growth,
+      log,
+      outcomeLog,
+      sessions,
+      views,
+      limits: this.limits,
+      time: this.time,
+      rng,
+      topics: this.topics,
+      level,
+    };
     this.producer = new GatewayProducer({ ...parts, cluster });
     this.writes = new WritePath({ ...parts, producer: this.producer });
-    this.reads = new ReadPath({ ...parts, readSeconds });
-    this.producers = new ProducerAppends(parts);
-    this.records = new RecordReader(parts);
+    this.reads = new SplitReads({ ...parts, readSeconds });
+    this.producers = new ProducerAppends({ ...parts, cluster, producer: this.producer });
     this.recordsEnd = new RecordsEnd(parts);
+    const recordParts = { ...parts, recordsEnd: this.recordsEnd };
+    this.records = new RecordReader({ ...recordParts, compacted: new CompactedReads(recordParts) });
+    this.deletion = new RecordDeletion({ ...parts, cluster, recordsEnd: this.recordsEnd });
     const systemParts = {
       ...parts,
+      // Consumer groups go on committing, so that they can drain what fills the memory.
+      growth: new GrowthLimit(),
       topics: new TopicDirectory(
         ports,
         () => Promise.resolve([]),
@@ -128,21 +171,22 @@ export class GatewayServices {
       groups: new GroupsTopic(systemParts),
     };
     const { topics, recordsEnd, system } = this;
-    const groupParts = { system, topics, recordsEnd, log, time: this.time };
-    this.groups = new Groups({ ...groupParts, calls: ports.groups, localNode: ports.localNode });
+    this.peers = new GatewayPeers(ports, this.time);
+    const groupParts = { system, topics, recordsEnd, peers: this.peers, time: this.time };
+    this.groups = new Groups({ ...ports, ...groupParts, calls: ports.groups });
     this.administration = new Administration({
       cluster,
       views,
       topics: this.topics,
       joinSecret,
       history,
-      ownNode: ports.localNode?.id ?? null,
+      ownNode: this.ownNode,
     });
+    this.backupParts = { ...ports, views, joinSecret, memory: this.memory };
     this.search = new TopicSearch(parts);
     this.history = new EntryHistory({ ...parts, reads: this.reads, search: this.search });
     this.streams = new OpenStreams(this.limits.streamsMax);
     this.streamParts = { ...parts, records: this.records, streams: this.streams };
-    this.answerMemory = new AnswerMemory(this.limits);
   }
 
   /** Runs a data type's command: a write is appended, a read goes to the view. @throws (rejects) `unknown-command` · `wrong-type` … */
@@ -197,9 +241,11 @@ export class GatewayServices {
   /** Ends the streams and lets writes in flight finish. */
   async close(): Promise<void> {
     this.streams.close();
+    this.arrivals.close();
+    this.memory.close();
     this.topics.close();
     this.system.topics.close();
     this.groups.close();
-    await this.producer.close();
+    await Promise.all([this.peers.close(), this.producer.close()]);
   }
 }

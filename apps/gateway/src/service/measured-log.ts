@@ -1,4 +1,5 @@
 import type {
+  AppendOptions,
   AppendResult,
   Barrier,
   CommandLog,
@@ -31,6 +32,8 @@ export class MeasuredLog implements CommandLog {
     private readonly log: CommandLog,
     metrics: Metrics,
   ) {
+    for (const label of ['topic', 'view'] as const)
+      metrics.keepWhileExisting(label, () => log.topics.map(({ name }) => name));
     this.writeSeconds = metrics.histogram('tideline_gateway_write_seconds');
     this.written = metrics.counter('tideline_gateway_records_written_total');
     this.read = metrics.counter('tideline_gateway_records_read_total');
@@ -48,7 +51,11 @@ export class MeasuredLog implements CommandLog {
     return this.log.topic(name);
   }
 
-  async append(target: Target, batch: Buffer, options?: { readonly timeoutMs?: number }): Promise<AppendResult> {
+  async untilPartitions(topic: string, partitions: number, timeoutMs?: number): Promise<void> {
+    await this.log.untilPartitions?.(topic, partitions, timeoutMs);
+  }
+
+  async append(target: Target, batch: Buffer, options?: AppendOptions): Promise<AppendResult> {
     const ended = this.writeSeconds.startTimer();
     const appended = await this.log.append(target, batch, options);
     ended();

@@ -1,4 +1,5 @@
 import {
+  LEVEL_OF,
   LINEARIZABLE_READS,
   THIS_PROGRAM,
   NO_NODE,
@@ -7,12 +8,16 @@ import {
   TidelineError,
   asGroupId,
   asPartitionId,
+  assertLevel,
   isReservedName,
   isTidelineError,
-  nameProblem,
   partitionOf,
   sameButForCase,
+  topicNameProblem,
   topicSettingsOf,
+  withConfigs,
+  type ConfigChanges,
+  type TopicConfigs,
   type GivenTopicSettings,
   type GroupId,
   type Offset,
@@ -29,7 +34,7 @@ import {
   type Target,
   type TopicDescription,
 } from '#command-log';
-import type { ProjectionDescription } from '#views';
+import { ownerOfPartials, type ProjectionDescription } from '#views';
 import { EMPTY, map, type Observable } from 'rxjs';
 import type { User } from '../access/user.js';
 
@@ -42,12 +47,29 @@ interface TopicChanges {
   readonly regions?: readonly string[] | null;
   readonly spread?: boolean | null;
   readonly reads?: GivenTopicSettings['reads'] | null;
+  readonly expiredTo?: string | null;
+  readonly compact?: boolean;
+  readonly partitions?: number | undefined;
+  readonly unordered?: boolean | undefined;
+  /** Whether `partitions` is only validated, and nothing is changed. */
+  readonly isTrial?: boolean;
+}
+
+/** A view's topic. For a derived view it is that of the first source, with the view's own number of partitions. */
+export interface ViewTopic extends LogTopic {
+  /** `hasOneSource` is true if the view reads a single partition of a single source. */
+  readonly derived?: { readonly hasOneSource: boolean };
+}
+
+/** One list of dead letters: those of a projection's partition, or the rows that a partition of a derived view leaves out. */
+export interface DeadLetterPlace extends ReadableView {
+  readonly partition: number;
 }
 
 /** A view that can be read, and the topic it is built from. */
 export interface ReadableView {
   readonly view: string;
-  readonly topic: LogTopic;
+  readonly topic: ViewTopic;
 }
 
 /** A topic's description with the extent of each log. The offsets are null if the partition did not answer in time. */
@@ -86,8 +108,8 @@ const plainTopic = ({ name, partitions, view }: LogTopic): TopicDescription => (
 export class TopicDirectory {
   private topics = new Map<string, LogTopic>();
   private readonly stopListening: () => void;
-  /** The topic's name by the projection's name. */
-  private projections = new Map<string, string>();
+  /** The projections and derived views by name. */
+  private projections = new Map<string, ProjectionDescription>();
   private projectionsRequest: Promise<void> | null = null;
 
   constructor(
@@ -140,14 +162,29 @@ export class TopicDirectory {
   }
 
   /** Resolves when the topic accepts writes. It also succeeds if the topic exists with the same settings. */
-  async create(user: User, name: string, given: GivenTopicSettings): Promise<void> {
+  async create(user: User, name: string, given: GivenTopicSettings, configs?: TopicConfigs): Promise<void> {
     user.allowAll('admin', name);
-    const problem = this.isHidden(name) ? nameProblem(name) : null;
+    const problem = this.isHidden(name) ? topicNameProblem(name) : null;
     if (problem !== null) throw new TidelineError('bad-request', problem);
     const settings = topicSettingsOf(given);
     if (typeof settings === 'string') throw new TidelineError('bad-request', settings);
+    if (settings.expiredTo !== undefined) await this.allowExpiredTo(user, name, settings.expiredTo);
+    if (settings.compact) await this.assertLevel(LEVEL_OF.compaction, 'compacted topics');
     if (this.known(name) === null) await this.assertNoProjection(name);
-    await this.administration.createTopic(name, settings);
+    await this.administration.createTopic(name, { ...settings, ...withConfigs(configs) });
+  }
+
+  /** The cluster will copy entries on the user's behalf. */
+  private async allowExpiredTo(user: User, source: string, target: string): Promise<void> {
+    user.allowAll('read', source);
+    user.allowAll('write', target);
+    await this.assertLevel(LEVEL_OF.expiredTo, 'expiredTo');
+  }
+
+  /** Nodes of an earlier release would not even receive a setting that they do not know. */
+  private async assertLevel(level: number, what: string): Promise<void> {
+    await this.administration.refresh();
+    assertLevel(this.administration.describe(), level, what);
   }
 
   /** A topic's map view would take the place of the projection. @throws (rejects) TidelineError `bad-request` */
@@ -155,13 +192,13 @@ export class TopicDirectory {
     await this.refreshProjections();
     const taken = this.projections.has(name) ? name : sameButForCase(name, this.projections.keys());
     if (taken === undefined) return;
-    const message = `${taken} is a projection of topic ${this.projections.get(taken)}: a topic needs another name`;
+    const message = `${taken} is a view of topic ${this.projections.get(taken)!.topic}: a topic needs another name`;
     throw new TidelineError('bad-request', message, { details: { view: taken } });
   }
 
   /** Settings that are not given stay as they are; a retention that is given replaces the whole old one. */
-  async alter(user: User, name: string, given: TopicChanges): Promise<void> {
-    const { copies = null, retention = null, regions = null, spread = null, reads = null } = given;
+  async alter(user: User, name: string, given: TopicChanges, configs?: ConfigChanges): Promise<void> {
+    const { copies = null, retention = null, regions = null, spread = null, reads = null, expiredTo, compact } = given;
     user.allowAll('admin', name);
     const settings = topicSettingsOf({
       ...(copies && { copies }),
@@ -170,14 +207,27 @@ export class TopicDirectory {
       ...(reads && { reads }),
     });
     if (typeof settings === 'string') throw new TidelineError('bad-request', settings);
+    if (expiredTo) await this.allowExpiredTo(user, name, expiredTo);
+    if (compact) await this.assertLevel(LEVEL_OF.compaction, 'compacted topics');
+    const { partitions, unordered = false, isTrial = false } = given;
+    if (partitions !== undefined) await this.assertLevel(LEVEL_OF.splits, 'topics that gain partitions');
     const changes = {
+      ...(compact !== undefined && { compact }),
+      ...(partitions !== undefined && { partitions, unordered, isTrial }),
+      ...(expiredTo !== undefined && { expiredTo }),
       copies,
       retention: retention && settings.retention,
       regions,
       spread,
       reads: reads && settings.reads,
+      ...(configs && { configs }),
     };
     await this.administration.alterTopic((await this.topic(name)).name, changes);
+  }
+
+  /** Resolves when the topic is known to have this many partitions. @throws (rejects) TidelineError `not-ready` after the time limit */
+  async untilPartitions(name: string, partitions: number, timeoutMs?: number): Promise<void> {
+    await this.ports.log.untilPartitions?.(name, partitions, timeoutMs);
   }
 
   async delete(user: User, name: string): Promise<void> {
@@ -201,6 +251,11 @@ export class TopicDirectory {
     return this.ports.cluster?.changes.pipe(map(({ nodes }) => nodes)) ?? EMPTY;
   }
 
+  /** Emits the topics after each change, when `known` has them. */
+  get changes(): Observable<readonly LogTopic[]> {
+    return this.ports.log.topicChanges;
+  }
+
   /** The id of the topic whose first partition is described with this group. */
   idOf(group: GroupId): string | undefined {
     const { clusterId, topics } = this.ports.cluster?.describe() ?? { topics: [] };
@@ -211,6 +266,17 @@ export class TopicDirectory {
   /** Returns the last known leader. It has NO_NODE and NO_TERM if no leader is known or the log is not a Tideline cluster. */
   leaderOf(target: Target): PartitionLeader {
     return this.ports.cluster?.leaderOf(target) ?? NO_LEADER;
+  }
+
+  /** Waits until the partitions of topics that are being created have their first leaders, or for `timeoutMs`. */
+  async untilFirstLeaders(topics: readonly TopicDescription[], timeoutMs: number): Promise<void> {
+    const unled = topics.flatMap(({ name: topic, partitions, sharedId }) =>
+      partitions.flatMap(({ partition }) => {
+        const { node, term } = this.leaderOf({ topic, partition });
+        return node === NO_NODE && term <= 1 && sharedId === undefined ? [{ topic, partition }] : [];
+      }),
+    );
+    await Promise.allSettled(unled.map((target) => this.ports.log.barrier(target, { timeoutMs, isUntimed: true })));
   }
 
   /** Returns the cached topic, or null if the name is unknown. */
@@ -231,7 +297,7 @@ export class TopicDirectory {
     } catch (error) {
       const projection = isTidelineError(error, 'unknown-topic') ? await this.projection(name) : null;
       if (projection === null) throw error;
-      const message = `${name} is a projection: its events are in topic ${projection.topic.name}`;
+      const message = `${name} is a view and has no log: it is computed from topic ${projection.topic.name}`;
       throw new TidelineError('unknown-topic', message, { details: { topic: projection.topic.name } });
     }
   }
@@ -250,7 +316,7 @@ export class TopicDirectory {
       if (isTidelineError(error, 'unknown-topic')) {
         const projection = await this.projection(name);
         if (projection) {
-          const message = `view ${name} is a projection: it is written by events of topic ${projection.topic.name}`;
+          const message = `view ${name} takes no writes: it is computed from topic ${projection.topic.name}`;
           throw new TidelineError('method-not-allowed', message, { details: { topic: projection.topic.name } });
         }
         throw new TidelineError('unknown-view', `no view is named ${name}`, { details: { view: name } });
@@ -268,8 +334,8 @@ export class TopicDirectory {
     const topic = this.known(name);
     if (topic !== null && topic.view.kind !== 'none') return { view: name, topic };
     const of = this.projections.get(name);
-    const source = of === undefined ? null : this.known(of);
-    return source === null ? null : { view: name, topic: source };
+    const source = of === undefined ? null : this.known(of.topic);
+    return source === null ? null : readableOf(of!, source);
   }
 
   /** A map view or a projection. @throws (rejects) TidelineError `unknown-view` */
@@ -284,7 +350,27 @@ export class TopicDirectory {
     if (this.isHidden(name)) return null;
     if (!this.projections.has(name)) await this.refreshProjections();
     const of = this.projections.get(name);
-    return of === undefined ? null : { view: name, topic: await this.find(of) };
+    return of === undefined ? null : readableOf(of, await this.firstTopicOf(of));
+  }
+
+  private async firstTopicOf({ view, topic, derived, rejection }: ProjectionDescription): Promise<LogTopic> {
+    try {
+      return await this.find(topic);
+    } catch (error) {
+      if (derived === undefined || !isTidelineError(error, 'unknown-topic')) throw error;
+      throw new TidelineError('not-ready', `view ${view} is not hosted: ${rejection || error.message}`, {
+        cause: error,
+      });
+    }
+  }
+
+  /** Returns the view's lists of dead letters, whose numbers clients see as partitions. A derived view's events come before its rows. */
+  async deadLetterPlaces(name: string): Promise<DeadLetterPlace[]> {
+    const own = await this.readable(name);
+    if (own.topic.derived) await this.refreshProjections();
+    const events = this.projections.get(name)?.derived?.sources.filter(({ kind }) => kind === 'events') ?? [];
+    const hidden = await Promise.all(events.map(async ({ view, topic }) => ({ view, topic: await this.find(topic) })));
+    return [...hidden, own].flatMap((each) => partitionsOf(each.topic).map((partition) => ({ ...each, partition })));
   }
 
   /** Concurrent callers share one request. If it fails, the cached projections stay. */
@@ -292,7 +378,9 @@ export class TopicDirectory {
     this.projectionsRequest ??= this.fetchProjections()
       .then(
         (list) => {
-          this.projections = new Map(list.map(({ view, topic }) => [view, topic]));
+          this.projections = new Map(
+            list.filter(({ view }) => ownerOfPartials(view) === null).map((each) => [each.view, each]),
+          );
         },
         () => undefined,
       )
@@ -307,9 +395,28 @@ export class TopicDirectory {
   }
 }
 
-/** @throws TidelineError `unknown-partition` */
-export const checkPartition = ({ name, partitions }: LogTopic, partition: number): void => {
+const readableOf = ({ view, derived }: ProjectionDescription, topic: LogTopic): ReadableView => {
+  if (derived === undefined) return { view, topic };
+  const { name, id, partitions } = topic;
+  const hasOneSource = partitions === 1 && derived.sources.length === 1 && topic.shared === undefined;
+  return {
+    view,
+    topic: {
+      name,
+      id,
+      view: topic.view,
+      partitions: derived.isPartitioned ? partitions : 1,
+      derived: { hasOneSource },
+    },
+  };
+};
+
+/** @throws TidelineError `unknown-partition` · `not-ready` */
+export const checkPartition = ({ name, partitions, nextPartitions = 0 }: LogTopic, partition: number): void => {
   if (Number.isInteger(partition) && partition >= 0 && partition < partitions) return;
+  // Another gateway may have learned of the new count first.
+  if (partition >= partitions && partition < nextPartitions)
+    throw new TidelineError('not-ready', `topic ${name} is gaining partition ${partition}`);
   throw new TidelineError(
     'unknown-partition',
     `topic ${name} has partitions 0 to ${partitions - 1}, not ${partition}`,

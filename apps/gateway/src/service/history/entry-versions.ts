@@ -1,0 +1,77 @@
+import { TidelineError, asGroupId, asTerm, type LogTime, type ViewSettings } from '#kernel';
+import { BUILT_IN_TYPES, MapView, isOnSeveralKeys, type Entry } from '#views';
+import { asEvent, decodeOp, encodeBatch, stampBatch, type LogRecord } from '#wire';
+
+/** The change that one record made to the entry of its key. */
+export interface EntryVersion {
+  readonly record: LogRecord;
+  /**
+   * put: the entry has a new value · touch: only its lifetime changed · delete: it was removed · none: the condition failed, the command
+   * was rejected, or it changed nothing · unknown: the change depends on records that were not read.
+   */
+  readonly change: 'put' | 'touch' | 'delete' | 'none' | 'unknown';
+  /** Name of the record's command; null: a plain write. */
+  readonly command: string | null;
+  /** The entry after the record, or null if it was absent or is unknown. */
+  readonly entry: Entry | null;
+}
+
+/** Whether the record is a conditional put or delete that was rejected. */
+const hasFailed = (record: LogRecord): boolean => record.outcome === 'rejected' && asEvent(record) !== record;
+
+/** Whether the record replaces the entry regardless of its earlier state. A record without a key clears the view. */
+export const isWholeWrite = (record: LogRecord): boolean =>
+  (asEvent(record).op === undefined || record.key === null) && record.outcome !== 'unknown' && !hasFailed(record);
+
+/**
+ * Replays the records of one key, oldest first, in a temporary view and returns the entry after each.
+ * `complete` means that the key has no earlier records. Evictions are not reproduced.
+ */
+export const foldVersions = (
+  records: readonly LogRecord[],
+  { key, view, complete }: { readonly key: Buffer; readonly view: ViewSettings; readonly complete: boolean },
+): { readonly versions: readonly EntryVersion[]; entryAt(time: LogTime): Entry | null } => {
+  const { defaultTtlMs, maxIdleMs } = view;
+  const map = new MapView({ dataTypes: BUILT_IN_TYPES, defaultTtlMs, maxIdleMs, resultsMax: 1 });
+  let known = complete;
+  const versions = records.map((record): EntryVersion => {
+    const command = record.op === undefined ? null : commandOf(record.op);
+    if (hasFailed(record)) return { record, change: 'none', command, entry: null };
+    known =
+      isWholeWrite(record) ||
+      (known && record.outcome !== 'unknown' && (command === null || !isOnSeveralKeys(command)));
+    if (!known) return { record, change: 'unknown', command, entry: null };
+    const { offset, logTime } = record;
+    const before = map.get(key, logTime);
+    const batch = encodeBatch([asEvent(record)], { createTime: record.timestamp });
+    stampBatch(batch, { firstOffset: offset, term: asTerm(1), logTime, group: asGroupId(1) });
+    map.applyBatches(batch);
+    const entry = map.get(key, logTime);
+    return { record, change: changeOf(before, entry, record), command, entry };
+  });
+  const entryAt = (time: LogTime): Entry | null => {
+    if (records.length === 0) return null;
+    if (known) return map.get(key, time);
+    throw new TidelineError(
+      'bad-request',
+      'what is there depends on other entries: it was written by a command on several keys, or under conditions whose outcome is unknown',
+    );
+  };
+  // A clear of the view is omitted if the entry did not exist at that time.
+  return { versions: versions.filter(({ record, change }) => record.key !== null || change !== 'none'), entryAt };
+};
+
+const changeOf = (before: Entry | null, entry: Entry | null, { offset }: LogRecord): EntryVersion['change'] => {
+  if (entry === null) return before === null ? 'none' : 'delete';
+  if (entry.offset === offset) return 'put';
+  const isSame = before !== null && before.expiresAt === entry.expiresAt && before.logTime === entry.logTime;
+  return isSame ? 'none' : 'touch';
+};
+
+const commandOf = (op: Buffer): string => {
+  try {
+    return decodeOp(op).name;
+  } catch {
+    return '';
+  }
+};

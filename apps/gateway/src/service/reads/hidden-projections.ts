@@ -1,0 +1,17 @@
+import { ownerOfPartials, type ProjectionDescription } from '#views';
+
+/** Leaves out the hidden projections that aggregate events, and shows their dead letters and halts under their derived views. */
+export const withPartials = (all: readonly ProjectionDescription[]): ProjectionDescription[] =>
+  all
+    .filter(({ view }) => ownerOfPartials(view) === null)
+    .map((own) => {
+      const hidden = all.filter(({ view }) =>
+        own.derived?.sources.some((it) => it.kind === 'events' && it.view === view),
+      );
+      const halted = hidden.flatMap((each) => each.halted);
+      return {
+        ...own,
+        deadLetters: hidden.reduce((sum, { deadLetters }) => sum + deadLetters, own.deadLetters),
+        ...(halted.length > 0 && own.state !== 'rejected' && { state: 'halted', halted }),
+      };
+    });

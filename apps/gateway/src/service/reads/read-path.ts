@@ -1,0 +1,557 @@
+import {
+  ByteWriter,
+  GET_KEYS_MAX,
+  NO_OFFSET,
+  RESULT_OFFSETS_MAX,
+  TidelineError,
+  asLogTime,
+  isTidelineError,
+  partitionOf,
+  type LogTime,
+  type Offset,
+} from '#kernel';
+import type { CommandLog, LogTopic, PartitionLeader } from '#command-log';
+import {
+  otherKeysOf,
+  ownerOfPartials,
+  type ApplyResult,
+  type ArchivePage,
+  type ArchiveRequest,
+  type CopiedStates,
+  type RemovedEntry,
+  type Entry,
+  type HashScanPage,
+  type KeyCommand,
+  type ParkedEvent,
+  type Position,
+  type ProjectionDescription,
+  type ReadPoint,
+  type ViewQuery,
+  type ViewStats,
+  SortedRange,
+} from '#views';
+import { COPY_ENTRY, writeNotAnswered } from '#wire';
+import { defer, filter, map, type Observable } from 'rxjs';
+import type { ClusterLevel } from '../cluster-level.js';
+import { checkCommandCount } from '../records/commands.js';
+import { LINEARIZABLE, type Consistency } from './consistency.js';
+import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
+import { budgetedReads, type BudgetedReads } from '../memory/budgeted-reads.js';
+import { RequestMemory } from '../memory/request-memory.js';
+import { KeyPlaces, currentPage, isScattered, withoutOffset } from './key-places.js';
+import { cursorOf, mergePages, pageOfPartition } from './merged-pages.js';
+import { withPartials } from './hidden-projections.js';
+import { ReadPoints } from './read-points.js';
+import {
+  checkPartition,
+  partitionOfKeys,
+  partitionsOf,
+  type TopicDirectory,
+  type ViewTopic,
+} from '../topic-directory.js';
+import type { User } from '../../access/user.js';
+
+export interface ChangedKey {
+  readonly key: Buffer;
+  /** The offset of the record that has changed the entry, or null if it is unknown. */
+  readonly offset: Offset | null;
+}
+
+export interface RemovedKey {
+  readonly key: Buffer;
+  /** False if the entry has expired. */
+  readonly evicted: boolean;
+}
+
+/** The state that a read was answered from: the view's applied position and the partition's last known leader. */
+export interface ReadPosition extends PartitionLeader {
+  readonly partition: number;
+  readonly position: Position;
+  /** Log time at which expiry was judged. */
+  readonly time: LogTime;
+}
+
+export interface EntryRead extends ReadPosition {
+  readonly entry: Entry | null;
+  /** The key's last expired or evicted entry. It is set only on request, and only if no entry is live. */
+  readonly removed?: RemovedEntry | null;
+}
+
+export interface CommandsRead extends ReadPosition {
+  /** The results in the order of the commands. */
+  readonly results: readonly ApplyResult[];
+}
+
+interface CopyPlace {
+  readonly view: string;
+  readonly partition: number;
+  readonly at: ReadPoint;
+}
+
+const copyOf = (key: Buffer): KeyCommand => ({ key, name: COPY_ENTRY, args: [] });
+
+export interface CopiedEntries {
+  readonly results: readonly ApplyResult[];
+  readonly position: Position;
+}
+
+export interface ScanRequest {
+  readonly prefix: Buffer;
+  /** Selects the entries that a projection's index has under a value, in place of `prefix`. */
+  readonly index?: { readonly name: string; readonly value: string } | null;
+  /** Selects and orders the entries by a sorted index, in place of `prefix`. The entries then have a `place`. */
+  readonly range?: (SortedRange & { readonly index: string }) | null;
+  /** `cursorOf` the last entry of the previous page, null for none. */
+  readonly after: Buffer | null;
+  readonly limit: number;
+  readonly values: boolean;
+  /** Null scans all partitions, merged in key order. */
+  readonly partition: number | null;
+  readonly bytesMax: number;
+}
+
+export interface ScanRead {
+  readonly entries: readonly Entry[];
+  /** There may be more after the last entry. */
+  readonly more: boolean;
+  readonly readPositions: readonly ReadPosition[];
+}
+
+export interface GetManyRequest {
+  readonly view: string;
+  readonly partition: number;
+  /** The view's partition count as the client knows it. If it is wrong, the keys may be elsewhere, and none is answered. */
+  readonly partitions: number;
+  readonly keys: readonly Buffer[];
+  readonly bytesMax: number;
+}
+
+export interface ReadPathParts {
+  readonly log: CommandLog;
+  readonly views: ViewQuery;
+  readonly topics: TopicDirectory;
+  readonly level: ClusterLevel;
+  readonly limits: GatewayLimits;
+  readonly time: GatewayTime;
+  /** The budget that the gateway's requests share. Without it, the reads have one of their own. */
+  readonly memory?: RequestMemory;
+  /** Observes how long reads of entries take. */
+  readonly readSeconds?: { observe(seconds: number): void } | undefined;
+}
+
+/** Reads of views at a stated consistency. */
+export class ReadPath {
+  private readonly points: ReadPoints;
+  private readonly views: BudgetedReads;
+  readonly places: KeyPlaces;
+
+  constructor(protected readonly parts: ReadPathParts) {
+    this.points = new ReadPoints(parts);
+    this.views = budgetedReads(parts.views, parts.memory ?? new RequestMemory(parts));
+    this.places = new KeyPlaces(parts, this.points);
+  }
+
+  async get(user: User, viewName: string, key: Buffer, wanted: Consistency, timeoutMs?: number): Promise<EntryRead> {
+    user.allow('read', viewName, key);
+    const { topics } = this.parts;
+    const beganMs = this.parts.time.clock.monotonicMs();
+    const deadlineMs = this.points.deadlineMs(timeoutMs);
+    const { view, topic } = topics.knownView(viewName) ?? (await topics.readable(viewName));
+    const consistency = withoutOffset(topic, wanted);
+    const partition = isScattered(topic)
+      ? (await this.places.in(view, topic, consistency, deadlineMs))(key)
+      : partitionOf(key, topic.partitions);
+    const at =
+      this.points.pointNow(topic, partition, consistency) ??
+      (await this.points.pointFor(topic, partition, consistency, deadlineMs));
+    const { entry, position } =
+      this.views.getNow({ view, partition, key, at }) ??
+      (await this.views.get({ view, partition, key, at, timeoutMs: this.points.remainingMs(deadlineMs) }));
+    const { term, node, consistency: given } = this.leaderFor(topic, partition, at);
+    const time = at.time ?? position.logTime;
+    this.observe(beganMs);
+    return { entry, partition, position, time, term, node, ...(given && { consistency: given }) };
+  }
+
+  /** Returns the leader to report with a read. A read of an external topic, or of several source partitions, is `latest`, not linearizable. */
+  private leaderFor(topic: ViewTopic, partition: number, at: ReadPoint): PartitionLeader {
+    const leader = this.parts.topics.leaderOf({ topic: topic.name, partition });
+    const isLatest = topic.derived
+      ? at.maxLagMs === 0 && !topic.derived.hasOneSource
+      : topic.shared && at.time !== null;
+    return isLatest ? { ...leader, consistency: 'latest' } : leader;
+  }
+
+  /** Reads like `get`. If no entry is live, the answer has the last removed entry, archived or not. */
+  async getOrRemoved(
+    user: User,
+    viewName: string,
+    key: Buffer,
+    wanted: Consistency,
+    timeoutMs?: number,
+  ): Promise<EntryRead> {
+    user.allow('read', viewName, key);
+    const deadlineMs = this.points.deadlineMs(timeoutMs);
+    const { view, topic } = await this.parts.topics.readable(viewName);
+    const consistency = withoutOffset(topic, wanted);
+    const partition = isScattered(topic)
+      ? (await this.places.in(view, topic, consistency, deadlineMs))(key)
+      : partitionOf(key, topic.partitions);
+    const at = await this.points.pointFor(topic, partition, consistency, deadlineMs);
+    const asked = { view, partition, key, at, timeoutMs: this.points.remainingMs(deadlineMs) };
+    const found = await this.views.getOrRemoved(asked);
+    const time = at.time ?? found.position.logTime;
+    return { ...found, partition, time, ...this.leaderFor(topic, partition, at) };
+  }
+
+  /** Reads like `get`, for keys that the client has mapped to one partition. The entries come encoded, ready to be forwarded. */
+  async getMany(
+    user: User,
+    request: GetManyRequest,
+    consistency: Consistency,
+    timeoutMs?: number,
+  ): Promise<{ readonly found: Buffer; readonly position: Position }> {
+    const { topics } = this.parts;
+    const beganMs = this.parts.time.clock.monotonicMs();
+    const deadlineMs = this.points.deadlineMs(timeoutMs);
+    const { partition, keys, bytesMax } = request;
+    if (!user.may('read', request.view)) for (const key of keys) user.allow('read', request.view, key);
+    if (keys.length > GET_KEYS_MAX) {
+      throw new TidelineError('bad-request', `${keys.length} keys in one request; at most ${GET_KEYS_MAX} are allowed`);
+    }
+    const { view, topic } = topics.knownView(request.view) ?? (await topics.readable(request.view));
+    if (request.partitions !== topic.partitions || isScattered(topic)) return notAnswered(keys.length);
+    checkPartition(topic, partition);
+    const at = await this.points.pointFor(topic, partition, consistency, deadlineMs);
+    const read = await this.views.getMany({
+      view,
+      partition,
+      keys,
+      bytesMax,
+      at,
+      timeoutMs: this.points.remainingMs(deadlineMs),
+    });
+    this.observe(beganMs);
+    return read;
+  }
+
+  /** Runs read commands on keys of one partition, all at one position of the view. Each command gets a result or an error. */
+  async commands(
+    user: User,
+    viewName: string,
+    commands: readonly KeyCommand[],
+    consistency: Consistency,
+    timeoutMs?: number,
+  ): Promise<CommandsRead> {
+    const { topics, level } = this.parts;
+    checkCommandCount(commands.length);
+    if (!level.supportsAllFeatures) for (const command of commands) level.assertKnows(command);
+    const keyed = commands.flatMap(({ key, name, args }) =>
+      [key, ...otherKeysOf(name, args)].map((each) => ({ key: each })),
+    );
+    if (!user.may('read', viewName)) for (const { key } of keyed) user.allow('read', viewName, key);
+    const beganMs = this.parts.time.clock.monotonicMs();
+    const deadlineMs = this.points.deadlineMs(timeoutMs);
+    const { view, topic } = topics.knownView(viewName) ?? (await topics.readable(viewName));
+    // Commands on keys that may be in any partition are for map views alone, and this throws the reason.
+    if (isScattered(topic) && view !== topic.name) await topics.view(view);
+    if (isScattered(topic))
+      return this.scatteredCommands(topic, commands, withoutOffset(topic, consistency), deadlineMs);
+    const partition = partitionOfKeys(keyed, topic.partitions);
+    const at = await this.points.pointFor(topic, partition, consistency, deadlineMs);
+    const asked = { view, partition, commands, at };
+    const answer =
+      this.views.readCommandsNow(asked) ??
+      (await this.views.readCommands({ ...asked, timeoutMs: this.points.remainingMs(deadlineMs) }));
+    const time = at.time ?? answer.position.logTime;
+    this.observe(beganMs);
+    return { ...answer, partition, time, ...this.leaderFor(topic, partition, at) };
+  }
+
+  /** Runs each command in the partition that has its key. The position is that of the first command's partition. */
+  private async scatteredCommands(
+    topic: LogTopic,
+    commands: readonly KeyCommand[],
+    consistency: Consistency,
+    deadlineMs: number,
+  ): Promise<CommandsRead> {
+    const placeOf = await this.places.in(topic.name, topic, consistency, deadlineMs);
+    const places = commands.map(({ key, name, args }) => {
+      const place = placeOf(key);
+      if (otherKeysOf(name, args).every((other) => placeOf(other) === place)) return place;
+      throw new TidelineError('cross-partition', 'the keys are in different partitions');
+    });
+    const results: ApplyResult[] = [];
+    const reads = [...new Set(places)].map(async (partition) => {
+      const indexes = [...places.keys()].filter((index) => places[index] === partition);
+      const at = await this.points.pointFor(topic, partition, consistency, deadlineMs);
+      const asked = { view: topic.name, partition, commands: indexes.map((index) => commands[index]), at };
+      const answer = await this.views.readCommands({ ...asked, timeoutMs: this.points.remainingMs(deadlineMs) });
+      for (const [nth, index] of indexes.entries()) results[index] = answer.results[nth];
+      const { position } = answer;
+      return { partition, position, time: at.time ?? position.logTime, ...this.leaderFor(topic, partition, at) };
+    });
+    return { ...(await Promise.all(reads))[0], results };
+  }
+
+  /** Returns the linearizable read point at which a script copies entries of a partition. */
+  copyPoint({ view: topic, partition }: { readonly view: string; readonly partition: number }): Promise<ReadPoint> {
+    const known = this.parts.topics.known(topic);
+    if (known !== null && isScattered(known)) {
+      const message = `the keys of topic ${topic} may be in any partition, and a script reads only one`;
+      return Promise.reject(new TidelineError('cross-partition', message));
+    }
+    return this.points.timedBarrier(topic, partition, this.points.deadlineMs(undefined));
+  }
+
+  /** Runs `copy-entry` for each key. The caller must check the user's rights for each command of the script. */
+  copies(place: CopyPlace, keys: readonly Buffer[]): Promise<CopiedEntries> {
+    const { views, limits } = this.parts;
+    return views.readCommands({ ...place, commands: keys.map(copyOf), timeoutMs: limits.readTimeoutMs });
+  }
+
+  /** Copies the entries synchronously. Returns null if the view is in another process or has not reached the read point. */
+  copiesNow({ view, partition, at }: CopyPlace, keys: readonly Buffer[]): CopiedStates | null {
+    return this.parts.views.copiesNow?.({ view, partition, at, keys }) ?? null;
+  }
+
+  /** Emits the keys of written or removed entries, for client tracking. The first emission is empty; no later change is missed. */
+  changedKeys(place: { readonly view: string; readonly partition: number }): Observable<readonly ChangedKey[]> {
+    const topic = this.parts.topics.known(place.view);
+    // Only in a map view of this cluster's log does each change have the offset of its own record.
+    const hasOffsets = topic !== null && topic.shared === undefined;
+    return defer(() => {
+      let lastOffset = 0;
+      return this.parts.views.watch({ ...place, prefix: Buffer.alloc(0), current: false }).pipe(
+        map(({ events, release }) => {
+          const keys: ChangedKey[] = [];
+          for (const event of events) {
+            const { offset } = event.type === 'put' ? event.entry : event;
+            // An entry that expires, or gets another time to live, comes with the offset of its earlier write.
+            const isOwn = hasOffsets && (event.type === 'delete' || (event.type === 'put' && offset > lastOffset));
+            lastOffset = Math.max(lastOffset, offset);
+            if (event.type === 'live') continue;
+            const { key } = event.type === 'put' ? event.entry : event;
+            keys.push({ key: Buffer.from(key), offset: isOwn ? offset : null });
+          }
+          release();
+          return keys;
+        }),
+      );
+    });
+  }
+
+  /** Emits the keys of expired and evicted entries. The first emission tells that the watch has begun. */
+  removedKeys(place: { readonly view: string; readonly partition: number }): Observable<readonly RemovedKey[]> {
+    return this.parts.views.watch({ ...place, prefix: Buffer.alloc(0), current: false }).pipe(
+      map(({ events, release }) => {
+        const keys = events.flatMap((event) =>
+          event.type === 'expire' ? { key: Buffer.from(event.key), evicted: event.evicted === true } : [],
+        );
+        release();
+        return keys;
+      }),
+    );
+  }
+
+  /** Emits whenever the key is written. It reveals no value: the caller reads the entry again with its user's rights. */
+  puts({ view, key }: { readonly view: string; readonly key: Buffer }): Observable<void> {
+    const partitions = this.parts.topics.knownView(view)?.topic.partitions ?? 1;
+    return this.parts.views.watch({ view, partition: partitionOf(key, partitions), partitions, prefix: key }).pipe(
+      filter(({ events, release }) => {
+        release();
+        return events.some((event) => event.type === 'put' && event.entry.key.equals(key));
+      }),
+      map(() => undefined),
+    );
+  }
+
+  /** Returns a page of the expired entries in the view's archive. */
+  async archive(user: User, request: ArchiveRequest): Promise<ArchivePage> {
+    if (request.key === null) user.allowAll('read', request.view);
+    else user.allow('read', request.view, request.key);
+    const { view } = await this.parts.topics.readable(request.view);
+    return this.views.archive({ ...request, view });
+  }
+
+  async scan(
+    user: User,
+    viewName: string,
+    request: ScanRequest,
+    consistency: Consistency,
+    timeoutMs?: number,
+  ): Promise<ScanRead> {
+    user.allowAll('read', viewName, request.index || request.range ? undefined : request.prefix);
+    const deadlineMs = this.points.deadlineMs(timeoutMs);
+    const { view, topic } = await this.parts.topics.readable(viewName);
+    if (request.partition !== null) checkPartition(topic, request.partition);
+    const partitions = request.partition === null ? partitionsOf(topic) : [request.partition];
+    if (typeof consistency.after === 'number' && consistency.after > 0 && partitions.length > 1) {
+      const message = 'minOffset of several partitions is a position such as 0:12,1:7';
+      throw new TidelineError('bad-request', message, { details: { parameter: 'minOffset' } });
+    }
+    const page = partitions.length === 1 ? request.limit : pageOfPartition(request.limit, partitions.length);
+    const bytesMax = Math.max(1, Math.floor(request.bytesMax / partitions.length));
+    const placeOf = isScattered(topic) ? await this.places.in(view, topic, consistency, deadlineMs) : null;
+    const pageOf = (asked: Parameters<ReadPath['pageOf']>[1]): ReturnType<ViewQuery['scan']> =>
+      currentPage(
+        (after) => this.pageOf(request, { ...asked, after }, deadlineMs),
+        asked.after,
+        (key) => placeOf === null || placeOf(key) === asked.partition,
+      );
+    const pages = await Promise.all(
+      partitions.map(async (partition) => {
+        const at = await this.points.pointOfAll(topic, partition, consistency, deadlineMs);
+        const asked = { view, partition, at, limit: page, bytesMax, after: request.after };
+        const leader = this.leaderFor(topic, partition, at);
+        return { ...(await pageOf(asked)), asked, partition, ...leader };
+      }),
+    );
+    let merged = mergePages(pages, request.limit, request.range?.descending);
+    // Rarely, so many of the next keys are in one partition that its page runs out before the merged page is full.
+    while (merged.more && merged.entries.length < request.limit) {
+      const last = merged.entries.at(-1);
+      const ended = pages.find(({ more, entries }) => more && (entries.length === 0 || entries.at(-1) === last));
+      // A page that ended at its byte limit is not continued.
+      if (last === undefined || ended === undefined || ended.entries.length < ended.asked.limit) break;
+      const bytesLeft = bytesMax - ended.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+      if (bytesLeft <= 0) break;
+      const asked = { ...ended.asked, limit: page, after: cursorOf(last), bytesMax: bytesLeft };
+      const { entries, more } = await pageOf(asked);
+      Object.assign(ended, {
+        entries: [...ended.entries, ...entries],
+        more,
+        asked: { ...ended.asked, limit: ended.entries.length + page },
+      });
+      merged = mergePages(pages, request.limit, request.range?.descending);
+    }
+    return {
+      ...merged,
+      readPositions: pages.map(({ partition, position, asked: { at }, term, node, consistency: given }) => {
+        return {
+          partition,
+          position,
+          time: at.time ?? position.logTime,
+          term,
+          node,
+          ...(given && { consistency: given }),
+        };
+      }),
+    };
+  }
+
+  /** Returns a page of one partition's keys. The server keeps no state between pages. */
+  async scanHashes(
+    user: User,
+    viewName: string,
+    request: { readonly partition: number; readonly from: number; readonly limit: number },
+    consistency: Consistency,
+  ): Promise<HashScanPage> {
+    user.allowAll('read', viewName);
+    const deadlineMs = this.points.deadlineMs(undefined);
+    const { view, topic } = await this.parts.topics.readable(viewName);
+    checkPartition(topic, request.partition);
+    const at = await this.points.pointOfAll(topic, request.partition, consistency, deadlineMs);
+    const timeoutMs = this.points.remainingMs(deadlineMs);
+    const placeOf = isScattered(topic) ? await this.places.in(view, topic, consistency, deadlineMs) : null;
+    const page = await this.parts.views.scanHashes({ ...request, view, at, timeoutMs });
+    return placeOf === null
+      ? page
+      : { ...page, keys: page.keys.filter(({ key }) => placeOf(key) === request.partition) };
+  }
+
+  private pageOf(
+    { index, range, prefix, values }: ScanRequest,
+    asked: Omit<Parameters<ViewQuery['scan']>[0], 'prefix' | 'values' | 'timeoutMs'>,
+    deadlineMs: number,
+  ): ReturnType<ViewQuery['scan']> {
+    const request = { ...asked, values, timeoutMs: this.points.remainingMs(deadlineMs) };
+    if (range) return this.views.range({ ...request, ...range });
+    return index
+      ? this.views.lookup({ ...request, index: index.name, value: index.value })
+      : this.views.scan({ ...request, prefix });
+  }
+
+  async results(
+    user: User,
+    request: {
+      readonly view: string;
+      readonly partition: number;
+      readonly firstOffset: Offset;
+      readonly lastOffset: Offset;
+      readonly timeoutMs: number;
+    },
+  ): Promise<{ readonly results: readonly ApplyResult[]; readonly position: Position }> {
+    user.allowAll('read', request.view);
+    checkPartition(await this.parts.topics.view(request.view), request.partition);
+    const offsets = request.lastOffset - request.firstOffset + 1;
+    if (offsets > RESULT_OFFSETS_MAX) {
+      throw new TidelineError(
+        'bad-request',
+        `results of ${offsets} offsets; at most ${RESULT_OFFSETS_MAX} are allowed`,
+      );
+    }
+    return this.parts.views.results({
+      ...request,
+      timeoutMs: this.points.remainingMs(this.points.deadlineMs(request.timeoutMs)),
+    });
+  }
+
+  /** Returns a page of a projection's dead letters, ordered by partition and offset and starting behind `after`. */
+  async parked(
+    user: User,
+    viewName: string,
+    request: { readonly after: { readonly partition: number; readonly offset: Offset }; readonly limit: number },
+  ): Promise<{ readonly events: readonly ParkedEvent[]; readonly more: boolean }> {
+    user.allowAll('read', viewName);
+    const places = await this.parts.topics.deadLetterPlaces(viewName);
+    const deadlineMs = this.points.deadlineMs(undefined);
+    const events: ParkedEvent[] = [];
+    for (let number = request.after.partition; number < places.length; number++) {
+      const { view, topic, partition } = places[number];
+      if (events.length === request.limit) return { events, more: true };
+      const at = await this.points.pointOfAll(topic, partition, LINEARIZABLE, deadlineMs);
+      const asked = {
+        view,
+        partition,
+        after: number === request.after.partition ? request.after.offset : NO_OFFSET,
+        limit: request.limit - events.length,
+        timeoutMs: this.points.remainingMs(deadlineMs),
+      };
+      const page = await this.parts.views.parked({ ...asked, at }).catch((error: unknown) => {
+        // A halted view never reaches the barrier, but its dead letters can still be read.
+        if (!isTidelineError(error, 'view-halted')) throw error;
+        return this.parts.views.parked({ ...asked, at: { offset: NO_OFFSET, time: null } });
+      });
+      events.push(...page.events.map((event) => ({ ...event, partition: number })));
+      if (page.more) return { events, more: true };
+    }
+    return { events, more: false };
+  }
+
+  /** Statistics of the views that the user may know of. */
+  async stats(user: User): Promise<readonly ViewStats[]> {
+    user.enter();
+    const stats = await this.parts.views.stats();
+    return stats.filter(
+      ({ view, topic }) =>
+        user.mayKnow(view) && ownerOfPartials(view) === null && this.parts.topics.known(topic) !== null,
+    );
+  }
+
+  async projections(user: User): Promise<readonly ProjectionDescription[]> {
+    user.enter();
+    return withPartials(await this.parts.views.projections()).filter(({ view }) => user.mayKnow(view));
+  }
+
+  private observe(beganMs: number): void {
+    const { readSeconds, time } = this.parts;
+    readSeconds?.observe((time.clock.monotonicMs() - beganMs) / 1000);
+  }
+}
+
+const notAnswered = (count: number): { found: Buffer; position: Position } => {
+  const writer = new ByteWriter(count);
+  for (let i = 0; i < count; i++) writeNotAnswered(writer);
+  return { found: writer.finish(), position: { offset: NO_OFFSET, logTime: asLogTime(0) } };
+};

@@ -1,0 +1,135 @@
+import { NO_OFFSET, TidelineError, formatDurationMs, isTidelineError, recentSplits } from '#kernel';
+import { QuietBarriers, TopicMap, type Barrier, type CommandLog, type LogTopic } from '#command-log';
+import type { ReadPoint, ViewQuery } from '#views';
+import { maxLagMsOf, type Consistency } from './consistency.js';
+import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
+import type { ViewTopic } from '../topic-directory.js';
+
+interface CachedBarrier {
+  readonly barrier: ReadPoint;
+  /** The monotonic time of the barrier's request. A read at this barrier is at least that fresh. */
+  readonly askedMs: number;
+  /** The round-trip time of the request. */
+  readonly tookMs: number;
+}
+
+/** A barrier that took this long is renewed before it is needed. */
+const SLOW_BARRIER_MS = 10;
+
+/** Finds the point that a view must have reached before it answers a read of a stated consistency. */
+export class ReadPoints {
+  /** The newest barrier of each partition, by the topic's id, since a later topic of its name has other offsets. */
+  private readonly barriers: TopicMap<CachedBarrier[]>;
+  private readonly quiet: QuietBarriers;
+
+  constructor(
+    private readonly parts: {
+      readonly log: CommandLog;
+      readonly limits: GatewayLimits;
+      readonly views: ViewQuery;
+      readonly time: GatewayTime;
+    },
+  ) {
+    this.barriers = new TopicMap(parts.log);
+    this.quiet = new QuietBarriers(parts);
+  }
+
+  /** Returns the deadline of the whole request on the monotonic clock. */
+  deadlineMs(timeoutMs: number | undefined): number {
+    const { readTimeoutMs } = this.parts.limits;
+    return this.parts.time.clock.monotonicMs() + Math.min(timeoutMs || readTimeoutMs, readTimeoutMs);
+  }
+
+  remainingMs(deadlineMs: number): number {
+    return Math.max(1, Math.ceil(deadlineMs - this.parts.time.clock.monotonicMs()));
+  }
+
+  /** The point that the view must have reached before it answers the read. */
+  async pointFor(
+    topic: ViewTopic,
+    partition: number,
+    consistency: Consistency,
+    deadlineMs: number,
+  ): Promise<ReadPoint> {
+    const now = this.pointNow(topic, partition, consistency);
+    if (now !== null) return now;
+    try {
+      return await this.barrier(topic, partition, deadlineMs);
+    } catch (error) {
+      const cached = this.barriers.get(topic.id)?.[partition];
+      if (maxLagMsOf(topic, consistency) === null || !isTidelineError(error, 'no-leader') || !cached) throw error;
+      const ageMs = Math.round(this.parts.time.clock.monotonicMs() - cached.askedMs);
+      const message = `the view may be ${formatDurationMs(ageMs)} behind: ${error.message}`;
+      throw new TidelineError('too-old', message, { cause: error, details: { ageMs } });
+    }
+  }
+
+  /** Returns the point for a read that names no keys. The view then answers only if it has the topic's count of partitions. */
+  async pointOfAll(
+    topic: ViewTopic,
+    partition: number,
+    consistency: Consistency,
+    deadlineMs: number,
+  ): Promise<ReadPoint> {
+    return { ...(await this.pointFor(topic, partition, consistency, deadlineMs)), partitions: topic.partitions };
+  }
+
+  /** Returns null if the read needs a new barrier. */
+  pointNow(topic: ViewTopic, partition: number, consistency: Consistency): ReadPoint | null {
+    const { after = NO_OFFSET } = consistency;
+    const kind = consistency.kind === 'default' ? (topic.reads?.consistency ?? 'linearizable') : consistency.kind;
+    const seen = typeof after === 'number' ? after : (after.get(partition) ?? NO_OFFSET);
+    if (topic.derived !== undefined) {
+      // The view's host requests the barriers of its sources. A session's offsets are not those of the view, so it gets new barriers too.
+      return {
+        offset: seen,
+        time: null,
+        partitions: topic.partitions,
+        ...(kind !== 'stale' && { maxLagMs: maxLagMsOf(topic, consistency) ?? 0 }),
+      };
+    }
+    if (kind === 'linearizable') return null;
+    // Soon after a split, the reader's offset may be one of another partition.
+    if (
+      seen > NO_OFFSET &&
+      topic.splits !== undefined &&
+      recentSplits(topic, this.parts.time.clock.wallMs()).length > 0
+    )
+      return null;
+    if (kind !== 'bounded') return { offset: seen, time: null };
+    const maxLagMs = maxLagMsOf(topic, consistency)!;
+    const cached = this.barriers.get(topic.id)?.[partition];
+    const ageMs = cached === undefined ? Infinity : this.parts.time.clock.monotonicMs() - cached.askedMs;
+    if (ageMs > maxLagMs) return null;
+    const { barrier, tookMs } = cached!;
+    // The leader is far away, so the next barrier is requested before this one is too old, and no read waits for it.
+    if (ageMs > maxLagMs / 2 && tookMs >= SLOW_BARRIER_MS) this.renew(topic, partition);
+    return seen <= barrier.offset ? barrier : { ...barrier, offset: seen };
+  }
+
+  private readonly renewing = new Set<string>();
+
+  private renew(topic: LogTopic, partition: number): void {
+    const key = `${topic.name}/${partition}`;
+    if (this.renewing.has(key)) return;
+    this.renewing.add(key);
+    const ended = (): void => void this.renewing.delete(key);
+    this.barrier(topic, partition, this.deadlineMs(undefined)).then(ended, ended);
+  }
+
+  /** Returns a barrier with the present time. */
+  timedBarrier(topic: string, partition: number, deadlineMs: number): Promise<Barrier> {
+    return this.parts.log.barrier({ topic, partition }, { timeoutMs: this.remainingMs(deadlineMs) });
+  }
+
+  private async barrier(topic: LogTopic, partition: number, deadlineMs: number): Promise<ReadPoint> {
+    const askedMs = this.parts.time.clock.monotonicMs();
+    const barrier = await this.quiet.pointOf(topic, partition, () => this.remainingMs(deadlineMs));
+    let ofTopic = this.barriers.get(topic.id);
+    if (!ofTopic) this.barriers.set(topic.id, (ofTopic = []));
+    const cached = ofTopic[partition];
+    if (!cached || cached.askedMs < askedMs)
+      ofTopic[partition] = { barrier, askedMs, tookMs: this.parts.time.clock.monotonicMs() - askedMs };
+    return barrier;
+  }
+}

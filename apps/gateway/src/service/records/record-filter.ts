@@ -1,0 +1,44 @@
+import type { LogRecord } from '#wire';
+import { meetsConditions, textOfConditions, type MemberCondition } from './member-conditions.js';
+import type { User } from '../../access/user.js';
+
+/** A filter on the records of a topic. A record must match every field that is not null. */
+export interface RecordQuery {
+  /** Exactly this key. */
+  readonly key: Buffer | null;
+  readonly keyPrefix: Buffer | null;
+  readonly type: string | null;
+  /** Bytes that occur in the key, the value, the type or a header. */
+  readonly contains: Buffer | null;
+  readonly where: readonly MemberCondition[] | null;
+  /** Whether guards and rejected writes may match, too. Default false. */
+  readonly raw?: boolean;
+}
+
+type RecordContent = Pick<LogRecord, 'key' | 'value' | 'type' | 'headers'>;
+
+/** @throws TidelineError `forbidden` · `unauthorized` */
+export const allowReading = (user: User, topic: string, { key, keyPrefix }: RecordQuery): void => {
+  if (key === null) user.allowAll('read', topic, keyPrefix ?? undefined);
+  else user.allow('read', topic, key);
+};
+
+export const filterOf = ({ key, keyPrefix, type, contains, where }: RecordQuery) => {
+  const member = where && textOfConditions(where);
+  const bytesOf = (text: string | null): Buffer | null => (text === null ? null : Buffer.from(text));
+  return {
+    bytes: key ?? contains ?? bytesOf(member) ?? keyPrefix ?? bytesOf(type),
+    wants: (record: RecordContent): boolean =>
+      (type === null || record.type === type) &&
+      (key === null || (record.key?.equals(key) ?? false)) &&
+      (keyPrefix === null || (record.key?.subarray(0, keyPrefix.length).equals(keyPrefix) ?? false)) &&
+      (contains === null || holds(record, contains)) &&
+      (where === null || meetsConditions(record.value, where)),
+  };
+};
+
+const holds = ({ key, value, type, headers }: RecordContent, bytes: Buffer): boolean =>
+  (key?.includes(bytes) ?? false) ||
+  (value?.includes(bytes) ?? false) ||
+  (type !== undefined && Buffer.from(type).includes(bytes)) ||
+  headers.some((header) => (header.value as Buffer).includes(bytes));

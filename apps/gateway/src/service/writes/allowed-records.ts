@@ -1,0 +1,64 @@
+import { TidelineError } from '#kernel';
+import type { LogTopic } from '#command-log';
+import { otherKeysOf } from '#views';
+import {
+  GUARD,
+  RULE_CHANGE,
+  conditionOpAt,
+  decodeGuard,
+  decodeOp,
+  type Op,
+  type RecordCursor,
+  type RecordInput,
+} from '#wire';
+import type { User } from '../../access/user.js';
+
+export const mayWriteAnything = (user: User, topic: string): boolean =>
+  user.may('write', topic) && user.may('read', topic);
+
+/** Conditions and commands reveal their entries' content, so they need the read right, too. @throws TidelineError `forbidden` */
+export const allowRecord = (user: User, topic: string, { key, op }: Pick<RecordInput, 'key' | 'op'>): void => {
+  if (mayWriteAnything(user, topic)) return;
+  const others = op ? otherKeysOfRecord(decodeOp(op)) : [];
+  for (const action of op ? (['write', 'read'] as const) : (['write'] as const)) {
+    if (!key) user.allowAll(action, topic);
+    else for (const each of [key, ...others]) user.allow(action, topic, each);
+  }
+};
+
+/** A guard can cancel the records after it in a batch, which other clients share. @throws TidelineError `bad-request` */
+export const checkUnguarded = (op: Uint8Array): void => {
+  if (decodeOp(op).name === GUARD) throw new TidelineError('bad-request', 'conditions belong to a transaction');
+};
+
+/** Only a map view can decide a condition. @throws TidelineError `bad-request` */
+export const checkHasView = ({ name, view }: LogTopic, records: () => readonly Pick<RecordInput, 'op'>[]): void => {
+  if (view.kind === 'none' && records().some(({ op }) => op && conditionOpAt(op, 0, op.length) !== null))
+    throw new TidelineError('bad-request', `topic ${name} has no view, so it takes no conditions`);
+};
+
+/** A compacted topic keeps only what has a key, and cannot show a `clear` as tombstones. @throws TidelineError `bad-request` */
+export const checkHasKeys = (
+  { name, compaction }: LogTopic,
+  records: () => readonly Pick<RecordInput, 'key'>[],
+): void => {
+  if (compaction?.needsKeys && records().some(({ key }) => !key))
+    throw new TidelineError(
+      'bad-request',
+      `topic ${name} is compacted: every record needs a key, and it cannot be cleared`,
+    );
+};
+
+/** @throws TidelineError `bad-request` */
+export const checkNoRuleChange = ({ bytes, opStart, opEnd }: RecordCursor): void => {
+  if (opStart >= 0 && conditionOpAt(bytes, opStart, opEnd) === RULE_CHANGE)
+    throw new TidelineError('bad-request', `only the hosts of projections append ${RULE_CHANGE}`);
+};
+
+const otherKeysOfRecord = ({ name, args }: Op): readonly Buffer[] =>
+  name === GUARD ? decodeGuard(args).conditions.map(({ key }) => key) : otherKeysOf(name, args);
+
+export const allowRecords = (user: User, topic: string, records: readonly Pick<RecordInput, 'key' | 'op'>[]): void => {
+  if (mayWriteAnything(user, topic)) return;
+  for (const record of records) allowRecord(user, topic, record);
+};

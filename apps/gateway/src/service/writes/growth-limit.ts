@@ -1,0 +1,31 @@
+import type { Target } from '#command-log';
+import type { TidelineError } from '#kernel';
+import { mayGrowView } from '#views';
+import { decodeRecords, type RecordInput } from '#wire';
+
+/** The memory of the nodes that host views. */
+export interface HostMemory {
+  /** Returns the error for writes that would grow the partition's views, or null if all its hosts have room. */
+  refusalOf(target: Target): TidelineError | null;
+}
+
+/** Refuses the writes that would grow views beyond `--memory-max`. Records that are checked together are refused together. */
+export class GrowthLimit {
+  /** If `hosts` is null, every write is allowed. */
+  constructor(private readonly hosts: HostMemory | null = null) {}
+
+  /** @throws TidelineError `storage-full` */
+  allow(target: Target, records: readonly Pick<RecordInput, 'op' | 'value'>[]): void {
+    const refusal = this.hosts?.refusalOf(target);
+    if (refusal && records.some(mayGrowView)) throw refusal;
+  }
+
+  /** The batch is decoded only if a host is full. @throws TidelineError `storage-full` */
+  allowBatch(target: Target, batch: Buffer): void {
+    if (this.isFull(target)) this.allow(target, decodeRecords(batch));
+  }
+
+  isFull(target: Target): boolean {
+    return Boolean(this.hosts?.refusalOf(target));
+  }
+}

@@ -1,0 +1,72 @@
+import { LEVEL_OF, isTidelineError } from '#kernel';
+import {
+  batchCreateTime,
+  batchSequence,
+  batchSessionHigh,
+  batchSessionLow,
+  decodeOp,
+  encodeBatch,
+  encodeOp,
+  flaggedOp,
+  recordInputsOf,
+  type RecordInput,
+} from '#wire';
+
+/*
+ * The log recognises a retry by its bytes, and these depend on one thing besides the request: commands carry the flags of the level that
+ * their sender knew. An upgrade, or a gateway that has just started, changes that between two attempts. So a request that conflicts with its
+ * idempotency key is sent again with the flags of each other level. If it is a retry, it gets the first answer.
+ */
+
+/** The levels at which `flaggedOp` changes. */
+const LEVELS_OF_FLAGS = [LEVEL_OF.firstRelease, LEVEL_OF.largeCollections, LEVEL_OF.largeStreams];
+
+type Append<Appended> = (records: readonly RecordInput[]) => Promise<Appended>;
+
+/** Appends records under an idempotency key. @throws (rejects) `idempotency-conflict` if the key was used for another request */
+export const appendRepeated = <Appended>(
+  records: readonly RecordInput[],
+  append: Append<Appended>,
+): Promise<Appended> => append(records).catch((error: unknown) => appendWithOtherFlags(() => records, append, error));
+
+/** Appends a batch that a client has encoded, and handles a conflict as `appendRepeated` does. */
+export const appendRepeatedBatch = <Appended>(
+  batch: Buffer,
+  append: (batch: Buffer) => Promise<Appended>,
+): Promise<Appended> =>
+  append(batch).catch((error: unknown) => {
+    const session = { low: batchSessionLow(batch), high: batchSessionHigh(batch), sequence: batchSequence(batch) };
+    const header = { createTime: batchCreateTime(batch), session };
+    return appendWithOtherFlags(
+      () => recordInputsOf(batch),
+      (records) => append(encodeBatch(records, header)),
+      error,
+    );
+  });
+
+/** @throws (rejects) the error, unless it is a conflict that the flags explain */
+const appendWithOtherFlags = async <Appended>(
+  sent: () => readonly RecordInput[],
+  append: Append<Appended>,
+  error: unknown,
+): Promise<Appended> => {
+  const records = isTidelineError(error, 'idempotency-conflict') ? sent() : [];
+  for (const level of LEVELS_OF_FLAGS) {
+    const others = records.map((record) => withFlagsOf(level, record));
+    if (others.every((other, i) => other === records[i])) continue;
+    try {
+      return await append(others);
+    } catch (thrown) {
+      if (!isTidelineError(thrown, 'idempotency-conflict')) throw thrown;
+    }
+  }
+  throw error;
+};
+
+/** Returns the record itself if it has no command, or has these flags already. */
+const withFlagsOf = (level: number, record: RecordInput): RecordInput => {
+  if (record.op === undefined) return record;
+  const { name, args } = decodeOp(record.op);
+  const op = flaggedOp(encodeOp(name, args), level);
+  return Buffer.compare(op, record.op) === 0 ? record : { ...record, op };
+};

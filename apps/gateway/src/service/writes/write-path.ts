@@ -1,0 +1,545 @@
+import { partsByPartition } from '#client';
+import {
+  CONTENT_TYPE_HEADER,
+  REQUEST_BYTES_MAX,
+  TidelineError,
+  asOffset,
+  partitionOf,
+  toTidelineError,
+  type LogTime,
+  type Offset,
+  type Rng,
+} from '#kernel';
+import {
+  CLEAR,
+  DEL_IF,
+  IDEMPOTENCY_KEY_BYTES_MAX,
+  PUT_IF,
+  batchHasBookmark,
+  batchIsControl,
+  batchSessionHigh,
+  checkBatch,
+  checkBatchHeader,
+  conditionalBatches,
+  decodeRecords,
+  encodeConditionalOp,
+  encodeOp,
+  isIdempotencyKey,
+  partitionOfIdempotencyKey,
+  validateRecords,
+  type EntryCondition,
+  type RecordInput,
+  type RecordLimits,
+} from '#wire';
+import {
+  type AppendResult,
+  type CommandLog,
+  type PartitionLeader,
+  type ProducerSessions,
+  type Target,
+} from '#command-log';
+import { encodeReplay, type ApplyResult, type ViewQuery } from '#views';
+import {
+  allowRecord,
+  allowRecords,
+  checkHasKeys,
+  checkHasView,
+  checkNoRuleChange,
+  checkUnguarded,
+  mayWriteAnything,
+} from './allowed-records.js';
+import { AwaitedResults } from './awaited-results.js';
+import { checkCommand, recordsOfCommand, rejectionOf, type EntryCommand } from '../records/commands.js';
+import type { ClusterLevel } from '../cluster-level.js';
+import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
+import type { GrowthLimit } from './growth-limit.js';
+import { checkKey, checkRecordBytes, checkRecordKey } from '../records/record-json.js';
+import { RecordAppends, allProduced, type ProducedPart } from './record-appends.js';
+import { appendRepeatedBatch } from './repeated-append.js';
+import { KeyPlaces, isScattered } from '../reads/key-places.js';
+import { checkPartition, partitionOfKeys, partitionsOf, type TopicDirectory } from '../topic-directory.js';
+import { recordsOfTransaction, type Transaction, type TransactionAnswer } from './transaction.js';
+import type { User } from '../../access/user.js';
+
+/**
+ * none: answered without waiting · quorum: durable on a majority; `leader` means the same · applied: quorum plus the view's result.
+ * A write with an Idempotency-Key always waits for the log.
+ */
+export type WriteAcks = 'none' | 'leader' | 'quorum' | 'applied';
+export const WRITE_ACKS: readonly WriteAcks[] = ['none', 'leader', 'quorum', 'applied'];
+
+/** Batches the records of concurrent requests and appends them to the log. See libs/client. */
+export interface RecordProducer {
+  /** Asks that the next batches of the topic be stored compressed. */
+  packNext?(target: Target): void;
+  /** The records take consecutive offsets, in one batch. It follows their keys if the topic is split meanwhile. */
+  append(
+    target: Target,
+    records: readonly RecordInput[],
+    acks: WriteAcks,
+    limits?: RecordLimits,
+  ): Promise<ProducedRecords>;
+  /** Appends records that a split may divide among partitions. */
+  appendDivisible(
+    target: Target,
+    records: readonly RecordInput[],
+    acks: WriteAcks,
+    limits?: RecordLimits,
+  ): Promise<ProducedPart[]>;
+  close(): Promise<void>;
+}
+
+export interface ProducedRecords {
+  readonly partition: number;
+  readonly firstOffset: Offset;
+  readonly lastOffset: Offset;
+  readonly logTime: LogTime;
+}
+
+export interface AppendedTogether extends ProducedRecords {
+  /** The view's result for each record, or the error that kept the results from being fetched. */
+  readonly results: readonly ApplyResult[] | TidelineError;
+}
+
+/** The outcome for the records of one request in one partition. */
+export type PartitionAppend = ProducedRecords & PartitionLeader;
+
+export interface AppendAnswer {
+  readonly partitions: readonly PartitionAppend[];
+  /** The result of each record of the request, in its order; only for acks `applied`. */
+  readonly results: readonly ApplyResult[] | null;
+}
+
+/** An entry to be set. */
+export interface EntryPut {
+  readonly value: Buffer;
+  readonly contentType: string | null;
+  readonly ttlMs: number | null;
+  readonly condition: EntryCondition | null;
+}
+
+export interface EntryWrite extends PartitionLeader {
+  readonly partition: number;
+  /** The offset of the record that was written. */
+  readonly offset: Offset;
+  /** The view's result, or null if it was not requested. */
+  readonly result: ApplyResult | null;
+}
+
+export interface WriteOptions {
+  readonly acks: WriteAcks;
+  readonly idempotencyKey: string | null;
+}
+
+export interface WritePathParts {
+  readonly log: CommandLog;
+  readonly sessions: ProducerSessions;
+  readonly views: ViewQuery;
+  readonly topics: TopicDirectory;
+  readonly level: ClusterLevel;
+  readonly producer: RecordProducer;
+  readonly growth: GrowthLimit;
+  readonly limits: GatewayLimits;
+  readonly time: GatewayTime;
+  readonly rng: Rng;
+}
+
+/**
+ * Every write of every protocol.
+ *
+ *     records ─► partition by key ─► producer (shares batches) ───────────────► log ─► offsets
+ *                     └ Idempotency-Key: a batch of its own per partition ─┘       └─ applied, conditions, commands: ─► view's results
+ *
+ * Once a record is in the log an error is `unknown`, whatever its code says elsewhere: the write has taken or will take effect.
+ */
+export class WritePath {
+  private nextPartition = 0;
+  private readonly awaited: AwaitedResults;
+  private readonly places: KeyPlaces;
+  private readonly appends: RecordAppends;
+
+  constructor(private readonly parts: WritePathParts) {
+    this.awaited = new AwaitedResults(parts);
+    this.places = new KeyPlaces(parts);
+    this.appends = new RecordAppends(parts);
+  }
+
+  /** Bytes that the records of one step may have together. */
+  get transactionBytesMax(): number {
+    return this.appends.longTransactions.bytesMax;
+  }
+
+  /**
+   * Appends the records of one request. Records of one partition take consecutive offsets; records without a key share one partition.
+   * @throws (rejects) `unknown-topic` · `unknown-view` (acks applied without view) · errors of the log and the view. If only some
+   * partitions fail, details.partitions lists the successful ones and the outcome is unknown: a retry with the same Idempotency-Key
+   * completes the write.
+   */
+  async append(
+    user: User,
+    topicName: string,
+    given: readonly RecordInput[],
+    options: WriteOptions,
+  ): Promise<AppendAnswer> {
+    allowRecords(user, topicName, given);
+    for (const { op } of given) if (op) checkUnguarded(op);
+    this.parts.level.assertKnowsAll(given);
+    const records = given.map((record) => this.parts.level.withLevelFlags(user.sign(record)));
+    const { acks, idempotencyKey } = options;
+    const deadlineMs = this.deadlineMs();
+    const topic =
+      acks === 'applied' ? await this.parts.topics.view(topicName) : await this.parts.topics.topic(topicName);
+    checkHasView(topic, () => records);
+    checkHasKeys(topic, () => records);
+    const placeOf = isScattered(topic) ? await this.places.in(topic.name, topic) : null;
+    const turn = this.nextPartition++;
+    const place = ({ key }: RecordInput, count: number): number => {
+      if (count === 1) return 0;
+      if (key) return placeOf?.(Buffer.from(key)) ?? partitionOf(key, count);
+      return idempotencyKey === null ? turn % count : partitionOfIdempotencyKey(idempotencyKey, count);
+    };
+    const planned = partsByPartition(records, (record) => place(record, topic.partitions));
+    for (const part of planned) this.parts.growth.allow({ topic: topic.name, partition: part.partition }, part.records);
+    const write = async (): Promise<AppendAnswer> => {
+      const parts = await (idempotencyKey === null
+        ? this.appends.inParts(topic.name, planned, acks)
+        : this.appends.once(topic.name, records, idempotencyKey, place));
+      const partitions = allProduced(parts).map((part) => ({
+        ...part,
+        ...this.parts.topics.leaderOf({ topic: topic.name, partition: part.partition }),
+      }));
+      if (acks !== 'applied') return { partitions, results: null };
+      const results: ApplyResult[] = [];
+      await Promise.all(
+        partitions.map(async (part, i) => {
+          const ofPartition = await this.results(topic.name, part, deadlineMs);
+          for (const [at, index] of parts[i].indexes.entries()) results[index] = ofPartition[at];
+        }),
+      );
+      return { partitions, results };
+    };
+    return acks === 'applied'
+      ? this.awaited.withRoom(
+          planned.map((part) => ({ topic: topic.name, ...part })),
+          write,
+        )
+      : write();
+  }
+
+  /** Sets an entry; with a condition the view decides when it applies the record. @throws (rejects) `condition-failed` … */
+  async put(user: User, view: string, key: Buffer, entry: EntryPut, options: WriteOptions): Promise<EntryWrite> {
+    const { value, contentType, ttlMs, condition } = entry;
+    checkRecordKey({ key, value }, this.parts.limits);
+    checkRecordBytes(key.length + value.length + (contentType?.length ?? 0), this.parts.limits);
+    return this.writeEntry(
+      user,
+      view,
+      {
+        key,
+        value,
+        ...(contentType === null ? {} : { headers: [{ name: CONTENT_TYPE_HEADER, value: Buffer.from(contentType) }] }),
+        ...(ttlMs === null ? {} : { ttlMs }),
+        ...(condition === null ? {} : { op: encodeConditionalOp(PUT_IF, condition) }),
+      },
+      condition === null ? options : { ...options, acks: 'applied' },
+    );
+  }
+
+  /** Removes an entry, which need not exist. @throws (rejects) `condition-failed` … */
+  async delete(
+    user: User,
+    view: string,
+    key: Buffer,
+    condition: EntryCondition | null,
+    options: WriteOptions,
+  ): Promise<EntryWrite> {
+    checkKey(key, this.parts.limits);
+    if (condition === null) return this.writeEntry(user, view, { key, value: null }, options);
+    const op = encodeConditionalOp(DEL_IF, condition);
+    return this.writeEntry(user, view, { key, value: null, op }, { ...options, acks: 'applied' });
+  }
+
+  /** A command of a data type; answers with its result. @throws (rejects) `unknown-command` · `bad-request` · `wrong-type` … */
+  async command(user: User, view: string, key: Buffer, op: Buffer, idempotencyKey: string | null): Promise<EntryWrite> {
+    checkCommand({ key, op }, this.parts.limits);
+    const records = recordsOfCommand({ key, op });
+    if (records.length > 1) return this.commandOnKeys(user, view, { key, op }, idempotencyKey);
+    return this.writeEntry(user, view, { key, op }, { acks: 'applied', idempotencyKey });
+  }
+
+  private async commandOnKeys(
+    user: User,
+    view: string,
+    command: EntryCommand,
+    idempotencyKey: string | null,
+  ): Promise<EntryWrite> {
+    const answer = await this.transaction(user, view, { conditions: [], commands: [command] }, idempotencyKey);
+    const [result] = answer.results;
+    if (!result.ok) throw rejectionOf(result, answer.lastOffset);
+    return { ...answer, offset: answer.lastOffset, result };
+  }
+
+  /**
+   * Conditions and commands as one atomic batch, on keys of one partition. @throws (rejects) `condition-failed`, then no command has had an effect ·
+   * `cross-partition` · as `command`
+   */
+  async transaction(
+    user: User,
+    viewName: string,
+    transaction: Transaction,
+    idempotencyKey: string | null,
+  ): Promise<TransactionAnswer> {
+    const { topics, limits, level } = this.parts;
+    const deadlineMs = this.deadlineMs();
+    const { conditions } = transaction;
+    const { records, places } = recordsOfTransaction(transaction, limits);
+    level.assertKnowsAll(records);
+    const keyed = [...records, ...conditions];
+    for (const { key } of keyed) {
+      user.allow('write', viewName, key);
+      user.allow('read', viewName, key);
+    }
+    const topic = await topics.view(viewName);
+    // A retry of a transaction from before a split gets its first answer, even if its keys are apart by now.
+    const mayRepeat = idempotencyKey !== null && topic.splits !== undefined;
+    const partition = partitionOfKeys(mayRepeat ? keyed.slice(0, 1) : keyed, topic.partitions);
+    const signed = records.map((record) => level.withLevelFlags(user.sign(record)));
+    const target = { topic: topic.name, partition };
+    this.parts.growth.allow(target, records);
+    const [appended, results] = await this.awaited.withRoom([{ ...target, records }], async () => {
+      const written = await this.appends.step(target, signed, { acks: 'applied', idempotencyKey });
+      return [written, await this.results(topic.name, written, deadlineMs)] as const;
+    });
+    const guards = conditions.length > 0 ? 1 : 0;
+    if (guards > 0 && !results[0].ok) throw rejectionOf(results[0], appended.firstOffset);
+    return {
+      partition: appended.partition,
+      firstOffset: asOffset(appended.firstOffset + guards),
+      lastOffset: appended.lastOffset,
+      results: places.map((place) => results[place]),
+      ...topics.leaderOf({ ...target, partition: appended.partition }),
+    };
+  }
+
+  /** Removes every entry of a view: one record in each partition. */
+  async clear(user: User, viewName: string): Promise<void> {
+    user.allowAll('write', viewName);
+    const { topics, producer } = this.parts;
+    const record = user.sign({ key: null, op: encodeOp(CLEAR, []) });
+    // Partitions that the topic gains meanwhile may have taken their entries along.
+    for (let cleared = 0; ;) {
+      const topic = await topics.view(viewName);
+      checkHasKeys(topic, () => [record]);
+      const partitions = partitionsOf(topic).slice(cleared);
+      if (partitions.length === 0) return;
+      await Promise.all(
+        partitions.map((partition) => producer.append({ topic: topic.name, partition }, [record], 'quorum')),
+      );
+      cleared = topic.partitions;
+    }
+  }
+
+  /** Appends a batch that a native client has encoded. @throws (rejects) `malformed-batch` · `key-too-large` … */
+  async appendBatch(
+    user: User,
+    target: Target,
+    batch: Buffer,
+    options: { readonly acks: WriteAcks; readonly timeoutMs: number; readonly partitions?: number },
+  ): Promise<AppendResult & PartitionLeader & { readonly results: readonly ApplyResult[] }> {
+    const { limits, log, topics, level } = this.parts;
+    user.allowSome('write', target.topic);
+    checkRecords(batch, limits, user);
+    if (!level.supportsAllFeatures) level.assertKnowsAll(decodeRecords(batch));
+    if (!mayWriteAnything(user, target.topic)) allowRecords(user, target.topic, decodeRecords(batch));
+    if (batchIsControl(batch)) throw new TidelineError('bad-request', 'control batches are written by the log itself');
+    if (batchHasBookmark(batch))
+      throw new TidelineError('bad-request', 'a batch with an idempotency key has sequence 1');
+    if (isIdempotencyKey(batchSessionHigh(batch))) this.appends.assertRepeatable();
+    const applied = options.acks === 'applied';
+    const topic = applied ? await topics.view(target.topic) : await topics.topic(target.topic);
+    checkPartition(topic, target.partition);
+    checkHasView(topic, () => (conditionalBatches(batch, false).range === null ? [] : decodeRecords(batch)));
+    checkHasKeys(topic, () => decodeRecords(batch));
+    if (isScattered(topic)) await this.places.assertIn(topic, target.partition, decodeRecords(batch));
+    this.parts.growth.allowBatch(target, batch);
+    const deadlineMs = this.deadlineMs(options.timeoutMs);
+    const stated = options.partitions ? { partitions: options.partitions } : {};
+    const append = (): Promise<AppendResult> =>
+      appendRepeatedBatch(batch, (sent) =>
+        log.append(target, sent, { timeoutMs: this.remainingMs(deadlineMs), ...stated }),
+      );
+    if (!applied) return { ...(await append()), ...topics.leaderOf(target), results: [] };
+    const place = { ...target, records: decodeRecords(batch) };
+    return this.awaited.withRoom(
+      [place],
+      async () => {
+        const appended = await append();
+        const results = await this.results(topic.name, { partition: target.partition, ...appended }, deadlineMs);
+        return { ...appended, ...topics.leaderOf(target), results };
+      },
+      REQUEST_BYTES_MAX,
+    );
+  }
+
+  /** Appends a record that makes a projection retry one dead letter, or all of a partition. Returns that record's offset. */
+  async replay(
+    user: User,
+    viewName: string,
+    { partition: number, offset }: { readonly partition: number; readonly offset: Offset | null },
+  ): Promise<EntryWrite> {
+    user.allowAll('admin', viewName);
+    const places = await this.parts.topics.deadLetterPlaces(viewName);
+    checkPartition({ ...places[0].topic, partitions: places.length }, number);
+    const { view, topic, partition } = places[number];
+    if (topic.derived)
+      throw new TidelineError(
+        'bad-request',
+        `rows of view ${view} are not replayed: correct the row or the view's code`,
+      );
+    const record = user.sign(encodeReplay({ view, offset }));
+    const target = { topic: topic.name, partition };
+    const { lastOffset } = await this.parts.producer.append(target, [record], 'quorum');
+    return { partition: number, offset: lastOffset, ...this.parts.topics.leaderOf(target), result: null };
+  }
+
+  /**
+   * Appends records to one partition in one step. It also fetches the view's result for each if `wantsResults` is set.
+   * @throws (rejects) `cross-partition` if a split has parted their keys …
+   */
+  async appendTo(
+    user: User,
+    target: Target,
+    records: readonly RecordInput[],
+    wantsResults: boolean,
+  ): Promise<AppendedTogether> {
+    const topic = this.parts.topics.known(target.topic);
+    if (topic !== null && isScattered(topic)) {
+      // Such a topic takes only plain records, and each goes to the partition that has its key.
+      const options = { acks: wantsResults ? 'applied' : 'quorum', idempotencyKey: null } as const;
+      const { partitions, results } = await this.append(user, topic.name, records, options);
+      return { ...partitions[0], results: results ?? [] };
+    }
+    allowRecords(user, target.topic, records);
+    if (topic !== null) checkHasKeys(topic, () => records);
+    // A projection or a derived view refuses the write with its reason.
+    if (this.parts.topics.known(target.topic) === null && this.parts.topics.knownView(target.topic) !== null)
+      await this.parts.topics.view(target.topic);
+    this.parts.level.assertKnowsAll(records);
+    this.parts.growth.allow(target, records);
+    const signed = records.map((record) => this.parts.level.withLevelFlags(user.sign(record)));
+    const append = (): Promise<ProducedRecords> =>
+      this.appends.step(target, signed, { acks: 'quorum', idempotencyKey: null });
+    if (!wantsResults) {
+      const { partition, firstOffset, lastOffset, logTime } = await append();
+      return { partition, firstOffset, lastOffset, logTime, results: [] };
+    }
+    return this.awaited.withRoom([{ ...target, records }], async () => {
+      const appended = await append();
+      const results = await this.results(target.topic, appended, this.deadlineMs()).catch(toTidelineError);
+      return { ...appended, results };
+    });
+  }
+
+  /** Opens the session in which a native client numbers its batches. */
+  async openSession(user: User, target: Target): Promise<number> {
+    user.allowSome('write', target.topic);
+    checkPartition(await this.parts.topics.topic(target.topic), target.partition);
+    return this.parts.sessions.openSession(target);
+  }
+
+  private async writeEntry(
+    user: User,
+    viewName: string,
+    given: RecordInput,
+    options: WriteOptions,
+  ): Promise<EntryWrite> {
+    allowRecord(user, viewName, given);
+    this.parts.level.assertKnowsAll([given]);
+    const record = this.parts.level.withLevelFlags(user.sign(given));
+    const { topics, producer } = this.parts;
+    const deadlineMs = this.deadlineMs();
+    const known = topics.known(viewName);
+    const topic = known !== null && known.view.kind !== 'none' ? known : await topics.view(viewName);
+    const partition = isScattered(topic)
+      ? (await this.places.in(topic.name, topic))(Buffer.from(record.key!))
+      : partitionOf(record.key!, topic.partitions);
+    const target = { topic: topic.name, partition };
+    this.parts.growth.allow(target, [record]);
+    const append = (): Promise<ProducedRecords> =>
+      options.idempotencyKey === null
+        ? producer.append(target, [record], options.acks)
+        : this.appends.step(target, [record], options);
+    const answerOf = (
+      { partition: given, lastOffset: offset }: ProducedRecords,
+      result: ApplyResult | null,
+    ): EntryWrite => ({
+      partition: given,
+      offset,
+      ...topics.leaderOf(given === partition ? target : { ...target, partition: given }),
+      result,
+    });
+    if (options.acks !== 'applied') return answerOf(await append(), null);
+    return this.awaited.withRoom([{ ...target, records: [record] }], async () => {
+      const appended = await append();
+      const [result] = await this.results(topic.name, appended, deadlineMs);
+      if (!result.ok) throw rejectionOf(result, appended.lastOffset);
+      return answerOf(appended, result);
+    });
+  }
+
+  /** Returns the deadline of the whole write, including its result, on the monotonic clock. */
+  private deadlineMs(timeoutMs?: number): number {
+    const { writeTimeoutMs } = this.parts.limits;
+    return this.parts.time.clock.monotonicMs() + Math.min(timeoutMs || writeTimeoutMs, writeTimeoutMs);
+  }
+
+  private remainingMs(deadlineMs: number): number {
+    return Math.max(1, Math.ceil(deadlineMs - this.parts.time.clock.monotonicMs()));
+  }
+
+  private async results(
+    view: string,
+    { partition, firstOffset, lastOffset }: { partition: number; firstOffset: Offset; lastOffset: Offset },
+    deadlineMs: number,
+  ): Promise<readonly ApplyResult[]> {
+    try {
+      return await this.awaited.results({ view, partition, firstOffset, lastOffset }, () =>
+        this.remainingMs(deadlineMs),
+      );
+    } catch (thrown) {
+      const error = toTidelineError(thrown);
+      throw new TidelineError(error.code, `the write is committed, its result is not known: ${error.message}`, {
+        outcome: 'unknown',
+        cause: error,
+        details: { ...error.details, partition, firstOffset, lastOffset },
+      });
+    }
+  }
+}
+
+/**
+ * Validates the records of a batch. The log verifies the payload's checksum; the gateway does so only after a failure, to tell a damaged
+ * batch from invalid records.
+ * @throws TidelineError `malformed-batch` · `key-too-large` …
+ */
+const checkRecords = (batch: Buffer, limits: GatewayLimits, user: User): void => {
+  checkBatchHeader(batch);
+  try {
+    validateRecords(batch, limits, (cursor) => {
+      user.checkSigned(cursor);
+      checkNoRuleChange(cursor);
+    });
+  } catch (error) {
+    checkBatch(batch);
+    throw error;
+  }
+};
+
+/** @throws TidelineError `bad-request` */
+export const checkIdempotencyKey = (key: unknown, name: string): string | null => {
+  if (key === undefined || key === null) return null;
+  if (typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= IDEMPOTENCY_KEY_BYTES_MAX) return key;
+  throw new TidelineError('bad-request', `${name} has 1 to ${IDEMPOTENCY_KEY_BYTES_MAX} bytes`, {
+    details: { parameter: name },
+  });
+};
