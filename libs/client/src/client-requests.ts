@@ -13,6 +13,9 @@ export interface ViewDescription {
   readonly projection: ProjectionMessage | null;
 }
 
+/** An argument of a data type's command. A number is sent as decimal text. */
+export type ArgumentInput = ValueInput | number | bigint;
+
 export interface RecordToAppend {
   readonly key?: KeyInput | null;
   /** Null or absent makes the record a tombstone. */
@@ -26,7 +29,7 @@ export interface RecordToAppend {
   /** The record's timestamp, ms since the epoch. Default: now. */
   readonly timestamp?: number;
   /** A data type's command to apply instead of a put. `append` does not return its result; `TidelineClient.command` does. */
-  readonly op?: { readonly name: string; readonly args: readonly Uint8Array[] };
+  readonly op?: { readonly name: string; readonly args: readonly ArgumentInput[] };
 }
 
 export interface AppendOptions {
@@ -85,11 +88,28 @@ export interface ReadOptions {
   readonly timeoutMs?: number;
 }
 
+/** A part of a sorted index. */
+export interface SortedBounds {
+  /** The least value, inclusive. */
+  readonly from?: number | string;
+  /** The greatest value, exclusive. */
+  readonly to?: number | string;
+  /** Default `asc`. */
+  readonly order?: 'asc' | 'desc';
+}
+
+export interface RangeOptions extends SortedBounds, ReadOptions {
+  /** Maximum entries in all. Default: no limit. */
+  readonly limit?: number;
+}
+
 export interface ScanOptions extends ReadOptions {
   readonly prefix?: KeyInput;
   /** Selects the entries of a projection that have this value in the named index. It cannot be combined with `prefix`. */
   readonly index?: { readonly name: string; readonly value: string | number | boolean };
-  /** Exclusive lower bound: the last key of the previous page. */
+  /** Selects and orders the entries by a sorted index. It cannot be combined with `prefix` or `index`. */
+  readonly range?: SortedBounds & { readonly index: string };
+  /** Where the previous page ended: its last key, or with `range` its `place`. */
   readonly after?: KeyInput;
   /** Maximum entries in one page, 1 … 10,000. Default 100. */
   readonly limit?: number;
@@ -116,8 +136,10 @@ export interface ArchiveOptions {
 }
 
 export interface ScanPage {
-  /** The entries in ascending order of their key bytes. */
+  /** The entries in ascending order of their key bytes, or in the order of `range`. */
   readonly entries: readonly ViewEntry[];
+  /** With `range`: the place of the last entry in the index, for `after`. */
+  readonly place?: Buffer;
   /** True if there may be more entries after the last one. */
   readonly more: boolean;
 }

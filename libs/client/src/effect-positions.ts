@@ -16,6 +16,8 @@ export type RecordTransaction = (view: string, transaction: Transaction) => Prom
 /** A consumer's progress in one source partition, as stored in one partition of a view. */
 interface Position {
   readonly key: string;
+  /** The view's count of partitions, by which the key was chosen. */
+  readonly partitions: number;
   /** Offset of the last record whose effect has been applied; 0 if none. */
   consumed: number;
   /** The offset at which the entry was written; null if the entry does not exist. */
@@ -26,6 +28,13 @@ interface Parts {
   readonly client: Pick<TidelineClient, 'get' | 'transaction'>;
   readonly router: Pick<GatewayRouter, 'topic'>;
 }
+
+/** Returns a key with this prefix in the partition, since the entry has to be in that of the effect. */
+const keyIn = (prefix: string, partition: number, partitions: number): string => {
+  let key = prefix;
+  for (let n = 1; partitionOf(Buffer.from(key), partitions) !== partition; n++) key = `${prefix}/${n}`;
+  return key;
+};
 
 /** Caches the positions of one consumer, and stores the new position in the same transaction as each effect. */
 export class EffectPositions {
@@ -39,11 +48,19 @@ export class EffectPositions {
   transactionOf(record: TailRecord, topic: string): RecordTransaction {
     const used = new Set<Position>();
     return async (view, transaction) => {
-      const position = await this.positionFor(record, topic, view, transaction);
-      if (used.has(position))
-        throw new TidelineError('bad-request', 'a record has one transaction for each partition of a view');
-      used.add(position);
-      return this.apply(record.offset, view, position, transaction);
+      for (;;) {
+        const position = await this.positionFor(record, topic, view, transaction);
+        if (used.has(position))
+          throw new TidelineError('bad-request', 'a record has one transaction for each partition of a view');
+        used.add(position);
+        try {
+          return await this.apply(record.offset, view, position, transaction);
+        } catch (error) {
+          // A split has parted the position from the effect.
+          const { partitions } = await this.parts.router.topic(view);
+          if (!isTidelineError(error, 'cross-partition') || partitions.length === position.partitions) throw error;
+        }
+      }
     };
   }
 
@@ -80,26 +97,29 @@ export class EffectPositions {
     view: string,
     { commands }: Transaction,
   ): Promise<Position> {
-    const { partitions } = await this.parts.router.topic(view);
+    const { partitions, splits = [] } = await this.parts.router.topic(view);
     const [first] = commands;
     const target = first?.key ? partitionOf(toBuffer(keyBytes(first.key)), partitions.length) : 0;
-    const name = `${view}/${target}/${record.partition}`;
+    const name = `${view}/${partitions.length}/${target}/${record.partition}`;
     const known = this.known.get(name);
     if (known) return known;
     const source = topic === view ? partitions : (await this.parts.router.topic(topic)).partitions;
     const prefix = `consumed/${this.group}/${source[0].group}/${record.partition}`;
-    // The entry has to be in the partition of the effect.
-    let key = prefix;
-    for (let n = 1; partitionOf(Buffer.from(key), partitions.length) !== target; n++) key = `${prefix}/${n}`;
-    const position: Position = { key, consumed: 0, writtenAt: null };
-    await this.refresh(view, position);
-    this.known.set(name, position);
-    return position;
+    // Each split of the view begins new entries, which continue from those of the count before.
+    const counts = [...splits.map(({ from }) => from), partitions.length];
+    let position: Position | undefined;
+    for (const count of counts) {
+      const key = keyIn(position === undefined ? prefix : `${prefix}/of-${count}`, target % count, count);
+      position = { key, partitions: count, consumed: position?.consumed ?? 0, writtenAt: null };
+      await this.refresh(view, position);
+    }
+    this.known.set(name, position!);
+    return position!;
   }
 
   private async refresh(view: string, position: Position): Promise<void> {
     const entry = await this.parts.client.get(view, position.key);
-    position.consumed = entry === null ? 0 : Number(entry.value.toString());
+    if (entry !== null) position.consumed = Number(entry.value.toString());
     position.writtenAt = entry?.offset ?? null;
   }
 }

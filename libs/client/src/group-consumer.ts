@@ -1,13 +1,14 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { isTidelineError, toTidelineError, type Clock } from '#kernel';
-import { gatewayServiceV1, type GroupAssignment } from '#wire';
+import { asEvent, gatewayServiceV1, type GroupAssignment } from '#wire';
 import { EffectPositions, type RecordTransaction } from './effect-positions.js';
+import { HandlerFailures, pauseUnlessAborted, type FailureOptions } from './handler-failures.js';
 import type { TailRecord } from './record-tail.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import type { TidelineClient } from './tideline-client.js';
 
-export interface ConsumeOptions {
+export interface ConsumeOptions extends FailureOptions {
   /** Consumers that name the same group share the partitions of the topic. */
   readonly group: string;
   /** The start position in a partition for which the group has no committed offset. Default `earliest`. */
@@ -32,7 +33,7 @@ export interface ConsumedRecord {
 export type RecordHandler = (record: TailRecord, context: ConsumedRecord) => unknown;
 
 export interface ConsumerParts {
-  readonly client: Pick<TidelineClient, 'tail' | 'get' | 'transaction' | 'endOffset'>;
+  readonly client: Pick<TidelineClient, 'tail' | 'get' | 'transaction' | 'endOffset' | 'append'>;
   readonly router: GatewayRouter;
   readonly clock: Clock;
   /** The client id that the group shows for this member. */
@@ -67,6 +68,7 @@ interface Round {
 export class GroupConsumer {
   private readonly member = randomUUID();
   private readonly positions: EffectPositions;
+  private readonly failures: HandlerFailures;
   private failure: { readonly error: unknown } | null = null;
 
   constructor(
@@ -76,6 +78,7 @@ export class GroupConsumer {
     private readonly handle: RecordHandler,
   ) {
     this.positions = new EffectPositions(parts, options.group);
+    this.failures = new HandlerFailures(parts, topic, options);
   }
 
   /** Resolves when the signal aborts or the client is closed. Rejects with the handler's error, or with a non-retriable error. */
@@ -153,8 +156,10 @@ export class GroupConsumer {
     for (;;) {
       try {
         for await (const record of client.tail(topic, { partition, from, signal })) {
-          const transaction = this.positions.transactionOf(record, topic);
-          await handle(record, { topic, signal, transaction });
+          const event = asEvent(record);
+          const attempt = (): unknown =>
+            handle(event, { topic, signal, transaction: this.positions.transactionOf(record, topic) });
+          if (!(await this.failures.settle(event, signal, attempt))) return;
           done.set(partition, (from = record.offset + 1));
           if (signal.aborted) return;
         }
@@ -177,7 +182,7 @@ export class GroupConsumer {
     let confirmedMs = clock.monotonicMs();
     let committed = new Map<number, number>();
     for (let heartbeatMs = confirmedMs; !signal.aborted && !this.isOver;) {
-      await this.pause(COMMIT_EVERY_MS, signal);
+      await pauseUnlessAborted(router, COMMIT_EVERY_MS, signal);
       const nowMs = clock.monotonicMs();
       try {
         if ([...round.done].some(([partition, offset]) => committed.get(partition) !== offset)) {
@@ -220,16 +225,5 @@ export class GroupConsumer {
   private async leave(): Promise<void> {
     const request = { group: this.options.group, member: this.member };
     await this.parts.router.ask(gatewayServiceV1.leaveGroup, request, null).catch(() => undefined);
-  }
-
-  private pause(ms: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        signal.removeEventListener('abort', end);
-        resolve();
-      };
-      signal.addEventListener('abort', end);
-      void this.parts.router.sleep(signal.aborted ? 0 : ms).then(end);
-    });
   }
 }

@@ -17,10 +17,13 @@ export type {
 } from '#wire';
 export {
   recordToJson,
+  withoutCondition,
   encodeOp,
+  DATA_TYPE_HEADER,
   USER_HEADER,
   ViewExportReader,
   decodeOp,
+  type LogRecord,
   type ExportHead,
   type ExportedEntry,
 } from '#wire';
@@ -28,6 +31,7 @@ export * from './producer/append-port.js';
 export * from './producer/batching-producer.js';
 export * from './client-options.js';
 export type { ConsumeOptions, ConsumedRecord, RecordHandler } from './group-consumer.js';
+export type { FailureOptions } from './handler-failures.js';
 export type { RecordTransaction } from './effect-positions.js';
 export type * from './client-requests.js';
 export type { AppendCompletion } from './producer/producer-lane.js';
@@ -39,3 +43,11 @@ export * from './tideline-client.js';
 export * from './typed-view.js';
 export * from './values.js';
 export type { ViewWatchEvent, WatchOptions } from './view-watch.js';
+export {
+  type IdempotentWrite,
+  type RequestPart,
+  appendIdempotently,
+  placeTogether,
+  partsByPartition,
+} from './producer/idempotent-parts.js';
+export { TailLineage } from './tail-lineage.js';

@@ -6,9 +6,11 @@ import {
   encodeGuard,
   encodeOp,
   type EntryCondition,
+  type RecordHeader,
   type RecordInput,
 } from '#wire';
-import type { DeleteOptions, RecordToAppend, SetOptions, Transaction } from './client-requests.js';
+import { CONDITIONS, checkIsRecord, refuseMisplaced, wrongKind } from './argument-checks.js';
+import type { ArgumentInput, DeleteOptions, RecordToAppend, SetOptions, Transaction } from './client-requests.js';
 import { recordBytes } from './producer/record-limits.js';
 import { TypedValue, keyBytes, passingKeyBytes, valueBytes, type KeyInput, type ValueInput } from './values.js';
 
@@ -30,11 +32,12 @@ export const isConditional = ({ ifOffset, ifAbsent, ifPresent }: SetOptions): bo
 
 /** Makes the record of a `set`, for a producer that copies it at once. @throws TidelineError `bad-request` for an empty key */
 export const setRecord = (key: KeyInput, value: ValueInput, options: SetOptions): RecordInput => {
-  if (key.length === 0) throw emptyKey();
+  if (key?.length === 0) throw emptyKey();
   // Most records have a value without options.
   if (options === NO_OPTIONS && !(value instanceof TypedValue)) {
     return { key: passingKeyBytes(key), value: valueBytes(value) };
   }
+  refuseMisplaced('set', options, ['ttl', 'idempotencyKey']);
   const contentType = options.contentType ?? (value instanceof TypedValue ? value.contentType : undefined);
   const condition = conditionOf(options);
   return {
@@ -51,8 +54,25 @@ export const deleteRecord = (key: KeyInput, options: DeleteOptions): RecordInput
   return { key: passingKeyBytes(key), value: null, ...(condition && { op: encodeConditionalOp(DEL_IF, condition) }) };
 };
 
-export const recordInput = (record: RecordToAppend): RecordInput =>
-  isEncoded(record) ? record : encodedRecord(record);
+/** Encodes the arguments of a command. @throws TidelineError `bad-request` */
+export const argumentBytes = (args: readonly ArgumentInput[]): Buffer[] => {
+  if (!Array.isArray(args)) throw wrongKind('the list of arguments', args, 'pass an array');
+  return args.map((arg: ArgumentInput) => {
+    if (arg instanceof TypedValue || ArrayBuffer.isView(arg)) return toBuffer(valueBytes(arg));
+    const text = String(arg);
+    if (arg === undefined || text === '[object Object]')
+      throw wrongKind('an argument', arg, 'pass text, bytes, a number or json(value)');
+    return Buffer.from(text);
+  });
+};
+
+const MISPLACED_IN_RECORD = [...CONDITIONS, 'ttl'] as const;
+
+/** Encodes a record, unless it is encoded already, as those of a tail are. @throws TidelineError `bad-request` */
+export const recordInput = (record: RecordToAppend | RecordInput): RecordInput => {
+  checkIsRecord(record);
+  return isEncoded(record) ? record : encodedRecord(record);
+};
 
 /**
  * Checks a record as the server will, and gives an upper bound of the bytes it takes in a batch.
@@ -61,18 +81,31 @@ export const recordInput = (record: RecordToAppend): RecordInput =>
 export const bytesOfRecord = (record: RecordToAppend): number => recordBytes(recordInput(record));
 
 /** True if the record consists of bytes already. It is then used as it is, which saves one object per record. */
-const isEncoded = (record: RecordToAppend): record is RecordToAppend & RecordInput =>
-  record.headers === undefined && record.op === undefined && isBytesOrNone(record.key) && isBytesOrNone(record.value);
+const isEncoded = (record: RecordToAppend | RecordInput): record is RecordInput =>
+  (record.headers === undefined || Array.isArray(record.headers)) &&
+  (record.op === undefined || record.op instanceof Uint8Array) &&
+  isBytesOrNone(record.key) &&
+  isBytesOrNone(record.value);
 
 const isBytesOrNone = (field: unknown): boolean => field instanceof Uint8Array || field === undefined || field === null;
 
-const encodedRecord = (record: RecordToAppend): RecordInput => {
+const headerList = (headers: RecordToAppend['headers'] | RecordInput['headers']): RecordHeader[] => {
+  if (Array.isArray(headers)) return [...(headers as readonly RecordHeader[])];
+  return Object.entries((headers ?? {}) as NonNullable<RecordToAppend['headers']>).flatMap(([name, texts]) =>
+    [texts].flat().map((text) => {
+      if (typeof text === 'string') return { name, value: Buffer.from(text) };
+      if (ArrayBuffer.isView(text)) return { name, value: text };
+      throw wrongKind(`the header ${name}`, text, 'pass text or bytes');
+    }),
+  );
+};
+
+const encodedRecord = (record: RecordToAppend | RecordInput): RecordInput => {
+  refuseMisplaced('a record', record, MISPLACED_IN_RECORD);
   const { key, value, headers, ttlMs, type, timestamp, op } = record;
   // An empty key is allowed as bytes, so that an entry that an earlier version stored under it can be restored.
   if (key === '' && (op ?? value ?? null) !== null) throw emptyKey();
-  const list = Object.entries(headers ?? {}).flatMap(([name, texts]) =>
-    [texts].flat().map((text) => ({ name, value: typeof text === 'string' ? Buffer.from(text) : text })),
-  );
+  const list = headerList(headers);
   if (value instanceof TypedValue) list.push({ name: CONTENT_TYPE_HEADER, value: Buffer.from(value.contentType) });
   return {
     key: key === undefined || key === null ? null : keyBytes(key),
@@ -81,7 +114,7 @@ const encodedRecord = (record: RecordToAppend): RecordInput => {
     ...(ttlMs !== undefined && { ttlMs }),
     ...(type !== undefined && { type }),
     ...(timestamp !== undefined && { timestamp }),
-    ...(op !== undefined && { op: encodeOp(op.name, op.args) }),
+    ...(op !== undefined && { op: op instanceof Uint8Array ? op : encodeOp(op.name, argumentBytes(op.args)) }),
   };
 };
 

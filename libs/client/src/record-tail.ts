@@ -3,6 +3,7 @@ import {
   asLogTime,
   asOffset,
   isTidelineError,
+  layoutOf,
   timeMsOf,
   toTidelineError,
   type GroupId,
@@ -11,10 +12,11 @@ import {
   type Rng,
 } from '#kernel';
 import { ItemStream } from '#net';
-import { gatewayServiceV1, decodeFrom, type LogRecord, type TopicDescriptionMessage } from '#wire';
+import { decodeFrom, fencedCountIn, gatewayServiceV1, type LogRecord, type TopicDescriptionMessage } from '#wire';
 import { Observable, map, type Subscriber } from 'rxjs';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import { openResumingStream, untilAborted } from './resuming-stream.js';
+import { TailLineage } from './tail-lineage.js';
 
 export const TAIL_CREDIT_BYTES = 1024 * 1024;
 
@@ -34,6 +36,10 @@ export interface TailOptions {
   readonly partition?: number;
   /** Flow-control window: bytes in flight or not yet consumed, per partition. Default 1 MiB. */
   readonly creditBytes?: number;
+  /** Also deliver guards and rejected writes, and give each write under a condition its `outcome`. Default false. */
+  readonly raw?: boolean;
+  /** In place of each command, deliver a plain record with its result, as Kafka's consumers get it. Default false. */
+  readonly effects?: boolean;
   /** Ends the tail at once, without an error. */
   readonly signal?: AbortSignal;
 }
@@ -66,13 +72,37 @@ export const tailBatches = (
 ): Observable<TailBatches> =>
   new Observable<TailBatches>((subscriber) => {
     const stops: (() => void)[] = [];
+    const { router } = context;
     const start = async (): Promise<void> => {
-      const topic = await context.router.topic(topicName);
-      for (const { partition, from } of await startsOf(context.router, topic, options)) {
-        if (subscriber.closed) return;
-        const target = { topic: topicName, partition, topicGroup: topic.partitions[0].group };
-        stops.push(tailPartition(context, target, from, options, subscriber));
-      }
+      const topic = await router.topic(topicName);
+      const topicGroup = topic.partitions[0].group;
+      const starts = await startsOf(router, topic, options);
+      const lineage = new TailLineage(new Map(starts.map(({ partition, from }) => [partition, from])));
+      const open = (due: typeof starts): void => {
+        for (const { partition, from } of due) {
+          if (subscriber.closed) return;
+          stops.push(
+            tailPartition(context, { topic: topicName, partition, topicGroup }, from, options, subscriber, reached),
+          );
+        }
+      };
+      const openChildren = (): void => {
+        const known = router.topicIfKnown(topicName);
+        if (known?.splits !== undefined && known.partitions[0].group === topicGroup) open(lineage.due(layoutOf(known)));
+      };
+      const reached: Reached = (partition, nextOffset, batches) => {
+        if (options.partition !== undefined) return;
+        lineage.reached(partition, nextOffset);
+        const count = batches === null ? 0 : fencedCountIn(batches);
+        // If this wait times out, the next periodic description of the cluster has the new count.
+        if (count > 0) router.untilPartitions(topicName, count).catch(() => undefined);
+        openChildren();
+      };
+      if (options.partition !== undefined) return open(starts);
+      open(lineage.due(layoutOf(topic)));
+      const descriptions = router.described.subscribe(openChildren);
+      stops.push(() => descriptions.unsubscribe());
+      if (subscriber.closed) descriptions.unsubscribe();
     };
     start().catch((thrown: unknown) => subscriber.error(toTidelineError(thrown)));
     return () => {
@@ -80,12 +110,16 @@ export const tailBatches = (
     };
   }).pipe(untilAborted(options.signal));
 
+/** Called when a partition's tail has moved on: by these batches, or past trimmed records. */
+type Reached = (partition: number, nextOffset: Offset, batches: Buffer | null) => void;
+
 const tailPartition = (
   context: { readonly router: GatewayRouter; readonly rng: Rng },
   target: { readonly topic: string; readonly partition: number; readonly topicGroup: GroupId },
   from: Offset,
   options: TailOptions,
   subscriber: Subscriber<TailBatches>,
+  reached: Reached,
 ): (() => void) => {
   const { tail } = gatewayServiceV1;
   const { partition } = target;
@@ -96,10 +130,12 @@ const tailPartition = (
       ...context,
       call: tail,
       creditBytes: options.creditBytes ?? TAIL_CREDIT_BYTES,
-      request: (level) => tail.encodeRequest({ ...target, from: position }, level),
+      request: (level) =>
+        tail.encodeRequest({ ...target, from: position, raw: options.raw ?? false, effects: options.effects }, level),
       item: ({ batches, nextOffset, commitOffset }, release) => {
         position = nextOffset;
         subscriber.next({ partition, batches, nextOffset, commitOffset, release });
+        reached(partition, nextOffset, batches);
       },
       // Closing the client ends the streams of all partitions, so the first one may complete the whole tail.
       closed: () => subscriber.complete(),
@@ -116,6 +152,7 @@ const tailPartition = (
         ) {
           position = from = asOffset(start);
           run();
+          reached(partition, position, null);
         } else {
           subscriber.error(error);
         }

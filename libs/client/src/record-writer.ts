@@ -1,5 +1,4 @@
 import {
-  LEVEL_OF,
   NO_OFFSET,
   REQUEST_BYTES_MAX,
   THIS_PROGRAM,
@@ -7,13 +6,17 @@ import {
   assertLevel,
   isErrorCode,
   partitionOf,
+  recentSplits,
+  rightPartitionOf,
   toTidelineError,
+  unknownTopic,
   type Clock,
+  type Layout,
 } from '#kernel';
 import { levelOfCommand } from '#views';
 import {
   RecordUser,
-  allowLarge,
+  flaggedOp,
   decodeOp,
   encodeIdempotentBatch,
   partitionOfIdempotencyKey,
@@ -33,12 +36,24 @@ import type {
   TransactionResult,
   Written,
 } from './client-requests.js';
-import type { AppendTarget, ProducerAcks } from './producer/append-port.js';
+import { CONDITIONS, refuseMisplaced } from './argument-checks.js';
+import type { AppendReceipt, AppendTarget, BatchAcks, ProducerAcks } from './producer/append-port.js';
 import type { BatchingProducer } from './producer/batching-producer.js';
+import {
+  answerOfPart,
+  appendIdempotently,
+  partsByPartition,
+  placeTogether,
+  type IdempotentWrite,
+  type RequestPart,
+  type SettledPart,
+} from './producer/idempotent-parts.js';
 import { batchesWithin, recordBytes } from './producer/record-limits.js';
 import { recordInput, transactionRecords } from './record-inputs.js';
 import type { GatewayPool } from './routing/gateway-pool.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
+
+const MISPLACED_IN_APPEND = [...CONDITIONS, 'ttl', 'ttlMs'] as const;
 
 interface SeenTopic {
   /** Group of the first partition, which distinguishes the topic from a later topic of the same name. */
@@ -105,7 +120,7 @@ export class RecordWriter {
 
   async append(
     topic: string,
-    records: RecordToAppend | readonly RecordToAppend[],
+    records: RecordToAppend | RecordInput | readonly (RecordToAppend | RecordInput)[],
     options: AppendOptions,
   ): Promise<readonly AppendedRange[]> {
     // With a known topic nothing is awaited before the records are queued, so calls keep their order.
@@ -114,20 +129,25 @@ export class RecordWriter {
     const inputs = (Array.isArray(records) ? (records as readonly RecordToAppend[]) : [records as RecordToAppend]).map(
       recordInput,
     );
+    refuseMisplaced('append', options, MISPLACED_IN_APPEND);
     const acks = options.acks ?? 'quorum';
     const { idempotencyKey } = options;
-    const groups = this.byPartition(topic, description.partitions.length, inputs, options);
-    const ranges = await Promise.all(
-      [...groups.keys()]
-        .sort((a, b) => a - b)
-        .map((partition) => {
-          const target = { topic, partition };
-          return idempotencyKey === undefined
-            ? this.appendInBatches(target, groups.get(partition)!, acks)
-            : this.appendOnce(target, groups.get(partition)!, acks, idempotencyKey);
-        }),
-    );
-    return ranges.flat();
+    if (inputs.length === 0) throw new TidelineError('bad-request', 'no records');
+    const { partition: only } = options;
+    const { length } = description.partitions;
+    if (only !== undefined && !(Number.isInteger(only) && only >= 0 && only < length))
+      throw new TidelineError('unknown-partition', `topic ${topic} has no partition ${only}`, {
+        details: { partitions: length },
+      });
+    const signed = inputs.map((record) => this.prepare(record));
+    if (idempotencyKey !== undefined) return this.appendOnce(topic, signed, { acks, idempotencyKey, only });
+    const keyless = only ?? this.partitionFor(null, length);
+    const parts = partsByPartition(signed, ({ key }) => only ?? (key ? this.partitionFor(key, length) : keyless));
+    return (
+      await Promise.all(
+        parts.map(({ partition, records: part }) => this.appendInBatches({ topic, partition }, part, acks)),
+      )
+    ).flat();
   }
 
   private async appendInBatches(
@@ -138,7 +158,15 @@ export class RecordWriter {
     const ranges: AppendedRange[] = [];
     for (const batch of batchesWithin(REQUEST_BYTES_MAX, records)) {
       try {
-        ranges.push(await this.appendTo(target, batch, acks));
+        const parts = await this.producer.sendDivisible(target, batch, acks);
+        for (const { partition, indexes, receipt, index } of parts) {
+          if (receipt === null) continue;
+          const firstOffset = receipt.firstOffset + index;
+          const lastOffset = acks === 'none' ? 0 : firstOffset + indexes.length - 1;
+          this.seen.note({ topic: target.topic, partition }, lastOffset);
+          ranges.push({ partition, firstOffset, lastOffset });
+        }
+        for (const { error } of parts) if (error !== null) throw error;
       } catch (thrown) {
         if (ranges.length === 0) throw thrown;
         const { code, message, details } = toTidelineError(thrown);
@@ -159,38 +187,58 @@ export class RecordWriter {
     return this.router.within(deadline - this.clock.monotonicMs(), write(), 'unknown');
   }
 
-  private appendTo(target: AppendTarget, records: readonly RecordInput[], acks: ProducerAcks): Promise<AppendedRange> {
-    return new Promise((resolve, reject) => {
-      const signed = records.map((record) => this.prepare(record));
-      this.producer.sendAll(target, signed, acks, (error, receipt, index) => {
-        if (error) {
-          reject(error);
-          return;
-        }
-        const firstOffset = receipt!.firstOffset + index;
-        const lastOffset = acks === 'none' ? 0 : firstOffset + records.length - 1;
-        this.seen.note(target, lastOffset);
-        resolve({ partition: target.partition, firstOffset, lastOffset });
-      });
+  /** Appends the records of each partition as a batch of their own, whose header carries the idempotency key. */
+  private async appendOnce(
+    topic: string,
+    records: readonly RecordInput[],
+    {
+      acks,
+      idempotencyKey,
+      only,
+    }: { readonly acks: ProducerAcks; readonly idempotencyKey: string; readonly only: number | undefined },
+  ): Promise<AppendedRange[]> {
+    for (const record of records) recordBytes(record);
+    const place = ({ key }: RecordInput, partitions: number): number => {
+      if (only === undefined)
+        return key ? partitionOf(key, partitions) : partitionOfIdempotencyKey(idempotencyKey, partitions);
+      const layout = this.layoutOf(topic);
+      const isPlaced = layout.splits?.at(-1)?.keys === 'hashed' || recentSplits(layout, this.clock.wallMs()).length > 0;
+      return key && isPlaced && partitions === layout.partitions ? rightPartitionOf(layout, key, only) : only;
+    };
+    const parts = await this.sendOnce(topic, records, {
+      acks: acks === 'applied' ? 'applied' : 'quorum',
+      idempotencyKey,
+      place,
+    });
+    return parts.map((part) => {
+      const { firstOffset, lastOffset } = answerOfPart(part);
+      this.seen.note({ topic, partition: part.partition }, lastOffset);
+      return { partition: part.partition, firstOffset, lastOffset };
     });
   }
 
-  /** Appends the records as a batch of their own, whose header carries the idempotency key. */
-  private async appendOnce(
-    target: AppendTarget,
+  private sendOnce(
+    topic: string,
     records: readonly RecordInput[],
-    acks: ProducerAcks,
-    idempotencyKey: string,
-  ): Promise<AppendedRange> {
-    for (const record of records) recordBytes(record);
-    const signed = records.map((record) => this.prepare(record));
-    const batch = encodeIdempotentBatch(signed, idempotencyKey, this.clock.wallMs());
-    const { firstOffset, lastOffset } = await this.router.append(target, batch, {
-      acks: acks === 'applied' ? 'applied' : 'quorum',
-      timeoutMs: this.timeoutMs,
-    });
-    this.seen.note(target, lastOffset);
-    return { partition: target.partition, firstOffset, lastOffset };
+    {
+      acks,
+      idempotencyKey,
+      place,
+    }: { readonly acks: BatchAcks; readonly idempotencyKey: string } & Pick<IdempotentWrite<unknown>, 'place'>,
+  ): Promise<SettledPart<GatewayAppendResponse>[]> {
+    const { router, clock, timeoutMs } = this;
+    const append = async (part: RequestPart, partitions: number): Promise<GatewayAppendResponse> => {
+      const batch = encodeIdempotentBatch(part.records, idempotencyKey, clock.wallMs());
+      return router.append({ topic, partition: part.partition }, batch, { acks, timeoutMs, partitions });
+    };
+    return appendIdempotently(records, { layout: () => this.layoutOf(topic), place, append }, clock.wallMs());
+  }
+
+  /** @throws TidelineError `unknown-topic` */
+  private layoutOf(topic: string): Layout {
+    const layout = this.router.layoutOf(topic);
+    if (layout === undefined) throw unknownTopic(topic);
+    return layout;
   }
 
   send(
@@ -208,9 +256,7 @@ export class RecordWriter {
         done(error, null);
         return;
       }
-      const offset = receipt!.firstOffset + index;
-      this.seen.note(target, offset);
-      done(null, { partition, offset });
+      done(null, this.written(target, receipt!, index));
     });
   }
 
@@ -220,17 +266,18 @@ export class RecordWriter {
     const { idempotencyKey } = transaction;
     const { records: given, guards, keys } = transactionRecords(transaction);
     const records = given.map((record) => this.prepare(record));
-    const [partition, ...others] = new Set(keys.map((key) => this.partitionFor(key, topic.partitions.length)));
-    if (others.length > 0) throw new TidelineError('cross-partition', 'the keys are in different partitions');
-    const target = { topic: view, partition };
-    const { firstOffset, results } = await (idempotencyKey === undefined
-      ? this.appendTogether(target, records)
-      : this.router.append(target, encodeIdempotentBatch(records, idempotencyKey, this.clock.wallMs()), {
-          acks: 'applied',
-          timeoutMs: this.timeoutMs,
-        }));
+    const partitionUnder = (partitions: number): number => {
+      const [only, ...others] = new Set(keys.map((key) => this.partitionFor(key, partitions)));
+      if (others.length > 0) throw new TidelineError('cross-partition', 'the keys are in different partitions');
+      return only;
+    };
+    const { partition, firstOffset, results } = await (idempotencyKey === undefined
+      ? this.appendTogether({ topic: view, partition: partitionUnder(topic.partitions.length) }, records)
+      : this.sendOnce(view, records, { acks: 'applied', idempotencyKey, place: placeTogether(partitionUnder) }).then(
+          ([part]) => ({ ...answerOfPart(part), partition: part.partition }),
+        ));
     const lastOffset = firstOffset + records.length - 1;
-    this.seen.note(target, lastOffset);
+    this.seen.note({ topic: view, partition }, lastOffset);
     if (guards > 0 && !results[0].ok) throw commandError(results[0]);
     return {
       partition,
@@ -248,13 +295,25 @@ export class RecordWriter {
   private appendTogether(
     target: AppendTarget,
     records: readonly RecordInput[],
-  ): Promise<{ readonly firstOffset: number; readonly results: readonly ApplyResultMessage[] }> {
+  ): Promise<{
+    readonly partition: number;
+    readonly firstOffset: number;
+    readonly results: readonly ApplyResultMessage[];
+  }> {
     return new Promise((resolve, reject) => {
       this.producer.sendAll(target, records, 'applied', (error, receipt, index) => {
         if (error) reject(error);
         else {
-          const { firstOffset, results } = receipt!;
-          resolve({ firstOffset: firstOffset + index, results: results.slice(index, index + records.length) });
+          const {
+            partition = target.partition,
+            firstOffset,
+            results,
+          }: AppendReceipt & GatewayAppendResponse = receipt!;
+          resolve({
+            partition,
+            firstOffset: firstOffset + index,
+            results: results.slice(index, index + records.length),
+          });
         }
       });
     });
@@ -282,24 +341,32 @@ export class RecordWriter {
           reject(error);
           return;
         }
-        const offset = receipt!.firstOffset + index;
-        this.seen.note(target, offset);
+        const written = this.written(target, receipt!, index);
         if (acks !== 'applied') {
-          resolve(answer({ partition, offset }, null));
+          resolve(answer(written, null));
           return;
         }
         const applied = receipt!.results[index];
         if (applied === undefined) {
           reject(
-            new TidelineError('result-evicted', 'it is committed; its result is not known', { details: { offset } }),
+            new TidelineError('result-evicted', 'it is committed; its result is not known', {
+              details: { offset: written.offset },
+            }),
           );
         } else if (applied.ok) {
-          resolve(answer({ partition, offset }, applied.value));
+          resolve(answer(written, applied.value));
         } else {
           reject(commandError(applied));
         }
       });
     });
+  }
+
+  /** Returns the place of a record, and remembers that this client has seen it. */
+  private written(target: AppendTarget, { partition, firstOffset }: AppendReceipt, index: number): Written {
+    const place = partition === undefined ? target : { topic: target.topic, partition };
+    this.seen.note(place, firstOffset + index);
+    return { partition: place.partition, offset: firstOffset + index };
   }
 
   /**
@@ -313,9 +380,7 @@ export class RecordWriter {
       assertLevel(description, levelOfCommand(name, args), name);
     }
     const signed = RecordUser.sign(record, this.pool.user);
-    return record.op !== undefined && (description?.level ?? 0) >= LEVEL_OF.largeCollections
-      ? { ...signed, op: allowLarge(record.op) }
-      : signed;
+    return record.op === undefined ? signed : { ...signed, op: flaggedOp(record.op, description?.level ?? 0) };
   }
 
   /* ---- partitions and offsets ---- */
@@ -323,33 +388,6 @@ export class RecordWriter {
   private partitionFor(key: Uint8Array | null | undefined, partitions: number): number {
     if (partitions === 1) return 0;
     return key ? partitionOf(key, partitions) : this.keylessRecords++ % partitions;
-  }
-
-  private byPartition(
-    topic: string,
-    partitions: number,
-    records: readonly RecordInput[],
-    { partition: only, idempotencyKey }: AppendOptions,
-  ): ReadonlyMap<number, readonly RecordInput[]> {
-    if (records.length === 0) throw new TidelineError('bad-request', 'no records');
-    if (only !== undefined && !(Number.isInteger(only) && only >= 0 && only < partitions)) {
-      throw new TidelineError('unknown-partition', `topic ${topic} has no partition ${only}`, {
-        details: { partitions },
-      });
-    }
-    if (only !== undefined || partitions === 1) return new Map([[only ?? 0, records]]);
-    const keyless =
-      idempotencyKey === undefined
-        ? this.partitionFor(null, partitions)
-        : partitionOfIdempotencyKey(idempotencyKey, partitions);
-    const groups = new Map<number, RecordInput[]>();
-    for (const record of records) {
-      const partition = record.key ? this.partitionFor(record.key, partitions) : keyless;
-      const group = groups.get(partition);
-      if (group) group.push(record);
-      else groups.set(partition, [record]);
-    }
-    return groups;
   }
 
   targetIfKnown(view: string, key: Uint8Array): AppendTarget | null {

@@ -1,12 +1,15 @@
 import { randomInt } from 'node:crypto';
 import {
   SeededRng,
+  LEVEL_OF,
   TidelineError,
+  assertLevel,
   asLogTime,
   asOffset,
   assert,
   emptyKey,
   isTidelineError,
+  pause,
   systemClock,
   systemScheduler,
   timeMsOf,
@@ -40,6 +43,7 @@ import type {
   AppendOptions,
   AppendedRange,
   ArchiveOptions,
+  ArgumentInput,
   CommandResult,
   DeleteOptions,
   ReadOptions,
@@ -53,18 +57,31 @@ import type {
   ViewDescription,
   Written,
 } from './client-requests.js';
-import { toBuffer } from './record-inputs.js';
 import { RecordWriter, asCommandResult } from './record-writer.js';
 import { NO_READ_OPTIONS, ViewReader } from './view-reader.js';
 import { GroupConsumer, type ConsumeOptions, type RecordHandler } from './group-consumer.js';
+import { checkFailureOptions } from './handler-failures.js';
 import { GatewayPool, type ClientCredentials } from './routing/gateway-pool.js';
 import { GatewayRouter } from './routing/gateway-router.js';
 import { unreachable } from './routing/unreachable.js';
-import { NO_OPTIONS, deleteRecord, isConditional, setRecord } from './record-inputs.js';
+import {
+  NO_OPTIONS,
+  argumentBytes,
+  deleteRecord,
+  isConditional,
+  recordInput,
+  setRecord,
+  toBuffer,
+} from './record-inputs.js';
 import { RecordTail, tailBatches, type TailBatches, type TailOptions, type TailRecord } from './record-tail.js';
 import { TypedView } from './typed-view.js';
 import { ArchivedViewEntry, ViewEntry, keyBytes, type KeyInput, type ValueInput } from './values.js';
 import { watchView, type ViewWatchEvent, type WatchOptions } from './view-watch.js';
+
+const SPLIT_POLL_MS = 100;
+const LEVEL_POLL_MS = 100;
+/** A split that no gateway has described for this long was cancelled. */
+const SPLIT_UNSEEN_MS = 5_000;
 
 /** Time that `connect` tries to reach a node before it checks whether anything listens, ms. */
 const FAIL_FAST_AFTER_MS = 100;
@@ -132,6 +149,11 @@ export class TidelineClient {
    * Errors: `bad-option` · `connection-lost` (no node answered in time) · `cluster-mismatch`
    */
   static async connect(options: TidelineClientOptions): Promise<TidelineClient> {
+    if (!Array.isArray(options?.addresses))
+      throw new TidelineError(
+        'bad-option',
+        "addresses: connect takes a list, such as { addresses: ['127.0.0.1:7401'] }",
+      );
     if (options.addresses.length === 0) throw new TidelineError('bad-option', 'addresses: at least one is needed');
     const client = new TidelineClient(options);
     try {
@@ -176,7 +198,7 @@ export class TidelineClient {
    */
   append(
     topic: string,
-    records: RecordToAppend | readonly RecordToAppend[],
+    records: RecordToAppend | RecordInput | readonly (RecordToAppend | RecordInput)[],
     options: AppendOptions = {},
   ): Promise<readonly AppendedRange[]> {
     return this.writer.append(topic, records, options);
@@ -189,11 +211,11 @@ export class TidelineClient {
    */
   send(
     topic: string,
-    record: RecordInput,
+    record: RecordToAppend | RecordInput,
     options: { readonly acks?: ProducerAcks; readonly partition?: number },
     done: SentCallback,
   ): void {
-    this.writer.send(topic, record, options, done);
+    this.writer.send(topic, recordInput(record), options, done);
   }
 
   /** Number of records that are queued or in flight. */
@@ -222,7 +244,7 @@ export class TidelineClient {
   }
 
   /**
-   * Runs a command of a data type (`incrby`, `hset` …) on an entry, and resolves with its result. Arguments are text, bytes, or numbers,
+   * Runs a command of a data type (`incrby`, `hset` …) on an entry, and resolves with its result. Arguments are values or numbers,
    * which are sent as decimal text. Only read-only commands take `options`. `Result` is the command's documented result type.
    * Errors: as `append` · `unknown-command` · `wrong-type` · `bad-request` · the data type's own, such as `not-an-integer`
    */
@@ -230,14 +252,14 @@ export class TidelineClient {
     view: string,
     key: KeyInput,
     name: string,
-    args: readonly (string | number | Uint8Array)[] = [],
+    args: readonly ArgumentInput[] = [],
     options: ReadOptions = NO_READ_OPTIONS,
   ): Promise<CommandResult<Result>> {
-    const bytes = args.map((arg) => (arg instanceof Uint8Array ? toBuffer(arg) : Buffer.from(String(arg))));
+    const bytes = argumentBytes(args);
     if (isReadCommand(name))
       return this.reader.readCommand<Result>(view, { key: toBuffer(keyBytes(key)), name, args: bytes }, options);
     if (options !== NO_READ_OPTIONS) throw new TidelineError('bad-request', `${name} writes: it takes no options`);
-    if (key.length === 0 && !REMOVING_COMMANDS.has(name)) throw emptyKey();
+    if (keyBytes(key).length === 0 && !REMOVING_COMMANDS.has(name)) throw emptyKey();
     const record = { key: keyBytes(key), op: encodeOp(name, bytes) };
     return this.writer.submit(view, 'applied', () => record, asCommandResult<Result>);
   }
@@ -327,7 +349,7 @@ export class TidelineClient {
       const page = await this.scan(view, { ...options, ...(after !== undefined && { after }) });
       yield* page.entries;
       if (!page.more || page.entries.length === 0) return;
-      after = page.entries.at(-1)!.key;
+      after = page.place ?? page.entries.at(-1)!.key;
     }
   }
 
@@ -343,6 +365,10 @@ export class TidelineClient {
       /** Default 1 MiB. At least one batch is returned, whatever its size. */
       readonly maxBytes?: number;
       readonly maxWaitMs?: number;
+      /** Also returns guards and rejected writes, and the outcome of each write under a condition. Default false. */
+      readonly raw?: boolean;
+      /** Returns a plain record with each command's result in place of the command. Default false. */
+      readonly effects?: boolean;
     },
   ): Promise<{
     readonly records: readonly TailRecord[];
@@ -358,7 +384,14 @@ export class TidelineClient {
     const fetchFrom = (from: number) =>
       this.router.ask(
         gatewayServiceV1.fetch,
-        { ...target, from: asOffset(from), maxBytes: options.maxBytes ?? 1024 * 1024, maxWaitMs },
+        {
+          ...target,
+          from: asOffset(from),
+          maxBytes: options.maxBytes ?? 1024 * 1024,
+          maxWaitMs,
+          raw: options.raw ?? false,
+          effects: options.effects,
+        },
         target,
         { timeoutMs: deadline - this.clock.monotonicMs(), attemptTimeoutMs: timeoutMs },
       );
@@ -380,11 +413,16 @@ export class TidelineClient {
 
   /**
    * Consumes a topic as a member of a consumer group, with at-least-once delivery. Resolves when the signal aborts or the client is closed.
-   * If the handler throws, the call rejects with that error, and the record is delivered again to the partition's next consumer.
+   * If the handler throws, the record is logged. Without `retries` and `deadLetterTopic` the call then rejects with that error, and the
+   * record is delivered again to the partition's next consumer.
    * Errors: `unknown-topic` · `forbidden` · `inconsistent-protocol`
    */
   async consume(topic: string, options: ConsumeOptions, handler: RecordHandler): Promise<void> {
+    if (typeof options?.group !== 'string' || typeof handler !== 'function')
+      throw new TidelineError('bad-option', 'consume takes (topic, { group }, handler); `tail` reads without a group');
+    checkFailureOptions(topic, options);
     await this.router.topic(topic);
+    if (options.deadLetterTopic !== undefined) await this.router.topic(options.deadLetterTopic);
     const { router, clock, name } = this;
     await new GroupConsumer({ client: this, router, clock, name }, topic, options, handler).run();
   }
@@ -409,8 +447,8 @@ export class TidelineClient {
     return (await this.router.ask(gatewayServiceV1.barrier, target, target)).offset + 1;
   }
 
-  /** Resolves with the first offset whose log time is at or after `time`, a Date or text such as `2h ago`. */
-  async offsetAtTime(topic: string, time: Date | string, partition = 0): Promise<number> {
+  /** Resolves with the first offset whose log time is at or after `time`, a Date, ms since the epoch, or text such as `2h ago`. */
+  async offsetAtTime(topic: string, time: Date | number | string, partition = 0): Promise<number> {
     const target = { topic, partition };
     return this.router.ask(
       gatewayServiceV1.offsetAtTime,
@@ -426,15 +464,36 @@ export class TidelineClient {
   async createTopic(name: string, given: GivenTopicSettings = {}): Promise<TopicDescriptionMessage> {
     const settings = topicSettingsOf(given);
     if (typeof settings === 'string') throw new TidelineError('bad-request', settings);
+    if (settings.expiredTo !== undefined) await this.untilLevel(LEVEL_OF.expiredTo, 'expiredTo');
+    if (settings.compact) await this.untilLevel(LEVEL_OF.compaction, 'compacted topics');
     await this.router.ask(gatewayServiceV1.createTopic, { name, ...settings }, null);
     return this.describeTopic(name);
   }
 
-  /** Changes a topic's settings. A setting that is left out keeps its value. Errors: `unknown-topic` · `bad-request` */
+  /**
+   * Changes a topic's settings. A setting that is left out keeps its value. With `partitions` it resolves when the topic has them, however
+   * long that takes. Errors: `unknown-topic` · `bad-request` · `no-room`
+   */
   async alterTopic(name: string, changes: TopicChanges): Promise<TopicDescriptionMessage> {
     const { copies = null, retention = null, regions = null, spread = null, reads = null } = changes;
-    await this.router.ask(gatewayServiceV1.alterTopic, { name, copies, retention, regions, spread, reads }, null);
-    return this.describeTopic(name);
+    if (changes.compact) await this.untilLevel(LEVEL_OF.compaction, 'compacted topics');
+    if (changes.expiredTo) await this.untilLevel(LEVEL_OF.expiredTo, 'expiredTo');
+    if (changes.partitions !== undefined) await this.untilLevel(LEVEL_OF.splits, 'topics that gain partitions');
+    await this.router.ask(
+      gatewayServiceV1.alterTopic,
+      { ...changes, name, copies, retention, regions, spread, reads },
+      null,
+    );
+    const { clock } = this.router;
+    for (let seenMs = clock.monotonicMs(); ;) {
+      const topic = await this.describeTopic(name);
+      if (changes.partitions === undefined || topic.partitions.length >= changes.partitions) return topic;
+      // A gateway may describe the topic as it was before the change for a moment.
+      if (topic.nextPartitions !== undefined) seenMs = clock.monotonicMs();
+      else if (clock.monotonicMs() - seenMs > SPLIT_UNSEEN_MS)
+        throw new TidelineError('bad-request', `the change of the partitions of ${name} was cancelled`);
+      await this.router.sleep(SPLIT_POLL_MS);
+    }
   }
 
   /** Deletes a topic with its records, its views and their archives. Errors: `unknown-topic` */
@@ -455,6 +514,19 @@ export class TidelineClient {
   async extent(topic: string, partition = 0): Promise<{ readonly firstOffset: number; readonly lastOffset: number }> {
     const target = { topic, partition };
     return this.router.ask(gatewayServiceV1.extent, target, target);
+  }
+
+  /** A cluster that has just started or been upgraded raises its level within moments. Errors: `unsupported-version` · `not-ready` */
+  private async untilLevel(needed: number, what: string): Promise<void> {
+    const untilMs = this.clock.monotonicMs() + this.timeoutMs;
+    let description = await this.describe();
+    const isRising = (): boolean =>
+      description.level < needed && description.nodes.every(({ program }) => program.level >= needed);
+    while (isRising() && this.clock.monotonicMs() < untilMs) {
+      await pause(this.scheduler, LEVEL_POLL_MS);
+      description = await this.describe();
+    }
+    assertLevel(description, needed, what);
   }
 
   /** Fetches the current description of the cluster: its nodes, topics, partitions and leaders. */

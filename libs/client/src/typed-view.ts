@@ -1,5 +1,5 @@
 import type { ItemStream } from '#net';
-import type { DeleteOptions, ReadOptions, ScanOptions, SetOptions, Written } from './client-requests.js';
+import type { DeleteOptions, RangeOptions, ReadOptions, ScanOptions, SetOptions, Written } from './client-requests.js';
 import type { TidelineClient } from './tideline-client.js';
 import { json, type ViewEntry } from './values.js';
 import type { ViewWatchEvent, WatchOptions } from './view-watch.js';
@@ -17,6 +17,8 @@ export type TypedWatchEvent<Value> =
   | { readonly type: 'put'; readonly partition: number; readonly entry: TypedEntry<Value> }
   | { readonly type: 'delete' | 'expire'; readonly partition: number; readonly key: string; readonly offset: number }
   | Extract<ViewWatchEvent, { type: 'live' | 'restart' }>;
+
+const RANGE_PAGE_ENTRIES = 1000;
 
 type ViewClient = Pick<TidelineClient, 'get' | 'set' | 'del' | 'entries' | 'watch'>;
 
@@ -58,9 +60,20 @@ export class TypedView<Value> {
   lookup(
     index: string,
     value: string | number | boolean,
-    options: Omit<ScanOptions, 'index' | 'prefix'> = {},
+    options: Omit<ScanOptions, 'index' | 'prefix' | 'range'> = {},
   ): AsyncGenerator<TypedEntry<Value>, void, undefined> {
     return this.entries({ ...options, index: { name: index, value } });
+  }
+
+  /** Iterates over entries in the order of a sorted index. An entry whose value changes meanwhile may be missed, or come twice. */
+  async *range(index: string, options: RangeOptions = {}): AsyncGenerator<TypedEntry<Value>, void, undefined> {
+    const { limit = Infinity } = options;
+    let count = 0;
+    const scan = { ...options, range: { ...options, index }, limit: Math.min(limit, RANGE_PAGE_ENTRIES) };
+    for await (const entry of this.entries(scan)) {
+      yield entry;
+      if (++count >= limit) return;
+    }
   }
 
   watch(options?: WatchOptions): ItemStream<TypedWatchEvent<Value>> {

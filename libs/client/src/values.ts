@@ -1,5 +1,6 @@
 import { TidelineError } from '#kernel';
 import type { ArchivedEntryMessage, FoundEntryMessage } from '#wire';
+import { wrongKey, wrongKind } from './argument-checks.js';
 
 /** A value to write. Text is stored as UTF-8, bytes as they are, and `json(x)` as JSON with its content type. */
 export type ValueInput = string | Uint8Array | TypedValue;
@@ -25,7 +26,11 @@ export const json = (value: unknown): TypedValue => {
   return new TypedValue(Buffer.from(text), 'application/json');
 };
 
-export const keyBytes = (key: KeyInput): Uint8Array => (typeof key === 'string' ? Buffer.from(key) : key);
+export const keyBytes = (key: KeyInput): Uint8Array => {
+  if (typeof key === 'string') return Buffer.from(key);
+  if (ArrayBuffer.isView(key)) return key;
+  throw wrongKey(key);
+};
 
 /** Longest key that is encoded into the shared scratch buffer. Most keys are shorter. */
 const SCRATCH_CHARS_MAX = 64;
@@ -34,7 +39,7 @@ const scratchOfLength = Array.from({ length: SCRATCH_CHARS_MAX + 1 }, (_, length
 
 /** Returns the key's bytes, which the caller must copy at once: short ASCII keys share one buffer that the next call overwrites. */
 export const passingKeyBytes = (key: KeyInput): Uint8Array => {
-  if (typeof key !== 'string') return key;
+  if (typeof key !== 'string') return keyBytes(key);
   const { length } = key;
   if (length > SCRATCH_CHARS_MAX) return Buffer.from(key);
   for (let i = 0; i < length; i++) {
@@ -45,8 +50,13 @@ export const passingKeyBytes = (key: KeyInput): Uint8Array => {
   return scratchOfLength[length];
 };
 
-export const valueBytes = (value: ValueInput): Uint8Array =>
-  typeof value === 'string' ? Buffer.from(value) : value instanceof TypedValue ? value.bytes : value;
+export const valueBytes = (value: ValueInput): Uint8Array => {
+  if (typeof value === 'string') return Buffer.from(value);
+  if (value instanceof TypedValue) return value.bytes;
+  // To `set`, null has always meant a deletion.
+  if (ArrayBuffer.isView(value) || value === null) return value;
+  throw wrongKind('the value', value, 'pass text, bytes or json(value), or write through client.view(name)');
+};
 
 /** An entry of a view. */
 export class ViewEntry {

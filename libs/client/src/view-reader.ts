@@ -7,7 +7,8 @@ import {
   type Scheduler,
   type TopicReads,
 } from '#kernel';
-import { gatewayServiceV1, readAllFound, type FoundEntryMessage } from '#wire';
+import { gatewayServiceV1, readAllFound, type Answers, type FoundEntryMessage } from '#wire';
+import { isKey, wrongKey } from './argument-checks.js';
 import type { CommandResult, Consistency, ReadOptions, ScanOptions, ScanPage } from './client-requests.js';
 import { JointGets, type JointConsistency } from './joint-gets.js';
 import type { AppendTarget } from './producer/append-port.js';
@@ -15,6 +16,8 @@ import { toBuffer } from './record-inputs.js';
 import { asCommandResult, commandError, type RecordWriter } from './record-writer.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import { ViewEntry, keyBytes, type KeyInput } from './values.js';
+
+type FoundPage = Awaited<ReturnType<Answers<typeof gatewayServiceV1>['scan']>>;
 
 const SCAN_LIMIT_MAX = 10_000;
 /** Size limit of one answer to joint gets. Entries that do not fit are requested again one by one. */
@@ -36,6 +39,7 @@ export class ViewReader {
   }
 
   get(view: string, key: KeyInput, options: ReadOptions): Promise<ViewEntry | null> {
+    if (!isKey(key)) return Promise.reject(wrongKey(key));
     // The key is copied, because it is sent after this call.
     const bytes = Buffer.from(key as Uint8Array);
     const target = this.writer.targetIfKnown(view, bytes);
@@ -85,13 +89,24 @@ export class ViewReader {
   }
 
   async scan(view: string, options: ScanOptions): Promise<ScanPage> {
-    const { prefix, index, after, limit = 100, bytesMax = 1024 * 1024, values = true, partition = null } = options;
+    const {
+      prefix,
+      index,
+      range,
+      after,
+      limit = 100,
+      bytesMax = 1024 * 1024,
+      values = true,
+      partition = null,
+    } = options;
     if (!Number.isInteger(limit) || limit < 1 || limit > SCAN_LIMIT_MAX) {
       throw new TidelineError('bad-request', `limit is ${limit}; 1 to ${SCAN_LIMIT_MAX} is allowed`);
     }
     const partitions = this.router.topicIfKnown(view)?.partitions.length;
     if (index !== undefined && prefix !== undefined)
       throw new TidelineError('bad-request', 'a prefix does not go with an index');
+    if (range !== undefined && (index ?? prefix) !== undefined)
+      throw new TidelineError('bad-request', 'a range goes with neither a prefix nor an index');
     const only = partition ?? (partitions === 1 ? 0 : null);
     const target = only === null ? null : { topic: view, partition: only };
     const rangeOf = (timeoutMs: number) => ({
@@ -107,7 +122,28 @@ export class ViewReader {
           ? this.writer.seen.of(view).map(({ partition: of, offset }) => ({ partition: of, offset: asOffset(offset) }))
           : [],
     });
-    const { entries, more, positions } = await (index === undefined
+    const pageOf = ({ entries, more, positions }: FoundPage): ScanPage => {
+      for (const { partition: of, offset } of positions) this.writer.seen.note({ topic: view, partition: of }, offset);
+      return { entries: entries.map((entry) => new ViewEntry(entry, entry.key)), more };
+    };
+    if (range !== undefined) {
+      const { from, to, order } = range;
+      const bounds = {
+        index: range.index,
+        from: from?.toString() ?? null,
+        to: to?.toString() ?? null,
+        descending: order === 'desc',
+      };
+      const found = await this.router.ask(
+        gatewayServiceV1.range,
+        (timeoutMs) => ({ ...rangeOf(timeoutMs), ...bounds }),
+        target,
+        { ...options, kind: `scan ${this.kindOf(view, options)}` },
+      );
+      const place = found.entries.at(-1)?.place;
+      return { ...pageOf(found), ...(place && { place }) };
+    }
+    const found = await (index === undefined
       ? this.router.ask(
           gatewayServiceV1.scan,
           (timeoutMs) => ({ ...rangeOf(timeoutMs), prefix: toBuffer(keyBytes(prefix ?? '')) }),
@@ -120,8 +156,7 @@ export class ViewReader {
           target,
           { ...options, kind: `scan ${this.kindOf(view, options)}` },
         ));
-    for (const { partition: of, offset } of positions) this.writer.seen.note({ topic: view, partition: of }, offset);
-    return { entries: entries.map((entry) => new ViewEntry(entry, entry.key)), more };
+    return pageOf(found);
   }
 
   async readCommand<Result>(

@@ -25,7 +25,8 @@ interface Subscription {
 
 /**
  * Makes a provider's or controller's method consume a topic. Application instances with the same group share the partitions: see
- * TidelineClient.consume. When the method throws, the record is delivered again after a pause.
+ * TidelineClient.consume. When the method throws, the record is logged and delivered again after a pause, unless
+ * `deadLetterTopic` sets it aside.
  *
  *     @OnRecord('orders', { group: 'billing' })
  *     async bill(record: TailRecord, { transaction }: ConsumedRecord): Promise<void> {}
@@ -69,17 +70,25 @@ export class RecordConsumers implements OnApplicationBootstrap, BeforeApplicatio
     const { signal } = this.stopping;
     let retryMs = RETRY_MS_MIN;
     while (!signal.aborted) {
+      let handlerError: unknown;
       const handle: RecordHandler = async (record, context) => {
-        await handler(record, context);
+        try {
+          await handler(record, context);
+        } catch (error) {
+          handlerError = error;
+          throw error;
+        }
         retryMs = RETRY_MS_MIN;
       };
       try {
-        await this.client.consume(topic, { ...options, signal }, handle);
+        await this.client.consume(topic, { logger: this.logger, ...options, signal }, handle);
         // `consume` resolves only when the application stops or the client is closed.
         return;
       } catch (error) {
-        const { message, stack } = error as Error;
-        this.logger.error(`group ${options.group} at topic ${topic}, again in ${retryMs} ms: ${message}`, stack);
+        const { message = String(error), stack } = (error ?? {}) as Partial<Error>;
+        const line = `group ${options.group} at topic ${topic}, again in ${retryMs} ms: ${message}`;
+        // `consume` has logged the stack of a handler's error, with the record.
+        this.logger.error(line, ...(error === handlerError ? [] : [stack]));
       }
       await pause(retryMs, undefined, { signal }).catch(() => undefined);
       retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);

@@ -1,4 +1,4 @@
-import type { LogTime, Offset } from '#kernel';
+import type { Layout, LogTime, Offset } from '#kernel';
 
 /**
  * When a write is acknowledged.
@@ -20,12 +20,16 @@ export interface AppendReceipt {
   readonly logTime: LogTime;
   /** True if an earlier attempt, whose answer was lost, had appended the batch. */
   readonly duplicate: boolean;
+  /** Present if a split has sent the records to another partition than they were queued for. */
+  readonly partition?: number;
 }
 
 /** The acknowledgement that a batch waits for. */
 export type BatchAcks = Exclude<ProducerAcks, 'none' | 'leader'>;
 
 export interface BatchOptions {
+  /** The count of partitions by which the batch was made, if a retry must be made by the same. */
+  readonly partitions?: number;
   readonly acks: BatchAcks;
   readonly timeoutMs: number;
   /** Called before the receipt if the port no longer refers to the batch, so that its memory may be reused. */
@@ -42,6 +46,8 @@ export interface AppendPort<Receipt extends AppendReceipt = AppendReceipt> {
   readonly releasesBatches?: true;
   /** True if the cluster has several regions, so that a slow answer is more likely a long way than a busy log. */
   readonly hasSeveralRegions?: boolean;
+  /** Returns the topic's partitions as last known. When `append` rejects with `repartitioned`, they are the new ones. */
+  layoutOf?(topic: string): Layout | undefined;
   append(target: AppendTarget, batch: Buffer, options: BatchOptions): Promise<Receipt>;
   /** Rejects with `method-not-allowed` when the log has no sessions. */
   openSession(target: AppendTarget): Promise<number>;

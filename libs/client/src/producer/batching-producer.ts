@@ -8,11 +8,12 @@ import {
   type Clock,
   type Scheduler,
 } from '#kernel';
-import type { BatchMemory, RecordInput } from '#wire';
+import type { BatchMemory, RecordInput, RecordLimits } from '#wire';
 import type { AppendPort, AppendReceipt, AppendTarget, BatchAcks, ProducerAcks } from './append-port.js';
-import { ProducerLane, type AppendCompletion } from './producer-lane.js';
+import { type AppendCompletion } from './producer-lane.js';
 import { recordBytes } from './record-limits.js';
 import { ReusedMemory } from './reused-memory.js';
+import { TopicLanes, type LaneOwner } from './topic-lanes.js';
 
 export interface ProducerOptions {
   /** Size at which a batch is closed and the next one begins, bytes. Default 1 MiB. */
@@ -38,6 +39,17 @@ interface SharedProducerOptions extends ProducerOptions {
   readonly awaitsCallers?: boolean;
 }
 
+/** The outcome for those records of a call that went to one partition. Either `error` or `receipt` is null. */
+export interface SentPart<Receipt> {
+  readonly partition: number;
+  /** The positions of the part's records in the call. */
+  readonly indexes: readonly number[];
+  readonly error: TidelineError | null;
+  readonly receipt: Receipt | null;
+  /** The position of the part's first record in the batch of the receipt. */
+  readonly index: number;
+}
+
 /** The receipt of a record with acks `none`. */
 const SENT: AppendReceipt = { firstOffset: NO_OFFSET, lastOffset: NO_OFFSET, logTime: asLogTime(0), duplicate: false };
 
@@ -46,9 +58,8 @@ const SENT: AppendReceipt = { firstOffset: NO_OFFSET, lastOffset: NO_OFFSET, log
  * sent in a session, so each takes effect once, even across a leader failure. If the log has no sessions, a write whose answer was lost has
  * the outcome `unknown`.
  */
-export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
-  /** The lanes by topic, then by partition. */
-  private readonly lanes = new Map<string, (ProducerLane<Receipt> | undefined)[]>();
+export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> implements LaneOwner<Receipt> {
+  private readonly topics = new Map<string, TopicLanes<Receipt>>();
   private readonly options: Required<SharedProducerOptions>;
   /** Memory that all lanes reuse. Undefined if the port may keep batches; each batch is then allocated anew. */
   private readonly memory: BatchMemory | undefined;
@@ -58,7 +69,7 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
   private idleListeners: (() => void)[] = [];
 
   constructor(
-    private readonly port: AppendPort<Receipt>,
+    readonly port: AppendPort<Receipt>,
     options: SharedProducerOptions = {},
   ) {
     if (port.releasesBatches === true) this.memory = new ReusedMemory();
@@ -78,6 +89,10 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
     };
   }
 
+  get laneOptions(): LaneOwner<Receipt>['laneOptions'] {
+    return { ...this.options, memory: this.memory, ended: (records, bytes) => this.count(-records, -bytes) };
+  }
+
   /** Number of records that are queued or in flight. */
   get pendingRecords(): number {
     return this.queuedRecords;
@@ -94,7 +109,7 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
   send(target: AppendTarget, record: RecordInput, acks: ProducerAcks, done: AppendCompletion<Receipt>): void {
     const bytes = recordBytes(record);
     this.admit();
-    this.count(1, this.lane(target).add(record, this.addOptions(acks, bytes), this.completionFor(acks, done)));
+    this.lanesOf(target).add(target.partition, record, this.addOptions(acks, bytes), this.completionFor(acks, done));
   }
 
   /**
@@ -106,20 +121,59 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
     records: readonly RecordInput[],
     acks: ProducerAcks,
     done: AppendCompletion<Receipt>,
+    limits?: RecordLimits,
   ): void {
     if (records.length === 0) throw new TidelineError('bad-request', 'no records');
     let bytes = 0;
-    for (const record of records) bytes += recordBytes(record);
+    for (const record of records) bytes += recordBytes(record, limits);
     if (bytes > REQUEST_BYTES_MAX) {
       throw new TidelineError('request-too-large', `${bytes} bytes in one batch`, {
         details: { limit: REQUEST_BYTES_MAX },
       });
     }
     this.admit();
-    this.count(
-      records.length,
-      this.lane(target).add(records, this.addOptions(acks, bytes), this.completionFor(acks, done)),
-    );
+    this.lanesOf(target).add(target.partition, records, this.addOptions(acks, bytes), this.completionFor(acks, done));
+  }
+
+  /**
+   * Queues records for one partition as `sendAll` does, but a split may divide them among several. Resolves when all parts are
+   * settled, and rejects with the errors that `sendAll` throws.
+   */
+  sendDivisible(
+    target: AppendTarget,
+    records: readonly RecordInput[],
+    acks: ProducerAcks,
+    limits?: RecordLimits,
+  ): Promise<SentPart<Receipt>[]> {
+    return new Promise((resolve) => {
+      this.sendAll(target, records, acks, this.completionOfPart(target, [...records.keys()], acks, resolve), limits);
+    });
+  }
+
+  private completionOfPart(
+    target: AppendTarget,
+    indexes: readonly number[],
+    acks: ProducerAcks,
+    resolve: (parts: SentPart<Receipt>[] | Promise<SentPart<Receipt>[]>) => void,
+  ): AppendCompletion<Receipt> {
+    const done: AppendCompletion<Receipt> = (error, receipt, index) =>
+      resolve([{ partition: receipt?.partition ?? target.partition, indexes, error, receipt, index }]);
+    const scatter = (partOf: readonly number[], records: readonly RecordInput[]): void => {
+      const parts = [...new Set(partOf)].map((partition) => {
+        const isIn = (_: unknown, i: number): boolean => partOf[i] === partition;
+        return new Promise<SentPart<Receipt>[]>((resolvePart) => {
+          const completion = this.completionOfPart({ ...target, partition }, indexes.filter(isIn), acks, resolvePart);
+          this.lanesOf(target).add(
+            partition,
+            records.filter(isIn),
+            this.addOptions(acks, this.options.batchBytesMax),
+            completion,
+          );
+        });
+      });
+      resolve(Promise.all(parts).then((each) => each.flat()));
+    };
+    return Object.assign(done, { scatter });
   }
 
   /** Resolves when no record is pending. It never rejects: errors go to the callback of each record. */
@@ -154,20 +208,24 @@ export class BatchingProducer<Receipt extends AppendReceipt = AppendReceipt> {
     if (acks !== 'none') return done;
     // The cast is safe: only acks `applied` uses the fields that `Receipt` adds.
     this.options.scheduler.defer(() => done(null, SENT as Receipt, 0));
-    return () => undefined;
+    return done.scatter ? Object.assign(() => undefined, { scatter: done.scatter }) : () => undefined;
   }
 
-  private lane(target: AppendTarget): ProducerLane<Receipt> {
-    let lanes = this.lanes.get(target.topic);
-    if (lanes === undefined) this.lanes.set(target.topic, (lanes = []));
-    return (lanes[target.partition] ??= new ProducerLane(
-      { topic: target.topic, partition: target.partition },
-      this.port,
-      { ...this.options, memory: this.memory, ended: (records, bytes) => this.count(-records, -bytes) },
-    ));
+  private lanesOf({ topic }: AppendTarget): TopicLanes<Receipt> {
+    let lanes = this.topics.get(topic);
+    if (lanes !== undefined) return lanes;
+    this.forgetDeletedTopics();
+    this.topics.set(topic, (lanes = new TopicLanes(topic, this)));
+    return lanes;
   }
 
-  private count(records: number, bytes: number): void {
+  private forgetDeletedTopics(): void {
+    // The map is searched only when it has doubled, so that adding a topic stays cheap.
+    if (this.port.layoutOf === undefined || !Number.isInteger(Math.log2(this.topics.size))) return;
+    for (const [topic, lanes] of this.topics) if (lanes.isIdle && !this.port.layoutOf(topic)) this.topics.delete(topic);
+  }
+
+  count(records: number, bytes: number): void {
     this.queuedRecords += records;
     this.queuedBytes += bytes;
     if (this.queuedRecords > 0 || this.idleListeners.length === 0) return;

@@ -1,11 +1,33 @@
 import { TidelineError, assert, isRegionUnreachable, toTidelineError, type Clock, type Scheduler } from '#kernel';
-import { BATCH_HEADER_BYTES, BatchBuilder, setBatchSession, type BatchMemory, type RecordInput } from '#wire';
+import {
+  BATCH_HEADER_BYTES,
+  BatchBuilder,
+  recordInputsOf,
+  setBatchSession,
+  type BatchMemory,
+  type RecordInput,
+} from '#wire';
 import { hasLongResult } from '#views';
 import type { AppendPort, AppendReceipt, AppendTarget, BatchAcks } from './append-port.js';
 import { ReturningCallers } from './returning-callers.js';
 
 /** Called once, never before `send` has returned. `index` is the position of the caller's first record in the batch. */
-export type AppendCompletion<Receipt> = (error: TidelineError | null, receipt: Receipt | null, index: number) => void;
+export interface AppendCompletion<Receipt> {
+  (error: TidelineError | null, receipt: Receipt | null, index: number): void;
+  /**
+   * Called in place of the completion if a split has left the records in several partitions. It must queue them again before it returns.
+   * If it is absent, such records fail with `cross-partition`.
+   */
+  readonly scatter?: ((partOf: readonly number[], records: readonly RecordInput[]) => void) | undefined;
+}
+
+/** The records of one call that wait for a split, and that no log has. */
+export interface StrandedRecords<Receipt> {
+  readonly partition: number;
+  readonly records: readonly RecordInput[];
+  readonly acks: BatchAcks;
+  readonly done: AppendCompletion<Receipt>;
+}
 
 /** Sessions in which a batch is tried before it fails. */
 const SESSIONS_TRIED_MAX = 3;
@@ -29,6 +51,8 @@ export interface LaneOptions {
   readonly memory: BatchMemory | undefined;
   /** Called with the size of each batch that has succeeded or failed. */
   readonly ended: (records: number, bytes: number) => void;
+  /** Called when a batch is refused as `repartitioned`, and when the lane may have come to rest. */
+  readonly changed: () => void;
 }
 
 interface Session {
@@ -82,6 +106,8 @@ export class ProducerLane<Receipt extends AppendReceipt> {
   private sealed: Batch<Receipt>[] = [];
   private resend: Batch<Receipt>[] = [];
   private inflight = 0;
+  /** True from a batch's refusal as `repartitioned` until `takeStranded`. Nothing is sent meanwhile, or it would overtake that batch. */
+  isRefused = false;
   private sent = 0;
   private session: Session | null = null;
   private opening = false;
@@ -141,6 +167,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
 
   private readonly pump = (): void => {
     this.scheduled = false;
+    if (this.isRefused) return;
     if (this.exactlyOnce && !this.sessionReady()) return;
     while (this.inflight < (this.exactlyOnce ? this.options.inflightBatchesMax : 1)) {
       const batch = this.next();
@@ -151,6 +178,33 @@ export class ProducerLane<Receipt extends AppendReceipt> {
 
   private get empty(): boolean {
     return this.sealed.length === 0 && this.resend.length === 0 && this.builder.recordCount === 0;
+  }
+
+  /** Whether the lane has nothing in flight, and will send nothing by itself. */
+  get isAtRest(): boolean {
+    return this.inflight === 0 && (this.isRefused || this.empty);
+  }
+
+  /** Empties a lane that is at rest, and returns its records in the order in which they were added. */
+  takeStranded(): StrandedRecords<Receipt>[] {
+    const batches = [...this.resend.splice(0).sort((a, b) => a.order - b.order), ...this.sealed.splice(0)];
+    if (this.builder.recordCount > 0) batches.push(this.seal());
+    this.isRefused = false;
+    return batches.flatMap(({ bytes, acks, completions, indexes }) => {
+      const all = recordInputsOf(bytes);
+      const { partition } = this.target;
+      return completions.map((done, i) => ({ partition, records: all.slice(indexes[i], indexes[i + 1]), acks, done }));
+    });
+  }
+
+  /** The number and the bytes of the records that `takeStranded` would return. */
+  get queued(): { readonly records: number; readonly bytes: number } {
+    let { recordCount: records, byteLength: bytes } = this.builder;
+    for (const batch of [...this.resend, ...this.sealed]) {
+      records += batch.records;
+      bytes += batch.bytes.length - BATCH_HEADER_BYTES;
+    }
+    return { records, bytes: bytes - BATCH_HEADER_BYTES };
   }
 
   private next(): Batch<Receipt> | null {
@@ -291,6 +345,12 @@ export class ProducerLane<Receipt extends AppendReceipt> {
   private failed(batch: Batch<Receipt>, error: TidelineError): void {
     this.inflight--;
     if (this.session) this.session.retired = true;
+    if (error.code === 'repartitioned') {
+      this.isRefused = true;
+      this.resend.push(batch);
+      this.options.changed();
+      return;
+    }
     const notAppended = error.outcome === 'rejected';
     const anotherSessionHelps = error.code === 'session-expired' || error.code === 'sequence-gap';
     if (
@@ -301,6 +361,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
       this.remainingMs(batch) > 0
     ) {
       this.resend.push(batch);
+      this.options.changed();
     } else {
       this.fail(batch, error);
     }
@@ -324,6 +385,7 @@ export class ProducerLane<Receipt extends AppendReceipt> {
         });
       }
     }
+    this.options.changed();
   }
 }
 

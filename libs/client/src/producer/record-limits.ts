@@ -1,5 +1,5 @@
-import { HEADER_BYTES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX, TidelineError } from '#kernel';
-import { TTL_MS_MAX, checkHeaders, type RecordInput } from '#wire';
+import { RECORD_BYTES_MAX, TidelineError } from '#kernel';
+import { RECORD_LIMITS, TTL_MS_MAX, checkHeaders, type RecordInput, type RecordLimits } from '#wire';
 
 /** Upper bounds of what the encoding adds. */
 const RECORD_OVERHEAD_BYTES = 48;
@@ -10,12 +10,13 @@ const HEADER_OVERHEAD_BYTES = 8;
  * which rejects a whole batch, with other callers' records, for one bad record.
  * @throws TidelineError `key-too-large` · `record-too-large` · `bad-request`
  */
-export const recordBytes = (record: RecordInput): number => {
+export const recordBytes = (record: RecordInput, limits: RecordLimits = RECORD_LIMITS): number => {
+  const { keyBytesMax, headerBytesMax, recordBytesMax } = limits;
   const { key, value, headers, ttlMs, type, op, timestamp } = record;
   let bytes = RECORD_OVERHEAD_BYTES;
   if (key) {
     const length = byteLength(key, 'key');
-    if (length > KEY_BYTES_MAX) throw tooLarge('key-too-large', 'key', length, KEY_BYTES_MAX);
+    if (length > keyBytesMax) throw tooLarge('key-too-large', 'key', length, keyBytesMax);
     bytes += length;
   }
   if (value) bytes += byteLength(value, 'value');
@@ -27,10 +28,10 @@ export const recordBytes = (record: RecordInput): number => {
       headerBytes += HEADER_OVERHEAD_BYTES + Buffer.byteLength(header.name) + byteLength(header.value, 'header');
     }
     checkHeaders(headers);
-    if (headerBytes > HEADER_BYTES_MAX) throw tooLarge('record-too-large', 'headers', headerBytes, HEADER_BYTES_MAX);
+    if (headerBytes > headerBytesMax) throw tooLarge('record-too-large', 'headers', headerBytes, headerBytesMax);
     bytes += headerBytes;
   }
-  if (bytes > RECORD_BYTES_MAX) throw tooLarge('record-too-large', 'record', bytes, RECORD_BYTES_MAX);
+  if (bytes > recordBytesMax) throw tooLarge('record-too-large', 'record', bytes, recordBytesMax);
   if (ttlMs !== undefined) checkMs(ttlMs, 'ttlMs');
   if (timestamp !== undefined) checkMs(timestamp, 'timestamp');
   return bytes;

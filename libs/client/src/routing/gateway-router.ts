@@ -1,12 +1,16 @@
+import { Subject } from 'rxjs';
 import {
   NO_NODE,
   TidelineError,
   errorOfCall,
   isRegionUnreachable,
+  layoutOf,
+  newCountIn,
   retryDelayMs,
   toTidelineError,
   unknownTopic,
   type Clock,
+  type Layout,
   type NodeId,
   type Rng,
   type Scheduler,
@@ -76,10 +80,16 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
   private readonly sleepers = new Set<() => void>();
   private closed = false;
   readonly releasesBatches = true;
+  /** Emits after each description of the cluster. */
+  readonly described = new Subject<void>();
 
   constructor(private readonly options: RouterOptions) {
     this.regionSeed = options.rng.nextU32();
     this.firstAnswer = new FirstAnswer(options);
+  }
+
+  get clock(): Clock {
+    return this.options.clock;
   }
 
   get description(): ClusterDescriptionMessage | null {
@@ -107,13 +117,19 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     this.known = description;
     this.options.pool.learn(description, from);
     this.learnRegion(description, from);
+    const before = new Map(this.topics);
     this.topics.clear();
     for (const topic of description.topics) {
-      this.topics.set(topic.name, topic);
+      // A gateway may lag behind the one that told of a split.
+      const known = before.get(topic.name);
+      const isOutdated =
+        known?.partitions[0].group === topic.partitions[0].group && known.partitions.length > topic.partitions.length;
+      this.topics.set(topic.name, isOutdated ? known : topic);
       for (const { partition, leader, term } of topic.partitions) {
         this.learnLeader({ topic: topic.name, partition }, leader, term);
       }
     }
+    this.described.next();
   }
 
   /** The client's own region is the region of the first seed address that describes the cluster. */
@@ -196,6 +212,26 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     throw unknownTopic(name);
   }
 
+  layoutOf(name: string): Layout | undefined {
+    const topic = this.topics.get(name);
+    return topic && layoutOf(topic);
+  }
+
+  /** Resolves when the topic is known to have this many partitions. Errors: `not-ready` · `unknown-topic` */
+  async untilPartitions(name: string, partitions: number): Promise<void> {
+    const { clock, rng, timeoutMs } = this.options;
+    const deadline = clock.monotonicMs() + timeoutMs;
+    for (let attempt = 0; ; attempt++) {
+      const known = this.topics.get(name)?.partitions.length;
+      if (known === undefined) throw unknownTopic(name);
+      if (known >= partitions) return;
+      if (this.closed || clock.monotonicMs() >= deadline)
+        throw new TidelineError('not-ready', `topic ${name} is being split`);
+      if (attempt > 0) await this.sleep(retryDelayMs(attempt - 1, { rng }));
+      await this.refresh();
+    }
+  }
+
   leaderOf(target: AppendTarget): NodeId {
     return this.leaders.get(target.topic)?.[target.partition]?.leader ?? NO_NODE;
   }
@@ -219,11 +255,11 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
   /* ---- requests ---- */
 
   append(target: AppendTarget, batch: Buffer, options: BatchOptions): Promise<GatewayAppendResponse> {
-    const { acks } = options;
+    const { acks, partitions = 0 } = options;
     return this.send(
       {
         call: gatewayServiceV1.append,
-        request: (timeoutMs) => ({ ...target, acks, timeoutMs, batch }),
+        request: (timeoutMs) => ({ ...target, acks, timeoutMs, partitions, batch }),
         prefer: () => this.nearest([this.leaderOf(target)]),
         repeatable: batchSessionLow(batch) !== 0 || batchSessionHigh(batch) !== 0,
         timeoutMs: options.timeoutMs,
@@ -232,10 +268,17 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
         // The answering gateway has received the whole batch. After a retry, the socket of an earlier attempt may still hold it.
         if (attempt === 0) options.released?.();
       },
-    ).then((response) => {
-      if (!response.duplicate) this.learnLeader(target, response.node, response.term);
-      return response;
-    });
+    ).then(
+      (response) => {
+        if (!response.duplicate) this.learnLeader(target, response.node, response.term);
+        return response;
+      },
+      async (error: unknown) => {
+        const count = newCountIn(error);
+        if (count !== null) await this.untilPartitions(target.topic, count);
+        throw error;
+      },
+    );
   }
 
   openSession(target: AppendTarget): Promise<number> {
