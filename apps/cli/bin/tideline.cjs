@@ -1,4 +1,6 @@
-#!/usr/bin/env -S node --enable-source-maps --max-semi-space-size=64 --initial-old-space-size=256
+#!/usr/bin/env sh
+// 2>/dev/null; exec node --enable-source-maps --max-semi-space-size=64 --initial-old-space-size=256 "$0" "$@"
+// The line above is a command to the shell and a comment to Node. The first line cannot carry Node's flags: BusyBox's `env` has no -S.
 // CommonJS on purpose: libuv reads UV_THREADPOOL_SIZE when its pool is first used, and loading an ES module uses the pool.
 // More than libuv's 4, so that several partitions can be written at once; far more than cores makes each write wake a cold thread.
 process.env.UV_THREADPOOL_SIZE ??= String(Math.max(8, 2 * require('node:os').availableParallelism()));

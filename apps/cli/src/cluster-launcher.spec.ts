@@ -11,8 +11,8 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 test('every way to start a server gives Node the same flags', () => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
   expect(scripts['start']).toContain(`node ${SERVER_NODE_FLAGS.join(' ')} apps/cli/bin/tideline.cjs`);
-  expect(read('apps/cli/bin/tideline.cjs').split('\n')[0]).toBe(
-    `#!/usr/bin/env -S node ${SERVER_NODE_FLAGS.join(' ')}`,
+  expect(read('apps/cli/bin/tideline.cjs').split('\n')[1]).toContain(
+    `exec node ${SERVER_NODE_FLAGS.join(' ')} "$0" "$@"`,
   );
   expect(read('Dockerfile')).toContain(
     `ENTRYPOINT [${['sh', 'apps/cli/bin/process-1.sh', 'node', ...SERVER_NODE_FLAGS].map((flag) => JSON.stringify(flag)).join(', ')}]`,

@@ -5,7 +5,7 @@ import { get as getOverTls } from 'node:https';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { makeJoinSecret, memoryForViews } from '#platform';
+import { machineMemory, makeJoinSecret, memoryForViews, viewBytesMaxOf } from '#platform';
 
 /**
  * Several Tideline processes on this machine forming one cluster: `npm run cluster`, the demo, the benchmarks and the tests with real
@@ -18,6 +18,8 @@ export interface ClusterLauncherOptions {
   readonly basePort: number;
   /** The production shape: `nodes` raft-log processes, two materializers, one gateway. */
   readonly split: boolean;
+  /** The number of gateways of the production shape. Default 1. */
+  readonly gateways?: number;
   /** Further options for every process, by name without dashes. */
   readonly options?: Readonly<Record<string, string>>;
   /** Destination of each process's log; 'inherit' is this terminal. Default: DIR/NAME.log. */
@@ -39,6 +41,9 @@ const THREADPOOL_SIZE = String(Math.max(8, 2 * availableParallelism()));
  */
 export const SERVER_NODE_FLAGS = ['--enable-source-maps', '--max-semi-space-size=64', '--initial-old-space-size=256'];
 const READY_POLL_MS = 50;
+/** The checks of a node with many partitions slow its start down, so the pause grows to this share of the time waited. */
+const READY_POLL_SHARE = 1 / 20;
+const READY_POLL_MS_MAX = 500;
 const STOP_KILL_AFTER_MS = 10_000;
 const LOG_LINES_SHOWN = 10;
 
@@ -88,9 +93,11 @@ export class LaunchedProcess {
     const { output = 'file', dataDir } = this.options;
     const sink = output === 'file' ? openSync(join(dataDir, `${this.name}.log`), 'a') : output;
     this.stopping = false;
+    // Another folder has an earlier release, which refuses an option that it does not know.
+    const args = this.dist === SERVERS ? this.args : this.args.filter((arg) => !arg.startsWith('--memory-max='));
     const child = spawn(
       process.execPath,
-      [...SERVER_NODE_FLAGS, join(this.dist, 'apps', this.app, 'src', 'main.js'), ...this.args],
+      [...SERVER_NODE_FLAGS, join(this.dist, 'apps', this.app, 'src', 'main.js'), ...args],
       {
         stdio: ['ignore', sink, sink],
         env: { ...process.env, UV_THREADPOOL_SIZE: process.env['UV_THREADPOOL_SIZE'] ?? THREADPOOL_SIZE },
@@ -152,12 +159,14 @@ export class ClusterLauncher {
 
   /** Waits until the given processes (default: all) are ready. @throws when one ends or time runs out */
   async ready(timeoutMs = 60_000, processes: readonly LaunchedProcess[] = this.processes): Promise<void> {
-    const deadline = performance.now() + timeoutMs;
+    const beganMs = performance.now();
     for (const process of processes) {
       while (!(await isReady(process))) {
         if (!process.running) throw this.notReady(process, 'ended before it was ready');
-        if (performance.now() > deadline) throw this.notReady(process, `was not ready after ${timeoutMs} ms`);
-        await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
+        const waitedMs = performance.now() - beganMs;
+        if (waitedMs > timeoutMs) throw this.notReady(process, `was not ready after ${timeoutMs} ms`);
+        const pauseMs = Math.min(Math.max(READY_POLL_MS, waitedMs * READY_POLL_SHARE), READY_POLL_MS_MAX);
+        await new Promise((resolve) => setTimeout(resolve, pauseMs));
       }
     }
   }
@@ -205,9 +214,10 @@ const asArgs = (options: Readonly<Record<string, string>>): string[] =>
 
 const given = (options: ClusterLauncherOptions): Readonly<Record<string, string>> => {
   const secret = joinSecretOf(options);
-  const memory = Math.floor(memoryForViews() / (options.split ? MATERIALIZERS : options.nodes));
+  const hosts = options.split ? MATERIALIZERS : options.nodes;
   return {
-    memory: String(memory),
+    memory: String(Math.floor(memoryForViews() / hosts)),
+    'memory-max': String(viewBytesMaxOf(machineMemory() / hosts)),
     ...(secret !== null && { 'join-secret-file': secret }),
     ...options.options,
   };
@@ -251,6 +261,8 @@ const splitShape = (options: ClusterLauncherOptions): LaunchedProcess[] => {
   return [
     ...Array.from({ length: options.nodes }, (_, i) => logNode(options, 'raft-log', i)),
     ...Array.from({ length: MATERIALIZERS }, (_, i) => above('materializer', `materializer-${i + 1}`, i)),
-    above('gateway', 'gateway', MATERIALIZERS),
+    ...Array.from({ length: options.gateways ?? 1 }, (_, i) =>
+      above('gateway', i === 0 ? 'gateway' : `gateway-${i + 1}`, MATERIALIZERS + i),
+    ),
   ];
 };

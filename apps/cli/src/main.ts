@@ -2,6 +2,7 @@ import { Command, CommanderError, Option } from 'commander';
 import { VERSION, isTidelineError } from '#kernel';
 import { ExitCode, UsageError, exitCodeOf } from './exit-code.js';
 import { registerArchiveCommand } from './commands/archive.js';
+import { registerBackupCommands } from './commands/backup.js';
 import { registerClusterCommands } from './commands/cluster.js';
 import { registerEntryCommands } from './commands/entries.js';
 import { registerExportCommand } from './commands/export.js';
@@ -53,6 +54,7 @@ export const buildProgram = (): Command => {
   registerImportCommand(program);
   registerUserCommands(program);
   registerViewCommands(program);
+  registerBackupCommands(program);
   registerVerifyCommand(program);
   return program;
 };

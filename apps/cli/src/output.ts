@@ -67,3 +67,15 @@ export const isJson = (text: string): boolean => {
     return false;
   }
 };
+
+/** Writes a size for people: one decimal, in the largest unit that gives at least 1. */
+export const sizeText = (bytes: number): string => {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
+  const power = bytes < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log2(bytes) / 10));
+  const number = bytes / 1024 ** power;
+  return `${power === 0 || number >= 100 ? Math.round(number) : number.toFixed(1)} ${units[power]}`;
+};
+
+export const countText = (count: number, what: string): string => `${count || 'no'} ${what}${count === 1 ? '' : 's'}`;
+
+export const timeText = (ms: number): string => new Date(ms).toISOString();

@@ -1,19 +1,11 @@
-import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
+import type { Cluster, Recovery } from '#api';
 import { TidelineError } from '#kernel';
+import { confirmClusterId } from '../confirmation.js';
 import { UsageError } from '../exit-code.js';
 import { printObject } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, formatOf } from '../session.js';
-
-interface MovingCluster {
-  readonly nodes: readonly { readonly id: number }[];
-  readonly topics: readonly {
-    readonly partitions: readonly { readonly replicas: readonly number[]; readonly hosts: readonly number[] }[];
-  }[];
-  readonly moves: readonly { readonly percent: number }[];
-  readonly problems: readonly { readonly code: string; readonly detail: string }[];
-}
 
 const POLL_INTERVAL_MS = 500;
 const SHOW_EVERY_MS = 10_000;
@@ -28,16 +20,16 @@ const nodeOf = (text: string): number => {
 };
 
 /** Shows how many copies the node still has, until `isDone`. Interrupting the command does not stop the moves. */
-const follow = async (command: Command, node: number, isDone: (cluster: MovingCluster, copies: number) => boolean) => {
+const follow = async (command: Command, node: number, isDone: (cluster: Cluster, copies: number) => boolean) => {
   let shown = '';
   let shownAtMs = 0;
   let movedAtMs = performance.now();
   for (;;) {
-    const cluster = await restJson<MovingCluster>(command, 'GET', '/v1/cluster');
+    const cluster = await restJson<Cluster>(command, 'GET', '/v1/cluster');
     const partitions = cluster.topics.flatMap((topic) => topic.partitions);
     const copies = partitions.filter(({ replicas, hosts }) => [...replicas, ...hosts].includes(node)).length;
     if (isDone(cluster, copies)) return;
-    const left = `${copies} ${copies === 1 ? 'copy' : 'copies'} left, ${cluster.moves.length} on their way`;
+    const left = `${copies} ${copies === 1 ? 'replica' : 'replicas'} left, ${cluster.moves.length} on their way`;
     const nowMs = performance.now();
     if (left !== shown || nowMs - shownAtMs > SHOW_EVERY_MS) {
       const percent = cluster.moves.map((move) => `${move.percent} %`).slice(0, SHOWN_MAX);
@@ -57,31 +49,17 @@ const follow = async (command: Command, node: number, isDone: (cluster: MovingCl
   }
 };
 
-interface Recovery {
-  readonly home: string;
-  readonly nodes: readonly number[];
-  readonly givenUp: readonly number[];
-  readonly lost: readonly string[];
-}
-
 const goOn = (ids: readonly number[]): string =>
   ids.length === 1 ? `node ${ids[0]} goes on` : `nodes ${ids.join(', ')} go on`;
 
 /** Says what is left without the region, and asks the user to type the id of the cluster. */
 const confirmRecovery = async (region: string, id: string, { home, nodes, givenUp, lost }: Recovery): Promise<void> => {
-  const missing = lost.length === 0 ? '' : `No copy is left of ${lost.join(', ')}.\n`;
+  const missing = lost.length === 0 ? '' : `No replica is left of ${lost.join(', ')}.\n`;
   process.stderr.write(`Region ${region} does not answer. ${home} is home then, and ${goOn(nodes)}.
 For good without: ${givenUp.length === 1 ? 'node' : 'nodes'} ${givenUp.join(', ')}. Switch them off first; when they start again, they end.
 What was written in the last moments before the loss may be missing.
 ${missing}`);
-  if (!process.stdin.isTTY) throw new UsageError('cluster recover: say --yes, since there is nobody to ask');
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  try {
-    const typed = await terminal.question(`Type the id of the cluster to go on, ${id}: `);
-    if (typed.trim() !== id) throw new UsageError('nothing is changed: the id was not typed');
-  } finally {
-    terminal.close();
-  }
+  await confirmClusterId('cluster recover', id);
 };
 
 /** `tideline cluster drain|remove|replace|transfer|recover`. */
@@ -90,7 +68,7 @@ export const registerMemberCommands = (cluster: Command): void => {
     if (formatOf(command) === 'json') printObject('json', { node, state });
     else console.log(text);
   };
-  const isEmpty = (_cluster: MovingCluster, copies: number): boolean => copies === 0;
+  const isEmpty = (_cluster: Cluster, copies: number): boolean => copies === 0;
 
   cluster
     .command('drain <node>')
@@ -100,13 +78,13 @@ export const registerMemberCommands = (cluster: Command): void => {
       const node = nodeOf(text);
       const path = `/v1/cluster/members/${node}`;
       await asWrite(restJson(command, 'PUT', path, { state: off ? 'up' : 'draining' }));
-      if (off) return print(command, node, 'up', `node ${node} may have copies again`);
+      if (off) return print(command, node, 'up', `node ${node} may have replicas again`);
       await follow(command, node, isEmpty);
       print(
         command,
         node,
         'draining',
-        `node ${node} has no copies any more; tideline cluster drain ${node} --off takes it back`,
+        `node ${node} has no replicas any more; tideline cluster drain ${node} --off takes it back`,
       );
     });
 
@@ -127,7 +105,7 @@ export const registerMemberCommands = (cluster: Command): void => {
       const node = nodeOf(text);
       await asWrite(restJson(command, 'POST', `/v1/cluster/members/${node}/replace`));
       await follow(command, node, isEmpty);
-      print(command, node, 'gone', `the copies of node ${node} are replaced`);
+      print(command, node, 'gone', `the replicas of node ${node} are replaced`);
     });
 
   cluster
@@ -153,7 +131,7 @@ export const registerMemberCommands = (cluster: Command): void => {
     .action(async ({ lost, yes = false }: { lost: string; yes?: boolean }, command: Command) => {
       const path = '/v1/cluster/recover';
       const plan = await restJson<Recovery>(command, 'POST', path, { lost });
-      const { id } = await restJson<{ readonly id: string }>(command, 'GET', '/v1/cluster');
+      const { id } = await restJson<Cluster>(command, 'GET', '/v1/cluster');
       if (!yes && plan.givenUp.length > 0) await confirmRecovery(lost, id, plan);
       const {
         home,
@@ -164,7 +142,7 @@ export const registerMemberCommands = (cluster: Command): void => {
       if (formatOf(command) === 'json') printObject('json', { home, nodes, givenUp, lost: missing });
       else
         console.log(
-          `${home} is home, and ${goOn(nodes)} without region ${lost}; tideline cluster status shows the copies`,
+          `${home} is home, and ${goOn(nodes)} without region ${lost}; tideline cluster status shows the replicas`,
         );
     });
 };

@@ -1,53 +1,20 @@
 import type { Command } from 'commander';
+import type { Cluster, ClusterNode } from '#api';
 import { UsageError } from '../exit-code.js';
 import { registerMemberCommands } from './cluster-members.js';
-import { printObject, printRows } from '../output.js';
+import { countText, printObject, printRows, sizeText } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, durationOption, formatOf, sizeOption } from '../session.js';
+import { splitText } from './split.js';
 
-interface NodeStatus {
-  readonly id: number;
-  readonly addresses: { readonly log?: string };
-  readonly region: string;
-  readonly zone: string;
-  readonly state: string;
-  /** Absent in 0.1.0. */
-  readonly version?: string;
-  readonly since: string | null;
-  readonly leads: number;
-  readonly copies: number;
-  readonly viewBytes: number | null;
-  /** The memory that views may fill. */
-  readonly memory: { readonly free: number; readonly size: number } | null;
-  readonly disk: { readonly free: number; readonly size: number } | null;
-  readonly fullInDays: number | null;
-}
+/** The answer lacks these members if it comes from 0.1.0. */
+type Optional<Answer, Name extends keyof Answer> = Omit<Answer, Name> & Partial<Pick<Answer, Name>>;
 
-interface ClusterStatus {
-  readonly id: string;
-  /** The level that all nodes understand; absent in 0.1.0. */
-  readonly level?: number;
+type NodeStatus = Optional<ClusterNode, 'version'>;
+
+interface ClusterStatus extends Omit<Optional<Cluster, 'level' | 'regions' | 'home'>, 'nodes'> {
   readonly nodes: readonly NodeStatus[];
-  /** The home region is first. The list is empty if all nodes are in one region, and absent in 0.1.0. */
-  readonly regions?: readonly {
-    readonly region: string;
-    readonly nodes: number;
-    readonly rttMs: number | null;
-    readonly behindMs: number | null;
-  }[];
-  readonly home?: string | null;
-  readonly topics: readonly { readonly partitions: readonly { readonly leader: number }[] }[];
-  readonly moves: readonly object[];
-  readonly problems: readonly { readonly code: string; readonly detail: string }[];
 }
-
-/** Writes a size for people: one decimal, in the largest unit that gives at least 1. */
-const sizeText = (bytes: number): string => {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
-  const power = bytes < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log2(bytes) / 10));
-  const number = bytes / 1024 ** power;
-  return `${power === 0 || number >= 100 ? Math.round(number) : number.toFixed(1)} ${units[power]}`;
-};
 
 const agoText = (since: string): string => {
   const seconds = Math.max(0, Math.round((Date.now() - Date.parse(since)) / 1000));
@@ -63,7 +30,7 @@ const rowOf = ({ id, region, zone, state, since, leads, copies, ...node }: NodeS
   zone,
   state: state === 'up' || since === null ? state : `${state} ${agoText(since)}`,
   leads,
-  copies,
+  replicas: copies,
   views: node.memory && `${sizeText(node.viewBytes ?? 0)} of ${sizeText(node.memory.size)}`,
   disk: node.disk && `${sizeText(node.disk.size - node.disk.free)} of ${sizeText(node.disk.size)}`,
   full: node.fullInDays === null ? null : `in about ${countText(node.fullInDays, 'day')}`,
@@ -80,8 +47,6 @@ const regionRows = ({ regions = [], home }: ClusterStatus): Readonly<Record<stri
     const [trip, behind] = [rttMs, behindMs].map((ms) => (ms === null ? null : `${ms} ms`));
     return { region, nodes, 'round trip': trip, behind, answers: far };
   });
-
-const countText = (count: number, what: string): string => `${count || 'no'} ${what}${count === 1 ? '' : 's'}`;
 
 const summaryOf = ({ id, level = 1, topics, moves, problems }: ClusterStatus): string => {
   const partitions = topics.flatMap((topic) => topic.partitions);
@@ -135,6 +100,7 @@ export const registerClusterCommands = (program: Command): void => {
         status.nodes.map((node) => ({ ...rowOf(node) })),
       );
       if (status.regions?.length) printRows(format, regionRows(status));
+      for (const split of status.splits ?? []) console.log(splitText(split));
       for (const { detail } of status.problems) console.log(detail);
     });
 

@@ -15,6 +15,10 @@ interface ScanOptions {
   readonly view: string;
   readonly prefix?: string;
   readonly index?: string;
+  readonly sorted?: string;
+  readonly from?: string;
+  readonly to?: string;
+  readonly desc?: boolean;
   readonly limit: string;
 }
 
@@ -116,18 +120,29 @@ export const registerEntryCommands = (program: Command): void => {
 
   program
     .command('scan')
-    .description('list entries in key order')
+    .description('list entries in key order, or in the order of a sorted index')
     .option('-v, --view <view>', 'the view', 'default')
     .option('-p, --prefix <prefix>', 'only keys with this prefix')
     .option('-i, --index <name=value>', 'look up entries by value in an index of a projection; not with --prefix')
+    .option('-s, --sorted <index>', 'list entries in the order of this sorted index')
+    .option('--from <value>', 'with --sorted: the least value, inclusive')
+    .option('--to <value>', 'with --sorted: the greatest value, exclusive')
+    .option('--desc', 'with --sorted: the greatest value first')
     .option('-n, --limit <n>', 'maximum number of entries', SCAN_LIMIT)
     .action(async (options: ScanOptions, command: Command) => {
       const limit = countOption('--limit', options.limit, { min: 1, max: 10_000_000 });
-      const { view, prefix, index } = options;
+      const { view, prefix, index, sorted, from, to, desc } = options;
+      if (sorted === undefined && (from ?? to ?? desc) !== undefined)
+        throw new UsageError('--from, --to and --desc go with --sorted');
+      if (sorted !== undefined && (prefix ?? index) !== undefined)
+        throw new UsageError('--sorted goes with neither --prefix nor --index');
       if (prefix !== undefined && index !== undefined) throw new UsageError('--prefix does not go with --index');
       const range = {
         ...(prefix !== undefined && { prefix }),
         ...(index !== undefined && { index: indexOption(index) }),
+        ...(sorted !== undefined && {
+          range: { index: sorted, from, to, order: desc ? ('desc' as const) : ('asc' as const) },
+        }),
       };
       await withClient(command, async ({ client, format }) => {
         const rows: Record<string, unknown>[] = [];

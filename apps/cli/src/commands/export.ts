@@ -1,6 +1,7 @@
 import { open, rename, rm, type FileHandle } from 'node:fs/promises';
-import { ViewExportReader } from '#client';
+import { DATA_TYPE_HEADER, ViewExportReader, withoutCondition, type LogRecord } from '#client';
 import { Option, type Command } from 'commander';
+import { UsageError } from '../exit-code.js';
 import { RECORD_TABLE_HEAD, recordRow } from '../import/record-table.js';
 import { recordLine } from '../output.js';
 import { startProgress, type Progress } from '../progress.js';
@@ -55,19 +56,25 @@ const exportView = async (command: Command, view: string, file: string): Promise
   console.log(`${reader.entries} entries of ${view} written to ${file}`);
 };
 
-/** Writes the committed records of a topic, partition after partition; `tideline import` appends them in this order. */
+/** In a compacted log, a command may lack the records that it built on, and a collection has no value. */
+const isIncomplete = ({ op, headers }: LogRecord): boolean =>
+  op !== undefined || headers.some(({ name }) => name === DATA_TYPE_HEADER);
+
+/** Writes the accepted records of a topic without their conditions, partition after partition; `tideline import` appends them in this order. */
 const exportLog = (
   command: Command,
   topic: string,
   { file, isTable }: { readonly file: string; readonly isTable: boolean },
 ): Promise<void> =>
   withClient(command, async ({ client }) => {
-    const { partitions } = await client.describeTopic(topic);
-    const extents = await Promise.all(partitions.map(({ partition }) => client.extent(topic, partition)));
+    const { partitions, compact = false } = await client.describeTopic(topic);
+    const ofLogs = await Promise.all(partitions.map(({ partition }) => client.extent(topic, partition)));
+    const extents = ofLogs.map((extent) => (compact ? { ...extent, firstOffset: 1 } : extent));
     const offsets = extents.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset + 1 - firstOffset, 0);
     const progress = startProgress('exporting', offsets);
     let written = 0;
     let passed = 0;
+    let unknown = 0;
     await writeWholeFile(file, async (out) => {
       if (isTable) await out.writeFile(RECORD_TABLE_HEAD);
       for (const [i, { firstOffset, lastOffset }] of extents.entries()) {
@@ -75,7 +82,12 @@ const exportLog = (
         // Retention may remove the first records before they are read, so the fetch starts at 0, the current start of the log.
         for (let from = 0; from <= lastOffset;) {
           const page = await client.fetch(topic, { partition, from });
-          const records = page.records.filter(({ offset }) => offset <= lastOffset);
+          const records = page.records.filter(({ offset }) => offset <= lastOffset).map(withoutCondition);
+          if (compact && records.some(isIncomplete))
+            throw new UsageError(
+              `the compacted log of ${topic} has commands or collections, which it cannot restore: export its view`,
+            );
+          unknown += records.filter(({ outcome }) => outcome === 'unknown').length;
           await out.writeFile(
             records.map((record) => (isTable ? recordRow(record) : `${recordLine(record)}\n`)).join(''),
           );
@@ -88,6 +100,10 @@ const exportLog = (
     });
     progress.finish();
     console.log(`${written} records of ${topic} written to ${file}`);
+    if (unknown > 0)
+      process.stderr.write(
+        `tideline: ${unknown} of them may have been rejected, and have the header tideline-outcome: unknown\n`,
+      );
   });
 
 /** Writes a file atomically: it gets its name only when it is complete and synced. */

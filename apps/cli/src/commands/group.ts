@@ -1,32 +1,12 @@
 import type { Command } from 'commander';
+import type { GroupList, GroupProgress } from '#api';
 import { printObject, printRows } from '../output.js';
 import { askRest, restJson } from '../rest.js';
 import { asWrite, formatOf } from '../session.js';
 
-interface GroupJson {
-  readonly group: string;
-  readonly state: string;
-  readonly protocol: string | null;
-  readonly members: number;
-}
-
-interface ProgressJson {
-  readonly group: string;
-  readonly state: string;
-  readonly members: readonly { readonly id: string; readonly clientId: string; readonly clientHost: string }[];
-  readonly partitions: readonly {
-    readonly topic: string;
-    readonly partition: number;
-    readonly committedOffset: number | null;
-    readonly endOffset: number | null;
-    readonly lag: number | null;
-    readonly member: string | null;
-  }[];
-}
-
 const pathOf = (group: string): string => `/v1/groups/${encodeURIComponent(group)}`;
 
-const printProgress = (command: Command, group: ProgressJson): void => {
+const printProgress = (command: Command, group: GroupProgress): void => {
   const format = formatOf(command);
   if (format === 'json') return printObject(format, { ...group });
   const clients = new Map(group.members.map((member) => [member.id, `${member.clientId} on ${member.clientHost}`]));
@@ -52,7 +32,7 @@ export const registerGroupCommands = (program: Command): void => {
     .command('list')
     .description('list all consumer groups')
     .action(async (_options: unknown, command: Command) => {
-      const { groups } = await restJson<{ readonly groups: readonly GroupJson[] }>(command, 'GET', '/v1/groups');
+      const { groups } = await restJson<GroupList>(command, 'GET', '/v1/groups');
       printRows(
         formatOf(command),
         groups.map((each) => ({ ...each, protocol: each.protocol ?? '-' })),
@@ -64,7 +44,7 @@ export const registerGroupCommands = (program: Command): void => {
     .description("show a group's members, and its committed offset and lag in each partition")
     .argument('<group>')
     .action(async (name: string, _options: unknown, command: Command) =>
-      printProgress(command, await restJson<ProgressJson>(command, 'GET', pathOf(name))),
+      printProgress(command, await restJson<GroupProgress>(command, 'GET', pathOf(name))),
     );
 
   group
@@ -77,7 +57,7 @@ export const registerGroupCommands = (program: Command): void => {
     .action(async (name: string, topic: string, options: { to: string; partition?: string }, command: Command) => {
       const { to, partition } = options;
       const asked = { topic, to, ...(partition !== undefined && { partition: Number(partition) }) };
-      printProgress(command, await asWrite(restJson<ProgressJson>(command, 'PUT', `${pathOf(name)}/offsets`, asked)));
+      printProgress(command, await asWrite(restJson<GroupProgress>(command, 'PUT', `${pathOf(name)}/offsets`, asked)));
     });
 
   group

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import type { HistoryPage, SearchProgress, Version } from '#api';
 import { exactJson, exactText } from '#kernel';
 import { UsageError } from '../exit-code.js';
 import { printRows } from '../output.js';
@@ -6,33 +7,12 @@ import { askRest } from '../rest.js';
 import { countOption, formatOf, timeOption } from '../session.js';
 import { terminalText } from '../terminal-text.js';
 
-interface Page {
-  readonly cursor: string | null;
-  readonly searched: number;
-  readonly total: number;
-}
-
-interface Version {
-  readonly offset: number;
-  readonly logTime: number;
-  readonly change: string;
-  readonly command?: string;
-  readonly user?: string;
-  readonly expiresAt?: string;
-  readonly value?: unknown;
-  readonly valueBase64?: string;
-}
-
-interface HistoryPage extends Page {
-  readonly versions: readonly Version[];
-  readonly logStartOffset: number;
-}
-
 interface FoundRecord extends Readonly<Record<string, unknown>> {
   readonly logTime: number;
 }
 
 interface SearchOptions {
+  readonly raw?: true;
   readonly key?: string;
   readonly prefix?: string;
   readonly type?: string;
@@ -46,7 +26,7 @@ const PAGE = 100;
 const LIMIT_MAX = 1_000_000;
 
 /** Yields the pages of a REST query, following its cursor. */
-const pages = async function* <T extends Page>(
+const pages = async function* <T extends SearchProgress>(
   command: Command,
   path: string,
   given: Readonly<Record<string, string | undefined>>,
@@ -114,16 +94,31 @@ const registerSearchCommand = (program: Command): void => {
     )
     .option('--to <time>', 'only records appended before this time')
     .option('-n, --limit <n>', 'maximum number of results', '100')
+    .option('--raw', 'also search guards and rejected writes, and print the outcome of each write under a condition')
     .action(async (topic: string, contains: string | undefined, options: SearchOptions, command: Command) => {
       const limit = countOption('--limit', options.limit, { min: 1, max: LIMIT_MAX });
       const { key, prefix: keyPrefix, type, where } = options;
       const from = options.from && String(timeOption('--from', options.from));
       const to = options.to && String(timeOption('--to', options.to));
       if (contains === '') throw new UsageError('the text is empty: leave it out to see all records');
-      const query = { contains, key, keyPrefix, type, where, from, to, limit: String(Math.min(limit, PAGE)) };
+      const query = {
+        contains,
+        key,
+        keyPrefix,
+        type,
+        where,
+        from,
+        to,
+        raw: options.raw && 'true',
+        limit: String(Math.min(limit, PAGE)),
+      };
       const path = `/v1/topics/${encodeURIComponent(topic)}/search`;
       let printed = 0;
-      for await (const { records } of pages<Page & { records: readonly FoundRecord[] }>(command, path, query)) {
+      for await (const { records } of pages<SearchProgress & { records: readonly FoundRecord[] }>(
+        command,
+        path,
+        query,
+      )) {
         for (const record of records.slice(0, limit - printed)) console.log(terminalText(exactText(record)));
         printed += records.length;
         if (printed >= limit) return;

@@ -5,6 +5,7 @@ import { ExitCode, UsageError } from '../exit-code.js';
 import { AppendedBatches, ImportPosition } from '../import/appended-batches.js';
 import { ImportSource } from '../import/import-source.js';
 import { entriesInFile, recordsInFile, type FileOptions } from '../import/records-in-file.js';
+import { NotUtf8Error, WESTERN, looksWestern } from '../import/text-reader.js';
 import { startProgress } from '../progress.js';
 import { asWrite, countOption, withClient } from '../session.js';
 
@@ -14,6 +15,8 @@ interface ImportOptions {
   readonly key?: string;
   readonly type?: string;
   readonly format?: keyof typeof FORMATS;
+  readonly header?: boolean;
+  readonly encoding?: string;
   readonly batch: string;
   readonly resume?: string;
 }
@@ -43,7 +46,10 @@ export const registerImportCommand = (program: Command): void => {
       '-v, --view <view>',
       'restore a file from `tideline export` into this view; entries keep their remaining time to live',
     )
-    .option('-k, --key <member>', 'JSON field or CSV column to use as the record key')
+    .option('-k, --key <member>', 'JSON field (id, user.id) or CSV column to use as the record key')
+    .option('--header', 'the first row of a CSV file names the columns, even if it looks like data')
+    .option('--no-header', 'the first row of a CSV file is data; the columns are called 1, 2, …')
+    .option('--encoding <name>', 'such as windows-1250; by default UTF-8, UTF-16 or Windows-1252 is detected')
     .option('--type <type>', 'event type for records that have none')
     .addOption(
       new Option('-f, --format <format>', 'file format; by default detected from the start of the file').choices(
@@ -60,10 +66,26 @@ export const registerImportCommand = (program: Command): void => {
         throw new UsageError('--resume is for records; the entries of a view may be imported again as they are');
       const source = await ImportSource.open(file);
       const large = { leftOut: new Set<string>(), inRecords: new Map<string, number>() };
+      let { encoding } = options;
       const read = (): AsyncIterable<readonly (RecordToAppend | null)[]> =>
-        view === undefined ? recordsInFile(source, fileOptions(options)) : entriesInFile(source, large);
+        view === undefined
+          ? recordsInFile(source, { ...fileOptions(options), encoding })
+          : entriesInFile(source, large);
+      const note = (text: string): void => void process.stderr.write(`tideline: ${source.name}: ${text}\n`);
       try {
-        const total = await countRecords(source, read());
+        const total = await countRecords(read())
+          .catch(async (error: unknown) => {
+            const mayGuess = error instanceof NotUtf8Error && encoding === undefined;
+            if (!mayGuess || !(await looksWestern(source.bytes()))) throw error;
+            encoding = WESTERN;
+            note('it is not UTF-8, and is read as Windows-1252; --encoding names another encoding');
+            return countRecords(read());
+          })
+          .catch((error: unknown) => {
+            if (!(error instanceof UsageError)) throw error;
+            throw new UsageError(`${source.name}: ${error.message}; nothing was appended`);
+          });
+        if (total === 0 && view === undefined) note('it is empty: there are no records in it');
         await withClient(command, async ({ client }) => {
           if (large.inRecords.size > 0)
             assertLevel(await client.describe(), LEVEL_OF.largeCollections, 'collections of more than 1 MiB');
@@ -88,25 +110,18 @@ export const registerImportCommand = (program: Command): void => {
     });
 };
 
-const fileOptions = ({ format, key, type }: ImportOptions): FileOptions => ({
+const fileOptions = ({ format, key, type, header }: ImportOptions): FileOptions => ({
   ...(format === undefined ? { isTable: null, shape: null } : FORMATS[format]),
   ...(key !== undefined && { key }),
   ...(type !== undefined && { type }),
+  ...(header !== undefined && { hasHeader: header }),
 });
 
-/** Reads and validates the whole file, and counts its records. @throws (rejects) UsageError that names the file */
-const countRecords = async (
-  source: ImportSource,
-  pieces: AsyncIterable<readonly (RecordToAppend | null)[]>,
-): Promise<number> => {
+/** Reads and validates the whole file, and counts its records. @throws (rejects) UsageError */
+const countRecords = async (pieces: AsyncIterable<readonly (RecordToAppend | null)[]>): Promise<number> => {
   let count = 0;
-  try {
-    for await (const records of pieces) count += records.length;
-    return count;
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    throw new UsageError(`${source.name}: ${error.message}; nothing was appended`);
-  }
+  for await (const records of pieces) count += records.length;
+  return count;
 };
 
 /** Returns the number of entries that were left out. On any failure it prints what was appended and how to resume. */

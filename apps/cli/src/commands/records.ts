@@ -17,6 +17,8 @@ interface TailCommandOptions {
   readonly from: string;
   readonly partition?: string;
   readonly limit?: string;
+  readonly raw?: boolean;
+  readonly effects?: boolean;
 }
 
 const ACKS = ['none', 'leader', 'quorum'] as const;
@@ -61,6 +63,8 @@ export const registerRecordCommands = (program: Command): void => {
     )
     .option('-p, --partition <n>', 'read only this partition')
     .option('-n, --limit <n>', 'stop after this many records')
+    .option('--effects', 'print the result of each command in place of the command')
+    .option('--raw', 'also print guards and rejected writes, and the outcome of each write under a condition')
     .action(async (topic: string, options: TailCommandOptions, command: Command) => {
       const from = fromOption(options.from);
       const partition = partitionOption(options.partition);
@@ -70,7 +74,12 @@ export const registerRecordCommands = (program: Command): void => {
           : countOption('--limit', options.limit, { min: 1, max: Number.MAX_SAFE_INTEGER });
       await withClient(command, async ({ client }) => {
         let printed = 0;
-        const records = client.tail(topic, { from, ...(partition === undefined ? {} : { partition }) });
+        const records = client.tail(topic, {
+          from,
+          raw: options.raw,
+          effects: options.effects,
+          ...(partition === undefined ? {} : { partition }),
+        });
         await new Promise<void>((resolve, reject) => {
           const stop = (): void => {
             subscription.unsubscribe();

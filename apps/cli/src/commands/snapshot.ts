@@ -1,3 +1,4 @@
+import type { Snapshot, SnapshotList, View } from '#api';
 import { UsageError } from '../exit-code.js';
 import type { Command } from 'commander';
 import { printRows } from '../output.js';
@@ -5,28 +6,9 @@ import { startProgress } from '../progress.js';
 import { restJson } from '../rest.js';
 import { asWrite, countOption, formatOf } from '../session.js';
 
-interface Snapshot {
-  readonly host: string;
-  readonly partition: number;
-  readonly offset: number;
-  readonly entries: number;
-  readonly slots: number;
-  readonly bytes: number;
-  readonly createdAt: string;
-  readonly verified: boolean;
-  readonly digest: string;
-}
-
 interface ViewOptions {
   readonly view: string;
   readonly partition?: string;
-}
-
-interface Restoring {
-  readonly partition: number;
-  readonly phase: string | null;
-  readonly percent: number | null;
-  readonly problem: string | null;
 }
 
 const POLL_INTERVAL_MS = 500;
@@ -63,7 +45,7 @@ const pathOf = ({ view, partition }: ViewOptions, rest: string, more: Record<str
 
 /** Prints the view's existing snapshots (GET), or takes new ones and prints them (POST). */
 const printSnapshots = async (method: 'GET' | 'POST', options: ViewOptions, command: Command): Promise<void> => {
-  const { snapshots } = await restJson<{ snapshots: Snapshot[] }>(command, method, pathOf(options, 'snapshots'));
+  const { snapshots } = await restJson<SnapshotList>(command, method, pathOf(options, 'snapshots'));
   printRows(formatOf(command), snapshots.map(rowOf));
 };
 
@@ -115,7 +97,7 @@ const untilServed = async (command: Command, view: string): Promise<void> => {
   const progress = startProgress('restoring', 100);
   for (;;) {
     const path = `/v1/views/${encodeURIComponent(view)}`;
-    const { restoring } = await restJson<{ restoring: Restoring[] }>(command, 'GET', path);
+    const { restoring = [] } = await restJson<View>(command, 'GET', path);
     const problem = restoring.find((each) => each.problem !== null)?.problem;
     if (typeof problem === 'string') throw new Error(problem);
     if (restoring.length === 0) break;

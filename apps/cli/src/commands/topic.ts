@@ -1,21 +1,25 @@
-import type { Retention, TopicDescription } from '#client';
+import type { Retention, TidelineClient, TopicDescription } from '#client';
 import {
   BYTE_SIZE_SYNTAX,
   CONSISTENCIES,
   DURATION_SYNTAX,
+  LATE_COMPACTION_NOTICE,
   PARTITIONS_MAX,
   TOPIC_COPIES,
   formatByteSize,
   formatDurationMs,
   parseByteSize,
+  keptKeysNotice,
   parseDurationMs,
   type TopicReads,
 } from '#kernel';
-import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
+import { confirmByTyping } from '../confirmation.js';
 import { UsageError } from '../exit-code.js';
 import { printObject, printRows, type OutputFormat } from '../output.js';
-import { asWrite, countOption, durationOption, sizeOption, withClient } from '../session.js';
+import { restJson } from '../rest.js';
+import { asWrite, countOption, durationOption, formatOf, sizeOption, withClient } from '../session.js';
+import { splitWarning, withSplitProgress } from './split.js';
 import { loadingTexts } from './view.js';
 
 interface ChangeOptions {
@@ -24,6 +28,9 @@ interface ChangeOptions {
   readonly regions?: string;
   readonly spread?: boolean;
   readonly reads?: string;
+  readonly compact?: boolean;
+  /** False for --no-expired-to. */
+  readonly expiredTo?: string | false;
 }
 
 interface CreateOptions extends ChangeOptions {
@@ -36,9 +43,21 @@ interface CreateOptions extends ChangeOptions {
   readonly maxBytes?: string;
 }
 
+interface AlterOptions extends ChangeOptions {
+  readonly partitions?: string;
+  readonly unordered?: boolean;
+  readonly yes?: boolean;
+}
+
+interface TrimOptions {
+  readonly before: string;
+  readonly partition?: string;
+  readonly yes?: boolean;
+}
+
 const copiesOption = (text: string): number => {
   const copies = TOPIC_COPIES.find((each) => String(each) === text);
-  if (copies === undefined) throw new UsageError(`--copies ${text}: ${TOPIC_COPIES.join(', ')}`);
+  if (copies === undefined) throw new UsageError(`--replicas ${text}: ${TOPIC_COPIES.join(', ')}`);
   return copies;
 };
 
@@ -92,6 +111,11 @@ const SPREAD_HELP =
 
 const READS_HELP = 'consistency of reads that specify none: linearizable, session, bounded=2s or stale';
 
+const COMPACT_HELP =
+  'readers get every record within the retention (default: 1h), and before it the latest record of each live key';
+
+const EXPIRED_TO_HELP = 'append every entry that expires or is evicted to this topic, exactly once';
+
 const REGIONS_HELP =
   'regions that hold replicas, e.g. eu,au, with the voters in the first; all: every region, with the voters in the home region';
 
@@ -102,12 +126,23 @@ const retentionText = (retention: Retention): string => {
   return limits.join(',') || 'all';
 };
 
-const keptText = (retention: Retention): string => {
+/** Whether a topic is not compacted, and the log of one of its partitions has lost its beginning. */
+const isTrimmedAndPlain = async (client: TidelineClient, name: string): Promise<boolean> => {
+  const { compact, partitions } = await client.describeTopic(name);
+  if (compact === true) return false;
+  const extents = await Promise.all(partitions.map(({ partition }) => client.extent(name, partition)));
+  return extents.some(({ firstOffset }) => firstOffset > 1);
+};
+
+const keptText = ({ retention, compact }: TopicDescription): string =>
+  compact ? `every live key is kept; besides, ${retainedText(retention)}` : retainedText(retention);
+
+const retainedText = (retention: Retention): string => {
   if (retention === 'state')
-    return 'only records that its views or nodes that are behind still need are kept; what was overwritten or deleted goes from the disk within a day';
+    return 'only the records that views or lagging nodes need are kept; overwritten and deleted values leave the disk within a day';
   const { ms, bytes } = retention;
   const young = ms === null ? '' : `records of the last ${formatDurationMs(ms)}`;
-  const older = ms === null ? '' : '; older ones go within a day, whatever follows them';
+  const older = ms === null ? '' : '; older ones are deleted within a day';
   const newest = bytes === null ? '' : `the newest ${formatByteSize(bytes)}`;
   if (young !== '' && newest !== '') return `${young} are kept, at most ${newest}${older}`;
   return young === '' && newest === ''
@@ -130,12 +165,14 @@ const rowOf = (topic: TopicDescription): Readonly<Record<string, unknown>> => {
   return {
     topic: name,
     partitions: partitions.length,
-    copies: copiesText(copies, partitions[0].replicas.length),
+    replicas: copiesText(copies, partitions[0].replicas.length),
     retention: retentionText(retention),
+    ...(topic.compact && { compact: true }),
     ...(regions.length > 0 && { regions: regions.join(',') }),
     ...(spread && { spread }),
     ...(reads.consistency !== 'linearizable' && { reads: readsText(reads) }),
     view: viewText(view),
+    ...(topic.expiredTo !== undefined && { expiredTo: topic.expiredTo }),
   };
 };
 
@@ -147,42 +184,47 @@ const printTopic = (format: OutputFormat, topic: TopicDescription, done: string)
     printObject(format, { ...topic });
     return;
   }
-  const { name, partitions, copies, retention } = topic;
+  const { name, partitions, copies } = topic;
   const count = partitions.length === 1 ? '1 partition' : `${partitions.length} partitions`;
-  console.log(`topic ${name} ${done}: ${count}, copies: ${copiesText(copies, partitions[0].replicas.length)}`);
-  console.log(keptText(retention));
+  console.log(`topic ${name} ${done}: ${count}, replicas: ${copiesText(copies, partitions[0].replicas.length)}`);
+  console.log(keptText(topic));
 };
 
-/** Asks the user to type the name of the topic before it is deleted. */
-const confirm = async (name: string): Promise<void> => {
-  if (!process.stdin.isTTY) throw new UsageError(`topic delete ${name}: say --yes, since there is nobody to ask`);
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  try {
-    const typed = await terminal.question(`This deletes all records and views of ${name}. Type its name to go on: `);
-    if (typed.trim() !== name) throw new UsageError(`${name} is not deleted: the name was not typed`);
-  } finally {
-    terminal.close();
-  }
-};
+/** Asks the user to type the name of the topic before a change that cannot be undone. */
+const confirm = (
+  name: string,
+  verb: keyof typeof CONFIRMED,
+  warning = `This deletes ${verb === 'delete' ? 'all records and views' : 'records'} of ${name}.`,
+): Promise<void> =>
+  confirmByTyping({
+    command: `topic ${verb} ${name}`,
+    question: `${warning} Type its name to go on: `,
+    expected: name,
+    refusal: `${name} is not ${CONFIRMED[verb]}: the name was not typed`,
+  });
+
+const CONFIRMED = { delete: 'deleted', trim: 'trimmed', alter: 'changed' };
 
 export const registerTopicCommands = (program: Command): void => {
-  const topic = program.command('topic').description('topics: create, list, describe, alter, delete');
+  const topic = program.command('topic').description('topics: create, list, describe, alter, trim, delete');
 
   topic
     .command('create')
     .description('create a topic and wait until it accepts writes')
     .argument('<topic>')
-    .option('-p, --partitions <n>', 'number of partitions; cannot be changed later', '1')
-    .option('--copies <n>', `replicas per partition: ${TOPIC_COPIES.join(', ')} (default: 3)`)
+    .option('-p, --partitions <n>', 'number of partitions; it can later grow to a multiple', '1')
+    .option('--replicas, --copies <n>', `replicas per partition: ${TOPIC_COPIES.join(', ')} (default: 3)`)
     .option(
       '--retention <what>',
       'records to keep: a time (7d), a size (50GiB), both (7d,50GiB), state (only what views need) or all (default: all)',
     )
+    .option('--compact', COMPACT_HELP)
     .option('--regions <names>', `${REGIONS_HELP} (default: all)`)
     .option('--spread', SPREAD_HELP)
     .option('--reads <how>', `${READS_HELP} (default: linearizable)`)
     .option('--view <kind>', 'map: build a key-value view of the topic; none: keep only the log', 'map')
     .option('--archive', 'archive entries that expire or are evicted')
+    .option('--expired-to <topic>', EXPIRED_TO_HELP)
     .option('--ttl <duration>', 'default time to live, for entries written without one')
     .option('--max-idle <duration>', 'expire entries that have not been written or touched for this long')
     .option('--max-entries <n>', 'maximum number of entries; the least recently written are evicted')
@@ -208,7 +250,9 @@ export const registerTopicCommands = (program: Command): void => {
         ...(retention !== undefined && { retention: retentionOption(retention) }),
         ...(regions !== undefined && { regions: regionsOption(regions) }),
         ...(spread !== undefined && { spread }),
+        ...(options.compact && { compact: true }),
         ...(reads !== undefined && { reads: readsOption(reads) }),
+        ...(typeof options.expiredTo === 'string' && { expiredTo: options.expiredTo }),
         view: {
           kind,
           archive,
@@ -221,7 +265,10 @@ export const registerTopicCommands = (program: Command): void => {
         },
       } as const;
       await withClient(command, async ({ client, format }) => {
-        printTopic(format, await asWrite(client.createTopic(name, settings)), 'takes writes');
+        const created = await asWrite(client.createTopic(name, settings));
+        printTopic(format, created, 'takes writes');
+        const notice = keptKeysNotice(created);
+        if (notice !== null) (format === 'json' ? console.error : console.log)(notice);
       });
     });
 
@@ -259,7 +306,7 @@ export const registerTopicCommands = (program: Command): void => {
           return;
         }
         printObject(format, rowOf(found));
-        console.log(keptText(found.retention));
+        console.log(keptText(found));
         const rows = found.partitions.map(async ({ partition, leader, replicas, learners }) => ({
           partition,
           leader: leader || null,
@@ -274,32 +321,83 @@ export const registerTopicCommands = (program: Command): void => {
 
   topic
     .command('alter')
-    .description("change a topic's retention, replica count, regions or default read consistency")
+    .description(
+      "change a topic's partitions, retention, compaction, replica count, regions, default read consistency or target of expired entries",
+    )
     .argument('<topic>')
-    .option('--copies <n>', `replicas per partition: ${TOPIC_COPIES.join(', ')}`)
+    .option(
+      '-p, --partitions <n>',
+      'grow to a multiple of the present count while the topic serves; the present count cancels that',
+    )
+    .option('--unordered', 'let a topic without views grow to any count; its keys lose their order')
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .option('--replicas, --copies <n>', `replicas per partition: ${TOPIC_COPIES.join(', ')}`)
     .option(
       '--retention <what>',
       'records to keep: a time (7d), a size (50GiB), both (7d,50GiB), state (only what views need) or all',
     )
+    .option('--compact', COMPACT_HELP)
+    .option('--no-compact', 'readers get only the records within the retention')
     .option('--regions <names>', REGIONS_HELP)
     .option('--spread', SPREAD_HELP)
     .option('--no-spread', 'keep the voting replicas in one region')
     .option('--reads <how>', READS_HELP)
-    .action(async (name: string, { copies, retention, regions, spread, reads }: ChangeOptions, command: Command) => {
-      if ([copies, retention, regions, spread, reads].every((each) => each === undefined))
+    .option('--expired-to <topic>', EXPIRED_TO_HELP)
+    .option('--no-expired-to', 'stop appending expired entries to another topic')
+    .action(async (name: string, options: AlterOptions, command: Command) => {
+      const { partitions, unordered = false, copies, retention, regions, spread, reads, expiredTo, compact } = options;
+      if (
+        [partitions, copies, retention, regions, spread, reads, expiredTo, compact].every((each) => each === undefined)
+      )
         throw new UsageError(
-          'say what is to change: --retention, --copies, --regions, --spread or --reads. Partitions and views stay as created',
+          'say what is to change: --partitions, --retention, --compact, --replicas, --regions, --spread, --reads or --expired-to. Views stay as created',
         );
       const changes = {
         copies: copies === undefined ? null : copiesOption(copies),
         retention: retention === undefined ? null : retentionOption(retention),
         regions: regions === undefined ? null : regionsOption(regions),
         spread: spread ?? null,
+        ...(compact !== undefined && { compact }),
         reads: reads === undefined ? null : readsOption(reads),
+        ...(expiredTo !== undefined && { expiredTo: expiredTo === false ? null : expiredTo }),
+        ...(partitions !== undefined && {
+          partitions: countOption('--partitions', partitions, { min: 1, max: PARTITIONS_MAX }),
+          unordered,
+        }),
       };
       await withClient(command, async ({ client, format }) => {
-        printTopic(format, await asWrite(client.alterTopic(name, changes)), 'is changed');
+        const count =
+          changes.partitions === undefined ? Infinity : (await client.describeTopic(name)).partitions.length;
+        const grows = (changes.partitions ?? 0) > count;
+        if (grows && !options.yes) await confirm(name, 'alter', splitWarning(name, count));
+        const isLate = compact === true && (await isTrimmedAndPlain(client, name));
+        const altered = asWrite(client.alterTopic(name, changes));
+        printTopic(format, await (grows ? withSplitProgress(command, name, altered) : altered), 'is changed');
+        if (isLate) (format === 'json' ? console.error : console.log)(LATE_COMPACTION_NOTICE);
       });
+    });
+
+  topic
+    .command('trim')
+    .description('delete the oldest records of a topic; its views keep their entries')
+    .argument('<topic>')
+    .requiredOption(
+      '--before <position>',
+      'an offset, a time such as 2026-03-01T09:00Z or "2h ago", or latest for all records',
+    )
+    .option('-p, --partition <n>', 'trim only this partition')
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .action(async (name: string, { before, partition, yes = false }: TrimOptions, command: Command) => {
+      const number =
+        partition === undefined
+          ? {}
+          : { partition: countOption('--partition', partition, { min: 0, max: PARTITIONS_MAX - 1 }) };
+      if (!yes) await confirm(name, 'trim');
+      const path = `/v1/topics/${encodeURIComponent(name)}/trim`;
+      const { partitions } = await asWrite(
+        restJson<{ partitions: Record<string, number>[] }>(command, 'POST', path, { before, ...number }),
+      );
+      printRows(formatOf(command), partitions);
     });
 
   topic
@@ -310,7 +408,7 @@ export const registerTopicCommands = (program: Command): void => {
     .action(async (name: string, { yes = false }: { yes?: boolean }, command: Command) => {
       await withClient(command, async ({ client, format }) => {
         await client.describeTopic(name);
-        if (!yes) await confirm(name);
+        if (!yes) await confirm(name, 'delete');
         await asWrite(client.deleteTopic(name));
         if (format === 'json') printObject(format, { topic: name, deleted: true });
         else console.log(`topic ${name} is deleted`);

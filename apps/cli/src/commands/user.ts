@@ -1,31 +1,20 @@
 import type { Command } from 'commander';
+import type { Token, User, UserList } from '#api';
 import { readPassword } from '../credentials.js';
 import { printObject, printRows } from '../output.js';
 import { askRest, restJson } from '../rest.js';
 import { asWrite, formatOf } from '../session.js';
 
-interface UserJson {
-  readonly name: string;
-  readonly allow: readonly string[];
-  readonly passwords: number;
-  readonly tokens: readonly { readonly id: string; readonly since: string; readonly lastUsed: string | null }[];
-}
-
 const pathOf = (name: string): string => `/v1/users/${encodeURIComponent(name)}`;
 
-const listed = async (command: Command): Promise<readonly UserJson[]> =>
-  (await restJson<{ readonly users: readonly UserJson[] }>(command, 'GET', '/v1/users')).users;
+const listed = async (command: Command): Promise<readonly User[]> =>
+  (await restJson<UserList>(command, 'GET', '/v1/users')).users;
 
 interface AddOptions {
   readonly allow: readonly string[];
   readonly token?: boolean;
   /** False only with --no-password. */
   readonly password: boolean;
-}
-
-interface Token {
-  readonly id: string;
-  readonly token: string;
 }
 
 const printToken = (command: Command, name: string, { id, token }: Token): void => {

@@ -1,18 +1,24 @@
+import type { BackupReport } from '#backup';
 import type { DirectoryReport } from '#storage';
 import type { Command } from 'commander';
 import { ExitCode } from '../exit-code.js';
+import { countText, sizeText, timeText } from '../output.js';
+import { startProgress } from '../progress.js';
 import { formatOf } from '../session.js';
 
 export const registerVerifyCommand = (program: Command): void => {
   program
     .command('verify')
-    .description('check a data directory offline, and report any damage and how to repair it')
+    .description('check a data directory or a backup offline, and report any damage and how to repair it')
     .argument('<directory>')
     .action(async (directory: string, _options: unknown, command: Command) => {
       const { nodeFileSystem, verifyDataDirectory } = await import('#storage');
-      const report = verifyDataDirectory(nodeFileSystem, directory);
+      const { isBackup, verifyBackup } = await import('#backup');
+      const report = isBackup(nodeFileSystem, directory)
+        ? await verifyBackup({ fs: nodeFileSystem, root: directory }, startProgress)
+        : verifyDataDirectory(nodeFileSystem, directory);
       if (formatOf(command) === 'json') console.log(JSON.stringify(report, null, 2));
-      else for (const line of reportLines(report)) console.log(line);
+      else for (const line of 'runs' in report ? backupLines(report) : reportLines(report)) console.log(line);
       if (!report.ok) process.exitCode = ExitCode.Failed;
     });
 };
@@ -34,3 +40,13 @@ const reportLines = (report: DirectoryReport): string[] => {
   lines.push(report.ok ? 'no damage found' : 'DAMAGED');
   return lines;
 };
+
+const backupLines = ({ directory, clusterId, runs, files, bytes, problems, ok }: BackupReport): string[] => [
+  `${directory}: a backup of cluster ${clusterId ?? '?'}, ${countText(files, 'file')}, ${sizeText(bytes)}`,
+  ...runs.map(({ run, from, time, ok: isWhole }) => {
+    const times = from === 0 ? `any time up to ${timeText(time)}` : `${timeText(from)} … ${timeText(time)}`;
+    return `  run ${run}: ${isWhole ? `restores ${times}` : `as of ${timeText(time)}, needs a damaged file`}`;
+  }),
+  ...problems,
+  ok ? 'no damage found' : 'DAMAGED: copy those files again, or back up to a new folder',
+];

@@ -1,18 +1,10 @@
+import type { DeadLetter, DeadLetterPage, ViewList } from '#api';
 import type { ViewDescription } from '#client';
 import type { Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';
 import { printObject, printRows } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, countOption, formatOf, withClient } from '../session.js';
-
-interface DeadLetter {
-  readonly position: string;
-  readonly type: string;
-  readonly key: string | null;
-  readonly value?: unknown;
-  readonly error: string;
-  readonly attempts: number;
-}
 
 const LIST_LIMIT = '100';
 const LIST_LIMIT_MAX = 1_000_000;
@@ -33,7 +25,7 @@ const buildingText = ({ projection }: ViewDescription): string | null => {
 
 const rowOf = (view: ViewDescription): Record<string, unknown> => ({
   view: view.view,
-  kind: view.kind,
+  kind: view.projection?.derived ? 'derived' : view.kind,
   topic: view.topic,
   version: view.projection?.version ?? null,
   state: view.projection?.state ?? 'live',
@@ -44,15 +36,9 @@ const rowOf = (view: ViewDescription): Record<string, unknown> => ({
   deadLetters: view.projection?.deadLetters ?? null,
 });
 
-interface Loading {
-  readonly percent?: number;
-  readonly etaSeconds?: number | null;
-}
-
 /** Returns the progress of views that are loading, by name. Only REST reports it, so the map is empty if REST cannot be reached. */
 export const loadingTexts = async (command: Command): Promise<ReadonlyMap<string, string>> => {
-  type Answer = { readonly views: readonly { readonly view: string; readonly restoring?: readonly Loading[] }[] };
-  const { views } = await restJson<Answer>(command, 'GET', '/v1/views').catch((): Answer => ({ views: [] }));
+  const { views } = await restJson<ViewList>(command, 'GET', '/v1/views').catch((): ViewList => ({ views: [] }));
   const texts = new Map<string, string>();
   for (const { view, restoring = [] } of views) {
     if (restoring.length === 0) continue;
@@ -69,13 +55,25 @@ const objectOf = (view: ViewDescription): Record<string, unknown> => {
   const { projection, stats } = view;
   return {
     ...rowOf(view),
+    kind: view.kind,
     building: projection?.building ?? null,
     halted: projection?.halted ?? [],
     rejection: projection?.rejection || null,
     indexes: projection?.indexes ?? [],
+    ...(projection?.sorted && { sorted: projection.sorted }),
+    ...(projection?.derived && { derived: projection.derived }),
     partitions: stats?.partitions ?? [],
   };
 };
+
+const flowText = (name: string, { lag, problem }: { readonly lag: number; readonly problem: string }): string =>
+  `${name} (lag ${lag}${problem && `: ${problem}`})`;
+
+/** Describes the sources of a derived view, and the topic that it publishes to. */
+const flowsOf = ({ sources, publishTo }: NonNullable<NonNullable<ViewDescription['projection']>['derived']>) => ({
+  sources: sources.map((source) => flowText(source.kind === 'table' ? source.view : source.topic, source)).join(', '),
+  ...(publishTo && { publishTo: flowText(publishTo.topic, publishTo) }),
+});
 
 const pathOf = (view: string, rest: string): string => `/v1/views/${encodeURIComponent(view)}/${rest}`;
 
@@ -89,7 +87,7 @@ const positionOption = (text: string): string => {
 const registerDeadLetterCommands = (view: Command): void => {
   view
     .command('dead-letters')
-    .description('list the events that a projection failed to apply, in log order')
+    .description('list the events that a projection failed to apply, or the rows that a derived view left out')
     .argument('<view>')
     .option('-n, --limit <n>', 'maximum number of events', LIST_LIMIT)
     .action(async (name: string, options: { limit: string }, command: Command) => {
@@ -98,8 +96,11 @@ const registerDeadLetterCommands = (view: Command): void => {
       for (let cursor: string | null = ''; cursor !== null && events.length < limit;) {
         const query = new URLSearchParams({ limit: String(Math.min(PAGE, limit - events.length)), cursor });
         if (cursor === '') query.delete('cursor');
-        type Page = { events: DeadLetter[]; cursor: string | null };
-        const page: Page = await restJson<Page>(command, 'GET', pathOf(name, `dead-letters?${query.toString()}`));
+        const page: DeadLetterPage = await restJson<DeadLetterPage>(
+          command,
+          'GET',
+          pathOf(name, `dead-letters?${query.toString()}`),
+        );
         events.push(...page.events);
         cursor = page.cursor;
       }
@@ -140,7 +141,9 @@ const registerDeadLetterCommands = (view: Command): void => {
 };
 
 export const registerViewCommands = (program: Command): void => {
-  const view = program.command('view').description('views and projections: list, describe, dead-letters, replay');
+  const view = program
+    .command('view')
+    .description('map views, projections and derived views: list, describe, dead-letters, replay');
   view
     .command('list')
     .description('list all views with their kind, version, state, entries, lag and build progress')
@@ -174,6 +177,8 @@ export const registerViewCommands = (program: Command): void => {
         printObject(format, {
           ...rowOf(found),
           ...(projection !== null && { indexes: projection.indexes.join(', ') || null, archive: projection.archive }),
+          ...(projection?.sorted && { sorted: projection.sorted.join(', ') }),
+          ...(projection?.derived && flowsOf(projection.derived)),
           ...(projection?.rejection && { rejection: projection.rejection }),
         });
         for (const { partition, offset, reason } of projection?.halted ?? [])

@@ -16,7 +16,7 @@ export class CsvRows {
   private readonly plainCell: RegExp;
 
   constructor(private readonly delimiter: string) {
-    this.plainCell = new RegExp(`[^${delimiter}\\r\\n]*`, 'y');
+    this.plainCell = new RegExp(`[^${delimiter.replace(/\W/, '\\$&')}\\r\\n]*`, 'y');
   }
 
   /** Returns the rows that this piece completes. @throws UsageError */

@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { UsageError } from '../exit-code.js';
 
+const PIECE_BYTES = 64 * 1024;
 const GZIP = '1f8b';
 /** The first bytes, in hexadecimal, of packed files that `import` does not unpack. */
 const UNREADABLE: readonly (readonly [string, string])[] = [
@@ -54,18 +55,28 @@ export class ImportSource {
     const { bytesRead, buffer } = await this.handle.read(Buffer.alloc(4), 0, 4, 0);
     const start = buffer.toString('hex', 0, bytesRead);
     for (const [magic, problem] of UNREADABLE) if (start.startsWith(magic)) throw new UsageError(problem);
-    const file = this.handle.createReadStream({ start: 0, end: this.bytesMax - 1, autoClose: false });
     if (!start.startsWith(GZIP)) {
-      yield* file as AsyncIterable<Buffer>;
+      yield* this.pieces();
       return;
     }
     try {
-      yield* pipeline(file, createGunzip(), () => undefined) as AsyncIterable<Buffer>;
+      yield* pipeline(this.pieces(), createGunzip(), () => undefined) as AsyncIterable<Buffer>;
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       if (code === 'Z_BUF_ERROR') throw new UsageError('the gzip file is cut off');
       if (code?.startsWith('Z_')) throw new UsageError(`the gzip file is damaged: ${message}`);
       throw error;
+    }
+  }
+
+  /** Reads by position. A read stream would close the file when its reader stops early. */
+  private async *pieces(): AsyncGenerator<Buffer, void, undefined> {
+    for (let at = 0; at < this.bytesMax;) {
+      const length = Math.min(PIECE_BYTES, this.bytesMax - at);
+      const { bytesRead, buffer } = await this.handle.read(Buffer.allocUnsafe(length), 0, length, at);
+      if (bytesRead === 0) return;
+      at += bytesRead;
+      yield buffer.subarray(0, bytesRead);
     }
   }
 

@@ -31,6 +31,11 @@ export class JsonValues {
   private line = 1;
   private newline = -1;
 
+  /** Whether the values are the elements of one array. */
+  get isArray(): boolean {
+    return this.array !== 'none';
+  }
+
   /** Returns the values that this piece completes. @throws UsageError for text that is not JSON */
   push(piece: string): Row[] {
     const kept = this.start < 0 ? this.at : this.start;
@@ -43,7 +48,7 @@ export class JsonValues {
     const rows: Row[] = [];
     this.scan(rows);
     if (this.start >= 0 && this.at - this.start > VALUE_CHARS_MAX)
-      this.reject(this.start, `a value begins that is longer than ${VALUE_CHARS_MAX} characters; ${UNCLOSED}`);
+      this.reject(this.start, `a value begins that is longer than ${VALUE_CHARS_MAX} characters; ${TOO_LONG}`);
     return rows;
   }
 
@@ -91,6 +96,7 @@ export class JsonValues {
   }
 
   private begin(char: string): void {
+    if (char === '/' || char === '#') this.reject(this.at, 'it has a comment, which JSON does not allow');
     if (this.array === 'closed') this.reject(this.at, 'something follows the array');
     if (char === '[' && this.array === 'none' && this.last === 'nothing') {
       this.array = 'open';
@@ -138,6 +144,7 @@ export class JsonValues {
 
 const QUOTE_OR_BRACKET = /["{}[\]]/g;
 const UNCLOSED = 'a bracket or a quote is missing, or the file is cut off';
+const TOO_LONG = 'a bracket or a quote is missing, or one object wraps the array of records';
 
 const isEscaped = (text: string, quote: number): boolean => {
   let backslashes = 0;

@@ -28,10 +28,16 @@ describe('records imported from JSON values', () => {
     expect(keysOf('{"id":1e400}{"id":1e-400}')).toEqual(['1e400', '1e-400']);
   });
 
+  test('find their key in a nested member and in another letter case, but prefer the exact name', () => {
+    const text = `{"user":{"id":9007199254740993}} {"User":{"ID":"b"}} {"user.id":"c","user":{"id":"x"}}
+      {"user":{"ID":"x","id":"d"}}`;
+    expect(recordsOf(text, { key: 'user.id' }).map(({ key }) => key)).toEqual(['9007199254740993', 'b', 'c', 'd']);
+  });
+
   test('are rejected if the key member is missing or not a valid key', () => {
     for (const text of ['{"a":1}', '5', '{"id":null}', '{"id":""}', '{"id":{}}'])
       expect(() => keysOf(text)).toThrow('it has no member "id" that is a string or number');
-    expect(() => keysOf('{"ID":1}')).toThrow('string or number; there is "ID"');
+    expect(() => keysOf('{"ID":1,"Id":2}')).toThrow('string or number; it has "ID", "Id"');
     expect(() => keysOf('{"id":"\\ud800"}')).toThrow('surrogate');
   });
 });

@@ -1,8 +1,10 @@
 import { toUSVString } from 'node:util';
 import { TypedValue, decodeOp, type RecordToAppend, type ValueInput } from '#client';
-import { CONTENT_TYPE_HEADER, JSON_TYPE, isJsonType, sameButForCase } from '#kernel';
+import { CONTENT_TYPE_HEADER, JSON_TYPE, isJsonType } from '#kernel';
 import { UsageError } from '../exit-code.js';
 import type { Row } from './json-values.js';
+import { memberPath } from './member-path.js';
+import { isObject } from './odd-rows.js';
 
 /** The contents of a row: a value · a record as `tail`, `search`, `export` and REST show it · a message of `kcat -J`. */
 export type RowShape = 'values' | 'records' | 'kcat';
@@ -10,7 +12,7 @@ export type RowShape = 'values' | 'records' | 'kcat';
 export interface RecordOptions {
   /** Null detects the shape from the first row. */
   readonly shape: RowShape | null;
-  /** Member of each value that becomes the key. */
+  /** Member of each value that becomes the key: `id`, or `user.id` for a nested one. */
   readonly key?: string;
   /** Event type of records that have none. */
   readonly type?: string;
@@ -37,12 +39,12 @@ const RECORD_MEMBERS = new Set([
   'offset',
   'logTime',
   'user',
+  'outcome',
 ]);
 /** Conditions of this kind and of higher ones name an offset (libs/wire/src/op-v1.ts). */
 const OFFSET_CONDITION = 3;
-
-const isObject = (value: unknown): value is Members =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
+/** The most member names that a message lists. */
+const NAMES_SHOWN = 10;
 
 const shapeOf = ({ value }: Row): RowShape => {
   if (!isObject(value) || !Number.isInteger(value['partition']) || !Number.isInteger(value['offset'])) return 'values';
@@ -78,19 +80,26 @@ export class RecordReader {
 }
 
 const memberKey = ({ json, value }: Row, name: string): string => {
-  const member = isObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
-  if (typeof member === 'number')
-    return Number.isSafeInteger(member) && member !== 0 ? String(member) : numberKey(memberTexts(json).get(name)!);
+  const path = memberPath(value, name);
+  const member = path?.reduce((parent, step) => (parent as Members)[step], value);
+  if (typeof member === 'number') {
+    if (Number.isSafeInteger(member) && member !== 0) return String(member);
+    return numberKey(path!.reduce((text, step) => memberTexts(text).get(step)!, json));
+  }
   if (typeof member === 'string' && member !== '') return wellFormed(member);
-  const near = isObject(value) ? sameButForCase(name, Object.keys(value)) : undefined;
-  const hint = near === undefined ? '' : `; there is ${JSON.stringify(near)}`;
+  const names = path === null && isObject(value) ? Object.keys(value).slice(0, NAMES_SHOWN) : [];
+  const hint = names.length === 0 ? '' : `; it has ${names.map((each) => JSON.stringify(each)).join(', ')}`;
   throw new UsageError(`it has no member ${JSON.stringify(name)} that is a string or number${hint}`);
 };
 
 const loggedRecord = ({ json }: Row, members: Members): RecordToAppend => {
   const unknownMember = Object.keys(members).find((name) => !RECORD_MEMBERS.has(name));
   if (unknownMember !== undefined) throw new UsageError(`a record has no member ${JSON.stringify(unknownMember)}`);
-  const { type, ttlMs, op, opBase64 } = members;
+  const { type, ttlMs, op, opBase64, outcome } = members;
+  if (outcome === 'rejected')
+    throw new UsageError(
+      'it was rejected when it was written; tideline export TOPIC FILE --log leaves such records out',
+    );
   const key = bytesOf(members, 'key');
   const headers = headersOf(members['headers']);
   const value = valueOf(bytesOf(members, 'value'), json, 'value', headers, members['offset'] !== undefined);
@@ -199,10 +208,10 @@ const encodedCommandOf = (text: unknown): RecordToAppend['op'] => {
 };
 
 /** Rejects offset conditions and transaction guards, which are meaningful only in the log that they were written to. */
-const portableOp = (op: NonNullable<RecordToAppend['op']>): RecordToAppend['op'] => {
+const portableOp = (op: { readonly name: string; readonly args: readonly Uint8Array[] }): RecordToAppend['op'] => {
   const isConditional = op.name === 'put-if' || op.name === 'del-if';
   if (op.name !== 'guard' && !(isConditional && op.args[0]?.[0] >= OFFSET_CONDITION)) return op;
-  const help = 'the view has what became of it: tideline export VIEW FILE';
+  const help = 'tideline export TOPIC FILE --log writes the accepted records without their conditions';
   throw new UsageError(`it was written under a condition (${op.name}), which holds in its own log only; ${help}`);
 };
 

@@ -9,14 +9,16 @@ import {
 import { UsageError } from '../exit-code.js';
 import type { ImportSource } from './import-source.js';
 import { RecordReader, type RecordOptions } from './record-reader.js';
-import { RowReader } from './row-reader.js';
+import { RowReader, type RowOptions } from './row-reader.js';
 import { TextReader } from './text-reader.js';
 import type { Row } from './json-values.js';
 
 /** The mark of a view's export, and its place in the file (libs/wire/src/view-export-v1.ts). */
 const EXPORT_MARK = { start: 5, text: 'TLEX' };
 
-export interface FileOptions extends RecordOptions {
+export interface FileOptions extends RecordOptions, RowOptions {
+  /** The name of the text's encoding; by default UTF-8 or UTF-16 is detected. */
+  readonly encoding?: string | undefined;
   /** Null detects the format from the beginning of the file. */
   readonly isTable: boolean | null;
 }
@@ -32,8 +34,8 @@ export async function* recordsInFile(
   source: ImportSource,
   options: FileOptions,
 ): AsyncGenerator<readonly RecordToAppend[], void, undefined> {
-  const text = new TextReader();
-  const rows = new RowReader(options.isTable);
+  const text = new TextReader(options.encoding);
+  const rows = new RowReader(options.isTable, options);
   const records = new RecordReader(options);
   const recordsOf = (given: readonly Row[]): RecordToAppend[] => given.map((row) => recordOf(records, row));
   let isFirst = true;

@@ -34,6 +34,9 @@ describe('a CSV table', () => {
     expect(rowsOf('"id"\t"name"\t"price"\n01\tAnn\t1,50\n')).toEqual([[2, ann]]);
     expect(rowsOf('sep=;\r\nid;name;price\r\n01;Ann;1,50\r\n')).toEqual([[3, ann]]);
     expect(rowsOf('id, name, price\n01, Ann, 1.50\n  \n')).toEqual([[2, { ...ann, price: '1.50' }]]);
+    expect(rowsOf('id|name|price\n01|Ann|1,50\n')).toEqual([[2, ann]]);
+    expect(rowsOf('a|b,c\nd|e,f\n')).toEqual([[2, { 'a|b': 'd|e', c: 'f' }]]);
+    expect(rowsOf('sep=^\rid^name^price\r01^Ann^1,50\r')).toEqual([[3, ann]]);
     expect(rowsOf('id\n1\n', true)).toEqual([[2, { id: '1' }]]);
   });
 
@@ -50,12 +53,25 @@ describe('a CSV table', () => {
     expect(reader.end()[0].json).toBe('{"name":"a","2026":"1","2025":"2"}');
   });
 
+  test('skips a repeated header, and takes a total only if its format is named', () => {
+    expect(rowsOf('id,n\na,1\nid,n\nb,2\n').map(([line]) => line)).toEqual([2, 4]);
+    expect(rowsOf('id,n\na,1\nTotal,1\n', true)).toHaveLength(2);
+    expect(rowsOf('firm,city\nShell,London\nTotal,Paris\n')).toHaveLength(2);
+  });
+
   test('that is malformed or ambiguous is rejected with the line and the cause', () => {
     const problems: readonly (readonly [string, RegExp])[] = [
       ['id,name\n1,Ann\n2,Bob,3\n', /^line 3: cell 3 has no name/],
       ['id,name\n1,Ann\n2\n', /^line 3: there are 1 cells, and 2 in the header/],
       ['Orders 2026,,\nid,name,qty\n1,Ann,2\n', /^line 2: .*title/],
       ['Orders 2026\n\nid,name,qty\n1,Ann,2\n', /^line 3: .*title/],
+      ['1,Ann\n2,Bob\n', /^line 1 looks like data \("1"\); say --no-header .* or --header/],
+      ['order-1,tea\norder-2,rice\n', /^line 1 looks like data \("order-1"\)/],
+      ['Ann,ann@example.com\n', /^line 1 looks like data/],
+      ['id,name,n\n1,Ann,2\n,Total:,"1,200.50"\n,,\n', /^line 3 looks like a total/],
+      ['// orders, by day\n[{"id":1}]', /^line 1 is not JSON: it has a comment/],
+      ['{"count":1,"data":[{"id":1}]}', /one object that wraps the array "data"; jq .data FILE/],
+      ['```json\n[\n{\n"id": 1,\n"n": 2\n}\n]\n```\n', /^line 1 is neither JSON nor/],
       ['id,id\n1,2\n', /two columns are called "id"/],
       ['a,b;c\n1,2;3\n', /"," and ";"; a first line sep=,/],
       ['id,name\n1,"Ann\n', /^line 2: a quote opens a cell that does not end/],

@@ -1,11 +1,14 @@
 import { UsageError } from '../exit-code.js';
 import { CsvRows, type CsvRow } from './csv-rows.js';
 import type { Row } from './json-values.js';
+import { dataCellOf, isTotal } from './odd-rows.js';
 import { isRecordTable, recordOfCells } from './record-table.js';
 
 /** The first line of a file for Excel may name the delimiter. */
-const NAMED_DELIMITER = /^sep=(.)\r?\n/;
+const NAMED_DELIMITER = /^sep=(.)(?:\r\n?|\n)/;
 const DELIMITERS = [',', ';', '\t'];
+/** This delimiter counts only if no other fits, since it is common within cells. */
+const BAR = '|';
 /** Rows that are sampled to detect the delimiter. */
 const ROWS_COMPARED = 20;
 
@@ -20,6 +23,9 @@ export const delimiterOf = (beginning: string): string | null => {
     const found = even.map(({ delimiter }) => JSON.stringify(delimiter)).join(' and ');
     throw new UsageError(`its cells may be separated by ${found}; a first line sep=${even[0].delimiter} says by which`);
   }
+  const [first = 0, ...others] = even.length === 0 ? widthsOf(beginning, BAR) : [];
+  if (first > 1 && (others.every((width) => width === first) || candidates.every(({ widths }) => widths[0] === 1)))
+    return BAR;
   return (even[0] ?? candidates[0])?.delimiter ?? null;
 };
 
@@ -36,17 +42,28 @@ const widthsOf = (beginning: string, delimiter: string): number[] => {
   }
 };
 
+export interface TableOptions {
+  /** Whether the first row names the columns; if not, they are called 1, 2 and so on. By default it must not look like data. */
+  readonly hasHeader?: boolean | undefined;
+  /** Whether a last row that looks like a total is read as any other. By default it is refused. */
+  readonly takesTotal?: boolean;
+}
+
 /**
- * Reads a table with a header into objects of strings: the meaning of a cell (01234, 1,50 or 1.234) is not guessed. An exported table of
- * records gives those records.
+ * Reads a table into objects of strings: the meaning of a cell (01234, 1,50 or 1.234) is not guessed. An exported table of records gives
+ * those records.
  */
 export class TableRows {
   private readonly csv: CsvRows;
   private header: Header | null = null;
+  private last: CsvRow | null = null;
   private isFirstPiece = true;
   private linesBefore = 0;
 
-  constructor(delimiter: string) {
+  constructor(
+    delimiter: string,
+    private readonly options: TableOptions = {},
+  ) {
     this.csv = new CsvRows(delimiter);
   }
 
@@ -60,21 +77,40 @@ export class TableRows {
 
   /** Ends the input and returns the last rows. @throws UsageError */
   end(): Row[] {
-    return this.rowsOf(this.csv.end());
+    const rows = this.rowsOf(this.csv.end());
+    const { last } = this;
+    if (last !== null && !this.options.takesTotal && isTotal(last.cells))
+      throw new UsageError(`line ${last.line} looks like a total; remove it, or import it too with --format csv`);
+    return rows;
   }
 
   private rowsOf(given: readonly CsvRow[]): Row[] {
-    const rows: Row[] = [];
-    for (const { line, cells } of given) {
-      // Spreadsheets save empty rows, too.
-      if (cells.every((cell) => cell.trim() === '')) continue;
-      const row = { line: line + this.linesBefore, cells };
-      if (this.header === null) this.header = headerOf(row);
-      else rows.push(rowOf(this.header, row));
-    }
-    return rows;
+    // Spreadsheets save empty rows, too.
+    const filled = given
+      .filter(({ cells }) => cells.some((cell) => cell.trim() !== ''))
+      .map(({ line, cells }) => ({ line: line + this.linesBefore, cells }));
+    if (filled.length === 0) return [];
+    const { hasHeader } = this.options;
+    if (this.header === null && hasHeader === undefined) assertHeader(filled.slice(0, ROWS_COMPARED));
+    const header = (this.header ??= hasHeader === false ? numberedHeader(filled[0]) : headerOf(filled.shift()!));
+    this.last = filled.at(-1) ?? this.last;
+    // Tables that were joined end to end repeat their header.
+    return filled.filter((row) => hasHeader === false || !repeats(header, row)).map((row) => rowOf(header, row));
   }
 }
+
+const assertHeader = ([first, ...below]: readonly CsvRow[]): void => {
+  const cell = dataCellOf(
+    first.cells,
+    below.map(({ cells }) => cells),
+  );
+  if (cell === null) return;
+  const help = 'say --no-header if it is a record, or --header if it names the columns';
+  throw new UsageError(`line ${first.line} looks like data (${JSON.stringify(cell)}); ${help}`);
+};
+
+const repeats = ({ cells: names }: Header, { cells }: CsvRow): boolean =>
+  names.length > 1 && names.every((name, i) => name === cells[i]?.replace(/^\ufeff/, '').trim());
 
 interface Header extends CsvRow {
   readonly isOfRecords: boolean;
@@ -82,16 +118,25 @@ interface Header extends CsvRow {
   readonly isSpaced: boolean;
 }
 
+const isSpacedRow = (cells: readonly string[]): boolean =>
+  cells.length > 1 && cells.slice(1).every((cell) => cell.startsWith(' '));
+
+const numberedHeader = ({ line, cells }: CsvRow): Header => ({
+  line,
+  cells: cells.map((_, i) => String(i + 1)),
+  isOfRecords: false,
+  isSpaced: isSpacedRow(cells),
+});
+
 const headerOf = ({ line, cells: given }: CsvRow): Header => {
   const cells = given.map((name) => name.trim());
-  const isSpaced = given.length > 1 && given.slice(1).every((name) => name.startsWith(' '));
   const names = new Set<string>();
   for (const name of cells) {
     if (name !== '' && names.has(name))
       throw new UsageError(`line ${line}: two columns are called ${JSON.stringify(name)}`);
     names.add(name);
   }
-  return { line, cells, isOfRecords: isRecordTable(cells), isSpaced };
+  return { line, cells, isOfRecords: isRecordTable(cells), isSpaced: isSpacedRow(given) };
 };
 
 const rowOf = (header: Header, { line, cells: given }: CsvRow): Row => {

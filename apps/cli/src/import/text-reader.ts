@@ -5,11 +5,40 @@ const NEWLINE = 0x0a;
 /** Bytes needed to detect the encoding: the length of a UTF-32 byte-order mark. */
 const START_BYTES = 4;
 
-/** A streaming decoder of UTF-8 or UTF-16, with or without a byte-order mark. */
+/** The encoding in which Excel and older programs for Windows save Western languages. It includes Latin-1. */
+export const WESTERN = 'windows-1252';
+
+/** The bytes of a file are not UTF-8, and no byte-order mark names another encoding. */
+export class NotUtf8Error extends UsageError {}
+
+/**
+ * Bytes that Western text in Windows-1252 does not have: unassigned ones, the UTF-8 of common letters and signs, and the long runs of other
+ * alphabets.
+ */
+const NOT_WESTERN =
+  /[\x81\x8d\x8f\x90\x9d]|[\xc2-\xc5][\x80-\xbf]|[\xe2\xef][\x80-\xbf]{2}|\xf0\x9f|[\xc0-\xff]{4}|[\x80-\xff]{6}/;
+
+/** Tells whether a file that is not UTF-8 can be taken for Windows-1252. */
+export const looksWestern = async (pieces: AsyncIterable<Buffer>): Promise<boolean> => {
+  for await (const piece of pieces) if (NOT_WESTERN.test(piece.toString('latin1'))) return false;
+  return true;
+};
+
+/** A streaming decoder of the given encoding, or else of UTF-8 or UTF-16, with or without a byte-order mark. */
 export class TextReader {
-  private start: Buffer | null = Buffer.alloc(0);
-  private decoder = new TextDecoder('utf-8', { fatal: true });
+  private start: Buffer | null;
+  private decoder: InstanceType<typeof TextDecoder>;
   private lines = 1;
+
+  /** @throws UsageError for an unknown encoding */
+  constructor(encoding?: string) {
+    this.start = encoding === undefined ? Buffer.alloc(0) : null;
+    try {
+      this.decoder = new TextDecoder(encoding, { fatal: true });
+    } catch {
+      throw new UsageError(`there is no encoding ${JSON.stringify(encoding)}; examples are windows-1250 and shift_jis`);
+    }
+  }
 
   /** @throws UsageError for bytes that are invalid in the detected encoding */
   push(piece: Buffer): string {
@@ -24,7 +53,7 @@ export class TextReader {
     try {
       return text + this.decoder.decode();
     } catch {
-      throw new UsageError(`line ${this.lines}: the file is cut off within a character`);
+      throw this.invalid(`line ${this.lines}: the file is cut off within a character`);
     }
   }
 
@@ -43,9 +72,13 @@ export class TextReader {
     } catch {
       const { encoding } = this.decoder;
       const line = this.lines + (encoding === 'utf-8' ? countValidLines(piece) : 0);
-      const help = 'if it is Latin-1 or Windows-1252: iconv -f WINDOWS-1252 -t UTF-8 FILE | tideline import -';
-      throw new UsageError(`line ${line} is not ${encoding.toUpperCase()}; ${help}`);
+      const help = '--encoding names another encoding, such as windows-1250';
+      throw this.invalid(`line ${line} is not ${encoding.toUpperCase()}; ${help}`);
     }
+  }
+
+  private invalid(message: string): UsageError {
+    return this.decoder.encoding === 'utf-8' ? new NotUtf8Error(message) : new UsageError(message);
   }
 }
 

@@ -1,0 +1,164 @@
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { Option, type Command } from 'commander';
+import type { Survey, SurveyedPartition } from '#backup';
+import { GROUPS_TOPIC, systemClock, systemRng, systemScheduler } from '#kernel';
+import { confirmClusterId } from '../confirmation.js';
+import { credentials } from '../credentials.js';
+import { UsageError } from '../exit-code.js';
+import { countText, printObject, printRows, sizeText, timeText } from '../output.js';
+import { startProgress } from '../progress.js';
+import { durationOption, formatOf, timeOption } from '../session.js';
+
+/** The time that a backup waits for a partition or a node that is away, unless --timeout is given. */
+const PATIENCE_MS = 60_000;
+
+interface DirectoryOptions {
+  readonly dataDir: string;
+  readonly catalogUrl?: string;
+}
+
+/** Adds the options that name a node's data, as `tideline start` has them. */
+const withDirectory = (command: Command, purpose: string): Command =>
+  command
+    .addOption(new Option('--data-dir <directory>', purpose).env('TIDELINE_DATA_DIR').default('./data'))
+    .addOption(
+      new Option('--catalog-url <url>', "the node's catalog, if it is not the SQLite file in the data directory").env(
+        'TIDELINE_CATALOG_URL',
+      ),
+    );
+
+const siteOf = async ({ dataDir: given, catalogUrl }: DirectoryOptions) => {
+  const [{ nodeFileSystem: fs }, { openCatalog }] = await Promise.all([import('#storage'), import('#catalog')]);
+  const dataDir = resolve(given);
+  const url = catalogUrl || `sqlite:${join(dataDir, 'catalog.sqlite')}`;
+  return { fs, dataDir, clock: systemClock, rng: systemRng, openCatalog: () => openCatalog(url) };
+};
+
+const note = (text: string): void => void process.stderr.write(`tideline: ${text}\n`);
+
+const nextSteps = (dataDir: string): string =>
+  `next: tideline start --data-dir ${dataDir}, then start the other nodes with empty data directories and --join`;
+
+/** `tideline backup`, `restore` and `salvage`. */
+export const registerBackupCommands = (program: Command): void => {
+  program
+    .command('backup')
+    .description('back the running cluster up to a folder; a further run adds only what is new; requires admin')
+    .argument('<folder>')
+    .action((folder: string, _options: unknown, command: Command) => backUp(command, resolve(folder)));
+
+  withDirectory(program.command('restore'), 'the new data directory, which must be empty')
+    .description('write a data directory from a backup, offline; it starts as the first node of a new cluster')
+    .argument('<folder>')
+    .option('--until <time>', 'restore the state at this time, such as 2026-03-01T09:00Z or "2h ago"')
+    .action((folder: string, options: DirectoryOptions & { until?: string }, command: Command) =>
+      restore(command, resolve(folder), options),
+    );
+
+  withDirectory(program.command('salvage'), 'the data directory of a stopped node')
+    .description("make one node's data directory a new cluster, offline, when most disks are lost for good")
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .action((options: DirectoryOptions & { yes?: boolean }, command: Command) => salvage(command, options));
+};
+
+const backUp = async (command: Command, root: string): Promise<void> => {
+  const format = formatOf(command);
+  const { address, timeout, tls } = command.optsWithGlobals<{ address: string; timeout: string; tls?: boolean }>();
+  const isGiven = command.getOptionValueSourceWithGlobals('timeout') !== 'default';
+  const { user = null, password, token } = credentials();
+  const secret = token ?? password;
+  const [{ SourceConnection, takeBackup }, { nodeFileSystem }] = await Promise.all([
+    import('#backup'),
+    import('#storage'),
+  ]);
+  const time = { clock: systemClock, scheduler: systemScheduler };
+  const connection = new SourceConnection({
+    ...time,
+    addresses: address.split(',').map((one) => one.trim()),
+    hasTls: tls === true,
+    credentials: secret === undefined ? null : { name: user, secret },
+    patienceMs: isGiven ? durationOption('--timeout', timeout) : PATIENCE_MS,
+  });
+  const options = { ...time, fs: nodeFileSystem, root, source: connection.source, progress: startProgress };
+  const result = await takeBackup(options).finally(() => connection.close());
+  const { run, clusterId, partitions, bytes, newBytes, externalTopics } = result;
+  if (externalTopics.length > 0) note(`topics of an external Kafka are not backed up: ${externalTopics.join(', ')}`);
+  if (format === 'json') return printObject(format, { ...result, time: timeText(result.time) });
+  const contents = `${countText(partitions, 'partition')}, ${sizeText(bytes)}, of which ${sizeText(newBytes)} are new`;
+  console.log(`${join(root, run)} has cluster ${clusterId} as of ${timeText(result.time)}: ${contents}`);
+};
+
+const restore = async (
+  command: Command,
+  root: string,
+  options: DirectoryOptions & { until?: string },
+): Promise<void> => {
+  const format = formatOf(command);
+  const until = options.until === undefined ? null : timeOption('--until', options.until);
+  const [{ restoreBackup }, { makeJoinSecret }] = await Promise.all([import('#backup'), import('#platform')]);
+  const site = await siteOf(options);
+  const { hasJoinSecret, ...result } = await restoreBackup({ ...site, root, until, progress: startProgress });
+  const secretFile = join(site.dataDir, 'join-secret');
+  if (hasJoinSecret && !existsSync(secretFile)) makeJoinSecret(secretFile);
+  const { clusterId, node, time, topics, notes } = result;
+  for (const text of notes) note(text);
+  if (until !== null && until > time) note(`the backup ends at ${timeText(time)}, before the time of --until`);
+  if (format === 'json') return printObject(format, { ...result, time: timeText(time) });
+  console.log(
+    `${site.dataDir} has ${countText(topics, 'topic')} as of ${timeText(time)}, as node ${node} of the new cluster ${clusterId}`,
+  );
+  console.log(nextSteps(site.dataDir));
+};
+
+const salvage = async (command: Command, options: DirectoryOptions & { yes?: boolean }): Promise<void> => {
+  const format = formatOf(command);
+  const { salvageDirectory } = await import('#backup');
+  const site = await siteOf(options);
+  const has = (name: string): boolean => existsSync(join(site.dataDir, name));
+  if (!options.catalogUrl && has('snapshots') && !has('catalog.sqlite'))
+    throw new UsageError(`${site.dataDir} has snapshots and no catalog.sqlite: name the node's --catalog-url`);
+  let surveyed: Survey | null = null;
+  const confirm = async (survey: Survey): Promise<void> => {
+    surveyed = survey;
+    if (format === 'table') printSurvey(survey);
+    else if (!options.yes) printObject(format, { ...survey });
+    if (!options.yes) await confirmClusterId('salvage', survey.clusterId);
+  };
+  const clusterId = await salvageDirectory({ ...site, confirm });
+  if (format === 'json') return printObject(format, { ...surveyed!, newClusterId: clusterId });
+  console.log(`${site.dataDir} is the only node of the new cluster ${clusterId}\n${nextSteps(site.dataDir)}`);
+};
+
+const lackOf = ({ log, damage, view }: SurveyedPartition): string | null => {
+  if (log !== null) return view === 'missing' ? 'its view: the log is trimmed, and there is no snapshot' : null;
+  const why = damage ?? 'no replica is on this disk';
+  return view === 'snapshot'
+    ? `its records (${why}); a snapshot has its entries`
+    : `everything (${why}); it starts empty`;
+};
+
+const printSurvey = ({ clusterId, node, others, users, partitions }: Survey): void => {
+  console.log(
+    `node ${node} of cluster ${clusterId}: ${countText(users, 'user')}, ${countText(partitions.length, 'partition')}`,
+  );
+  const rowOf = (surveyed: SurveyedPartition): Record<string, unknown> => {
+    const { topic, partition, log } = surveyed;
+    return {
+      partition: topic === GROUPS_TOPIC ? 'consumer groups' : `${topic}/${partition}`,
+      offsets: log && `${log.firstOffset} … ${log.lastOffset}`,
+      until: log && timeText(log.logTime),
+      lacks: lackOf(surveyed),
+    };
+  };
+  printRows('table', partitions.map(rowOf));
+  console.log(
+    'Writes after these times are lost, even acknowledged ones. Of several disks, salvage the one with the latest.',
+  );
+  if (partitions.some(({ view }) => view === 'missing'))
+    console.log('A backup has the snapshots that those views need: see tideline restore.');
+  if (others.length > 0)
+    console.log(
+      `Refused for good: ${others.length === 1 ? 'node' : 'nodes'} ${others.join(', ')}. Switch them off first.`,
+    );
+};

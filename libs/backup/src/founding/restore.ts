@@ -1,0 +1,324 @@
+import { ALL_SLOTS, type Catalog } from '#catalog';
+import { ClusterMetadata, type TopicEntry } from '#cluster';
+import { topicIdOf } from '#command-log';
+import {
+  GROUPS_TOPIC,
+  META_GROUP,
+  NO_TERM,
+  TidelineError,
+  asNodeId,
+  asPartitionId,
+  nodeOfCopy,
+  type NodeId,
+  type PartitionId,
+} from '#kernel';
+import { LOG_TIME_LEAD_MS, configurationOf } from '#replica';
+import { UNFINISHED_FILE, createPath, openDataDirectory } from '#storage';
+import { batchFirstOffset, batchIsControl, batchLogTime } from '#wire';
+import { decodeArchived } from '../format/archive-file-v1.js';
+import {
+  checkFile,
+  itemsOf,
+  piecesOf,
+  readWhole,
+  removeTree,
+  writePieces,
+  type BackupFolder,
+} from '../format/backup-files.js';
+import { NO_PROGRESS, forEachAtOnce, overlapping, withByteProgress, type StartProgress } from '../format/long-work.js';
+import {
+  bytesOf,
+  filesOf,
+  listRunFolders,
+  listRuns,
+  readManifest,
+  type BackedUpLog,
+  type Manifest,
+  type SnapshotFile,
+} from '../format/manifest-v1.js';
+import { foundCluster, levelOf, markUnfinished, unfinishedCommand, withLog, type Site } from './found-cluster.js';
+import { RestorePlan, timeText } from './restore-plan.js';
+import { archiveNameOf, hostNameOf, snapshotFileOf, topicFolderOf } from './snapshot-folders.js';
+import { isUnpublishedFence } from './split-logs.js';
+
+const LOGS_AT_ONCE = 4;
+/** An upper bound of the difference between the log times of two partitions, even just after their leaders have changed. */
+const SKEW_MS_MAX = 2 * LOG_TIME_LEAD_MS;
+/** Names that a data directory may have and still count as empty. */
+const HARMLESS_NAMES = ['lock', 'lock.sqlite', 'join-secret', 'lost+found'];
+
+export interface RestoreOptions extends Site {
+  /** The folder of the backup. */
+  readonly root: string;
+  /** The time whose state is wanted, in ms since 1970; null: that of the last run. */
+  readonly until: number | null;
+  /** Opens the catalog that the node will use. It is called once the directory is known to be empty. */
+  readonly openCatalog: () => Promise<Pick<Catalog, 'snapshots' | 'archive' | 'close'>>;
+  readonly progress?: StartProgress;
+}
+
+export interface RestoreResult {
+  readonly clusterId: string;
+  readonly node: NodeId;
+  /** The log time whose state the directory has. */
+  readonly time: number;
+  readonly topics: number;
+  readonly bytes: number;
+  readonly hasJoinSecret: boolean;
+  readonly notes: readonly string[];
+}
+
+interface PlannedPartition {
+  readonly topic: TopicEntry;
+  readonly topicId: string;
+  readonly partition: PartitionId;
+  readonly files: BackedUpLog;
+}
+
+/**
+ * Writes a data directory from a backup, as the only node of a new cluster. All files that it needs are checked before it writes any.
+ * @throws (rejects) TidelineError `storage-damaged` · `unsupported-version` · `directory-locked` · `bad-option` · `storage-full`
+ */
+export const restoreBackup = async (options: RestoreOptions): Promise<RestoreResult> => {
+  const { fs, dataDir, progress = NO_PROGRESS } = options;
+  let lock = fs.existsSync(dataDir) ? lockEmpty(options) : null;
+  try {
+    const restore = await Restore.plan(options);
+    const files = restore.logs.flatMap(filesOf);
+    const bytes = bytesOf(files);
+    await withByteProgress({ progress, label: 'checking', bytes }, (add) =>
+      forEachAtOnce(files, LOGS_AT_ONCE, (file) => checkFile(options, file, add)),
+    );
+    createPath(fs, dataDir);
+    lock ??= lockEmpty(options);
+    const isRepeated = unfinishedCommand(options) !== null;
+    for (const name of namesIn(options)) if (name !== UNFINISHED_FILE) removeTree(fs, `${dataDir}/${name}`);
+    const { free } = fs.roomSync(dataDir);
+    if (free < bytes) throw new TidelineError('storage-full', `${dataDir} has ${free} bytes free, and needs ${bytes}`);
+    const catalog = await options.openCatalog();
+    try {
+      if (!isRepeated) await restore.assertUnused(catalog);
+      markUnfinished(options, 'restore');
+      const clusterId = await withByteProgress({ progress, label: 'restoring', bytes }, (add) =>
+        restore.write(catalog, add),
+      );
+      return { ...restore.result, clusterId, bytes };
+    } finally {
+      await catalog.close();
+    }
+  } finally {
+    lock?.release();
+  }
+};
+
+const namesIn = ({ fs, dataDir }: Site): string[] =>
+  fs.readdirSync(dataDir).filter((name) => !HARMLESS_NAMES.includes(name));
+
+/** Locks the directory, which must be empty, or hold only what an interrupted restore has left. */
+const lockEmpty = (site: Site): { release(): void } => {
+  const { fs, dataDir } = site;
+  const [other] = unfinishedCommand(site) === 'restore' ? [] : namesIn(site);
+  // A directory that was never a node's does not get the lock's file.
+  const lock = other === undefined || fs.existsSync(`${dataDir}/lock.sqlite`) ? fs.lockSync(dataDir) : null;
+  if (other === undefined) return lock!;
+  lock?.release();
+  throw new TidelineError('bad-option', `${dataDir} is not empty, it has ${other}: name an empty or a new directory`);
+};
+
+/** Returns the first run that covers the time, and the one before it. */
+const runsAround = ({ fs, root }: BackupFolder, until: number | null): [Manifest, Manifest | null] => {
+  const runs = fs.existsSync(root) ? listRuns(fs, root) : [];
+  if (runs.length === 0) throw new TidelineError('bad-option', `${root} has no finished backup`);
+  let covering = readManifest(fs, root, runs.pop()!);
+  while (until !== null && until < covering.time && runs.length > 0) {
+    const before = readManifest(fs, root, runs.pop()!);
+    if (before.time < until) return [covering, before];
+    covering = before;
+  }
+  return [covering, null];
+};
+
+class Restore {
+  private readonly node: NodeId;
+  private readonly partitions: readonly PlannedPartition[];
+  /** The earliest log time of all records that are left out. */
+  private firstDropped = Infinity;
+
+  private constructor(
+    private readonly options: RestoreOptions,
+    private readonly manifest: Manifest,
+    private readonly plan: RestorePlan,
+    private readonly metadata: ClusterMetadata,
+    lastNode: number,
+  ) {
+    this.node = asNodeId(lastNode + 1);
+    this.partitions = [...metadata.topics.values()].flatMap((topic) =>
+      topic.partitions.map((group, partition) => ({
+        topic,
+        topicId: topicIdOf(manifest.clusterId, topic.partitions[0]),
+        partition: asPartitionId(partition),
+        files: plan.filesOf(group, `${topic.name}/${partition}`),
+      })),
+    );
+  }
+
+  /** Reads the metadata as of the time, which says what logs there are. */
+  static async plan(options: RestoreOptions): Promise<Restore> {
+    const [covering, before] = runsAround(options, options.until);
+    const plan = new RestorePlan(covering, before, Math.min(options.until ?? Infinity, covering.time));
+    const metadata = new ClusterMetadata();
+    let lastNode = 0;
+    let startTime = Infinity;
+    for (const file of plan.filesOf(META_GROUP, 'the metadata').batches) {
+      await checkFile(options, file);
+      for await (const batches of itemsOf(options, file)) {
+        for (const batch of batches) {
+          if (!batchIsControl(batch)) startTime = Math.min(startTime, batchLogTime(batch));
+          if (batchLogTime(batch) <= plan.until) metadata.apply(Buffer.from(batch));
+          const { voters = [], learners = [] } = configurationOf(batch)?.configuration ?? {};
+          lastNode = Math.max(lastNode, ...[...voters, ...learners].map(nodeOfCopy));
+        }
+      }
+    }
+    if (plan.until < startTime) {
+      const message = `the backup does not reach back to ${timeText(plan.until)}: its cluster began at ${timeText(startTime)}`;
+      throw new TidelineError('bad-option', message);
+    }
+    for (const { name, growth } of metadata.topics.values())
+      if (growth !== undefined) plan.notes.push(`the split of ${name} was in progress, and is cancelled`);
+    const newest = listRunFolders(options.fs, options.root).at(-1)!;
+    if (!listRuns(options.fs, options.root).includes(newest))
+      plan.notes.push(`run ${newest} is left out, because it was not copied to its end`);
+    return new Restore(options, covering, plan, metadata, Math.max(lastNode, ...metadata.members.nodes.keys()));
+  }
+
+  private get metadataFiles(): BackedUpLog {
+    return this.plan.filesOf(META_GROUP, 'the metadata');
+  }
+
+  get logs(): BackedUpLog[] {
+    return [this.metadataFiles, ...this.partitions.map(({ files }) => files)];
+  }
+
+  get result(): Omit<RestoreResult, 'clusterId' | 'bytes'> {
+    const { node, plan, metadata, manifest } = this;
+    const topics = [...metadata.topics.keys()].filter((name) => name !== GROUPS_TOPIC).length;
+    return { node, time: plan.until, topics, hasJoinSecret: manifest.hasJoinSecret, notes: plan.notes };
+  }
+
+  /** A database that the old cluster has used holds its later entries under the same names. */
+  async assertUnused({ snapshots, archive }: Pick<Catalog, 'snapshots' | 'archive'>): Promise<void> {
+    let isUsed = (await snapshots.list()).length > 0;
+    for (const { topic, topicId } of this.partitions.filter(({ partition }) => partition === 0))
+      isUsed ||= (await archive.query({ view: archiveNameOf(topicId, topic.name), limit: 1 })).entries.length > 0;
+    if (isUsed) throw new TidelineError('bad-option', 'the database of --catalog-url is not empty: name a new one');
+  }
+
+  /** Resolves with the id of the new cluster. */
+  async write(catalog: Pick<Catalog, 'snapshots' | 'archive'>, onWritten: (bytes: number) => void): Promise<string> {
+    const { options, node, metadata, plan } = this;
+    // A directory gets its node.meta before its first log.
+    openDataDirectory({ ...options, directory: options.dataDir, isLockedByFounder: true }).close();
+    await this.writeLog({ files: this.metadataFiles }, plan.until, onWritten);
+    this.firstDropped = Infinity;
+    const isGroups = ({ topic }: PlannedPartition): boolean => topic.name === GROUPS_TOPIC;
+    const others = this.partitions.filter((partition) => !isGroups(partition));
+    await forEachAtOnce(others, LOGS_AT_ONCE, (partition) => this.writeLog(partition, plan.until, onWritten));
+    for (const { files } of this.partitions.filter(isGroups))
+      await this.writeLog({ files }, this.groupsUntil(files), onWritten);
+    for (const partition of this.partitions) {
+      for (const file of partition.files.snapshots) await this.writeSnapshot(partition, file, catalog);
+      await this.writeArchive(partition, catalog);
+      onWritten(bytesOf([...partition.files.snapshots, ...partition.files.archive]));
+    }
+    const copies = new Map(this.partitions.map(({ files }) => [files.group, node]));
+    const offset = this.logs.reduce((most, { batches }) => Math.max(most, batches.at(-1)?.lastOffset ?? 0), 0);
+    const latest = { logTime: plan.until, offset };
+    return foundCluster(options, { clusterId: this.manifest.clusterId, node, metadata, copies, latest });
+  }
+
+  /**
+   * A consumer commits after it has written its effects, but the commit may have the earlier log time. So the groups go back to before any
+   * write that is left out. The end of a run needs no such care: the backup has read the groups first.
+   */
+  private groupsUntil(files: BackedUpLog): number {
+    const { plan } = this;
+    if (plan.isWholeRun) return plan.until;
+    return Math.max(plan.reachOf(files), Math.min(plan.until, this.firstDropped - SKEW_MS_MAX));
+  }
+
+  private writeLog(
+    { files, topic }: { readonly files: BackedUpLog; readonly topic?: TopicEntry },
+    until: number,
+    onWritten: (bytes: number) => void,
+  ): Promise<void> {
+    const { options } = this;
+    return withLog(options, { group: files.group, name: this.node }, async (log) => {
+      if (files.base !== null) await log.install(readWhole(options, files.base));
+      const { baseOffset } = log;
+      let hasEnded = false;
+      const isKept = (batch: Buffer): boolean => {
+        hasEnded ||= batchLogTime(batch) > until || (topic !== undefined && isUnpublishedFence(batch, topic));
+        if (hasEnded && !batchIsControl(batch)) this.firstDropped = Math.min(this.firstDropped, batchLogTime(batch));
+        return !hasEnded && batchFirstOffset(batch) > baseOffset;
+      };
+      for (const file of files.batches) {
+        await overlapping(itemsOf(options, file), (batches) => {
+          onWritten(batches.reduce((sum, { length }) => sum + length, 0));
+          return log.append(batches.filter(isKept));
+        });
+      }
+      if (files.snapshots.some(({ offset }) => offset > log.lastOffset))
+        throw new TidelineError('bad-option', `${files.name} was being split at that time: name a later one`);
+      await log.commit(levelOf(this.metadata));
+    });
+  }
+
+  private async writeSnapshot(
+    { topicId, partition }: PlannedPartition,
+    file: SnapshotFile,
+    { snapshots }: Pick<Catalog, 'snapshots'>,
+  ): Promise<void> {
+    const { options } = this;
+    const { view, offset, logTime, digest, createdAt, hasArchive, snapshotBytes: bytes } = file;
+    const folder = `${topicFolderOf(options.dataDir, topicId)}/${view}-${partition}`;
+    const path = `${folder}/${snapshotFileOf(offset)}`;
+    createPath(options.fs, folder);
+    await writePieces(options.fs, path, piecesOf(options, { ...file, bytes }));
+    options.fs.syncDirectorySync(folder);
+    await snapshots.add({
+      view,
+      partition,
+      slot: ALL_SLOTS,
+      host: hostNameOf(this.node),
+      offset,
+      term: NO_TERM,
+      logTime,
+      digest,
+      bytes,
+      path,
+      createdAt,
+      verified: true,
+      slotTable: readWhole(options, file, bytes),
+      archivedUntil: hasArchive ? logTime : null,
+      archiveIncomplete: false,
+    });
+  }
+
+  private async writeArchive(
+    { topicId, partition, files }: PlannedPartition,
+    { archive }: Pick<Catalog, 'archive'>,
+  ): Promise<void> {
+    for (const file of files.archive) {
+      const view = archiveNameOf(topicId, file.view);
+      for await (const items of itemsOf(this.options, file)) {
+        const entries = items.map((item) => ({ ...decodeArchived(Buffer.from(item)), view, partition }));
+        await archive.write(entries, (refused) =>
+          this.plan.notes.push(
+            `the database refuses ${refused.length} archived entries of ${files.name}: ${refused[0].reason}`,
+          ),
+        );
+      }
+    }
+  }
+}

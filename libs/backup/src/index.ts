@@ -1,0 +1,5 @@
+export { restoreBackup, type RestoreResult } from './founding/restore.js';
+export { salvageDirectory, type Survey, type SurveyedPartition } from './founding/salvage.js';
+export { takeBackup, type BackupResult } from './taking/backup.js';
+export { SourceConnection, type BackupSource } from './taking/source.js';
+export { isBackup, verifyBackup, type BackupReport } from './verify.js';
