@@ -51,6 +51,7 @@ export const plainKey = (key: string): string | null => {
 export interface ShownValue {
   readonly value?: unknown;
   readonly valueBase64?: string;
+  readonly contentType?: string;
 }
 
 /** Returns the Base64 of a binary value. A text with a wrong content type may have both fields, and counts as text. */

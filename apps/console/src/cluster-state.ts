@@ -1,100 +1,7 @@
-import { signal } from '@preact/signals';
+import { computed, signal } from '@preact/signals';
+import type { Cluster, Topic, View } from '#api';
 import { Problem, getJson } from './api';
-
-export interface Partition {
-  readonly partition: number;
-  readonly leader: number;
-  readonly term: number;
-  readonly replicas: readonly number[];
-  readonly learners: readonly number[];
-  /** Null if no node answered in time. The same holds for `logStartOffset`. */
-  readonly commitOffset: number | null;
-  readonly logStartOffset: number | null;
-}
-
-export interface ViewSettings {
-  readonly archive: boolean;
-  readonly defaultTtlMs: number | null;
-  readonly maxIdleMs: number | null;
-  readonly maxEntries: number | null;
-  readonly maxBytes: number | null;
-}
-
-export interface Topic {
-  readonly name: string;
-  readonly copies: number;
-  readonly retention: 'state' | { readonly ms: number | null; readonly bytes: number | null };
-  readonly view: ViewSettings & { readonly kind: 'map' | 'none' };
-  readonly partitions: readonly Partition[];
-}
-
-export interface View {
-  readonly view: string;
-  readonly topic: string;
-  readonly kind: 'map' | 'projection';
-  readonly entries?: number;
-  readonly bytes?: number;
-  readonly lag?: number;
-  readonly settings?: ViewSettings | null;
-  readonly restoring?: readonly {
-    readonly partition: number;
-    readonly phase?: string;
-    readonly percent?: number;
-    readonly problem: string | null;
-  }[];
-  readonly version?: number;
-  readonly state?: 'live' | 'building' | 'halted' | 'rejected';
-  readonly building?: { readonly version: number; readonly percent: number; readonly etaSeconds: number | null } | null;
-  readonly halted?: readonly { readonly partition: number; readonly offset: number; readonly reason: string }[];
-  readonly deadLetters?: number;
-  readonly rejection?: string;
-}
-
-export interface ClusterNode {
-  readonly id: number;
-  readonly state: string;
-  readonly since: string | null;
-  readonly region: string;
-  readonly zone: string;
-  readonly addresses: Readonly<Record<string, string>>;
-  readonly leads: number;
-  readonly copies: number;
-  readonly viewBytes: number | null;
-  readonly memory: { readonly free: number; readonly size: number } | null;
-  readonly disk: { readonly free: number; readonly size: number } | null;
-  readonly fullInDays: number | null;
-  readonly version: string;
-}
-
-export interface Cluster {
-  readonly id: string;
-  /** The level that all nodes understand. */
-  readonly level: number;
-  readonly node: number;
-  readonly nodes: readonly ClusterNode[];
-  readonly topics: readonly {
-    readonly name: string;
-    readonly copies: number;
-    readonly partitions: readonly {
-      readonly partition: number;
-      readonly leader: number;
-      readonly replicas: readonly number[];
-      readonly learners: readonly number[];
-      readonly hosts: readonly number[];
-      readonly ends: readonly { readonly node: number; readonly offset: number }[];
-    }[];
-  }[];
-  readonly moves: readonly {
-    readonly topic: string;
-    readonly partition: number;
-    readonly from: number | null;
-    readonly to: number | null;
-    readonly percent: number;
-  }[];
-  readonly problems: readonly { readonly code: string; readonly detail: string }[];
-  /** Newest first. */
-  readonly events: readonly { readonly at: string; readonly code: string; readonly detail: string }[];
-}
+import { sizeText } from './display';
 
 export interface Check {
   readonly name: string;
@@ -108,10 +15,28 @@ export const cluster = signal<Cluster | null>(null);
 export const checks = signal<readonly Check[] | null>(null);
 /** The error of each resource whose last request failed. */
 export const problems = signal<Partial<Record<'topics' | 'views' | 'cluster', Problem>>>({});
-/** Records per second in the last minutes, by topic, newest last. */
+/** The growth of each topic's offsets per second in the last minutes, newest last. */
 export const rates = signal<ReadonlyMap<string, readonly number[]>>(new Map());
 /** Records not yet applied in the last minutes, by view, newest last. */
 export const lags = signal<ReadonlyMap<string, readonly number[]>>(new Map());
+
+/** The bytes on disk of each topic's partitions, each by its largest replica. Only users who may see the cluster have them. */
+const partitionBytes = computed(
+  (): ReadonlyMap<string, readonly number[]> =>
+    new Map(
+      cluster.value?.topics.map(({ name, partitions }) => [
+        name,
+        partitions.map(({ ends }) => Math.max(0, ...ends.map(({ bytes = 0 }) => bytes))),
+      ]),
+    ),
+);
+
+/** Formats the size on disk of one replica of a topic, or of one of its partitions. */
+export const diskText = (topic: string, partition?: number): string => {
+  const sizes = partitionBytes.value.get(topic);
+  if (sizes === undefined) return '–';
+  return sizeText(partition === undefined ? sizes.reduce((sum, bytes) => sum + bytes, 0) : (sizes[partition] ?? 0));
+};
 
 const POLL_MS = 2000;
 /** The pause between two polls is at least this multiple of the time that a poll took. */

@@ -31,7 +31,7 @@ export const recordCommands = (topic: string, partition: number, offset: number)
 });
 
 /** `path` is the URL of the search that the page shows. */
-export const logCommands = (path: string, topic: string, filter: RecordFilter): Commands => {
+export const logCommands = (path: string, topic: string, filter: RecordFilter, raw = false): Commands => {
   const { contains, key, keyPrefix, type, where } = filter;
   const options = Object.entries({ key, prefix: keyPrefix, type, where }).flatMap(([name, given]) =>
     given === null ? [] : [`--${name} ${shellWord(given)}`],
@@ -39,7 +39,7 @@ export const logCommands = (path: string, topic: string, filter: RecordFilter): 
   const words = ['npx tideline search', topic, ...(contains === null ? [] : [shellWord(contains)]), ...options];
   return {
     curl: curl(path),
-    tideline: words.join(' '),
-    typescript: `for await (const record of client.tail(${JSON.stringify(topic)}, { from: 'earliest' })) console.log(record.offset);`,
+    tideline: [...words, ...(raw ? ['--raw'] : [])].join(' '),
+    typescript: `for await (const record of client.tail(${JSON.stringify(topic)}, { from: 'earliest'${raw ? ', raw: true' : ''} })) console.log(record.offset);`,
   };
 };

@@ -1,5 +1,6 @@
 import { signal } from '@preact/signals';
 import { bytesOnly, sizeOfBase64, type ShownValue } from './bytes';
+import { collectionOf } from './collections';
 import { textOf } from './exact-json';
 import { timeOf } from './time-field';
 
@@ -52,9 +53,12 @@ export const spanText = (ms: number): string => {
 /** Characters of a value in a row of a list. */
 const ROW_TEXT = 240;
 
-/** Formats a value on one line. */
+/** Formats a value on one line. A collection is described by its type and size. */
 export const valueLine = (item: ShownValue): string => {
   const bytes = bytesOnly(item);
+  const collection = collectionOf(item.contentType);
+  if (collection !== null)
+    return `${collection.name} of ${sizeText(bytes === undefined ? new Blob([String(item.value)]).size : sizeOfBase64(bytes))}`;
   if (bytes !== undefined) return `${sizeText(sizeOfBase64(bytes))} of bytes`;
   const { value } = item;
   const text = typeof value === 'string' ? value.slice(0, ROW_TEXT) : textOf(value).slice(0, ROW_TEXT);

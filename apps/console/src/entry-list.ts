@@ -1,17 +1,21 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { Problem, getJson } from './api';
 import { keyAfterFolder, keyOf } from './bytes';
-import { ROW_HEIGHT } from './parts/rows';
+import { rowHeight } from './parts/rows';
 import { path } from './record-log';
 
 /** Entries are listed by key, as folders of keys with a common prefix, or by expiry time. */
 export type ListOrder = 'keys' | 'tree' | 'expiry';
+
+/** The parameters of a lookup, or of a range in a sorted index. */
+export type IndexQuery = Readonly<Record<string, string | null>>;
 
 export interface Entry {
   readonly key?: string;
   readonly keyBase64?: string;
   readonly value?: unknown;
   readonly valueBase64?: string;
+  readonly contentType?: string;
   readonly offset?: number;
   readonly expiresAt?: string;
   /** The common prefix of the keys that this row stands for. The row's own key sorts after them. */
@@ -81,7 +85,7 @@ const ABORTED = new AbortController();
 ABORTED.abort();
 
 /** Loads the entries of a view page by page, and refreshes the visible rows every two seconds. */
-export const useEntries = (view: string, prefix: string, order: ListOrder) => {
+export const useEntries = (view: string, prefix: string, order: ListOrder, byIndex: IndexQuery | null = null) => {
   const [entries, setEntries] = useState<readonly Entry[]>([]);
   const [problem, setProblem] = useState<Problem | null>(null);
   const [complete, setComplete] = useState(false);
@@ -92,7 +96,7 @@ export const useEntries = (view: string, prefix: string, order: ListOrder) => {
   shown.current = entries;
   const ended = useRef(ABORTED);
   const readPage: Read = async (after, limit) => {
-    const query = { prefix, values: 'true', limit: String(limit), cursor: after };
+    const query = { ...(byIndex ?? { prefix }), values: 'true', limit: String(limit), cursor: after };
     return (await getJson<Page>(path(`/v1/views/${encodeURIComponent(view)}/entries`, query), ended.current.signal))
       .data;
   };
@@ -127,7 +131,16 @@ export const useEntries = (view: string, prefix: string, order: ListOrder) => {
   const refresh = (): Promise<void> =>
     guarded(async () => {
       const all = shown.current;
-      const seen = order === 'expiry' ? 0 : Math.floor(top.current / ROW_HEIGHT);
+      if (byIndex !== null) {
+        // Entries move within an index, so a short list is read again as a whole, and a long one stays as it is.
+        if (all.length > SORTED_PAGE) return;
+        const whole = await read('', Math.max(all.length, PAGE));
+        cursor.current = whole.cursor;
+        setComplete(whole.cursor === null);
+        setEntries(whole.entries);
+        return;
+      }
+      const seen = order === 'expiry' ? 0 : Math.floor(top.current / rowHeight.value);
       const first = Math.max(0, Math.min(all.length - 1, seen));
       const before = first === 0 ? '' : keyOf(all[first - 1]);
       const page = await read(before, REFRESHED);
@@ -160,6 +173,6 @@ export const useEntries = (view: string, prefix: string, order: ListOrder) => {
       clearInterval(timer);
       ended.current.abort();
     };
-  }, [view, prefix, order]);
+  }, [view, prefix, order, JSON.stringify(byIndex)]);
   return { entries, problem, complete, more, refresh, scrolled: (to: number) => (top.current = to) };
 };

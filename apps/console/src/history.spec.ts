@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { mergeHistories, type NodeHistory } from './history';
+import type { NodeHistory } from '#api';
+import { mergeHistories } from './history';
 
 const STEP_MS = 10_000;
 const NOON = Date.parse('2026-03-01T12:00:00.000Z');
@@ -48,9 +49,9 @@ test('the newest step is shown once all nodes have it, without waiting for a nod
   expect(mergeHistories([nodeHistory(1, 3, { writes: [1, 1] }), wrong]).times.at(-1)).toBe(NOON - STEP_MS);
 });
 
-test('the time shown grows from five minutes to an hour', () => {
+test('the time shown grows from a minute to an hour', () => {
   const minutes = (count: number): number =>
     mergeHistories([nodeHistory(1, 0, { writes: Array<number>(count).fill(1) })]).times.length / 6;
-  expect([1, 60, 360, 400].map(minutes)).toEqual([5, 10, 60, 60]);
+  expect([1, 60, 360, 400].map(minutes)).toEqual([1, 10, 60, 60]);
   expect(mergeHistories([]).times).toEqual([]);
 });

@@ -1,3 +1,5 @@
+import type { NodeHistory } from '#api';
+
 /** The way to combine each series over nodes, topics, views or groups. The names are those of `GET /v1/history`. */
 const COMBINE = {
   recordsIn: 'sum',
@@ -18,22 +20,6 @@ const COMBINE = {
 
 export type SeriesName = keyof typeof COMBINE;
 
-/** The answer of one node to `GET /v1/history`. */
-export interface NodeHistory {
-  /** Null for a gateway that runs as a process of its own. */
-  readonly node: number | null;
-  readonly stepMs: number;
-  /** The time of the newest values. */
-  readonly at: string;
-  readonly series: readonly {
-    readonly name: string;
-    /** The topic, view or group; null: the whole node. */
-    readonly of: string | null;
-    /** The values, oldest first; null for a step without a value. */
-    readonly values: readonly (number | null)[];
-  }[];
-}
-
 export interface Line {
   readonly name: SeriesName;
   /** The topic, view or group; undefined: all of them together. */
@@ -48,8 +34,8 @@ export interface MergedHistory {
 }
 
 const VALUES_MAX = 360;
-/** Five minutes of values: the shortest time axis, for a node that has just started. */
-const VALUES_MIN = 30;
+/** One minute of values: the shortest time axis, for a node that has just started. */
+const VALUES_MIN = 6;
 
 const combined = (name: SeriesName, one: number | null, other: number): number => {
   if (one === null) return other;

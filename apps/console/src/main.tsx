@@ -1,7 +1,7 @@
 import { effect, signal } from '@preact/signals';
 import { render, type JSX } from 'preact';
 import { getJson, loginNeeded, unreachableSince, user } from './api';
-import { cluster, startPolling, topics } from './cluster-state';
+import { checks, cluster, startPolling, topics } from './cluster-state';
 import { inUtc, timeText } from './display';
 import { KEYS, listenForKeys } from './keyboard';
 import { Archive } from './pages/archive';
@@ -59,9 +59,17 @@ const Page = (): JSX.Element => {
 
 const Health = (): JSX.Element => {
   if (unreachableSince.value !== null)
-    return <State is="bad">No answer, data is of {timeText(unreachableSince.value).slice(0, 8)}</State>;
+    return <State is="bad">No answer since {timeText(unreachableSince.value).slice(0, 8)}</State>;
   const { nodes = [], problems = [] } = cluster.value ?? {};
   const up = nodes.filter(({ state }) => state !== 'away').length;
+  const failed = checks.value?.filter(({ ok }) => !ok).length ?? 0;
+  // A node that is away explains more than the checks that fail because of it.
+  if (failed > 0 && up === nodes.length)
+    return (
+      <a href={link([])}>
+        <State is="bad">{failed === 1 ? 'One check fails' : `${failed} checks fail`}</State>
+      </a>
+    );
   // A user without the right to see the cluster still learns whether it answers.
   if (nodes.length === 0)
     return topics.value ? <State is="good">Connected</State> : <State is="busy">Connecting</State>;

@@ -1,7 +1,8 @@
 import { signal } from '@preact/signals';
+import type { SearchPage, Topic } from '#api';
 import { Problem, getJson } from './api';
 import type { RecordFilter } from './filter';
-import { LogRow, type LogRecord } from './records';
+import { LogRow } from './records';
 import { readEvents, type StreamEvent } from './stream';
 
 export interface LogQuery {
@@ -10,16 +11,8 @@ export interface LogQuery {
   readonly filter: RecordFilter;
   readonly from: string | null;
   readonly to: string | null;
-}
-
-interface TopicEnds {
-  readonly partitions: readonly { readonly partition: number; readonly commitOffset: number | null }[];
-}
-interface SearchPage {
-  readonly records: readonly LogRecord[];
-  readonly cursor: string | null;
-  readonly searched: number;
-  readonly total: number;
+  /** Whether guards and rejected writes are shown, too. */
+  readonly raw?: boolean;
 }
 
 /** The most rows that are shown, and the most that are buffered while the log is paused. */
@@ -106,7 +99,7 @@ export class RecordLog {
   }
 
   /** Returns the stream's lag in offsets. With a filter it is 0, since the server then reports the position only now and then. */
-  behind(ends: TopicEnds['partitions']): number {
+  behind(ends: Topic['partitions']): number {
     if (Object.values(this.query.filter).some((part) => part !== null)) return 0;
     const seen = new Map(this.position.split(',').map((text) => text.split(':') as [string, string]));
     return ends.reduce((sum, { partition, commitOffset }) => {
@@ -144,7 +137,7 @@ export class RecordLog {
     const { topic, partition, to } = this.query;
     const { signal: ended } = this.loading;
     try {
-      const { data } = await getJson<TopicEnds>(`/v1/topics/${encodeURIComponent(topic)}`, ended);
+      const { data } = await getJson<Topic>(`/v1/topics/${encodeURIComponent(topic)}`, ended);
       if (ended.aborted) return;
       const asked = data.partitions.filter((each) => partition === null || String(each.partition) === partition);
       // A partition without a leader cannot be read; its tail is tried again until it has one.
@@ -166,17 +159,17 @@ export class RecordLog {
   }
 
   searchPath(cursor: string | null = null): string {
-    const { topic, partition, filter, from, to } = this.query;
-    const asked = { partition, ...filter, from, to, limit: String(PAGE), cursor };
+    const { topic, partition, filter, from, to, raw } = this.query;
+    const asked = { partition, ...filter, from, to, raw: raw ? 'true' : null, limit: String(PAGE), cursor };
     return path(`/v1/topics/${encodeURIComponent(topic)}/search`, asked);
   }
 
   /** Reads the tail from the position until the page is closed, hidden, or has been paused for long. */
   private async follow(): Promise<void> {
-    const { topic, partition, filter } = this.query;
+    const { topic, partition, filter, raw } = this.query;
     const stream = new AbortController();
     this.stream = stream;
-    const asked = { partition, ...filter, lastEventId: this.position };
+    const asked = { partition, ...filter, raw: raw ? 'true' : null, lastEventId: this.position };
     try {
       await readEvents(path(`/v1/topics/${encodeURIComponent(topic)}/tail`, asked), stream.signal, (events) => {
         if (this.state.value === 'connecting') this.state.value = 'live';

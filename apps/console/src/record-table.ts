@@ -1,5 +1,5 @@
+import type { LogRecord } from '#api';
 import { textOf } from './exact-json';
-import type { LogRecord } from './records';
 
 /**
  * Records as the CSV that `tideline export --log` writes and `tideline import` reads: see apps/cli/src/import/record-table.ts.

@@ -1,21 +1,13 @@
+import type { LogRecord } from '#api';
 import { parseExact } from './exact-json';
-import { keyOf } from './bytes';
+import { keyOf, keyText } from './bytes';
+import { lineOf } from './collections';
 
-/** A record as the server shows it. */
-export interface LogRecord {
-  readonly partition: number;
-  readonly offset: number;
-  readonly timestamp: number;
-  readonly logTime: number;
-  readonly key?: string | null;
-  readonly keyBase64?: string;
-  readonly value?: unknown;
-  readonly valueBase64?: string;
-  readonly headers?: Readonly<Record<string, unknown>>;
-  readonly ttlMs?: number;
-  readonly type?: string;
-  readonly opBase64?: string;
-}
+/** The most arguments of a command that are shown, and the most bytes of each. */
+const WORDS_MAX = 50;
+const WORD_BYTES_MAX = 4096;
+/** The arguments of these commands are encoded conditions, which say nothing as text. */
+const BINARY_COMMANDS: ReadonlySet<string> = new Set(['put-if', 'del-if', 'guard']);
 
 /** A row of a log. A streamed record is parsed on first use: thousands arrive each second, and about forty are visible. */
 export class LogRow {
@@ -36,9 +28,23 @@ export class LogRow {
   }
 }
 
-/** Returns the name of a record's command, or null. The bytes are a version, a length and the name (op-v1.ts of the server). */
+/** Returns a record's command with its arguments, or null. The bytes are drawn in libs/wire/src/op-v1.ts. */
 export const commandOf = ({ opBase64 }: LogRecord): string | null => {
   if (opBase64 === undefined) return null;
   const bytes = atob(opBase64);
-  return bytes.slice(2, 2 + bytes.charCodeAt(1));
+  let at = 1;
+  const varint = (): number => {
+    const byte = bytes.charCodeAt(at++) || 0;
+    return byte < 128 ? byte : byte - 128 + 128 * varint();
+  };
+  const word = (): string => {
+    const length = varint();
+    at += length;
+    return keyText(btoa(bytes.slice(at - length, Math.min(at, at - length + WORD_BYTES_MAX))));
+  };
+  const name = word();
+  if (BINARY_COMMANDS.has(name)) return name;
+  const count = varint();
+  const args = Array.from({ length: Math.min(count, WORDS_MAX) }, word);
+  return lineOf([name, ...args, ...(count > WORDS_MAX ? ['…'] : [])]);
 };

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import type { ArchivePage, ArchivedEntry } from '#api';
 import { getJson } from '../api';
 import { keyOf, keyOfText, keyText } from '../bytes';
 import { views } from '../cluster-state';
@@ -9,27 +10,14 @@ import { Command, ErrorNotice } from '../parts/basics';
 import { path } from '../record-log';
 import { go, link, linkWith, route } from '../route';
 
-interface Archived {
-  readonly key?: string;
-  readonly keyBase64?: string;
-  readonly value?: unknown;
-  readonly valueBase64?: string;
-  readonly partition: number;
-  readonly offset: number;
-  readonly expiresAt: string;
-  readonly cause: string;
-}
-
-interface Page {
+interface Page extends ArchivePage {
   /** The address of the request that gave the page. */
   readonly asked: string;
-  readonly entries: readonly Archived[];
-  readonly cursor: string | null;
 }
 
 const REFRESH_MS = 3000;
 
-const placeOf = ({ partition, offset, key, keyBase64 }: Archived): string =>
+const placeOf = ({ partition, offset, key, keyBase64 }: ArchivedEntry): string =>
   `${partition}:${offset} ${key ?? keyBase64}`;
 
 export const Archive = (): JSX.Element => {
@@ -52,7 +40,7 @@ export const Archive = (): JSX.Element => {
   const { data: latest, problem } = useLoaded<Page>(
     address,
     async (signal) => ({
-      ...(name === null ? { entries: [], cursor: null } : (await getJson<Page>(address, signal)).data),
+      ...(name === null ? { entries: [], cursor: null } : (await getJson<ArchivePage>(address, signal)).data),
       asked: address,
     }),
     REFRESH_MS,
@@ -75,7 +63,7 @@ export const Archive = (): JSX.Element => {
   return (
     <>
       <h1>Archive</h1>
-      <p class="lead">Entries that have expired or had to make room, the last ones first.</p>
+      <p class="lead">Entries that expired or were evicted, the newest first.</p>
       <div class="bar">
         <label>
           view{' '}
@@ -127,7 +115,7 @@ export const Archive = (): JSX.Element => {
         <div class="empty">
           <p>
             {archiving.some(({ view }) => view === name)
-              ? 'Nothing has expired yet, or not in this time. An entry comes here when its time is over:'
+              ? 'No entry has expired in this period. Entries come here when they expire:'
               : `${name === null ? 'No view has an archive yet' : 'This view has no archive'}: what expires is gone. A topic gets one when it is created:`}
           </p>
           <Command
@@ -146,7 +134,7 @@ export const Archive = (): JSX.Element => {
               <tr>
                 <th>Key</th>
                 <th>Value</th>
-                <th>Left at</th>
+                <th>Removed at</th>
                 <th>Why</th>
                 <th>Written by</th>
               </tr>

@@ -1,7 +1,8 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import type { Cluster, ClusterNode } from '#api';
 import { send } from '../api';
-import { cluster, problems, refresh, topics, type Cluster, type ClusterNode } from '../cluster-state';
+import { cluster, problems, refresh, topics } from '../cluster-state';
 import { NODE_CHARTS } from '../charts-of-pages';
 import { countText, dateText, sizeText } from '../display';
 import { Command, Confirm, Problems, State, ErrorNotice } from '../parts/basics';
@@ -23,33 +24,33 @@ interface Action {
 }
 
 const copiesText = ({ copies }: ClusterNode): string =>
-  copies === 1 ? 'Its one copy moves' : `Its ${countText(copies)} copies move`;
+  copies === 1 ? 'Its one replica moves' : `Its ${countText(copies)} replicas move`;
 
 const DRAIN: Action = {
   name: 'Drain',
   what: (node) =>
-    `${copiesText(node)} to other nodes, one after the other, and it leads nothing any more. Reads and writes go on. It stays a member: stop it when it has no copies left, or use it again.`,
-  done: 'hands over its copies',
+    `${copiesText(node)} to other nodes, one after the other, and it leads nothing any more. Reads and writes go on. It stays a member: stop it when it has no replicas left, or use it again.`,
+  done: 'hands over its replicas',
   send: (path) => send('PUT', path, { state: 'draining' }),
 };
 const UNDRAIN: Action = {
   name: 'Use again',
   what: () => null,
-  done: 'may have copies again',
+  done: 'may have replicas again',
   send: (path) => send('PUT', path, { state: 'up' }),
 };
 const REMOVE: Action = {
   name: 'Remove',
   what: (node) =>
     `${copiesText(node)} to other nodes, one after the other. Reads and writes go on. Then the cluster forgets it for good: its number is never used again, and its data directory is of no use any more.`,
-  done: 'hands over its copies, and is then removed',
+  done: 'hands over its replicas, and is then removed',
   send: (path) => send('DELETE', path),
 };
 const REPLACE: Action = {
   name: 'Replace',
   what: ({ id }) =>
-    `Only if the disk of node ${id} is lost; if it is merely off, start it again. Other nodes make its copies anew from those that are left, and node ${id} can never come back.`,
-  done: 'is given up, other nodes make its copies anew',
+    `Only if the disk of node ${id} is lost; if it is merely off, start it again. Other nodes rebuild its replicas from those that are left, and node ${id} can never come back.`,
+  done: 'is given up, other nodes rebuild its replicas',
   send: (path) => send('POST', `${path}/replace`),
 };
 
@@ -95,7 +96,7 @@ const NodeState = ({ of: { state, since, copies } }: { of: ClusterNode }): JSX.E
     <State is={STATES[state] ?? 'busy'}>{state}</State>
     <small>
       {state === 'draining' &&
-        (copies === 0 ? ' no copies left, it can be stopped' : ` ${countText(copies)} copies left`)}
+        (copies === 0 ? ' no replicas left, it can be stopped' : ` ${countText(copies)} replicas left`)}
       {state !== 'draining' && since && ` since ${dateText(Date.parse(since)).slice(0, 19)}`}
     </small>
   </>
@@ -115,7 +116,7 @@ const Moves = ({ of: moves }: { of: Cluster['moves'] }): JSX.Element => (
   <div class="notice busy" role="status">
     {moves.slice(0, MOVES_SHOWN).map(({ topic, partition, from, to, percent }) => (
       <div key={`${topic}/${partition}/${to}`}>
-        <b>Moving</b> a copy of {topic}/{partition}
+        <b>Moving</b> a replica of {topic}/{partition}
         {from !== null && ` from node ${from}`}
         {to !== null && ` to node ${to}`}, {percent} %
       </div>
@@ -266,7 +267,7 @@ export const ClusterPage = (): JSX.Element => {
               <th>Version</th>
               <th>Region, zone</th>
               <th class="number">Leads</th>
-              <th class="number">Copies</th>
+              <th class="number">Replicas</th>
               <th class="number">Views</th>
               <th class="number">Memory free</th>
               <th class="number">Disk free</th>

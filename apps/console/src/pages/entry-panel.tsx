@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Problem, request, clockSkewMs, keyPath, send } from '../api';
 import { keyText, plainKey, toBase64 } from '../bytes';
+import { collectionOf } from '../collections';
 import { entryCommands } from '../commands';
 import { difference } from '../difference';
 import { dateText, spanText, timeText } from '../display';
@@ -11,6 +12,8 @@ import { CopyAs, Facts, State, ErrorNotice } from '../parts/basics';
 import { Value, prettyText } from '../parts/value';
 import { useWrite } from '../parts/write';
 import { go, link, linkWith, route } from '../route';
+import { CollectionItems } from './collection-items';
+import { CommandForm } from './command-form';
 import { HistoryList } from './history-list';
 
 interface Entry {
@@ -21,12 +24,12 @@ interface Entry {
   readonly expiresAt: number | null;
   /** The cause of the entry's removal; null if it is live. */
   readonly removed: string | null;
+  /** The value if it can be edited as text; null for bytes and for collections. */
   readonly text: string | null;
 }
 
-/** Decodes the body as text if it is valid UTF-8, and as JSON if its content type says so. */
+/** Decodes the body as text if it is valid UTF-8, and as JSON if its content type says so. A collection's body is not read. */
 const readEntry = async (response: Response): Promise<Entry> => {
-  const bytes = new Uint8Array(await response.arrayBuffer());
   const contentType = response.headers.get('content-type') ?? '';
   const expires = response.headers.get('tideline-expires-at');
   const facts = {
@@ -35,6 +38,11 @@ const readEntry = async (response: Response): Promise<Entry> => {
     expiresAt: expires === null ? null : Date.parse(expires),
     removed: response.headers.get('tideline-removed'),
   };
+  if (collectionOf(contentType) !== null) {
+    await response.body?.cancel();
+    return { ...facts, text: null };
+  }
+  const bytes = new Uint8Array(await response.arrayBuffer());
   try {
     const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
     if (/json\s*(;|$)/i.test(contentType)) {
@@ -172,12 +180,12 @@ export const EntryPanel = ({
   const [changed, setChanged] = useState(0);
   const write = useWrite();
   const path = keyPath(view, entryKey);
+  const moment = at === null ? 'archived=true' : `at=${encodeURIComponent(at)}`;
   const { data, problem, slow, reload } = useLoaded<Entry | 'none'>(
     `${path} ${at} ${changed}`,
     async (signal) => {
       try {
-        const asked = at === null ? 'archived=true' : `at=${encodeURIComponent(at)}`;
-        return await readEntry(await request(`${path}&${asked}`, { signal }));
+        return await readEntry(await request(`${path}&${moment}`, { signal }));
       } catch (error) {
         if (error instanceof Problem && error.code === 'unknown-entry') return 'none';
         throw error;
@@ -187,6 +195,7 @@ export const EntryPanel = ({
   );
   const entry = data === 'none' ? null : data;
   const isLive = entry !== null && entry.removed === null && at === null;
+  const collection = collectionOf(entry?.contentType);
   const done = (): void => {
     setEditing(false);
     setChanged((old) => old + 1);
@@ -249,7 +258,18 @@ export const EntryPanel = ({
                 </b>
               ))}
           </p>
-          {editing ? (
+          {collection !== null ? (
+            <CollectionItems
+              key={`${collection.name} ${at}`}
+              view={view}
+              entryKey={entryKey}
+              type={collection}
+              offset={entry.offset}
+              moment={moment}
+              isWritable={isLive && !isProjection}
+              onChange={done}
+            />
+          ) : editing ? (
             <Editor
               view={view}
               entryKey={entryKey}
@@ -262,7 +282,7 @@ export const EntryPanel = ({
           <Facts
             of={[
               ['Written at offset', entry.offset],
-              ['Type', entry.contentType],
+              ['Type', collection?.name ?? entry.contentType],
             ]}
           />
         </>
@@ -333,6 +353,7 @@ export const EntryPanel = ({
         </p>
       )}
       {write.outcome}
+      {!isProjection && !editing && at === null && <CommandForm view={view} entryKey={entryKey} onChange={done} />}
       {!isProjection && <HistoryList view={view} entryKey={entryKey} at={at} changed={changed} />}
     </aside>
   );

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import type { GroupList, GroupProgress, PartitionProgress } from '#api';
 import { getJson, send } from '../api';
 import { groupCharts } from '../charts-of-pages';
 import { countText } from '../display';
@@ -8,40 +9,21 @@ import { Confirm, State, ErrorNotice } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
-
-interface Group {
-  readonly group: string;
-  readonly state: 'empty' | 'rebalancing' | 'stable';
-  readonly protocol: string | null;
-  readonly members: number;
-}
-
-interface GroupProgress extends Omit<Group, 'members'> {
-  readonly lag: number;
-  readonly members: readonly { readonly id: string; readonly clientId: string; readonly clientHost: string }[];
-  readonly partitions: readonly {
-    readonly topic: string;
-    readonly partition: number;
-    readonly committedOffset: number | null;
-    readonly endOffset: number | null;
-    readonly lag: number | null;
-    readonly member: string | null;
-  }[];
-}
+import { OffsetDialog } from './offset-dialog';
 
 const REFRESH_MS = 2000;
 const STATES = { empty: 'busy', rebalancing: 'busy', stable: 'good' } as const;
-const NAMES = { empty: 'no members', rebalancing: 'being shared out', stable: 'stable' } as const;
+const NAMES = { empty: 'no members', rebalancing: 'rebalancing', stable: 'stable' } as const;
 
 const numberText = (value: number | null): string => (value === null ? '–' : countText(value));
 
 export const Groups = (): JSX.Element => {
-  const load = async (signal: AbortSignal) => (await getJson<{ groups: Group[] }>('/v1/groups', signal)).data.groups;
+  const load = async (signal: AbortSignal) => (await getJson<GroupList>('/v1/groups', signal)).data.groups;
   const { data, problem } = useLoaded('groups', load, REFRESH_MS);
   return (
     <>
       <h1>Groups</h1>
-      <p class="lead">Consumers of a group share the partitions of a topic, and go on where the group left off.</p>
+      <p class="lead">The consumers of a group share a topic’s partitions, and resume at its committed offsets.</p>
       <ErrorNotice problem={problem} />
       {data?.length === 0 && <p class="empty">There is none yet.</p>}
       {data && data.length > 0 && (
@@ -52,7 +34,7 @@ export const Groups = (): JSX.Element => {
                 <th>Group</th>
                 <th>State</th>
                 <th class="number">Members</th>
-                <th>Shared out by</th>
+                <th>Assignor</th>
               </tr>
             </thead>
             <tbody>
@@ -120,6 +102,7 @@ export const GroupPage = ({ name }: { name: string }): JSX.Element => {
   const path = `/v1/groups/${encodeURIComponent(name)}`;
   const load = async (signal: AbortSignal) => (await getJson<GroupProgress>(path, signal)).data;
   const { data, problem, reload } = useLoaded(path, load, REFRESH_MS);
+  const [setting, setSetting] = useState<PartitionProgress | null>(null);
   const members = new Map(data?.members.map((member) => [member.id, `${member.clientId} on ${member.clientHost}`]));
   return (
     <>
@@ -132,10 +115,12 @@ export const GroupPage = ({ name }: { name: string }): JSX.Element => {
       {data && (
         <>
           <p>
-            <State is={STATES[data.state]}>{NAMES[data.state]}</State> {countText(data.lag)} offsets behind
+            <State is={STATES[data.state]}>{NAMES[data.state]}</State> · current lag {countText(data.lag)}
           </p>
           <Charts of={groupCharts(name)} />
-          {data.state === 'empty' && (
+          {data.state !== 'empty' ? (
+            <p class="muted">To set an offset or skip a record, stop the group’s consumers first.</p>
+          ) : (
             <Reset path={path} topics={[...new Set(data.partitions.map(({ topic }) => topic))]} onDone={reload} />
           )}
           <div class="scroll" tabIndex={0} role="region" aria-label="Partitions">
@@ -146,27 +131,54 @@ export const GroupPage = ({ name }: { name: string }): JSX.Element => {
                   <th class="number">Partition</th>
                   <th class="number">Committed</th>
                   <th class="number">End</th>
-                  <th class="number">Behind</th>
+                  <th class="number">Lag</th>
                   <th>Member</th>
+                  <th>
+                    <span class="unseen">Set offset</span>
+                  </th>
                 </tr>
               </thead>
               <tbody>
-                {data.partitions.map(({ topic, partition, committedOffset, endOffset, lag, member }) => (
-                  <tr key={`${topic}/${partition}`}>
-                    <td>
-                      <a href={link(['topics', topic])}>{topic}</a>
-                    </td>
-                    <td class="number">{partition}</td>
-                    <td class="number">{numberText(committedOffset)}</td>
-                    <td class="number">{numberText(endOffset)}</td>
-                    <td class="number">{numberText(lag)}</td>
-                    <td title={member ?? ''}>{member === null ? '–' : (members.get(member) ?? member)}</td>
-                  </tr>
-                ))}
+                {data.partitions.map((place) => {
+                  const { topic, partition, committedOffset, endOffset, lag, member } = place;
+                  return (
+                    <tr key={`${topic}/${partition}`}>
+                      <td>
+                        <a href={link(['topics', topic])}>{topic}</a>
+                      </td>
+                      <td class="number">{partition}</td>
+                      <td class="number">{numberText(committedOffset)}</td>
+                      <td class="number">{numberText(endOffset)}</td>
+                      <td class="number">{numberText(lag)}</td>
+                      <td title={member ?? ''}>{member === null ? '–' : (members.get(member) ?? member)}</td>
+                      <td class="number">
+                        <button
+                          type="button"
+                          disabled={data.state !== 'empty'}
+                          aria-label={`Set offset in ${topic}, partition ${partition}`}
+                          onClick={() => setSetting(place)}
+                        >
+                          Set offset
+                        </button>
+                      </td>
+                    </tr>
+                  );
+                })}
               </tbody>
             </table>
           </div>
         </>
+      )}
+      {setting && (
+        <OffsetDialog
+          groupPath={path}
+          of={setting}
+          onDone={() => {
+            setSetting(null);
+            reload();
+          }}
+          onClose={() => setSetting(null)}
+        />
       )}
     </>
   );

@@ -1,29 +1,10 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import type { HistoryPage, Version } from '#api';
 import { Problem, clockSkewMs, getJson, keyPath } from '../api';
 import { countText, dateText, timeText, valueLine } from '../display';
 import { ErrorNotice } from '../parts/basics';
 import { link, linkWith } from '../route';
-
-interface Version {
-  readonly value?: unknown;
-  readonly valueBase64?: string;
-  readonly offset: number;
-  readonly logTime: number;
-  readonly change: 'put' | 'touch' | 'delete' | 'none' | 'unknown';
-  readonly command?: string;
-  readonly user?: string;
-  readonly expiresAt?: string;
-}
-
-interface History {
-  readonly partition: number;
-  readonly versions: readonly Version[];
-  readonly cursor: string | null;
-  readonly logStartOffset: number;
-  readonly searched: number;
-  readonly total: number;
-}
 
 const changeText = ({ change, command, expiresAt }: Version, after: Version | undefined): string => {
   if (change === 'none') return `${command ?? 'write'}, without effect`;
@@ -48,12 +29,12 @@ export const HistoryList = ({
   at: string | null;
   changed: number;
 }): JSX.Element => {
-  const [pages, setPages] = useState<readonly History[]>([]);
+  const [pages, setPages] = useState<readonly HistoryPage[]>([]);
   const [problem, setProblem] = useState<Problem | null>(null);
   const [busy, setBusy] = useState(false);
   const last = pages.at(-1);
   /** Loads pages until a version is found or the log ends. */
-  const load = async (before: readonly History[], signal?: AbortSignal): Promise<void> => {
+  const load = async (before: readonly HistoryPage[], signal?: AbortSignal): Promise<void> => {
     setBusy(true);
     try {
       let all = before;
@@ -61,7 +42,7 @@ export const HistoryList = ({
       do {
         const cursor = all.at(-1)?.cursor;
         const path = `${keyPath(view, entryKey, '/history')}&limit=20${cursor ? `&cursor=${cursor}` : ''}`;
-        const { data } = await getJson<History>(path, signal);
+        const { data } = await getJson<HistoryPage>(path, signal);
         found += data.versions.length;
         all = [...all, data];
         setPages(all);

@@ -1,11 +1,14 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import type { Topic } from '#api';
 import { getJson, keyPath, send } from '../api';
 import { keyOfText } from '../bytes';
 import { OVERVIEW_CHARTS } from '../charts-of-pages';
-import { checks, cluster, problems, rates, refresh, topics, views, type Topic } from '../cluster-state';
-import { countText } from '../display';
-import { Command, Dialog, Problems, Sparkline, State, ErrorNotice } from '../parts/basics';
+import { checks, cluster, diskText, problems, refresh, topics, views } from '../cluster-state';
+import { countText, figureText } from '../display';
+import { mergeHistories, type SeriesName } from '../history';
+import { mayMonitor, useHistories, useRates } from '../node-histories';
+import { Command, Dialog, Problems, State, ErrorNotice, Trend } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { go, link } from '../route';
@@ -54,7 +57,7 @@ const Connect = ({ onClose }: { onClose: () => void }): JSX.Element => {
       <Command text={`npx tideline set greeting hello --ttl 30s\nnpx tideline history greeting`} />
       <h3>TypeScript</h3>
       <Command
-        text={`import { TidelineClient } from '#client';\n\nconst client = await TidelineClient.connect({ addresses: ['${hostname}:${nativePort}'] });\nawait client.set('default', 'greeting', 'hello', { ttlMs: 30_000 });\nfor await (const record of client.tail('default', { from: 'earliest' })) console.log(record.offset);`}
+        text={`import { TidelineClient } from 'tideline';\n\nconst client = await TidelineClient.connect({ addresses: ['${hostname}:${nativePort}'] });\nawait client.set('default', 'greeting', 'hello', { ttlMs: 30_000 });\nfor await (const record of client.tail('default', { from: 'earliest' })) console.log(record.offset);`}
       />
       <p>
         <a href="./docs">Every route, with its parameters</a>
@@ -75,12 +78,14 @@ export const Overview = (): JSX.Element => {
     };
   const list = topics.value ?? [];
   const failedChecks = (checks.value ?? []).filter(({ ok }) => !ok);
-  const perSecond = list.reduce((sum, { name }) => sum + (rates.value.get(name)?.at(-1) ?? 0), 0);
-  const lists = [...rates.value.values()];
-  const length = Math.max(0, ...lists.map((values) => values.length));
-  // A newer topic has fewer samples, so the lists are aligned at their ends.
-  const total = Array.from({ length }, (_, i) => lists.reduce((sum, list) => sum + (list.at(i - length) ?? 0), 0));
-  const lag = (views.value ?? []).reduce((sum, view) => sum + (view.lag ?? 0), 0);
+  const ratesOf = useRates();
+  const histories = useHistories('of=');
+  const history = mergeHistories(histories.data?.nodes ?? []);
+  /** Formats the newest sample of a series, as the legend of its chart does. */
+  const newest = (name: SeriesName): string => {
+    const value = history.values({ name }).at(-1) ?? null;
+    return value === null ? '–' : figureText(value);
+  };
   const entries = (views.value ?? []).reduce((sum, view) => sum + (view.entries ?? 0), 0);
   const viewOf = (name: string) => views.value?.find(({ view, kind }) => view === name && kind === 'map');
   return (
@@ -107,18 +112,21 @@ export const Overview = (): JSX.Element => {
           </div>
         )}
         <div>
-          <b>{countText(perSecond)}</b> records/s
-        </div>
-        <Sparkline values={total} />
-        <div>
           <b>{countText(entries)}</b> entries in views
         </div>
-        <div>
-          <b>{countText(lag)}</b> records not yet in them
-        </div>
+        {mayMonitor() && (
+          <>
+            <div>
+              <b>{newest('recordsIn')}</b> records/s
+            </div>
+            <div>
+              <b>{newest('viewLag')}</b> highest lag of a view
+            </div>
+          </>
+        )}
       </section>
       <Problems of={cluster.value?.problems ?? []} />
-      <Charts of={OVERVIEW_CHARTS} />
+      <Charts of={OVERVIEW_CHARTS} histories={histories} />
       <p class="lead">
         Records are appended to <b>topics</b>, and stay in order. Each topic has a <b>view</b> of the same name: the
         current value of every key, until it expires. Click a topic for its log, or its entries for the view.
@@ -153,9 +161,7 @@ export const Overview = (): JSX.Element => {
             <tr>
               <th>Topic</th>
               <th class="number">Partitions</th>
-              <th class="number" title="Records, and what the system notes between them">
-                Offsets
-              </th>
+              <th class="number">On disk</th>
               <th class="number">Records/s</th>
               <th class="number">Entries</th>
               <th class="number">Lag</th>
@@ -165,11 +171,6 @@ export const Overview = (): JSX.Element => {
           <tbody>
             {list.map((topic) => {
               const view = viewOf(topic.name);
-              const records = topic.partitions.reduce(
-                (sum, each) => sum + Math.max(0, (each.commitOffset ?? 0) - (each.logStartOffset ?? 1) + 1),
-                0,
-              );
-              const perTopic = rates.value.get(topic.name) ?? [];
               const leaders = [...new Set(topic.partitions.map(({ leader }) => leader))].sort((a, b) => a - b);
               return (
                 <tr key={topic.name}>
@@ -179,9 +180,9 @@ export const Overview = (): JSX.Element => {
                     </a>
                   </th>
                   <td class="number">{topic.partitions.length}</td>
-                  <td class="number">{countText(records)}</td>
+                  <td class="number">{diskText(topic.name)}</td>
                   <td class="number">
-                    {countText(perTopic.at(-1) ?? 0)} <Sparkline values={perTopic} />
+                    <Trend values={ratesOf(topic.name)} />
                   </td>
                   <td class="number">
                     {view ? <a href={link(['views', topic.name])}>{countText(view.entries ?? 0)}</a> : 'no view'}

@@ -1,29 +1,20 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import type { DeadLetterPage, View } from '#api';
 import { getJson, send } from '../api';
 import { keyOf, keyText } from '../bytes';
-import { problems, refresh, views, type View } from '../cluster-state';
+import { problems, refresh, views } from '../cluster-state';
 import { countText, valueLine } from '../display';
 import { useLoaded } from '../loaded';
 import { Command, State, ErrorNotice } from '../parts/basics';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
 
-interface DeadLetter {
-  readonly position: string;
-  readonly type: string | null;
-  readonly key?: string | null;
-  readonly keyBase64?: string;
-  readonly value?: unknown;
-  readonly error: string;
-  readonly attempts: number;
-}
-
-const STATES = { live: 'good', building: 'busy', halted: 'bad', rejected: 'bad' } as const;
+export const VIEW_STATES = { live: 'good', building: 'busy', halted: 'bad', rejected: 'bad' } as const;
 
 const ProjectionState = ({ of: { state = 'live', building, halted = [], rejection } }: { of: View }): JSX.Element => (
   <>
-    <State is={STATES[state]}>{state}</State>{' '}
+    <State is={VIEW_STATES[state]}>{state}</State>{' '}
     {building && (
       <>
         version {building.version}: <progress max="100" value={building.percent} aria-label="Built" />{' '}
@@ -31,7 +22,7 @@ const ProjectionState = ({ of: { state = 'live', building, halted = [], rejectio
       </>
     )}
     {halted.map(({ partition, offset, reason }) => (
-      <span key={partition}>{`stopped at ${partition}:${offset}: ${reason}`}</span>
+      <span key={partition}>{`halted at ${partition}:${offset}: ${reason}`}</span>
     ))}
     {rejection}
   </>
@@ -43,10 +34,10 @@ const DeadLetters = ({ view }: { view: View }): JSX.Element => {
   const path = `/v1/views/${encodeURIComponent(view.view)}/dead-letters`;
   const { data, problem } = useLoaded(
     `${path} ${turn}`,
-    async (signal) => (await getJson<{ events: DeadLetter[]; cursor: string | null }>(path, signal)).data.events,
+    async (signal) => (await getJson<DeadLetterPage>(path, signal)).data.events,
   );
   const replay = (position: string | null) => async (): Promise<void> => {
-    const what = position === null ? 'all were tried again' : `${position} was tried again`;
+    const what = position === null ? 'all were replayed' : `${position} was replayed`;
     await write.run(what, () =>
       send('POST', `${path}${position === null ? '' : `/${position}`}/replay`).then(() => null),
     );
@@ -56,7 +47,7 @@ const DeadLetters = ({ view }: { view: View }): JSX.Element => {
   return (
     <section>
       <h2>
-        <a href={link(['views', view.view])}>{view.view}</a>: events it could not apply
+        <a href={link(['views', view.view])}>{view.view}</a>: dead letters
       </h2>
       <ErrorNotice problem={problem} />
       {data?.length === 0 && <p class="muted">None.</p>}
@@ -64,7 +55,7 @@ const DeadLetters = ({ view }: { view: View }): JSX.Element => {
         <>
           <p class="actions">
             <button type="button" disabled={write.busy} onClick={replay(null)}>
-              Try all again
+              Replay all
             </button>
           </p>
           <div class="scroll" tabIndex={0} role="region" aria-label="Dead letters">
@@ -76,9 +67,9 @@ const DeadLetters = ({ view }: { view: View }): JSX.Element => {
                   <th>Key</th>
                   <th>Error</th>
                   <th>Value</th>
-                  <th class="number">Tries</th>
+                  <th class="number">Attempts</th>
                   <th>
-                    <span class="unseen">Try again</span>
+                    <span class="unseen">Replay</span>
                   </th>
                 </tr>
               </thead>
@@ -94,12 +85,12 @@ const DeadLetters = ({ view }: { view: View }): JSX.Element => {
                       </th>
                       <td>{letter.type ?? '–'}</td>
                       <td>{key === null ? '–' : keyText(key)}</td>
-                      <td class="bad">{letter.error}</td>
+                      <td class="bad wraps">{letter.error}</td>
                       <td class="cut">{valueLine(letter)}</td>
                       <td class="number">{letter.attempts}</td>
                       <td>
                         <button type="button" disabled={write.busy} onClick={replay(letter.position)}>
-                          Try again
+                          Replay
                         </button>
                       </td>
                     </tr>
@@ -120,13 +111,13 @@ export const Projections = (): JSX.Element => {
   return (
     <>
       <h1>Projections</h1>
-      <p class="lead">Views that a class of your own makes of a topic’s events.</p>
+      <p class="lead">Views that your own code computes from topics and from other views.</p>
       <ErrorNotice problem={problems.value.views ?? null} />
       {views.value !== null && list.length === 0 && (
         <div class="empty">
           <p>
-            This node runs none. They are classes that are registered when it is started, as docs/projections.md shows;
-            one that counts the steps of orders is a few lines:
+            This node runs none. They are classes that <code>tideline start --views FOLDER</code> loads; one that counts
+            the steps of orders is a few lines:
           </p>
           <Command
             text={`@View({ topic: 'orders', name: 'order-steps', version: 1 })\nclass OrderSteps {\n  @Apply()\n  step(order: { steps: number } | null) {\n    return { steps: (order?.steps ?? 0) + 1 };\n  }\n}`}
@@ -162,7 +153,7 @@ export const Projections = (): JSX.Element => {
                   <td class="number">{countText(view.entries ?? 0)}</td>
                   <td class="number">{countText(view.lag ?? 0)}</td>
                   <td class="number">{countText(view.deadLetters ?? 0)}</td>
-                  <td>
+                  <td class="wraps">
                     <ProjectionState of={view} />
                   </td>
                 </tr>

@@ -60,7 +60,7 @@ export const RecordPanel = ({ row, topic, hasView }: { row: LogRow; topic: strin
           record.type ? ['Type', record.type] : null,
           command === null ? null : ['Command', <code>{command}</code>],
           ['Appended', dateText(record.logTime)],
-          record.ttlMs ? ['Lives for', spanText(record.ttlMs)] : null,
+          record.ttlMs ? ['TTL', spanText(record.ttlMs)] : null,
           ...Object.entries(record.headers ?? {}).map(
             ([name, value]) => [name, typeof value === 'string' ? value : textOf(value)] as const,
           ),

@@ -1,4 +1,5 @@
 import type { JSX } from 'preact';
+import type { SnapshotList } from '#api';
 import { getJson, send } from '../api';
 import { views } from '../cluster-state';
 import { countText, dateText, sizeText } from '../display';
@@ -6,16 +7,6 @@ import { useLoaded } from '../loaded';
 import { State, ErrorNotice } from '../parts/basics';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
-
-interface Snapshot {
-  readonly host: string;
-  readonly partition: number;
-  readonly offset: number;
-  readonly bytes: number;
-  readonly entries: number;
-  readonly createdAt: string;
-  readonly verified: boolean;
-}
 
 export const ViewTabs = ({ name, shown }: { name: string; shown: 'entries' | 'snapshots' }): JSX.Element => {
   const topic = views.value?.find(({ view }) => view === name)?.topic;
@@ -45,7 +36,7 @@ export const Snapshots = ({ name }: { name: string }): JSX.Element => {
   const path = `/v1/views/${encodeURIComponent(name)}`;
   const { data, problem, reload } = useLoaded(
     path,
-    async (signal) => (await getJson<{ snapshots: Snapshot[] }>(`${path}/snapshots`, signal)).data.snapshots,
+    async (signal) => (await getJson<SnapshotList>(`${path}/snapshots`, signal)).data.snapshots,
     REFRESH_MS,
   );
   const write = useWrite();
@@ -56,7 +47,9 @@ export const Snapshots = ({ name }: { name: string }): JSX.Element => {
   return (
     <>
       <ViewTabs name={name} shown="snapshots" />
-      <p class="lead">From these files the view is there again soon after a start. They are taken by themselves.</p>
+      <p class="lead">
+        A node loads the view from its latest snapshot when it starts. Snapshots are taken automatically.
+      </p>
       <p class="actions">
         <button type="button" disabled={write.busy} onClick={() => void take()}>
           Take one now
@@ -91,7 +84,7 @@ export const Snapshots = ({ name }: { name: string }): JSX.Element => {
                   <td class="number">{sizeText(bytes)}</td>
                   <td>{dateText(Date.parse(createdAt))}</td>
                   <td>{host}</td>
-                  <td>{verified ? <State is="good">checked</State> : <State is="busy">not checked yet</State>}</td>
+                  <td>{verified ? <State is="good">verified</State> : <State is="busy">not verified yet</State>}</td>
                 </tr>
               ))}
             </tbody>

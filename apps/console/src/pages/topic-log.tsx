@@ -1,8 +1,8 @@
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
+import type { LogRecord, Topic } from '#api';
 import { Problem, getJson, send } from '../api';
 import { keyText } from '../bytes';
-import type { Topic } from '../cluster-state';
 import { logCommands } from '../commands';
 import { countText, dateText, timeText, typedTime, valueLine } from '../display';
 import { textOf } from '../exact-json';
@@ -12,7 +12,7 @@ import { Rows, tabIndexOf } from '../parts/rows';
 import { useWrite } from '../parts/write';
 import { ROWS_MAX, RecordLog } from '../record-log';
 import { recordTable } from '../record-table';
-import { LogRow, commandOf, type LogRecord } from '../records';
+import { LogRow, commandOf } from '../records';
 import { go, linkWith, route } from '../route';
 import { RecordPanel } from './record-panel';
 
@@ -136,7 +136,7 @@ const Follow = ({ log, topic, isPast }: { log: RecordLog; topic: Topic; isPast: 
 /** @throws (rejects) an error to display if the record does not exist or was removed */
 const fetchRecord = async (topic: string, position: string): Promise<LogRow> => {
   const [partition, offset] = position.split(':');
-  const query = `partition=${partition}&from=${offset}&limit=1`;
+  const query = `partition=${partition}&from=${offset}&limit=1&raw=true`;
   const { data } = await getJson<{ records: LogRecord[] }>(`/v1/topics/${encodeURIComponent(topic)}/records?${query}`);
   const [record] = data.records;
   if (String(record?.offset) !== offset) throw new Error('the log has no record there');
@@ -148,13 +148,14 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
   const [appending, setAppending] = useState(false);
   const line = query.get('q') ?? '';
   const [partition, from, to] = ['partition', 'from', 'to'].map((name) => query.get(name));
+  const raw = query.get('raw') === 'true';
   const columns = (query.get('columns') ?? '')
     .split(',')
     .map((name) => name.trim())
     .filter(Boolean);
   const log = useMemo(
-    () => new RecordLog({ topic: topic.name, partition, filter: parseFilter(line), from, to }),
-    [topic.name, partition, line, from, to],
+    () => new RecordLog({ topic: topic.name, partition, filter: parseFilter(line), from, to, raw }),
+    [topic.name, partition, line, from, to, raw],
   );
   useEffect(() => () => log.close(), [log]);
   const rows = log.rows.value;
@@ -238,6 +239,16 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
       </div>
       <div class="bar">
         <Follow log={log} topic={topic} isPast={to !== null} />
+        {topic.view.kind === 'map' && (
+          <label>
+            <input
+              type="checkbox"
+              checked={raw}
+              onChange={() => go(linkWith({ raw: raw ? null : 'true', open: null }), { replace: true })}
+            />{' '}
+            Show rejected writes
+          </label>
+        )}
         <span class="grow" />
         <button type="button" onClick={() => setAppending(!appending)}>
           Append
@@ -248,7 +259,7 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
         <button type="button" class="quiet" onClick={() => exportRows(topic.name, rows, true)}>
           CSV
         </button>
-        <CopyAs of={logCommands(log.searchPath(), topic.name, parseFilter(line))} />
+        <CopyAs of={logCommands(log.searchPath(), topic.name, parseFilter(line), raw)} />
       </div>
       {appending && <AppendForm topic={topic.name} onDone={() => setAppending(false)} />}
       <ErrorNotice problem={log.problem.value}>
@@ -314,6 +325,7 @@ export const TopicLog = ({ topic }: { topic: Topic }): JSX.Element => {
                   </span>
                 ))}
                 <span role="cell" class="rest">
+                  {record.outcome && <b>{record.outcome}: </b>}
                   {record.value === null && record.valueBase64 === undefined ? (
                     <i>{commandOf(record) ?? 'deleted'}</i>
                   ) : (

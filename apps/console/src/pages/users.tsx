@@ -1,17 +1,12 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import type { User, UserList } from '#api';
 import { getJson, send, user as loggedIn } from '../api';
 import { dateText } from '../display';
 import { useLoaded } from '../loaded';
 import { Command, Confirm, Copy, Dialog, ErrorNotice } from '../parts/basics';
 import { useWrite } from '../parts/write';
 import { logIn } from './login';
-
-interface User {
-  readonly name: string;
-  readonly allow: readonly string[];
-  readonly tokens: readonly { readonly id: string; readonly since: string; readonly lastUsed: string | null }[];
-}
 
 const RULES = 'read,write orders*\nread *';
 const RULES_HELP =
@@ -109,11 +104,11 @@ interface Confirmation {
   send(): Promise<unknown>;
 }
 
-const endToken = (user: string, id: string): Confirmation => ({
-  title: `End a token of ${user}?`,
-  yes: 'End the token',
+const revokeToken = (user: string, id: string): Confirmation => ({
+  title: `Revoke a token of ${user}?`,
+  yes: 'Revoke the token',
   what: `Programs that use token ${id} are refused from now on, on open connections, too.`,
-  done: `token ${id} is ended`,
+  done: `token ${id} is revoked`,
   send: () => send('DELETE', `${pathOf(user)}/tokens/${id}`),
 });
 
@@ -130,7 +125,7 @@ const removeUser = (user: string, isLast: boolean): Confirmation => ({
 export const Users = (): JSX.Element => {
   const { data, problem, reload } = useLoaded(
     'users',
-    async (signal) => (await getJson<{ users: User[] }>('/v1/users', signal)).data.users,
+    async (signal) => (await getJson<UserList>('/v1/users', signal)).data.users,
   );
   const [editing, setEditing] = useState<User | 'new' | null>(null);
   const [token, setToken] = useState<string | null>(null);
@@ -190,8 +185,8 @@ export const Users = (): JSX.Element => {
                       <div key={id}>
                         <code>{id}</code> since {dateText(Date.parse(since)).slice(0, 10)},{' '}
                         {lastUsed === null ? 'never used' : `last used ${lastUsed}`}{' '}
-                        <button type="button" class="quiet" onClick={() => setAsked(endToken(user.name, id))}>
-                          End
+                        <button type="button" class="quiet" onClick={() => setAsked(revokeToken(user.name, id))}>
+                          Revoke
                         </button>
                       </div>
                     ))}

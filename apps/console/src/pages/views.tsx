@@ -1,16 +1,34 @@
 import type { JSX } from 'preact';
+import type { LogRecord, View } from '#api';
 import { Problem, request, clockSkewMs, getJson, keyPath } from '../api';
 import { keyOf, keyOfText, keyText } from '../bytes';
+import { collectionOf } from '../collections';
 import { ENTRIES_MAX, SORTED_MAX, useEntries, type ListOrder } from '../entry-list';
-import { lags, problems, views, type View } from '../cluster-state';
+import { lags, problems, views } from '../cluster-state';
 import { countText, dateText, sizeText, spanText, valueLine } from '../display';
 import { useLoaded } from '../loaded';
 import { Command, Sparkline, State, ErrorNotice } from '../parts/basics';
 import { Rows, tabIndexOf } from '../parts/rows';
-import type { LogRecord } from '../records';
 import { go, link, linkWith, route } from '../route';
 import { EntryPanel } from './entry-panel';
+import { IndexFields, indexQueryOf } from './index-fields';
+import { VIEW_STATES } from './projections';
 import { ViewTabs } from './snapshots';
+
+/** Links to a view's topic, or to each source of a derived view, with the records of it that the view lacks. */
+const Sources = ({ view }: { view: View }): JSX.Element => (
+  <>
+    {view.derived?.sources.map(({ kind, view: name, topic, lag, problem }) => (
+      <div key={name}>
+        {kind === 'table' ? <a href={link(['views', name])}>{name}</a> : <a href={link(['topics', topic])}>{topic}</a>}{' '}
+        <span class="muted">
+          {kind}, lag {countText(lag)}
+          {problem && `: ${problem}`}
+        </span>
+      </div>
+    )) ?? <a href={link(['topics', view.topic])}>{view.topic}</a>}
+  </>
+);
 
 export const Views = (): JSX.Element => (
   <>
@@ -40,9 +58,9 @@ export const Views = (): JSX.Element => (
                   {view.view}
                 </a>
               </th>
-              <td>{view.kind}</td>
+              <td>{view.derived ? 'derived' : view.kind}</td>
               <td>
-                <a href={link(['topics', view.topic])}>{view.topic}</a>
+                <Sources view={view} />
               </td>
               <td class="number">{countText(view.entries ?? 0)}</td>
               <td class="number">{sizeText(view.bytes ?? 0)}</td>
@@ -53,7 +71,7 @@ export const Views = (): JSX.Element => (
                 {(view.restoring ?? []).length > 0 ? (
                   <State is="busy">being built</State>
                 ) : (
-                  <State is="good">{view.state ?? 'live'}</State>
+                  <State is={VIEW_STATES[view.state ?? 'live']}>{view.state ?? 'live'}</State>
                 )}
               </td>
             </tr>
@@ -69,7 +87,10 @@ const PastValue = ({ view, entryKey, at }: { view: string; entryKey: string; at:
   const { data, problem } = useLoaded(`${view} ${entryKey} ${at}`, async (signal) => {
     try {
       const response = await request(`${keyPath(view, entryKey)}&at=${encodeURIComponent(at)}`, { signal });
-      return valueLine({ value: (await response.text()).slice(0, 1000) });
+      return (
+        collectionOf(response.headers.get('content-type') ?? '')?.name ??
+        valueLine({ value: (await response.text()).slice(0, 1000) })
+      );
     } catch (error) {
       if (error instanceof Problem && error.code === 'unknown-entry') return 'not there';
       throw error;
@@ -126,11 +147,13 @@ export const ViewPage = ({ name }: { name: string }): JSX.Element => {
   const open = query.get('key');
   const at = query.get('at');
   const view = views.value?.find((each) => each.view === name);
-  const order = (query.get('order') ?? 'keys') as ListOrder;
-  const { entries, problem, complete, more, refresh, scrolled } = useEntries(name, prefix, order);
+  const byIndex = indexQueryOf(view, query);
+  const order = ((byIndex === null && query.get('order')) || 'keys') as ListOrder;
+  const { entries, problem, complete, more, refresh, scrolled } = useEntries(name, prefix, order, byIndex);
   const isProjection = view?.kind === 'projection';
   // A list of all entries is newer than the counter of the view.
-  const count = complete && prefix === '' && order === 'keys' ? entries.length : (view?.entries ?? 0);
+  const count =
+    complete && prefix === '' && byIndex === null && order === 'keys' ? entries.length : (view?.entries ?? 0);
   return (
     <>
       <ViewTabs name={name} shown="entries" />
@@ -138,6 +161,7 @@ export const ViewPage = ({ name }: { name: string }): JSX.Element => {
         <input
           type="search"
           data-filter
+          disabled={byIndex !== null}
           class="wide"
           aria-label="Keys that begin with"
           placeholder="Keys that begin with…"
@@ -156,6 +180,7 @@ export const ViewPage = ({ name }: { name: string }): JSX.Element => {
         </form>
         <select
           aria-label="Order"
+          disabled={byIndex !== null}
           value={order}
           onChange={({ currentTarget }) =>
             go(linkWith({ order: currentTarget.value === 'keys' ? null : currentTarget.value }), { replace: true })
@@ -165,6 +190,7 @@ export const ViewPage = ({ name }: { name: string }): JSX.Element => {
           <option value="tree">as a tree</option>
           <option value="expiry">expiring first</option>
         </select>
+        {view && <IndexFields view={view} query={query} />}
         {view && !isProjection && <AsOf view={view} at={at} />}
         <span class="muted">{view && `${countText(count)} ${count === 1 ? 'entry' : 'entries'}`}</span>
       </div>
@@ -216,7 +242,13 @@ export const ViewPage = ({ name }: { name: string }): JSX.Element => {
                   </a>
                 </span>
                 <span role="cell" class="rest">
-                  {at === null ? valueLine(entry) : <PastValue view={name} entryKey={key} at={at} />}
+                  {at !== null ? (
+                    <PastValue view={name} entryKey={key} at={at} />
+                  ) : collectionOf(entry.contentType) === null ? (
+                    valueLine(entry)
+                  ) : (
+                    <i>{valueLine(entry)}</i>
+                  )}
                 </span>
                 <span role="cell" class="time">
                   {entry.expiresAt && at === null ? <Expires at={entry.expiresAt} /> : '–'}
@@ -228,8 +260,14 @@ export const ViewPage = ({ name }: { name: string }): JSX.Element => {
           {!complete && entries.length === 0 && problem === null && <p class="end late">Reading…</p>}
           {complete && entries.length === 0 && (
             <div class="empty">
-              <p>{prefix ? 'No key begins so.' : 'No entries now. Write one:'}</p>
-              {!prefix && (
+              <p>
+                {byIndex
+                  ? 'The index has no such entry.'
+                  : prefix
+                    ? 'No key has this prefix.'
+                    : 'No entries now. Write one:'}
+              </p>
+              {!prefix && !byIndex && (
                 <Command text={`curl -X PUT '${location.origin}/v1/views/${name}/entries/hello?ttl=30s' -d 'world'`} />
               )}
             </div>

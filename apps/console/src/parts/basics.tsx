@@ -2,6 +2,7 @@ import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Problem } from '../api';
 import type { Commands } from '../commands';
+import { figureText } from '../display';
 
 const COPIED_MS = 1500;
 
@@ -109,6 +110,13 @@ export const Sparkline = ({ values }: { values: readonly number[] }): JSX.Elemen
     </svg>
   );
 };
+
+/** Shows the newest of a series' values beside their sparkline. */
+export const Trend = ({ values }: { values: readonly number[] }): JSX.Element => (
+  <>
+    {values.length === 0 ? '–' : figureText(values.at(-1)!)} <Sparkline values={values} />
+  </>
+);
 
 /** Shows a native dialog, which closes on Escape and restores the focus. */
 export const Dialog = ({

@@ -1,11 +1,10 @@
 import { useSignal, type Signal } from '@preact/signals';
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { Problem, request } from '../api';
-import { cluster, problems, type Cluster } from '../cluster-state';
 import { figureText, inUtc, sizeText, timeText } from '../display';
-import { mergeHistories, worstOf, type Line, type NodeHistory } from '../history';
-import { useLoaded } from '../loaded';
+import { mergeHistories, worstOf, type Line } from '../history';
+import { useLoaded, type Loaded } from '../loaded';
+import { mayMonitor, useHistories, type Histories } from '../node-histories';
 import { isDark } from '../theme';
 import type { Plot } from './plot';
 import { ErrorNotice } from './basics';
@@ -17,47 +16,12 @@ export interface Chart {
   readonly lines: readonly (Line & { readonly label: string })[];
 }
 
-/** Time between two loads of the charts. Nodes sample at the same interval. */
-const REFRESH_MS = 10_000;
 /** Time that a row of the table sums up. */
 const ROW_MS = 5 * 60_000;
 /** The distance from the pointer within which an event is named, as a fraction of the time shown. */
 const NEAR = 0.01;
 
 const textOf = ({ areBytes }: Chart): ((value: number) => string) => (areBytes ? sizeText : figureText);
-
-interface Histories {
-  readonly nodes: readonly NodeHistory[];
-  readonly events: Cluster['events'];
-  /** Ids of the nodes that did not answer. */
-  readonly missing: readonly number[];
-}
-
-/** Loads the last hour of a topic, view or group from all nodes. An empty name stands for the whole cluster. */
-const load = async (of: string, signal: AbortSignal): Promise<Histories> => {
-  const askNode = async (node: string): Promise<NodeHistory> =>
-    (await (await request(`/v1/history?of=${encodeURIComponent(of)}${node}`, { signal })).json()) as NodeHistory;
-  // The process that answers may be a separate gateway, which is none of the nodes.
-  const own = await askNode('');
-  const others = (cluster.value?.nodes ?? []).filter(({ id }) => id !== own.node);
-  const missing: number[] = [];
-  const answers = await Promise.all(
-    others.map(async ({ id, state }) => {
-      try {
-        if (state !== 'away') return await askNode(`&node=${id}`);
-      } catch (error) {
-        if (!(error instanceof Problem)) throw error;
-      }
-      missing.push(id);
-      return null;
-    }),
-  );
-  return {
-    nodes: [own, ...answers.filter((answer) => answer !== null)],
-    events: cluster.value?.events ?? [],
-    missing: missing.sort((a, b) => a - b),
-  };
-};
 
 interface Mark {
   readonly at: number;
@@ -208,10 +172,10 @@ const Table = ({ charts, shown: { times, values, marks } }: { charts: readonly C
   );
 };
 
-const Panel = ({ of: charts, node = null, pick, children }: ChartsProps): JSX.Element | null => {
-  const nodes = cluster.value?.nodes.map(({ id, state }) => `${id} ${state}`).join() ?? '';
+const Panel = ({ of: charts, node = null, pick, histories, children }: ChartsProps): JSX.Element | null => {
   const { of = '' } = charts[0].lines[0];
-  const { data, problem } = useLoaded(`history ${of} ${nodes}`, (signal) => load(of, signal), REFRESH_MS);
+  const own = useHistories(histories ? null : `of=${encodeURIComponent(of)}`);
+  const { data, problem } = histories ?? own;
   const drawing = useLoaded('plot', () => import('./plot'));
   const pointed = useSignal<number | null>(null);
   const [asTable, setAsTable] = useState(false);
@@ -277,12 +241,10 @@ interface ChartsProps {
   readonly node?: number | null;
   /** The action for a click on a chart, and the hint that is shown beside the pointer's time. */
   readonly pick?: { readonly hint: string; go(ms: number): void };
+  /** The samples, if the page shows figures from them too; by default the charts load their own. */
+  readonly histories?: Loaded<Histories | null>;
   readonly children?: ComponentChildren;
 }
 
 /** Charts of the last hour, for users who may see the cluster. */
-export const Charts = (props: ChartsProps): JSX.Element | null => {
-  const { cluster: problem } = problems.value;
-  if (problem?.code === 'forbidden' || (cluster.value === null && problem === undefined)) return null;
-  return <Panel {...props} />;
-};
+export const Charts = (props: ChartsProps): JSX.Element | null => (mayMonitor() ? <Panel {...props} /> : null);

@@ -1,7 +1,14 @@
+import { signal } from '@preact/signals';
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 
-export const ROW_HEIGHT = 28;
+/** On a narrow screen a row has two lines (small-screens.css). */
+const narrow = matchMedia('(max-width: 600px)');
+const heightNow = (): number => (narrow.matches ? 46 : 28);
+/** The height of a row, in pixels. */
+export const rowHeight = signal(heightNow());
+narrow.addEventListener('change', () => (rowHeight.value = heightNow()));
+
 /** Rows rendered above and below the visible ones. */
 const SPARE = 6;
 
@@ -45,8 +52,8 @@ export const Rows = <T,>({
     observer.observe(element.current!);
     return () => observer.disconnect();
   }, []);
-  const first = Math.max(0, Math.floor(view.top / ROW_HEIGHT) - SPARE);
-  const last = Math.min(rows.length, Math.ceil((view.top + view.height) / ROW_HEIGHT) + SPARE);
+  const first = Math.max(0, Math.floor(view.top / rowHeight.value) - SPARE);
+  const last = Math.min(rows.length, Math.ceil((view.top + view.height) / rowHeight.value) + SPARE);
   const atEnd = last === rows.length;
   useEffect(() => {
     if (atEnd) onEnd?.();
@@ -73,8 +80,8 @@ export const Rows = <T,>({
             ))}
           </div>
         </div>
-        <div role="rowgroup" style={{ height: `${rows.length * ROW_HEIGHT}px`, position: 'relative' }}>
-          <div style={{ transform: `translateY(${first * ROW_HEIGHT}px)` }} role="presentation">
+        <div role="rowgroup" style={{ height: `${rows.length * rowHeight.value}px`, position: 'relative' }}>
+          <div style={{ transform: `translateY(${first * rowHeight.value}px)` }} role="presentation">
             {rows.slice(first, last).map((item, i) => row(item, first + i))}
           </div>
         </div>

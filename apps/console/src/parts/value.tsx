@@ -27,7 +27,7 @@ export const prettyText = (item: ShownValue): string => {
 };
 
 /** Shows a value as text, as JSON with every digit, or as hex. A long value is cut; a text can then be expanded. */
-export const Value = ({ of: item }: { of: ShownValue }): JSX.Element => {
+export const Value = ({ of: item, name = 'Value' }: { of: ShownValue; name?: string }): JSX.Element => {
   const [isExpanded, setExpanded] = useState(false);
   if (item.value === null) return <p class="muted">No value: this record deletes its key.</p>;
   const text = prettyText(item);
@@ -36,7 +36,7 @@ export const Value = ({ of: item }: { of: ShownValue }): JSX.Element => {
   const isCut = !isExpanded && size > SHOWN;
   return (
     <>
-      <pre class="value" tabIndex={0} aria-label="Value">
+      <pre class="value" tabIndex={0} aria-label={name}>
         {isCut ? text.slice(0, SHOWN) : text}
       </pre>
       {isCut && (

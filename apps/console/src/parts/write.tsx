@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { Problem } from '../api';
+import { InputError } from '../input-error';
 import { ErrorNotice } from './basics';
 
 interface Written {
@@ -22,6 +23,11 @@ export interface Write {
 /** Returns a random idempotency key. `crypto.randomUUID` is missing on pages from an insecure origin. */
 const newKey = (): string =>
   [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, '0')).join('');
+
+const problemOf = (error: unknown): Problem => {
+  if (error instanceof InputError) return new Problem(error.message, 'bad-request', 400, 'rejected');
+  return error instanceof Problem ? error : new Problem(String(error), 'internal', 0, 'unknown');
+};
 
 /** Runs a write and shows its outcome. A retry after an unknown outcome has the same Idempotency-Key, so it takes effect once. */
 export const useWrite = (): Write => {
@@ -49,7 +55,7 @@ export const useWrite = (): Write => {
       );
       return true;
     } catch (error) {
-      const problem = error instanceof Problem ? error : new Problem(String(error), 'internal', 0, 'unknown');
+      const problem = problemOf(error);
       setOutcome(
         <ErrorNotice problem={problem}>
           {problem.outcome === 'unknown' ? (

@@ -1,0 +1,2 @@
+/** A mistake in what the user typed, found before any request is sent. */
+export class InputError extends Error {}
