@@ -1,10 +1,14 @@
 // The import table of docs/architecture.md as rules: which folder may import which.
 const table = {
+  api: [],
   kernel: [],
   wire: ['kernel'],
   kafka: ['kernel'],
+  redis: ['kernel', 'wire'],
+  groups: ['kernel'],
   raft: ['kernel'],
-  storage: ['kernel', 'wire'],
+  sqlite: ['kernel'],
+  storage: ['kernel', 'wire', 'sqlite'],
   net: ['kernel', 'wire'],
   replica: ['kernel', 'wire', 'raft', 'storage', 'net'],
   access: ['kernel', 'wire'],
@@ -12,7 +16,8 @@ const table = {
   'command-log': ['kernel', 'wire', 'net'],
   'kafka-log': ['kernel', 'wire', 'kafka', 'net', 'command-log'],
   views: ['kernel', 'wire'],
-  catalog: ['kernel'],
+  catalog: ['kernel', 'sqlite'],
+  backup: ['kernel', 'wire', 'net', 'storage', 'replica', 'cluster', 'command-log', 'catalog'],
   client: ['kernel', 'wire', 'net', 'views'],
   platform: ['kernel'],
 };
@@ -41,10 +46,11 @@ const layers = {
     'cluster-views',
     'access',
   ],
+  'libs/backup': ['taking', 'founding', 'format'],
   'libs/client': ['producer', 'routing'],
   'libs/replica': ['group', 'log-state', 'peers'],
   'libs/storage': ['directory', 'log', 'segment', 'disk'],
-  'libs/views': ['projection', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],
+  'libs/views': ['derived', 'projection', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],
 };
 const layerRules = Object.entries(layers).flatMap(([base, folders]) =>
   folders.slice(1).map((folder, above) => ({
@@ -75,7 +81,7 @@ module.exports = {
       comment: 'apps/console runs in browsers: it imports nothing of the server',
       severity: 'error',
       from: { path: '^apps/console/' },
-      to: { path: '^(apps|libs|test)/', pathNot: '^apps/console/' },
+      to: { path: '^(apps|libs|test)/', pathNot: ['^apps/console/', '^libs/api/'] },
     },
     {
       name: 'apps-standalone',
@@ -94,10 +100,17 @@ module.exports = {
         path: '^(apps|libs|test)/',
         pathNot: [
           '^apps/cli/',
-          '^libs/(client|kernel|platform|storage)/',
+          '^libs/(api|backup|catalog|client|kernel|platform|storage)/',
           '^apps/(standalone|raft-log|materializer|gateway)/src/index\\.ts$',
         ],
       },
+    },
+    {
+      name: 'api-has-only-types',
+      comment: 'libs/api is imported with `import type`',
+      severity: 'error',
+      from: {},
+      to: { path: '^libs/api/', dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'nobody-imports-test',

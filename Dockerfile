@@ -7,20 +7,13 @@
 # TIDELINE_TLS_ELSEWHERE behind a proxy that ends TLS, or TIDELINE_INSECURE where only trusted programs reach it.
 
 FROM node:24-bookworm-slim AS build
-# For better-sqlite3, where no binary for the platform can be fetched.
-RUN apt-get update \
- && apt-get install -y --no-install-recommends python3 make g++ \
- && rm -rf /var/lib/apt/lists/*
-ENV npm_config_nodedir=/usr/local
 WORKDIR /app
 COPY package.json package-lock.json ./
-# npm ci compiles SQLite's driver by them.
-COPY apps/cli/bin/prepare.mjs apps/cli/bin/sqlite-driver.mjs apps/cli/bin/
-RUN npm ci
+RUN npm ci --ignore-scripts
 COPY tsconfig.json nest-cli.json .swcrc ./
 COPY libs libs
 COPY apps apps
-RUN npm run build && npm prune --omit=dev
+RUN npm run build && npm prune --omit=dev --ignore-scripts
 
 FROM node:24-bookworm-slim
 # libuv reads the size of its pool when the process starts: an option would come too late. It writes that many partitions at once.

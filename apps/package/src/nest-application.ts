@@ -3,7 +3,7 @@ import type { DynamicModule, INestApplication, LoggerService } from '@nestjs/com
 import type { FastifyAdapter } from '@nestjs/platform-fastify';
 import { StandaloneModule as Standalone, type StandaloneParts } from '#apps/standalone';
 import { TidelineError } from '#kernel';
-import { PlatformModule, TidelineLogger, createHttpEdge, loadOptions, tlsOf } from '#platform';
+import { httpEdgeOf, loadOptions, openPlatform } from '#platform';
 
 export { InjectView, ViewHandle } from '#apps/materializer';
 
@@ -28,13 +28,12 @@ export class StandaloneModule {
     const options = loadOptions({ app: 'standalone', argv, env: process.env });
     if (options.views !== null)
       throw new TidelineError('bad-option', 'views: an application gives the classes of its views to forRoot');
-    const logger = new TidelineLogger({ ...options, fields: {} });
-    PlatformModule.forRoot(options, { logger });
-    const { adapter, filter } = createHttpEdge(options, tlsOf(options));
+    const platform = openPlatform(options);
+    const { adapter, filter } = httpEdgeOf(platform);
     return {
-      module: Standalone.forRoot(options, logger, parts),
+      module: Standalone.forRoot(platform, parts),
       adapter,
-      logger,
+      logger: platform.logger,
       listen: async (app) => {
         app.useGlobalFilters(filter);
         await app.listen(options.httpPort, options.bind);

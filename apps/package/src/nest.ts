@@ -1,3 +1,3 @@
 /** `tideline/nest`: the client for Nest applications, and a TCP client that cancels streams on unsubscribe. */
-export * from '#client/nest';
-export { TidelineJsonClient } from '#net/nest';
+export * from './nest-module.js';
+export * from './nest-tcp.js';

@@ -3,15 +3,26 @@ import 'reflect-metadata';
 import { mkdtempSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { NestFactory } from '@nestjs/core';
-import type { NestFastifyApplication } from '@nestjs/platform-fastify';
+import type { INestApplication } from '@nestjs/common';
 import { Doors } from '#apps/gateway';
 import { StandaloneModule } from '#apps/standalone';
 import { TidelineClient } from '#client';
-import { HealthRegistry, PlatformModule, TidelineLogger, createHttpEdge, loadOptions } from '#platform';
-import type { ViewType } from '#views';
+import {
+  DURATION_MS_MAX,
+  DURATION_SYNTAX,
+  TidelineError,
+  parseDurationMs,
+  pause,
+  systemScheduler,
+  type Clock,
+} from '#kernel';
+import { createApp, loadOptions, openPlatform } from '#platform';
+import type { ViewDeclaration } from '#views';
+import { TestClock } from './test-clock.js';
+import { TestWaits } from './test-waits.js';
 
-const READY_POLL_MS = 5;
+/** A shorter advance is waited out: a node takes so small a jump for a drift, and corrects it gradually. */
+const JUMP_MS_MIN = 1_100;
 
 /** A file system in memory, where Linux has one. */
 const MEMORY_FOLDER = '/dev/shm';
@@ -30,8 +41,8 @@ const parentFolder = (): string => {
 export interface TestNodeOptions {
   /** Topics beside `default`, as the option `topics` takes them, e.g. `orders:4` or `sessions+archive`. */
   readonly topics?: readonly string[];
-  /** Projections: classes marked with `@View`. */
-  readonly views?: readonly ViewType[];
+  /** Classes marked with `@View`, and derived views. */
+  readonly views?: readonly ViewDeclaration[];
   /** More options of `tideline start`, by their names there, e.g. `{ 'kafka-topics': 'orders' }`. */
   readonly options?: Readonly<Record<string, string>>;
 }
@@ -46,15 +57,31 @@ export interface TestNode {
   /** The port for clients of `Transport.TCP`. */
   readonly nestPort: number;
   readonly redisPort: number;
+  readonly kafkaPort: number;
+  readonly grpcPort: number;
+  /** The node's clock. Other clients take it as their option `clock`, so that their records' timestamps follow `advance`. */
+  readonly clock: Clock;
+  /** Puts the clock forward by ms or by a duration such as `30m`. Resolves when the entries that expire meanwhile are removed, and have reached the topic of `expiredTo`. */
+  advance(duration: number | string): Promise<void>;
+  /** Resolves when a consumer group has committed all records of its partitions. After `timeoutMs`, 30,000 by default, it rejects. */
+  caughtUp(group: string, options?: { readonly timeoutMs?: number }): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** Starts a node and resolves when it accepts requests. */
+const durationMsOf = (duration: number | string): number => {
+  const ms = typeof duration === 'string' ? parseDurationMs(duration) : duration;
+  if (ms !== undefined && Number.isInteger(ms) && ms >= 0 && ms <= DURATION_MS_MAX) return ms;
+  throw new TidelineError('bad-request', `advance takes a whole number of ms, or ${DURATION_SYNTAX}; not ${duration}`);
+};
+
+/** Starts a node and resolves when it accepts requests. Errors: `bad-option`, also for a view that cannot be hosted · `timeout` */
 export const startTestNode = async ({
   topics = [],
   views = [],
   options: more = {},
 }: TestNodeOptions = {}): Promise<TestNode> => {
+  if ('tls-cert' in more)
+    throw new TidelineError('bad-option', 'tls-cert: a test node listens on this machine only, and has no TLS');
   const directory = mkdtempSync(join(parentFolder(), 'tideline-test-'));
   const given = {
     'data-dir': directory,
@@ -66,35 +93,39 @@ export const startTestNode = async ({
     ...more,
   };
   const argv = Object.entries(given).map(([name, value]) => `--${name}=${value}`);
-  const options = loadOptions({ app: 'standalone', argv, env: {}, readFile: () => '' });
-  const logger = new TidelineLogger({ ...options, fields: {} });
-  PlatformModule.forRoot(options, { logger });
-  const edge = createHttpEdge(options);
-  const app = await NestFactory.create<NestFastifyApplication>(
-    StandaloneModule.forRoot(options, logger, { views }),
-    edge.adapter,
-    { logger, abortOnError: false },
-  );
-  app.useGlobalFilters(edge.filter);
+  const clock = new TestClock();
+  let app: INestApplication | undefined;
   const stop = async (): Promise<void> => {
-    await app.close();
+    await app?.close();
     rmSync(directory, { recursive: true, force: true });
   };
   try {
+    const options = loadOptions({ app: 'standalone', argv, env: {}, readFile: () => '' });
+    const platform = openPlatform(options, { clock });
+    app = await createApp(platform, StandaloneModule.forRoot(platform, { views }));
     await app.listen(0, '127.0.0.1');
     const url = await app.getUrl();
-    const health = app.get(HealthRegistry, { strict: false });
-    while ((await health.ready({ verbose: false })).status !== 200)
-      await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
+    const waits = new TestWaits(app);
+    await waits.ready(options.topics);
     const doors = app.get(Doors, { strict: false });
     const address = `127.0.0.1:${doors.portOf('native')}`;
-    const client = await TidelineClient.connect({ addresses: [address] });
+    const client = await TidelineClient.connect({ addresses: [address], clock });
     return {
       client,
       address,
       url,
       nestPort: doors.portOf('nest'),
       redisPort: doors.portOf('redis'),
+      kafkaPort: doors.portOf('kafka'),
+      grpcPort: doors.portOf('grpc'),
+      clock,
+      advance: async (duration) => {
+        const ms = durationMsOf(duration);
+        if (ms < JUMP_MS_MIN) await pause(systemScheduler, ms);
+        else clock.jump(ms);
+        await waits.logTime(clock.wallMs());
+      },
+      caughtUp: (group, { timeoutMs } = {}) => waits.groupCaughtUp(group, timeoutMs),
       stop: async () => {
         await client.close();
         await stop();

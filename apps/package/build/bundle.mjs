@@ -1,0 +1,124 @@
+// Settings and steps that the packages and the image have in common.
+import { copyFileSync, cpSync, readFileSync, readdirSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { rollup } from 'rollup';
+import { dts } from 'rollup-plugin-dts';
+
+/** Databases and brokers that Nest and TypeORM have adapters for, and that our tests have here. */
+const NOT_USED = ['ioredis', 'redis', 'cache-manager', 'kafkajs'];
+
+/** Unused TypeORM drivers and Fastify's schema compilers. They are imported but never called, and are a sixth of the code. */
+const UNUSED = new RegExp(
+  [
+    'typeorm/driver/(sqlserver|cockroachdb|sap|mysql|oracle|aurora-\\w+|spanner|mongodb|cordova|expo|nativescript|react-native|sqljs|capacitor)/',
+    '@fastify/(ajv|fast-json-stringify)-compiler/',
+    '@sqltools/formatter/',
+  ].join('|'),
+);
+
+/** Options of esbuild. */
+export const BUNDLE = {
+  bundle: true,
+  platform: 'node',
+  target: 'node20',
+  // Identifiers stay, because TypeORM and Nest know classes by their names. `keepNames` would name every closure at run time, which
+  // takes a tenth of a read over REST.
+  minifyWhitespace: true,
+  minifySyntax: true,
+  // notices.mjs collects the licences from the metafile.
+  legalComments: 'none',
+  metafile: true,
+  // Lines are kept short, because Node prints the source line of an uncaught error.
+  lineLimit: 160,
+  // Imports such as #kernel lead to what was compiled, not to its source.
+  tsconfigRaw: {},
+  external: ['reflect-metadata', ...NOT_USED],
+  logLevel: 'warning',
+};
+
+/** The packages use the application's RxJS, so that their Observables are its own. */
+export const RXJS = ['rxjs', 'rxjs/*'];
+
+/** An esbuild plugin. Imports listed in `files` resolve to a sibling file instead of a copy. Uninstalled packages stay external. */
+export const packageFiles = (files = {}) => ({
+  name: 'package-files',
+  setup: ({ onLoad, onResolve, resolve }) => {
+    // @grpc/reflection looks for its proto files above its own folder.
+    onLoad({ filter: /@grpc\/reflection\/.*\.js$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replace("'../../proto/", "'./proto/"),
+    }));
+    // Lua's WebAssembly file becomes a part of the bundle.
+    onLoad({ filter: /\/lua\/lua-file\.js$/ }, () => ({
+      contents: "export { default as LUA_FILE } from 'wasmoon-lua5.1/dist/liblua5.1.wasm';",
+    }));
+    onLoad({ filter: /\.wasm$/ }, ({ path }) => ({ contents: readFileSync(path), loader: 'binary' }));
+    // esbuild renames a class that refers to itself, and Nest's classes log under their own names.
+    onLoad({ filter: /\/@nestjs\/.*\.js$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replaceAll(/new Logger\((\w+)\.name\b/g, "new Logger('$1'"),
+    }));
+    onLoad({ filter: UNUSED }, () => ({ contents: 'module.exports = {};' }));
+    // The module for Nest injects the very class that the client's entry point exports.
+    if ('#client' in files)
+      onResolve({ filter: /^\.\.\// }, ({ importer }) =>
+        /client\/src\/nest\/[^/]+$/.test(importer) ? { path: files['#client'], external: true } : undefined,
+      );
+    onResolve({ filter: /^[^./]/ }, async ({ path, pluginData, ...from }) => {
+      if (path in files) return { path: files[path], external: true };
+      if (pluginData === 'asked' || path.startsWith('#')) return undefined;
+      const { importer, namespace, resolveDir, kind } = from;
+      const found = await resolve(path, { importer, namespace, resolveDir, kind, pluginData: 'asked' });
+      return found.errors.length > 0 ? { path, external: true } : found;
+    });
+  },
+});
+
+const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
+
+/** Copies the proto files, which the server reads for its first gRPC client, and from which users generate clients. */
+const copyProtos = (folder) => {
+  const protos = join(root, 'apps/gateway/src/grpc');
+  for (const name of readdirSync(protos).filter((file) => file.endsWith('.proto')))
+    copyFileSync(join(protos, name), join(folder, name));
+  cpSync(join(root, 'node_modules/@grpc/reflection/build/proto'), join(folder, 'proto'), { recursive: true });
+};
+
+/** Copies what the server has beside its code. Returns files of other packages that these copies contain. */
+export const copyServerFiles = (folder) => {
+  copyProtos(folder);
+  cpSync(join(root, 'dist/console'), join(folder, 'console'), { recursive: true });
+  const driver = join(root, 'node_modules/@photostructure/sqlite/package.json');
+  const requireOfDriver = createRequire(driver);
+  copyFileSync(requireOfDriver('node-gyp-build').path(dirname(driver)), join(folder, 'sqlite.node'));
+  const consoleInputs = JSON.parse(readFileSync(join(root, 'dist/console-inputs.json'), 'utf8'));
+  return [...consoleInputs, driver, requireOfDriver.resolve('node-addon-api')];
+};
+
+/** Lets the types compile where an optional peer dependency is not installed, also without `skipLibCheck`. */
+const optionalPeers = {
+  name: 'optional-peers',
+  generateBundle: (_options, files) => {
+    for (const file of Object.values(files))
+      file.code = file.code.replaceAll(/^import .*'@nestjs\/.*$/gm, '// @ts-ignore\n$&');
+  },
+};
+
+/** Bundles the types of the entry points in apps/package into a few files. */
+export const bundleTypes = async (names, folder) => {
+  const types = await rollup({
+    input: Object.fromEntries(names.map((name) => [name, join(root, `apps/package/src/${name}.ts`)])),
+    external: [/^node:/, /^@nestjs\//, 'rxjs'],
+    plugins: [dts({ tsconfig: join(root, 'tsconfig.json') }), optionalPeers],
+    // The warning about types that no entry point exports is dropped, because users never name them.
+    onwarn: ({ message }) => {
+      if (!message.includes('private shared type exports')) process.stderr.write(`${message}\n`);
+    },
+  });
+  await types.write({
+    dir: folder,
+    format: 'es',
+    entryFileNames: '[name].d.cts',
+    chunkFileNames: 'types-[hash].d.cts',
+  });
+};

@@ -1,0 +1,87 @@
+// `npm run pack [-- FOLDER]`: makes the two packages, `tideline` and the client alone, `@tideline/client`, as files that npm installs.
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+import { BUNDLE, RXJS, bundleTypes, packageFiles } from './bundle.mjs';
+import { writeNestEntryPoint, writeNestModule } from './entry-points.mjs';
+import { inputsOf, writeNotices } from './notices.mjs';
+
+const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
+const out = join(root, 'dist/client-package');
+const destination = resolve(process.argv[2] ?? root);
+const npmPack = (folder) =>
+  execFileSync('npm', ['pack', folder, '--pack-destination', destination], {
+    cwd: root,
+    stdio: ['ignore', 'inherit', 'inherit'],
+  });
+const ownManifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+
+// `npm run pack` has already run package.mjs, as `prepack`.
+if (process.env.npm_lifecycle_event !== 'pack') await import('./package.mjs');
+const programFolder = join(root, 'dist/program-package');
+rmSync(programFolder, { recursive: true, force: true });
+for (const file of [...ownManifest.files, 'README.md', 'LICENSE'])
+  cpSync(join(root, file), join(programFolder, file), { recursive: true });
+const programManifest = { ...ownManifest };
+// Only this repository uses these fields, and npm would prompt users about the package's scripts.
+for (const own of ['scripts', 'allowScripts', 'devDependencies', 'overrides', 'imports']) delete programManifest[own];
+writeFileSync(join(programFolder, 'package.json'), `${JSON.stringify(programManifest, null, 2)}\n`);
+npmPack(programFolder);
+
+rmSync(out, { recursive: true, force: true });
+mkdirSync(out, { recursive: true });
+const EXTENSIONS = { esm: '.js', cjs: '.cjs' };
+const bundle = (names, format) =>
+  build({
+    ...BUNDLE,
+    minifyIdentifiers: true,
+    absWorkingDir: root,
+    entryPoints: names.map((name) => `dist/apps/package/src/${name}.js`),
+    outdir: out,
+    outExtension: { '.js': EXTENSIONS[format] },
+    format,
+    // `createRequire` takes a path as well as a URL.
+    define: format === 'cjs' ? { 'import.meta.url': '__filename' } : {},
+    external: [...BUNDLE.external, '@nestjs/*', ...RXJS],
+    plugins: [packageFiles(names.includes('index') ? {} : { '#client': `./index${EXTENSIONS[format]}` })],
+  });
+const results = await Promise.all([
+  bundle(['index', 'peers'], 'esm'),
+  bundle(['index', 'peers'], 'cjs'),
+  bundle(['nest-module'], 'esm'),
+  bundle(['nest-module', 'nest-tcp'], 'cjs'),
+]);
+await writeNestEntryPoint(out);
+writeNestModule(out);
+writeNotices(out, '@tideline/client', inputsOf(results));
+await bundleTypes(['index', 'nest'], out);
+// The ES module's types re-export the CommonJS ones, because a copy would be a quarter of the package.
+for (const name of ['index', 'nest']) writeFileSync(join(out, `${name}.d.ts`), `export * from './${name}.cjs';\n`);
+
+const { version, license, engines, dependencies } = ownManifest;
+const NEST = ['@nestjs/common', '@nestjs/core', '@nestjs/microservices'];
+const entryPoint = (name) => ({
+  import: { types: `./${name}.d.ts`, default: `./${name}.js` },
+  require: { types: `./${name}.d.cts`, default: `./${name}.cjs` },
+});
+const manifest = {
+  name: '@tideline/client',
+  version,
+  description: 'The client of Tideline, a replicated log with materialized views',
+  license,
+  type: 'module',
+  main: './index.cjs',
+  types: './index.d.cts',
+  typesVersions: { '*': { nest: ['./nest.d.cts'] } },
+  exports: { '.': entryPoint('index'), './nest': entryPoint('nest'), './package.json': './package.json' },
+  engines,
+  dependencies: { rxjs: dependencies.rxjs },
+  peerDependencies: { ...Object.fromEntries(NEST.map((name) => [name, '^12.0.0'])), rxjs: dependencies.rxjs },
+  peerDependenciesMeta: Object.fromEntries(NEST.map((name) => [name, { optional: true }])),
+};
+writeFileSync(join(out, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
+copyFileSync(join(root, 'LICENSE'), join(out, 'LICENSE'));
+copyFileSync(join(root, 'apps/package/client-readme.md'), join(out, 'README.md'));
+npmPack(out);

@@ -1,0 +1,48 @@
+// Writes the entry points whose exports come from several bundles, of which some need optional peer dependencies.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** The packages that a bundle takes from the application. */
+const PEERS = {
+  'nest-module': ['@nestjs/common', '@nestjs/core'],
+  'nest-tcp': ['@nestjs/common', '@nestjs/core', '@nestjs/microservices'],
+  'nest-application': ['@nestjs/common', '@nestjs/core', '@nestjs/microservices', '@nestjs/platform-fastify'],
+};
+
+/** The expression for one export of a bundle. */
+const valueOf = (name, file) =>
+  file in PEERS
+    ? `require('./peers.cjs').exportWithPeers('${name}', ${JSON.stringify(PEERS[file])}, () => require('./${file}.cjs'))`
+    : `require('./${file}.cjs').${name}`;
+
+/** Writes NAME.cjs. `files` lists the exports by bundle, and each bundle is loaded when one of its exports is first read. */
+export const writeEntryPoint = (folder, name, files) => {
+  const exported = Object.entries(files).flatMap(([file, names]) => names.map((one) => [one, file]));
+  const lines = [
+    'const lazy = (name, get) => Object.defineProperty(exports, name, { enumerable: true, get });',
+    ...exported.map(([one, file]) => `lazy('${one}', () => ${valueOf(one, file)});`),
+    '// Never runs: from it Node learns the names that modules may import.',
+    `0 && (module.exports = { ${exported.map(([one]) => one).join(', ')} });`,
+  ];
+  writeFileSync(join(folder, `${name}.cjs`), `${lines.join('\n')}\n`);
+};
+
+/** Writes nest.cjs, which both packages have. */
+export const writeNestEntryPoint = async (folder) =>
+  writeEntryPoint(folder, 'nest', {
+    'nest-module': Object.keys(await import('#client/nest')),
+    'nest-tcp': ['TidelineJsonClient'],
+  });
+
+/** Writes nest.js, the same as an ES module. */
+export const writeNestModule = (folder) => {
+  const lines = [
+    "import { createRequire } from 'node:module';",
+    "import { exportWithPeers } from './peers.js';",
+    "export * from './nest-module.js';",
+    `export const TidelineJsonClient = exportWithPeers('TidelineJsonClient', ${JSON.stringify(PEERS['nest-tcp'])}, () =>`,
+    "  createRequire(import.meta.url)('./nest-tcp.cjs'),",
+    ');',
+  ];
+  writeFileSync(join(folder, 'nest.js'), `${lines.join('\n')}\n`);
+};

@@ -1,0 +1,105 @@
+// Makes dist/package, which is all that an installed package has of the program. ../README.md lists its files.
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+import { BUNDLE, RXJS, bundleTypes, copyServerFiles, packageFiles } from './bundle.mjs';
+import { writeEntryPoint, writeNestEntryPoint } from './entry-points.mjs';
+import { inputsOf, writeNotices } from './notices.mjs';
+
+const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
+const out = join(root, 'dist/package');
+
+process.argv.push('--if-needed');
+await import('./build.mjs');
+rmSync(out, { recursive: true, force: true });
+mkdirSync(out, { recursive: true });
+
+/** Large libraries have files of their own, which are read only if they are used. */
+const SEPARATE = {
+  typeorm: './typeorm.cjs',
+  '@grpc/grpc-js': './grpc.cjs',
+  yaml: './yaml.cjs',
+  typescript: './typescript.cjs',
+};
+/** The command line loads these from the server's bundle; src/node.ts exports what it needs of them. */
+const LOADED_BY_COMMANDS = ['#apps/standalone', '#storage', '#backup', '#catalog', '#platform'];
+const NEST = ['@nestjs/*', ...RXJS];
+/** Emulates `import.meta` in CommonJS. A name such as #catalog/archive-thread resolves to a file of the package. */
+const BANNER = [
+  "require('reflect-metadata');",
+  "const packageUrl = require('node:url').pathToFileURL(__filename).href;",
+  "const packageFile = (name) => new URL(`./${name.split('/').pop()}.cjs`, packageUrl).href;",
+].join('');
+
+const results = [];
+const bundle = async (entryPoints, { external = [], files, ...more } = {}) => {
+  const result = await build({
+    ...BUNDLE,
+    absWorkingDir: root,
+    entryPoints,
+    outdir: out,
+    outExtension: { '.js': '.cjs' },
+    format: 'cjs',
+    banner: { js: BANNER },
+    define: { 'import.meta.url': 'packageUrl', 'import.meta.resolve': 'packageFile' },
+    external: [...BUNDLE.external, ...external],
+    plugins: [packageFiles(files)],
+    ...more,
+  });
+  results.push(result);
+  return result;
+};
+
+const app = 'dist/apps/package/src';
+const ours = (...names) => Object.fromEntries(names.map((name) => [name, `${app}/${name}.js`]));
+
+/** node.cjs is a function of `require`. program.cjs calls it with a Nest of its own, and nest-application.cjs with the application's. */
+const bundleServer = async () => {
+  const { metafile } = await bundle(ours('node'), {
+    external: NEST,
+    files: { '#client': './index.cjs', ...SEPARATE },
+    banner: { js: `${BANNER}module.exports = (require, module = { exports: {} }, exports = module.exports) => {` },
+    footer: { js: 'return module.exports; };' },
+    // An `import()` would bypass the given `require`.
+    supported: { 'dynamic-import': false },
+  });
+  writeFileSync(join(out, 'nest-application.cjs'), "module.exports = require('./node.cjs')(require);\n");
+  const imported = Object.values(metafile.outputs).flatMap(({ imports }) => imports.map(({ path }) => path));
+  const nest = [...new Set(imported)].filter((name) => name.startsWith('@nestjs/'));
+  const contents = [
+    `const own = { ${nest.map((name) => `'${name}': () => require('${name}')`).join(', ')} };`,
+    "module.exports = require('./node.cjs')((name) => own[name]?.() ?? require(name));",
+  ].join('\n');
+  await bundle(undefined, {
+    stdin: { contents, resolveDir: root },
+    outdir: undefined,
+    outfile: join(out, 'program.cjs'),
+    external: [...RXJS, './node.cjs'],
+    files: SEPARATE,
+  });
+};
+
+await Promise.all([
+  bundleServer(),
+  bundle(ours('index', 'projections', 'peers'), { external: RXJS }),
+  bundle(ours('nest-module', 'nest-tcp'), { external: NEST, files: { '#client': './index.cjs' } }),
+  bundle({ 'archive-thread': 'dist/libs/catalog/src/archive-thread.js' }),
+  bundle({ typescript: 'typescript' }, { minifyIdentifiers: true }),
+  bundle({ typeorm: 'typeorm', grpc: '@grpc/grpc-js', yaml: 'yaml' }),
+  bundle(
+    { tideline: 'dist/apps/cli/src/main.js' },
+    { files: Object.fromEntries(LOADED_BY_COMMANDS.map((name) => [name, './program.cjs'])) },
+  ),
+]);
+writeNotices(out, 'tideline', [...inputsOf(results), ...copyServerFiles(out)]);
+
+writeEntryPoint(out, 'views', {
+  projections: Object.keys(await import(`../../../${app}/projections.js`)),
+  'nest-application': ['InjectView', 'ViewHandle'],
+});
+writeEntryPoint(out, 'server', { program: ['startStandalone'], 'nest-application': ['StandaloneModule'] });
+writeEntryPoint(out, 'testing', { program: ['startTestNode'] });
+await writeNestEntryPoint(out);
+
+await bundleTypes(['index', 'nest', 'views', 'server', 'testing'], out);

@@ -1,0 +1,2 @@
+/** The part of `tideline/nest` that needs `@nestjs/microservices`. */
+export { TidelineJsonClient } from '#net/nest';

@@ -1,0 +1,8 @@
+/** All that the package has of the server. It is bundled once, and runs with the package's own Nest or with the application's. */
+export { startStandalone } from '#apps/standalone';
+export * from '#backup';
+export { openCatalog } from '#catalog';
+export { makeJoinSecret } from '#platform';
+export { nodeFileSystem, verifyDataDirectory } from '#storage';
+export { InjectView, StandaloneModule, ViewHandle } from './nest-application.js';
+export { startTestNode } from './testing.js';

@@ -1,0 +1,25 @@
+import { systemClock, type Clock } from '#kernel';
+
+/**
+ * The system's clock, which a test can put forward. A node takes the jump for a suspension of its machine, so log time follows at once,
+ * and no timeout fires.
+ */
+export class TestClock implements Clock {
+  private aheadMs = 0;
+
+  wallMs(): number {
+    return systemClock.wallMs() + this.aheadMs;
+  }
+
+  monotonicMs(): number {
+    return systemClock.monotonicMs();
+  }
+
+  suspendedMs(): number {
+    return this.aheadMs;
+  }
+
+  jump(ms: number): void {
+    this.aheadMs += ms;
+  }
+}

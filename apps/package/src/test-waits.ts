@@ -1,0 +1,91 @@
+/** Waits for conditions of a test node. Each wait has a time limit, and then rejects with the reason. */
+import type { INestApplication } from '@nestjs/common';
+import { GatewayServices, SYSTEM_USER } from '#apps/gateway';
+import { ViewHost } from '#apps/materializer';
+import { COMMAND_LOG } from '#apps/raft-log';
+import type { LogPorts } from '#command-log';
+import { TidelineError, isTidelineError, pause, systemClock, systemScheduler } from '#kernel';
+import { HealthRegistry } from '#platform';
+import type { MapView } from '#views';
+
+const POLL_MS = 5;
+const START_MS_MAX = 60_000;
+const WAIT_MS_MAX = 30_000;
+
+/** Polls until `missing` returns null. @throws (rejects) TidelineError `timeout`, with what it returned last */
+const until = async (timeoutMs: number, missing: () => Promise<string | null> | string | null): Promise<void> => {
+  const deadlineMs = systemClock.monotonicMs() + timeoutMs;
+  for (let why = await missing(); why !== null; why = await missing()) {
+    if (systemClock.monotonicMs() > deadlineMs) throw new TidelineError('timeout', `after ${timeoutMs} ms, ${why}`);
+    await pause(systemScheduler, POLL_MS);
+  }
+};
+
+const hasExpired = (view: MapView): boolean =>
+  (view.nextExpiry() ?? Infinity) <= view.logTime || view.removals.isForwarding;
+
+export class TestWaits {
+  private readonly health: HealthRegistry;
+  private readonly services: GatewayServices;
+  private readonly host: ViewHost;
+  /** The node's own log, without external topics. */
+  private readonly log: LogPorts['log'];
+
+  constructor(app: INestApplication) {
+    const anywhere = { strict: false };
+    this.health = app.get(HealthRegistry, anywhere);
+    this.services = app.get(GatewayServices, anywhere);
+    this.host = app.get(ViewHost, anywhere);
+    this.log = app.get<LogPorts>(COMMAND_LOG, anywhere).log;
+  }
+
+  /** Waits until the node is ready. @throws (rejects) TidelineError `bad-option` if a view is rejected although `topics` all exist */
+  ready(topics: readonly { readonly name: string }[]): Promise<void> {
+    return until(START_MS_MAX, async () => {
+      const hasTopics = topics.every((topic) => this.log.topics.some(({ name }) => name === topic.name));
+      const { checks: failed = [] } = (await this.health.ready({ verbose: false })).body;
+      if (failed.length === 0) return null;
+      const details = failed.map(({ name, detail = name }) => detail).join('; ');
+      if (hasTopics && failed.every(({ name }) => name === 'projections'))
+        throw new TidelineError('bad-option', details);
+      return `the node is not ready: ${details}`;
+    });
+  }
+
+  /** Waits until log time has reached `timeMs` in all partitions of the node's own log, and the entries that expired by then are removed. */
+  async logTime(timeMs: number): Promise<void> {
+    const own = this.log.topics;
+    for (const { name: topic, partitions } of own) {
+      for (let partition = 0; partition < partitions; partition++) {
+        await until(WAIT_MS_MAX, async () =>
+          (await this.log.barrier({ topic, partition })).time >= timeMs ? null : `the time of topic ${topic} is behind`,
+        );
+      }
+    }
+    await until(WAIT_MS_MAX, () => {
+      const late = [...this.host.hosted.values()].find(
+        ({ topicId, partitions }) =>
+          own.some(({ id }) => id === topicId) && partitions.some((hosted) => hosted && hasExpired(hosted.view)),
+      );
+      return late === undefined ? null : `view ${late.name} still has expired entries`;
+    });
+  }
+
+  /** Waits until the group has committed the end of each of its partitions. */
+  groupCaughtUp(group: string, timeoutMs: number = WAIT_MS_MAX): Promise<void> {
+    return until(timeoutMs, async () => {
+      const described = await this.services.groups.describe(SYSTEM_USER, group).catch((error: unknown) => {
+        if (isTidelineError(error, 'unknown-group')) return null;
+        throw error;
+      });
+      if (described === null || described.partitions.length === 0) return `group ${group} has no partitions`;
+      // A partition without records has no committed offset, and ends at its first offset.
+      const late = described.partitions.find(
+        ({ committedOffset, endOffset }) => (committedOffset ?? 1) < (endOffset ?? Infinity),
+      );
+      if (late === undefined) return null;
+      const { topic, partition, committedOffset, endOffset } = late;
+      return `group ${group} is at offset ${committedOffset ?? 'none'} of ${endOffset} in topic ${topic}, partition ${partition}`;
+    });
+  }
+}
