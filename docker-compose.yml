@@ -1,9 +1,10 @@
 # The production shape on one machine: three log nodes, two materializers, one gateway, Postgres as catalog.
 #
 #   docker compose up --build        then: curl -X PUT 127.0.0.1:7400/v1/views/default/entries/hello -d world
+#   TOPICS=orders:4 VIEWS=/PATH/OF/A/FOLDER docker compose up --build      with your views
 #
 # The log nodes found the cluster together at their first start. Containers reach each other over the compose network, where nothing asks for credentials (TIDELINE_INSECURE);
-# only the gateway is published, and only to this machine.
+# only the gateway is published, and only to this machine. For Kafka clients on the Compose network, set KAFKA_ADVERTISED=gateway:7405.
 
 x-tideline: &tideline
   build: .
@@ -39,6 +40,7 @@ x-materializer: &materializer
 x-materializer-environment: &materializer-environment
   <<: *environment
   TIDELINE_CATALOG_URL: postgres://tideline:${POSTGRES_PASSWORD:-tideline}@catalog:5432/tideline
+  TIDELINE_VIEWS: ${VIEWS:+/views}
 
 services:
   log-1:
@@ -63,25 +65,28 @@ services:
     <<: *materializer
     hostname: materializer-1
     environment: { <<: *materializer-environment, TIDELINE_ADVERTISE_HOST: materializer-1 }
-    volumes: ['materializer-1:/var/lib/tideline']
+    volumes: ['materializer-1:/var/lib/tideline', '${VIEWS:-./deploy}:/views:ro']
 
   materializer-2:
     <<: *materializer
     hostname: materializer-2
     environment: { <<: *materializer-environment, TIDELINE_ADVERTISE_HOST: materializer-2 }
-    volumes: ['materializer-2:/var/lib/tideline']
+    volumes: ['materializer-2:/var/lib/tideline', '${VIEWS:-./deploy}:/views:ro']
 
   gateway:
     <<: *tideline
     command: [dist/apps/gateway/src/main.js]
     hostname: gateway
-    environment: *environment
+    environment:
+      <<: *environment
+      TIDELINE_KAFKA_ADVERTISED: ${KAFKA_ADVERTISED:-127.0.0.1:7405}
     ports:
       - 127.0.0.1:7400:7400
       - 127.0.0.1:7401:7401
       - 127.0.0.1:7402:7402
       - 127.0.0.1:7403:7403
       - 127.0.0.1:7404:7404
+      - 127.0.0.1:7405:7405
     depends_on:
       materializer-1: { condition: service_started }
       materializer-2: { condition: service_started }

@@ -1,0 +1,50 @@
+# Three standalone nodes on one machine. For a split cluster, see ../docker-compose.yml.
+#
+#   docker compose -f deploy/compose.yml up --build
+#   TOPICS=orders:4 VIEWS=/PATH/OF/A/FOLDER docker compose -f deploy/compose.yml up --build      with your views
+#
+# Nothing asks for credentials, so ports are published only to this machine. The nodes advertise their names: Kafka and TypeScript clients
+# belong on the Compose network.
+name: tideline
+
+x-node: &node
+  build: ..
+  image: tideline
+  restart: unless-stopped
+  # Longer than TIDELINE_SHUTDOWN_TIMEOUT_MS, so that a stop is a clean one.
+  stop_grace_period: 15s
+
+x-environment: &environment
+  TIDELINE_JOIN: node-1,node-2,node-3
+  TIDELINE_BIND: 0.0.0.0
+  TIDELINE_INSECURE: 'true'
+  TIDELINE_SHUTDOWN_TIMEOUT_MS: 10s
+  TIDELINE_TOPICS: ${TOPICS:-default}
+  TIDELINE_VIEWS: ${VIEWS:+/views}
+
+services:
+  node-1:
+    <<: *node
+    hostname: node-1
+    environment: { <<: *environment, TIDELINE_ADVERTISE_HOST: node-1 }
+    volumes: ['node-1:/var/lib/tideline', '${VIEWS:-.}:/views:ro']
+    ports: ['127.0.0.1:7400-7404:7400-7404']
+
+  node-2:
+    <<: *node
+    hostname: node-2
+    environment: { <<: *environment, TIDELINE_ADVERTISE_HOST: node-2 }
+    volumes: ['node-2:/var/lib/tideline', '${VIEWS:-.}:/views:ro']
+    ports: ['127.0.0.1:7500-7504:7400-7404']
+
+  node-3:
+    <<: *node
+    hostname: node-3
+    environment: { <<: *environment, TIDELINE_ADVERTISE_HOST: node-3 }
+    volumes: ['node-3:/var/lib/tideline', '${VIEWS:-.}:/views:ro']
+    ports: ['127.0.0.1:7600-7604:7400-7404']
+
+volumes:
+  node-1:
+  node-2:
+  node-3:
