@@ -25,9 +25,10 @@ const VERDICTS = [
   /^ok {3}\d+ increments and \d+ pushes took effect once, \d+ were sent again and had the same result$/m,
   /^ok {3}\d+ leases: \d+ looks at them agree with log and log time$/m,
   'ok   the archive of every node holds what expired, once',
+  /^ok {3}[12] topics were split: /m,
   'ok   every node reads the same records',
   'ok   views of all nodes have the same digests at the same offsets',
-  /^ok {3}the logs of 6 groups are the same on all disks, byte by byte$/m,
+  /^ok {3}the logs of \d+ groups are the same on all disks, byte by byte$/m,
   'ok   the offline check finds no damage on any disk',
 ];
 

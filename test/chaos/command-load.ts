@@ -14,7 +14,7 @@ const RESENT_SHARE = 0.1;
 type Outcome = CallResult<CommandResult>;
 
 /** One command with its times and its outcome. */
-interface CommandRecord {
+export interface CommandRecord {
   readonly key: string;
   readonly value: string;
   readonly invokedAt: number;

@@ -35,12 +35,13 @@ import { NativeTail, RECORD_PARTITIONS, RECORD_TOPIC, RecordLoad, type TopicRead
 import { RestChaosClient } from './rest-client.js';
 import { UPGRADE, buildRelease, checkPrograms, upgradeNode } from './release.js';
 import { Schedule } from './schedule.js';
+import { SplitLoad } from './split-load.js';
 import { StallWatch } from './stall-watch.js';
 import { Statistics } from './statistics.js';
 
 const USAGE = `npm run chaos -- [--minutes M] [--seed S] [--nodes 3] [--rate OPERATIONS-PER-SECOND] [--only WORDS] [--quick] [--keep]
        [--regions 3]
-       [--upgrade-from COMMIT]
+       [--upgrade-from COMMIT|FOLDER]
 npm run chaos -- --groups [--minutes M] [--seed S]
 
 Runs that many operating system processes as one cluster, does bad things to them under load for M minutes (default 5), and
@@ -52,6 +53,7 @@ Exits 1 if anything is wrong.
 --regions 3: the nodes are in three regions, 40 to 75 ms apart, and each topic is spread over them.
 
 --upgrade-from: the nodes begin with the version of that commit of this repository and are exchanged for today's, one by one; there are no other faults.
+Building a commit may compile SQLite, which takes minutes. The folder of a built checkout saves that.
 
 Faults: ${FAULTS.map(({ kind }) => kind).join(' · ')}`;
 
@@ -66,6 +68,8 @@ const READERS_SHARE = 0.2;
 const COMMANDS_SHARE = 0.1;
 /** The share of lease writes. Each lease is also read several times. */
 const LEASES_SHARE = 0.03;
+/** The most topics that a run splits. */
+const SPLITS_MAX = 12;
 const CLIENTS_PER_GATEWAY = 2;
 const READERS_PER_GATEWAY = 3;
 /** Time for which the load continues after the last fault. */
@@ -262,15 +266,22 @@ class ChaosRun {
       pace: pace(LEASES_SHARE),
       rng: rng.fork(),
     });
+    // Older versions cannot split, and neither can topics with copies in other regions.
+    const count =
+      options.upgradeFrom === '' && options.regions === 1 ? Math.min(SPLITS_MAX, Math.ceil(2 * options.minutes)) : 0;
+    const splitLoad = new SplitLoad(
+      native.map(({ client }) => client),
+      { count, everyMs: (options.minutes * 60_000) / (2 * count + 1) },
+    );
     if (options.upgradeFrom === '') await this.faults();
     else await this.upgrade();
     await this.healAll();
     say('all faults are over');
     await sleeper.sleep(CALM_MS);
-    await Promise.all([keyLoad.stop(), recordLoad.stop(), commandLoad.stop(), leaseLoad.stop()]);
+    await Promise.all([keyLoad.stop(), recordLoad.stop(), commandLoad.stop(), leaseLoad.stop(), splitLoad.stop()]);
     say('the load is over');
     try {
-      await this.check({ clients, recordLoad, commandLoad, leaseLoad, tails });
+      await this.check({ clients, recordLoad, commandLoad, leaseLoad, splitLoad, tails });
     } finally {
       await Promise.all([...tails, ...clients].map((each) => each.close()));
     }
@@ -368,12 +379,14 @@ class ChaosRun {
     readonly recordLoad: RecordLoad;
     readonly commandLoad: CommandLoad;
     readonly leaseLoad: LeaseLoad;
+    readonly splitLoad: SplitLoad;
     readonly tails: readonly TopicReader[];
   }): Promise<void> {
     const { cluster, history, verdicts, statistics } = this;
     const { clients, commandLoad, leaseLoad } = parts;
     const unread = await readAllKeys(history, clients);
     const commands = await checkCommands(commandLoad, clients[0]);
+    const splits = await parts.splitLoad.check();
     const views = await convergedViews(cluster);
     const records = await checkRecords(cluster, views.partitions, parts.recordLoad.producers, parts.tails);
     const leases = await leasesOf(cluster, views.partitions);
@@ -410,6 +423,10 @@ by faults   ${durations(statistics.pauses)}
       ...checkLeaseWrites(leases, leaseLoad.writes),
       ...checkLeaseReads(leases, leaseLoad.writes, leaseLoad.reads),
     ]);
+    verdicts.report(
+      `${parts.splitLoad.topics.length} topics were split: each key's writes took effect once, and a tail saw them in order`,
+      splits,
+    );
     verdicts.report('the archive of every node holds what expired, once', archives);
     verdicts.report('all nodes run this version, and the cluster has its level', programs);
     verdicts.report('every node reads the same records', records.logs);
@@ -467,6 +484,7 @@ const main = async (): Promise<number> => {
   });
   process.once('exit', () => cluster.killNow());
   if (options.upgradeFrom !== '') {
+    say(`preparing ${options.upgradeFrom}`);
     const dist = buildRelease(options.upgradeFrom, join(directory, 'release'));
     for (const node of cluster.nodes) node.process.dist = dist;
     say(`all nodes begin with ${options.upgradeFrom}`);

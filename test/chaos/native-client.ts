@@ -60,7 +60,7 @@ export class NativeChaosClient implements ChaosClient {
   }
 }
 
-const outcome = async <T>(call: Promise<T>): Promise<CallResult<T>> => {
+export const outcome = async <T>(call: Promise<T>): Promise<CallResult<T>> => {
   try {
     return { kind: 'ok', value: await call };
   } catch (thrown) {

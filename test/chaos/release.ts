@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { THIS_PROGRAM } from '#kernel';
 import { SERVERS } from '../../apps/cli/src/cluster-launcher.js';
 import type { ChaosCluster, ChaosNode } from './chaos-cluster.js';
@@ -22,13 +22,17 @@ const run = (program: string, args: readonly string[], directory: string, input?
   return stdout;
 };
 
-/** Compiles a commit of this repository in a new folder, with the packages installed here. Returns the folder of its compiled apps. */
+/**
+ * Returns the folder of a release's compiled apps. `revision` is a built checkout, or a commit of this repository, which is then compiled in
+ * a new folder with the packages of its own lock file.
+ */
 export const buildRelease = (revision: string, directory: string): string => {
+  if (existsSync(join(revision, 'dist'))) return resolve(revision, 'dist');
   const root = process.cwd();
   mkdirSync(directory);
   run('tar', ['-x'], directory, run('git', ['archive', '--end-of-options', revision], root));
-  symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
-  run(process.execPath, ['apps/cli/bin/build.mjs'], directory);
+  run('npm', ['ci'], directory);
+  run('npm', ['run', 'build'], directory);
   return join(directory, 'dist');
 };
 

@@ -142,6 +142,11 @@ export class ProcessTransport implements Transport {
       there.owner,
       () => {
         if (doors.get(address) !== door) return network.message(there.owner, this.owner, broken, broken);
+        const { clusterId } = door.hello;
+        if (clusterId !== '' && hello.clusterId !== '' && clusterId !== hello.clusterId) {
+          const refusal = new TidelineError('cluster-mismatch', `this is cluster ${clusterId}, not ${hello.clusterId}`);
+          return network.message(there.owner, this.owner, () => finish(refusal, null), broken);
+        }
         const near = new ConnectionEnd(this, handler, door.hello, address);
         const far = new ConnectionEnd(there, door.handler, hello, `node-${this.owner}`);
         near.join(far);

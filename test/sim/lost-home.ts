@@ -135,15 +135,15 @@ class HomeNode {
       if (isAlive()) run.checker.acknowledged(this, group, appended.firstOffset, valueOf(batch), queue.now);
       return appended;
     };
-    const recoverer = log.local.recoverer!;
-    log.local.recoverer = {
+    const recoverer = log.recovery;
+    log.local.recoveryService.provide({
       recover: (request) => recoverer.recover(request),
       isolate: (request) => recoverer.isolate(request),
       revive: async (request) => {
         await recoverer.revive(request);
         if (isAlive()) run.revived(this);
       },
-    };
+    });
     trace.note(`node ${id} starts`);
     void log.start();
   }

@@ -5,6 +5,8 @@ import { PeerHosts } from '../../apps/materializer/src/other-hosts/peer-hosts.js
 import { serveViewQuery } from '../../apps/materializer/src/serve-view-query.js';
 import { SnapshotStore } from '../../apps/materializer/src/snapshots/snapshot-store.js';
 import { ViewHost } from '../../apps/materializer/src/view-host.js';
+import { DERIVED_VIEWS } from './checkers/derived-views.js';
+import { OffsetSums } from './checkers/same-outcomes.js';
 import { enterCluster } from '../../apps/raft-log/src/enter-cluster.js';
 import type { LocalLogNode } from '../../apps/raft-log/src/local-log-node.js';
 import { LogProcess, type LogEnvironment } from '../../apps/raft-log/src/log-process.js';
@@ -318,9 +320,12 @@ export class Machine {
       node: id,
       log: commandLog,
       cluster: commandLog,
+      bookmarks: commandLog,
       clock,
       scheduler,
       ...(archive && { archive }),
+      projections: [...(swarm.hasProjection ? [OffsetSums] : []), ...(swarm.hasDerivedViews ? DERIVED_VIEWS : [])],
+      network: { transport, rng },
       ...(swarm.snapshotEveryMs > 0 && { snapshots: this.snapshots(environment) }),
     });
     this.views = views;
@@ -339,7 +344,11 @@ export class Machine {
       time: { clock, scheduler },
       rng,
     });
-    if (swarm.scripters > 0) this.redis = simulatedRedis(this.gateway);
+    log.local.groupService.provide(this.gateway.groups.consumers!);
+    if (swarm.scripters > 0) {
+      this.redis = simulatedRedis(this.gateway);
+      log.local.scriptService.provide(this.redis.scripts.leader);
+    }
     const hello = { nodeId: id, clusterId: '', service: 'view', software: 'simulated', addresses: {} };
     await transport.listen({ host: address, port: PORTS.view }, hello, serveViewQuery(views));
     await log.start();
@@ -382,6 +391,7 @@ export class Machine {
         log: { preallocateFirstBytes: 4096, preallocateBytes: 8192, indexIntervalBytes: 2048 },
         reserve: { reserveBytes: 32_768, keptBelowBytes: Number.POSITIVE_INFINITY },
         countDirectoriesEveryMs: COUNT_MS,
+        splitPauseMs: -Infinity,
         // Automatic moves are off in runs that change members by hand.
         movesCopies: swarm.copies !== 'all',
         limits: {
@@ -403,12 +413,13 @@ export class Machine {
     log.node.onOpened((group) => this.logs.opened(group));
     const { local } = log;
     const askBarrier = local.barrier.bind(local);
-    local.barrier = (group) => {
+    local.barrier = (group, isUntimed) => {
       const { commitMax } = world.record(group);
       const question = world.expiry.asked(group, world.queue.now);
-      return askBarrier(group).then((answer) => {
+      return askBarrier(group, isUntimed).then((answer) => {
         world.readIndex.check(group, commitMax, answer);
-        world.expiry.barrier(group, question, { barrier: answer, atMs: world.queue.now });
+        if (answer.unloggedTime === undefined)
+          world.expiry.barrier(group, question, { barrier: answer, atMs: world.queue.now });
         return answer;
       });
     };

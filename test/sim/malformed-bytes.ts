@@ -23,6 +23,7 @@ const bytesOf = (rng: Rng): Buffer => {
     partition: 0,
     batch,
     acks: 'quorum',
+    partitions: 0,
     timeoutMs: 1000,
   });
   const append = Buffer.isBuffer(request) ? request : Buffer.concat(request as readonly Uint8Array[]);

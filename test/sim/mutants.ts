@@ -57,7 +57,7 @@ export const MUTANTS = {
   /** A new coordinator ignores the state that its predecessor has stored. */
   'groups-begin-anew': [
     {
-      file: 'apps/gateway/src/groups/group-coordinator.js',
+      file: 'libs/groups/src/group-coordinator.js',
       find: 'new ConsumerGroup(record, this.nowMs)',
       replace: "new ConsumerGroup({ generation: 0, protocolType: '', assigned: false, members: [] }, this.nowMs)",
     },
@@ -66,12 +66,131 @@ export const MUTANTS = {
   'transaction-without-conditions': [
     { file: 'libs/views/src/map/record-commands.js', find: 'this.skipped = skipped;', replace: '' },
   ],
+  'no-retraction': [{ file: 'libs/views/src/derived/group-by.js', find: 'this.count(slot, -1);', replace: ';' }],
+  'join-keeps-old-key': [
+    {
+      file: 'libs/views/src/derived/join.js',
+      find: 'before?.foreignKey === after?.foreignKey',
+      replace: 'before !== undefined && after !== undefined',
+    },
+  ],
+  'plain-float-sum': [{ file: 'libs/views/src/derived/exact-sum.js', find: 'lost !== 0', replace: 'false' }],
+  'lazy-expiry': [
+    { file: 'libs/views/src/derived/dataflow.js', find: 'input.nextExpiry <= input.time', replace: 'false' },
+  ],
+  'window-expires-by-pane': [
+    { file: 'libs/views/src/derived/group-by.js', find: 'this.options.partials?.time ?? 0', replace: '0' },
+  ],
+  'skip-one-barrier': [
+    {
+      file: 'apps/materializer/src/derived/read-rounds.js',
+      find: 'feed.hasReached(barriers[i].offset)',
+      replace: 'i === 0 || feed.hasReached(barriers[i].offset)',
+    },
+  ],
+  'join-running-round': [
+    {
+      file: 'apps/materializer/src/derived/read-rounds.js',
+      find: 'asOffset(this.asked + 1)',
+      replace: 'asOffset(this.asked)',
+    },
+  ],
+  /** Readers are answered before the rows have the changes that they waited for. */
+  'offset-before-flush': [
+    {
+      file: 'apps/materializer/src/derived/running-view.js',
+      find: 'yield* dataflow.publish();',
+      replace: 'answerReaders(); yield* dataflow.publish();',
+    },
+  ],
+  /** The rows are published between two chunks of one run. */
+  'publish-half-run': [
+    { file: 'libs/views/src/derived/source-rows.js', find: 'this.isWithinRun = true;', replace: '' },
+  ],
+  'no-sweep-after-reconnect': [
+    { file: 'libs/views/src/derived/source-rows.js', find: 'isFirst && this.keys.size > 0', replace: 'false' },
+  ],
+  'feed-from-lagging-host': [
+    {
+      file: 'apps/materializer/src/derived/feed-reader.js',
+      find: 'this.isShared ? NO_OFFSET : this.offset',
+      replace: '0',
+    },
+  ],
+  /** A host that takes over the topic of `publishTo` does not wait for the last host's records. */
+  'publish-without-comparing': [
+    {
+      file: 'apps/materializer/src/derived/view-publisher.js',
+      find: 'if (isTakeover) await this.takeOver();',
+      replace: 'if (isTakeover) await writer.read();',
+    },
+  ],
+  /** A host that takes over does not bring its own rows up to date. */
+  'publish-from-lagging-view': [
+    {
+      file: 'apps/materializer/src/derived/view-publisher.js',
+      find: 'isTakeover ? LATEST : AS_IT_IS',
+      replace: 'AS_IT_IS',
+    },
+  ],
+  'rejected-reaches-projection': [
+    {
+      file: 'apps/materializer/src/projections/projection-input.js',
+      find: 'new OffsetSet().addBlocks(rejected)',
+      replace: 'new OffsetSet()',
+    },
+  ],
+  'accepted-misses-projection': [
+    {
+      file: 'apps/materializer/src/projections/projection-input.js',
+      find: "form: 'events'",
+      replace: "form: 'accepted'",
+    },
+  ],
+  'outcomes-not-in-snapshot': [
+    { file: 'libs/views/src/state/outcome-record.js', find: 'this.rejected.copy();', replace: '[];' },
+  ],
+  'tombstone-not-kept': [
+    { file: 'libs/views/src/map/compacted-log.js', find: 'this.record.keyStart < 0', replace: 'true' },
+  ],
+  'tombstones-not-in-snapshot': [
+    { file: 'libs/views/src/memory/tombstones.js', find: 'slot.count === 0', replace: 'true' },
+  ],
+  'order-not-rebuilt': [
+    { file: 'libs/views/src/map/compacted-log.js', find: 'this.order.through < from', replace: 'false' },
+    { file: 'libs/views/src/map/compacted-log.js', find: 'Math.min(below, this.order.through + 1)', replace: 'below' },
+  ],
+  'read-before-boundary-applied': [
+    { file: 'apps/materializer/src/reads/view-reader.js', find: 'asOffset(below - 1)', replace: '0' },
+    { file: 'libs/views/src/map/compacted-log.js', find: 'Math.min(below, this.order.through + 1)', replace: 'below' },
+  ],
+  'effect-of-a-later-command': [
+    { file: 'libs/views/src/map/compacted-log.js', find: 'live.offset === offset', replace: 'true' },
+  ],
+  'deleted-records-are-read': [
+    {
+      file: 'libs/replica/src/group/reads.js',
+      find: 'request.from < this.group.state.deletedBefore',
+      replace: 'false',
+    },
+  ],
+  'deletions-not-in-checkpoints': [
+    { file: 'libs/replica/src/log-state/log-state.js', find: '.u64(this.deletedBefore)', replace: '.u64(0)' },
+  ],
   /** A script takes effect although undeclared entries that it has read have changed. */
   'scripts-guard-declared-keys-alone': [
     {
-      file: 'apps/gateway/src/redis/scripts/script-queue.js',
+      file: 'apps/gateway/src/redis/scripts/partition-copies.js',
       find: 'copies.conditions()',
       replace: 'copies.conditions().slice(0, 1)',
+    },
+  ],
+  /** Scripts that began without a barrier and wrote nothing are answered unchecked. */
+  'scripts-read-without-barrier': [
+    {
+      file: 'apps/gateway/src/redis/scripts/partition-copies.js',
+      find: 'this.isAtBarrier && this.copies.isOfOneOffset',
+      replace: 'this.copies.isOfOneOffset',
     },
   ],
   /** A script's writes all go to the partition of its first key. */
@@ -92,7 +211,7 @@ export const MUTANTS = {
   ],
   'expiry-on-local-clock': [
     {
-      file: 'apps/gateway/src/service/read-points.js',
+      file: 'apps/gateway/src/service/reads/read-points.js',
       find: 'return barrier;',
       replace: 'return { ...barrier, time: this.parts.time.clock.wallMs() };',
     },
@@ -107,9 +226,20 @@ export const MUTANTS = {
   'looks-back-in-the-archive-alone': [
     {
       file: 'apps/materializer/src/reads/readable.js',
-      find: '(projection ?? view).awaitingArchive(key, at.time ?? view.logTime)',
+      find: '(projection ?? view).awaitingArchive(key, timeAt(view, at))',
       replace: 'null',
     },
+  ],
+  'expired-leave-before-they-arrive': [
+    {
+      file: 'libs/views/src/removal/removals.js',
+      find: 'Math.min(this.state.logTime, this.forwarded.time)',
+      replace: 'this.state.logTime',
+    },
+  ],
+  /** A batch is appended although another host has moved the bookmark since it was read. */
+  'any-host-moves-a-bookmark': [
+    { file: 'libs/wire/src/bookmark.js', find: 'batchSequence(batch) === sequenceAfter(current)', replace: 'true' },
   ],
   'archives-not-copied': [
     {
@@ -133,19 +263,19 @@ export const MUTANTS = {
   ],
   'reads-without-offset': [
     {
-      file: 'apps/gateway/src/service/read-points.js',
+      file: 'apps/gateway/src/service/reads/read-points.js',
       find: 'offset: seen,\n            time: null',
       replace: 'offset: 0,\n            time: null',
     },
   ],
   'age-of-barriers-from-their-answers': [
     {
-      file: 'apps/gateway/src/service/read-points.js',
+      file: 'apps/gateway/src/service/reads/read-points.js',
       find: 'if (!cached || cached.askedMs < askedMs)',
       replace: 'const answeredMs = this.parts.time.clock.monotonicMs(); if (true)',
     },
     {
-      file: 'apps/gateway/src/service/read-points.js',
+      file: 'apps/gateway/src/service/reads/read-points.js',
       find: 'barrier,\n            askedMs',
       replace: 'barrier,\n            askedMs: answeredMs',
     },
@@ -172,6 +302,21 @@ export const MUTANTS = {
       file: 'apps/raft-log/src/region-recovery.js',
       find: 'if (!this.log.directory.isolatedFrom.includes(node)) return null;',
       replace: 'return null;',
+    },
+  ],
+  'salvage-skips-no-offsets': [
+    {
+      file: 'libs/backup/src/founding/found-cluster.js',
+      find: 'Math.min(lost, SKIPPED_OFFSETS_MAX)',
+      replace: '1',
+    },
+  ],
+  'unfinished-salvage-starts': [
+    { file: 'libs/backup/src/founding/salvage.js', find: "markUnfinished(site, 'salvage');", replace: '' },
+    {
+      file: 'libs/backup/src/founding/found-cluster.js',
+      find: 'fs.unlinkSync(`${dataDir}/${UNFINISHED_FILE}`);',
+      replace: '',
     },
   ],
   'acts-on-metadata-before-they-are-saved': [
@@ -224,6 +369,71 @@ export const MUTANTS = {
       replace: 'return APPEND;',
     },
   ],
+  'fences-let-old-counts-pass': [
+    {
+      file: 'libs/replica/src/group/appends.js',
+      find: 'stated < count ? repartitioned(count) : null',
+      replace: 'null',
+    },
+  ],
+  'births-skip-no-offsets': [
+    {
+      file: 'libs/replica/src/group/appends.js',
+      find: 'fence.offset + 1 - group.uncommitted.lastOffset',
+      replace: '1',
+    },
+  ],
+  'births-skip-no-time': [
+    { file: 'libs/replica/src/group/appends.js', find: 'group.logClock.continueFrom(fence.logTime);', replace: '' },
+  ],
+  'parents-snapshotted-first': [
+    {
+      file: 'apps/materializer/src/view-host.js',
+      find: 'awaitsChildren(view, hosted, snapshots.store)',
+      replace: 'false',
+    },
+  ],
+  'uncommitted-fences-let-writes-pass': [
+    {
+      file: 'libs/replica/src/group/appends.js',
+      find: 'uncommitted.changesCount || stated > count',
+      replace: 'stated > count',
+    },
+  ],
+  'counts-before-sessions': [
+    {
+      file: 'libs/replica/src/group/appends.js',
+      find: "verdict.kind === 'duplicate'",
+      replace: "verdict.kind === 'duplicate' && !(statedCount !== null && this.refusalOfCount(statedCount))",
+    },
+  ],
+  'guards-keys-unchecked': [
+    {
+      file: 'libs/wire/src/split-batches.js',
+      find: 'op === undefined || conditionOpAt(op, 0, op.length) !== GUARD',
+      replace: 'true',
+    },
+  ],
+  'views-answer-old-counts': [
+    {
+      file: 'apps/materializer/src/reads/view-reader.js',
+      find: 'if (isMisrouted(hosted, request))',
+      replace: 'if (false)',
+    },
+  ],
+  'shares-keep-expired-entries': [
+    { file: 'apps/materializer/src/split/partition-split.js', find: 'await this.removeExpired();', replace: '' },
+  ],
+  'tails-open-children-early': [
+    { file: 'libs/client/src/tail-lineage.js', find: '(next.get(birth.parent) ?? 0) <= birth.fence', replace: 'false' },
+  ],
+  'groups-get-children-early': [
+    { file: 'apps/gateway/src/groups/held-children.js', find: 'held.add(nameOf(child));', replace: ';' },
+  ],
+  'shares-miss-changes': [{ file: 'libs/views/src/map/view-shares.js', find: 'source.mirror = this;', replace: '' }],
+  'parents-not-asked-about-retries': [
+    { file: 'libs/kernel/src/lineage.js', find: 'nowMs - atMs < OLD_COUNT_MS', replace: 'false' },
+  ],
   'no-directory-sync': [
     { file: SIMULATED_DISK, find: 'syncDirectorySync(path) {', replace: 'syncDirectorySync(path) { return;' },
   ],
@@ -255,6 +465,12 @@ export const MUTANTS = {
     },
   ],
 } as const satisfies Record<string, readonly Replacement[]>;
+
+/** The scenarios that reveal the mutants which random faults seldom reach. */
+export const SCENARIO_OF: Readonly<Record<string, string>> = {
+  'births-skip-no-time': 'split-late-snapshots',
+  'parents-snapshotted-first': 'split-late-snapshots',
+};
 
 export type MutantName = keyof typeof MUTANTS;
 

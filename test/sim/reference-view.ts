@@ -1,6 +1,16 @@
 import type { GroupId } from '#kernel';
 import { BUILT_IN_TYPES, MapView } from '#views';
-import { batchIsContinued, batchIsControl } from '#wire';
+import {
+  GUARD,
+  RULE_CHANGE,
+  asEvent,
+  batchIsContinued,
+  batchIsControl,
+  decodeOp,
+  decodeRecords,
+  forEachBatch,
+  type LogRecord,
+} from '#wire';
 import { ModelView, ONE_BLOCK, withBlocks } from '../../libs/views/src/testing/index.js';
 import { ModelOfTypes } from './model-of-types.js';
 import type { ShadowEntry } from './shadow-log.js';
@@ -33,6 +43,12 @@ export class ReferenceView {
   fold = ReferenceView.empty();
   readonly model = new ModelView();
   readonly types = new ModelOfTypes();
+  /** The records that readers must get, by offset. They follow from the results of commands, not from the view's outcomes. */
+  readonly accepted = new Map<number, LogRecord>();
+  /** The offsets of the accepted records that are events for a projection. */
+  readonly eventOffsets: number[] = [];
+  /** The offsets of the records that are events by the rule of earlier releases, which holds until the cluster's level has risen. */
+  readonly oldEventOffsets: number[] = [];
   /** The batches of the current transaction so far. */
   private readonly transaction: Uint8Array[] = [];
   /** Digests of the fold, by offset. */
@@ -61,5 +77,17 @@ export class ReferenceView {
     this.model.applyBatches(bytes);
     this.types.applyBatches(bytes);
     this.digests.set(entry.lastOffset, this.fold.digest);
+    forEachBatch(bytes, (at) => {
+      for (const record of decodeRecords(bytes, at)) this.acceptUnlessRejected(record);
+    });
+  }
+
+  private acceptUnlessRejected(record: LogRecord): void {
+    const { offset, op } = record;
+    if (record.key !== null && op === undefined) this.oldEventOffsets.push(offset);
+    const [{ code }] = this.fold.results({ firstOffset: offset, lastOffset: offset });
+    if (code === 'condition-failed' || (op && [GUARD, RULE_CHANGE].includes(decodeOp(op).name))) return;
+    this.accepted.set(offset, record);
+    if (record.key !== null && asEvent(record).op === undefined) this.eventOffsets.push(offset);
   }
 }

@@ -2,8 +2,11 @@ import { SeededRng, randomBelow } from '#kernel';
 import { BLOCK_SIZES, TINY_BLOCKS } from '../../libs/views/src/testing/index.js';
 import { ConsumerGroupChecker } from './checkers/consumer-groups.js';
 import { LivenessChecker } from './checkers/liveness.js';
+import { CompactingClient } from './compacting-client.js';
 import { Client, ExpiringKeys } from './client.js';
 import { GroupMember } from './group-member.js';
+import { GrowingTopic } from './growing-topic.js';
+import { LostDisks } from './lost-disks.js';
 import { COURSES, LostHome, type Course } from './lost-home.js';
 import type { MutantName } from './mutants.js';
 import { Nemesis } from './nemesis.js';
@@ -33,7 +36,7 @@ export interface RunResult {
 export interface Script {
   swarm(swarm: Swarm): Swarm;
   /** Plays the safety phase instead of the nemesis. */
-  play(world: World): void;
+  play(world: World, growing: GrowingTopic | null): void;
 }
 
 /** The course of a lost-home run that reveals each mutant. */
@@ -78,6 +81,35 @@ const runLostHome = (seed: number, swarm: Swarm, rng: SeededRng, mutant?: Mutant
   };
 };
 
+/** The mutants that only a run with lost disks reveals. One seed in LOST_DISKS_EVERY is such a run. */
+const SALVAGE_MUTANTS: readonly MutantName[] = ['salvage-skips-no-offsets', 'unfinished-salvage-starts'];
+const LOST_DISKS_EVERY = 16;
+
+const losesDisks = (seed: number, { mutant, script, nodes }: Parameters<typeof runSeed>[1] = {}): boolean => {
+  if (mutant !== undefined) return SALVAGE_MUTANTS.includes(mutant);
+  return script === undefined && nodes === undefined && seed % LOST_DISKS_EVERY === 3;
+};
+
+const runLostDisks = (seed: number, swarm: Swarm, rng: SeededRng): RunResult => {
+  let run: LostDisks | null = null;
+  const trace = new Trace(() => run?.queue.now ?? 0);
+  const trap = new WallTimeTrap((task) => run?.queue.defer(task));
+  let failure: RunResult['failure'] = null;
+  try {
+    run = new LostDisks(swarm, trace, rng);
+    run.play();
+  } catch (error) {
+    failure = failureOf(error, trace);
+  } finally {
+    trap.release();
+  }
+  const { events = 0, now: simulatedMs = 0 } = run?.queue ?? {};
+  const count = run?.checker.count ?? 0;
+  const faults = { blankDisk: 1 };
+  const coverage = run?.seen ?? {};
+  return { seed, hash: trace.hash, events, simulatedMs, operations: count, commits: count, faults, coverage, failure };
+};
+
 const failureOf = (error: unknown, trace: Trace | undefined): RunResult['failure'] => ({
   invariant: error instanceof Violation ? error.invariant : 0,
   message: error instanceof Violation ? error.message : ((error as Error).stack ?? String(error)),
@@ -95,8 +127,11 @@ export const runSeed = (
   const drawn = drawSwarm(root.fork(), options.mutant ?? null, options.nodes ?? null);
   const swarm = options.script?.swarm(drawn) ?? drawn;
   if (losesHome(seed, options)) return runLostHome(seed, { ...swarm, regions: 1 }, root.fork(), options.mutant);
+  if (losesDisks(seed, options)) return runLostDisks(seed, { ...swarm, regions: 1 }, root.fork());
   let world: World | null = null;
   let nemesis: Nemesis | null = null;
+  let compacting: CompactingClient | null = null;
+  let growing: GrowingTopic | null = null;
   const clients: Client[] = [];
   const tailers: Tailer[] = [];
   const consumerGroups = new ConsumerGroupChecker();
@@ -110,12 +145,17 @@ export const runSeed = (
     nemesis = new Nemesis(world, root.fork());
     for (let i = 0; i < swarm.consumers; i++) new GroupMember(world, i + 1, root.fork(), consumerGroups).start();
     for (let i = 0; i < swarm.scripters; i++) new ScriptClient(world, i + 1, root.fork()).start();
+    if (swarm.hasCompaction && options.script === undefined) compacting = new CompactingClient(world, root.fork());
+    if (swarm.hasSplits) growing = new GrowingTopic(world, root.fork());
     if (options.script === undefined) world.run(swarm.safetyMs);
-    else options.script.play(world);
+    else options.script.play(world, growing);
     nemesis.stop();
+    compacting?.stop();
+    growing?.end();
     new LivenessChecker(world).check(clients);
     for (const client of clients) client.end();
     world.end();
+    compacting?.end();
   } catch (error) {
     failure = failureOf(error, world?.trace);
   } finally {
@@ -144,6 +184,9 @@ export const runSeed = (
       restores: world?.viewIsFold.restored ?? 0,
       expiries: world?.expiry.absences ?? 0,
       evictions: world?.limited?.evicted ?? 0,
+      forwardedExpiries: world?.forwardedExpiries.arrived.size ?? 0,
+      compactedRecords: compacting?.table?.shown ?? 0,
+      recordDeletions: compacting?.purged?.deletions.length ?? 0,
       removedWaiting: world?.removedEntries.waiting ?? 0,
       removedArchived: world?.removedEntries.archived ?? 0,
       commands:
@@ -152,6 +195,10 @@ export const runSeed = (
       registerOperations: world?.linearizability.operations.length ?? 0,
       evictedSessions: clients.reduce((total, client) => total + client.evicted, 0),
       groupCommits: consumerGroups.commits,
+      derivedViews: world?.derivedViews?.compared ?? 0,
+      publishedRows: world?.publishedRows.records ?? 0,
+      splits: growing?.checker.splits ?? 0,
+      projections: world?.sameOutcomes.projections ?? 0,
       scripts: world?.scripts.taken ?? 0,
       unusable: world?.machines.filter((machine) => machine.unusable !== null).length ?? 0,
     },

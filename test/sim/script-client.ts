@@ -1,7 +1,7 @@
 import { ByteWriter, TidelineError, randomBelow, randomChance, type Rng } from '#kernel';
+import { writeReply } from '#redis';
 import { RedisSession } from '../../apps/gateway/src/redis/redis-session.js';
 import type { RedisServer } from '../../apps/gateway/src/redis/redis-server.js';
-import { writeReply } from '../../apps/gateway/src/redis/resp-writer.js';
 import { NO_CLIENT } from '../../apps/gateway/src/redis/scripts/scripted-commands.js';
 import type { ScriptPlan } from '../../apps/gateway/src/redis/scripts/transaction-job.js';
 import { ask } from './ask.js';
@@ -37,18 +37,24 @@ export class ScriptClient {
     const name = `${this.number}.${this.sent++}`;
     const keyOf = (key: string, at = partition): Buffer =>
       Buffer.from(keyIn(`${SCRIPTED_PREFIX}${key}.`, at, partitions));
-    const keys = {
+    const keys: ScriptKeys = {
       shelf: keyOf(SHELVES[randomBelow(rng, SHELVES.length)]),
       // Sometimes this key lies in another partition, and the script must then have no effect.
       count: keyOf('count', randomChance(rng, 0.1) ? randomBelow(rng, partitions) : partition),
       stream: keyOf('stream'),
     };
     const isForwarded = randomChance(rng, 0.5);
+    const isReading = randomChance(rng, 0.3);
+    const words = isReading ? [keyOf('count')] : [keys.shelf, name, keys.count, keys.stream];
+    const countBefore = world.scripts.countOf(partition);
     ask(
       { world, owner: this.owner, rng, patienceMs: TIMEOUT_MS },
-      ({ redis }) => redis && this.run(redis, name, keys, isForwarded),
+      ({ redis }) => redis && this.run(redis, words, isForwarded),
       (answer) => {
-        if (!(answer instanceof TidelineError)) world.scripts.answered(partition, name, answer);
+        if (!(answer instanceof TidelineError)) {
+          if (isReading) world.scripts.read(partition, countBefore, answer);
+          else world.scripts.answered(partition, name, answer);
+        }
         this.start();
       },
     );
@@ -58,13 +64,11 @@ export class ScriptClient {
    * Returns the reply as the client gets it. With `isForwarded` the script is forwarded to the partition's leader.
    * Otherwise the receiving node runs it, as it does when it knows no leader.
    */
-  private async run(redis: RedisServer, name: string, keys: ScriptKeys, isForwarded: boolean): Promise<string> {
+  private async run(redis: RedisServer, given: readonly (Buffer | string)[], isForwarded: boolean): Promise<string> {
     const session = new RedisSession(0, redis, NO_CLIENT);
-    const words = [textOfScript, '1', keys.shelf, name, keys.count, keys.stream].map((word) => Buffer.from(word));
+    const words = [textOfScript, '1', ...given].map((word) => Buffer.from(word));
     const plan = redis.commands.get('eval')!.plan(words, session) as ScriptPlan;
-    const reply = await (isForwarded
-      ? redis.execute(plan, session)
-      : redis.scripts.run(plan.job, plan.keys, null, session));
+    const reply = await (isForwarded ? redis.execute(plan, session) : redis.scripts.run(plan, null, session));
     session.end();
     const writer = new ByteWriter(64);
     writeReply(writer, reply, 2);

@@ -1,8 +1,7 @@
+import type { Interpreter, Reply } from '#redis';
 import { SYSTEM_TIME } from '../../apps/gateway/src/service/gateway-options.js';
 import { Access } from '../../apps/gateway/src/access/access.js';
-import type { Interpreter } from '../../apps/gateway/src/redis/lua/script-interpreter.js';
 import { RedisServer } from '../../apps/gateway/src/redis/redis-server.js';
-import type { Reply } from '../../apps/gateway/src/redis/resp-writer.js';
 import type { GatewayServices } from '../../apps/gateway/src/service/gateway-services.js';
 import { THINGS } from './place.js';
 
@@ -16,21 +15,29 @@ export interface ScriptKeys {
 export const textOfScript = 'count it, note it, and put it on the shelf';
 
 /**
- * Stands in for Lua, which reads the real time, and runs the one script that the clients send. All else is production code.
+ * Stands in for Lua, which reads the real time, and runs the two scripts that the clients send. All else is production code.
  *
  *     KEYS[1] the shelf · ARGV its element, the keys of the count and of the stream → the element's number
+ *     KEYS[1] the count · no ARGV → the count, which it only reads
  */
 const interpreter: Interpreter = {
-  isWatched: false,
-  check: () => null,
-  run: (_script, [shelf], [name, count, stream], call) => {
-    call([Buffer.from('llen'), shelf]);
-    const number = call([Buffer.from('incr'), count]);
+  check: () => Promise.resolve(null),
+  run: async ({ keys: [first], args: [name, count, stream] }, host) => {
+    const call = async (...words: readonly (Buffer | string)[]): Promise<Reply> => {
+      const command = words.map((word) => Buffer.from(word));
+      for (;;) {
+        const reply = host.call(command, false);
+        if ('tag' in reply) return reply;
+        await reply;
+      }
+    };
+    if (name === undefined) return call('get', first);
+    await call('llen', first);
+    const number = await call('incr', count);
     if (number.tag !== 'integer') return number;
-    const text = Buffer.from(String(number.value));
-    const noted = call([Buffer.from('xadd'), stream, Buffer.from('*'), name, text]);
-    const pushed = call([Buffer.from('rpush'), shelf, name]);
-    return [noted, pushed].find(({ tag }): boolean => tag === 'error') ?? (number satisfies Reply);
+    const noted = await call('xadd', stream, '*', name, String(number.value));
+    const pushed = await call('rpush', first, name);
+    return [noted, pushed].find(({ tag }): boolean => tag === 'error') ?? number;
   },
 };
 
@@ -40,4 +47,7 @@ const settings = { port: 0, advertised: { host: '', port: 0 }, connectionsMax: 0
 const access = new Access({ cluster: null, time: SYSTEM_TIME, usersRequired: false });
 
 export const simulatedRedis = (gateway: GatewayServices): RedisServer =>
-  new RedisServer(gateway, access, settings, () => Promise.resolve(interpreter));
+  new RedisServer(gateway, access, settings, {
+    loadInterpreter: () => Promise.resolve(interpreter),
+    report: { stopped: () => undefined },
+  });

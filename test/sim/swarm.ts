@@ -24,6 +24,16 @@ export interface Swarm {
   readonly consumers: number;
   /** Redis clients that send scripts. */
   readonly scripters: number;
+  /** Whether the hosts run a projection of `things`. */
+  readonly hasProjection: boolean;
+  /** Whether they run derived views of `things`. */
+  readonly hasDerivedViews: boolean;
+  /** Whether a further topic is split during the run. */
+  readonly hasSplits: boolean;
+  /** Whether that topic keeps all its records, for a tail and a consumer group. */
+  readonly hasSplitReaders: boolean;
+  /** Whether a client uses a compacted topic and deletes records. It needs snapshots, and copies that the cluster places. */
+  readonly hasCompaction: boolean;
   readonly valueBytesMax: number;
 
   readonly network: {
@@ -54,7 +64,7 @@ export interface Swarm {
   readonly snapshotEveryMs: number;
   /** The archive of the topic `things`. */
   readonly archive: (typeof ARCHIVES)[number];
-  /** Whether `events` has a view of only a few entries. It takes effect in runs with an archive. */
+  /** Whether `events` has a view of only a few entries. It takes effect in runs with an archive. It also turns on `expiredTo`. */
   readonly evictions: boolean;
 }
 
@@ -145,6 +155,11 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     thinkMs: between(rng, 20, 300),
     consumers: 0,
     scripters: 0,
+    hasProjection: false,
+    hasDerivedViews: false,
+    hasSplits: false,
+    hasSplitReaders: false,
+    hasCompaction: false,
     valueBytesMax: oneOf(rng, [16, 64, 400, 3000]),
     network: {
       lossRate: randomChance(rng, 0.5) ? 0 : between(rng, 0, randomChance(rng, 0.2) ? 0.3 : 0.05),
@@ -176,9 +191,12 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     batchBytesMax: oneOf(rng, [1, REQUEST_BYTES_MAX]),
   };
   return mutant === null
-    ? withScripts(
-        withConsumers(
-          withRegions(withOlderDisk(withCopies(withTopics(withArchive(swarm, rng), rng), rng), rng), rng),
+    ? withSplits(
+        withScripts(
+          withConsumers(
+            withRegions(withOlderDisk(withCopies(withTopics(withArchive(swarm, rng), rng), rng), rng), rng),
+            rng,
+          ),
           rng,
         ),
         rng,
@@ -238,7 +256,17 @@ const withConsumers = (swarm: Swarm, rng: Rng): Swarm => ({
 const withScripts = (swarm: Swarm, rng: Rng): Swarm => ({
   ...swarm,
   scripters: randomChance(rng, 0.4) ? 2 + randomBelow(rng, 3) : 0,
+  hasProjection: randomChance(rng, 0.25),
+  hasDerivedViews: randomChance(rng, 0.15),
+  hasCompaction: randomChance(rng, 0.6) && swarm.snapshotEveryMs > 0 && swarm.copies !== 'all',
 });
+
+/** A split needs snapshots, and is refused with copies in other regions. Gateways remember an old count by their wall clocks. */
+const withSplits = (swarm: Swarm, rng: Rng): Swarm => {
+  const maySplit = swarm.copies !== 'all' && swarm.regions === 1 && swarm.snapshotEveryMs > 0;
+  const hasSplits = maySplit && swarm.everyMs.clockJump === 0 && randomChance(rng, 0.8);
+  return { ...swarm, hasSplits, hasSplitReaders: hasSplits && randomChance(rng, 0.5) };
+};
 
 /** Adds the faults and settings that a mutant needs to show. */
 const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
@@ -288,8 +316,29 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
         safetyMs: 40_000,
       };
     case 'scripts-guard-declared-keys-alone':
+    case 'scripts-read-without-barrier':
     case 'scripts-write-anywhere':
       return { ...more('transfer'), partitions: 2, clients: 1, scripters: 5, thinkMs: 20 };
+    case 'fences-let-old-counts-pass':
+    case 'uncommitted-fences-let-writes-pass':
+    case 'counts-before-sessions':
+    case 'guards-keys-unchecked':
+    case 'births-skip-no-offsets':
+    case 'views-answer-old-counts':
+    case 'shares-keep-expired-entries':
+    case 'tails-open-children-early':
+    case 'groups-get-children-early':
+    case 'shares-miss-changes':
+    case 'parents-not-asked-about-retries':
+      return {
+        ...base,
+        copies: 3,
+        hasSplits: true,
+        hasSplitReaders: mutant.endsWith('-children-early'),
+        snapshotEveryMs: 1500,
+        clients: 1,
+        everyMs: { ...without(FAULT_KINDS), kill: 4000, clog: 1500 },
+      };
     case 'expiry-on-local-clock':
       return more('clockJump');
     case 'log-time-waits-for-the-clocks':
@@ -331,6 +380,53 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
         everyMs: { ...without(FAULT_KINDS), clog: 1000 },
         safetyMs: 90_000,
       };
+    case 'no-retraction':
+    case 'join-keeps-old-key':
+    case 'plain-float-sum':
+    case 'lazy-expiry':
+    case 'window-expires-by-pane':
+    case 'skip-one-barrier':
+    case 'join-running-round':
+    case 'offset-before-flush':
+      return { ...base, hasDerivedViews: true, partitions: Math.max(2, swarm.partitions), clients: 1 };
+    case 'publish-half-run':
+    case 'no-sweep-after-reconnect':
+    case 'feed-from-lagging-host':
+    case 'publish-without-comparing':
+    case 'publish-from-lagging-view':
+      // With more nodes than copies, feeds come from other hosts.
+      return {
+        ...base,
+        nodes: 5,
+        voters: 5,
+        copies: 3,
+        hasDerivedViews: true,
+        partitions: 3,
+        clients: 1,
+        everyMs: { ...without(FAULT_KINDS), kill: 2500, partition: 2500, clog: 1500, pause: 2500 },
+      };
+    case 'rejected-reaches-projection':
+    case 'accepted-misses-projection':
+    case 'outcomes-not-in-snapshot':
+      return { ...more('kill'), hasProjection: true, snapshotEveryMs: 1500, thinkMs: 30 };
+    case 'tombstone-not-kept':
+    case 'tombstones-not-in-snapshot':
+    case 'order-not-rebuilt':
+    case 'read-before-boundary-applied':
+    case 'effect-of-a-later-command':
+    case 'deleted-records-are-read':
+    case 'deletions-not-in-checkpoints':
+      return {
+        ...base,
+        copies: 3,
+        clients: 1,
+        hasCompaction: true,
+        everyMs: { ...without(FAULT_KINDS), kill: 2500, partition: 4000 },
+        safetyMs: 30_000,
+        snapshotEveryMs: 1500,
+        segmentBytes: 4096,
+        checkpointBytes: 1024,
+      };
     case 'trim-with-one-snapshot':
       // Much to trim, and hosts that are late with their snapshots.
       return { ...more('pause', 'kill'), snapshotEveryMs: 1500, segmentBytes: 4096, valueBytesMax: 400, thinkMs: 30 };
@@ -347,6 +443,9 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
     case 'moves-under-way-not-counted':
     case 'copies-go-before-others-vote':
       return moving(base, rng);
+    case 'expired-leave-before-they-arrive':
+    case 'any-host-moves-a-bookmark':
+      return { ...moving(base, rng), archive: 'shared', evictions: true, snapshotEveryMs: 1500 };
     case 'archives-not-copied':
       return { ...moving(base, rng), archive: 'own', snapshotEveryMs: 1500 };
     case 'stale-reads-without-a-floor':

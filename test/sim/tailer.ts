@@ -70,6 +70,8 @@ export class Tailer {
     this.world.lookAtAll();
     try {
       this.checker.chunk(chunk);
+      const reference = this.world.references.get(this.target.group);
+      if (reference) this.world.sameOutcomes.tailed(this.checker.name, reference, chunk.batches);
       this.world.durableReads.shown(this.checker.record, this.checker.offset, this.checker.name);
     } catch (error) {
       // The violation still ends the run: see rethrowViolation.

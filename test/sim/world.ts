@@ -26,6 +26,7 @@ import { EqualHashesChecker } from './checkers/equal-hashes.js';
 import { ExactlyOnceChecker } from './checkers/exactly-once.js';
 import { ProducerOrderChecker } from './checkers/producer-order.js';
 import { ExpiryChecker } from './checkers/expiry.js';
+import { ForwardedExpiriesChecker } from './checkers/forwarded-expiries.js';
 import { FreshReadsChecker, LAG_MS_MAX } from './checkers/fresh-reads.js';
 import { KeptAcknowledgementsChecker } from './checkers/kept-acknowledgements.js';
 import { KeptSuffixChecker } from './checkers/kept-suffix.js';
@@ -40,6 +41,9 @@ import { OneChangeChecker } from './checkers/one-change.js';
 import { OneLeaderChecker } from './checkers/one-leader.js';
 import { OneVoteChecker } from './checkers/one-vote.js';
 import { ReadIndexChecker } from './checkers/read-index.js';
+import { DerivedViewsChecker } from './checkers/derived-views.js';
+import { PublishedRowsChecker } from './checkers/published-rows.js';
+import { OFFSET_SUMS, SameOutcomesChecker } from './checkers/same-outcomes.js';
 import { SCRIPTED_PREFIX, ScriptsChecker } from './checkers/scripts.js';
 import { StateMachineSafetyChecker } from './checkers/state-machine-safety.js';
 import { TrueOutcomesChecker } from './checkers/true-outcomes.js';
@@ -107,11 +111,16 @@ export class World {
   readonly linearizability = new LinearizabilityChecker();
   readonly exactlyOnce = new ExactlyOnceChecker(this.ledger);
   readonly trueOutcomes = new TrueOutcomesChecker(this.ledger);
+  /** Null until the first sample of a run with derived views. */
+  derivedViews: DerivedViewsChecker | null = null;
+  readonly publishedRows = new PublishedRowsChecker(this);
+  readonly sameOutcomes = new SameOutcomesChecker();
   readonly durableReads = new DurableReadsChecker();
   readonly freshReads = new FreshReadsChecker();
   readonly monotonicReads = new MonotonicReadsChecker();
   readonly expiry: ExpiryChecker;
   readonly removedEntries = new RemovedEntriesChecker();
+  readonly forwardedExpiries = new ForwardedExpiriesChecker(this);
   readonly keptAcknowledgements = new KeptAcknowledgementsChecker();
   readonly keptSuffix = new KeptSuffixChecker();
   readonly oneChange = new OneChangeChecker();
@@ -190,6 +199,8 @@ export class World {
       this.topicFolders,
       new ApplyNeverThrowsChecker(followed),
       this.viewIsFold,
+      this.forwardedExpiries,
+      this.publishedRows,
       this.exactlyOnce,
       new ProducerOrderChecker(),
       { committed: (record, entry) => this.ledger.committed(record, entry) },
@@ -198,8 +209,10 @@ export class World {
     for (const machine of this.machines) machine.start();
     this.queue.settle();
     this.sample();
+    if (swarm.hasDerivedViews && swarm.copies !== 'all') this.publishedRows.createTopic();
     if (swarm.readLease) for (const machine of this.machines) this.askBarriers(machine);
     if (swarm.copies === 'all') this.spreadEverywhere();
+    else if (swarm.evictions) this.forwardedExpiries.start();
   }
 
   private observePeerFrame(from: NodeId, to: NodeId, method: number, payload: Buffer): void {
@@ -367,12 +380,21 @@ export class World {
       this.bounds.files(machine.id, machine.disk.openFiles);
       for (const { group, node } of machine.replicas) this.bounds.group(node, group.status());
       void views.stats().then((all) => {
-        for (const view of all) this.checkView(machine, view);
+        for (const view of all) if (view.kind === 'map') this.checkView(machine, view);
       });
       this.checkFreshReads(machine);
+      this.checkProjection(machine);
     }
     this.checkMonotonicReads();
+    if (this.swarm.hasDerivedViews) (this.derivedViews ??= new DerivedViewsChecker(this, this.rng.fork())).sample();
     this.queue.after(SAMPLE_MS, 0, () => this.sample());
+  }
+
+  private checkProjection({ id, views }: Machine): void {
+    for (const hosted of views?.hosted.projected.serving(OFFSET_SUMS)?.partitions ?? []) {
+      if (!hosted?.projection) continue;
+      this.sameOutcomes.projected(id, this.references.get(this.things[hosted.partition].group)!, hosted.projection);
+    }
   }
 
   /** Makes one client's stale reads through a random gateway. */
@@ -420,6 +442,8 @@ export class World {
 
   /** Runs the final checks of histories, writes and views. The cluster must have converged. */
   end(): void {
+    this.forwardedExpiries.end();
+    this.publishedRows.end();
     for (const machine of this.machines) {
       if (machine.hasLostFirstDisk) for (const replica of machine.replicas) this.keptAcknowledgements.outcast(replica);
       if (machine.unusable !== null) continue;

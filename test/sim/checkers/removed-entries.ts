@@ -1,4 +1,4 @@
-import type { EntryRead } from '../../../apps/gateway/src/service/read-path.js';
+import type { EntryRead } from '../../../apps/gateway/src/service/reads/read-path.js';
 import { must } from '../violation.js';
 
 /**

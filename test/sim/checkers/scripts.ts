@@ -10,16 +10,37 @@ export const SHELVES = ['shelf a', 'shelf b'] as const;
 /**
  * 42: a script takes effect once, atomically, and alike on every host. Each script increments a counter, adds its name and number
  * to a stream, and adds its name to a list ("shelf"). So the stream has all numbers in order, and the shelves agree with it.
+ * A script that only reads the counter sees all scripts that were answered before it was sent.
  */
 export class ScriptsChecker {
   taken = 0;
   /** Replies by script name. A script without a reply may or may not have taken effect. */
   private readonly replies = new Map<string, { readonly partition: number; readonly reply: string }>();
 
+  /** The highest number among the replies, by partition. */
+  private readonly counts = new Map<number, number>();
+
   constructor(private readonly partitions: number) {}
 
+  countOf(partition: number): number {
+    return this.counts.get(partition) ?? 0;
+  }
+
+  read(partition: number, countBefore: number, reply: string): void {
+    if (reply.startsWith('-')) return;
+    const count = Number(reply.split('\r\n')[1]);
+    must(
+      count >= countBefore,
+      42,
+      () => `a script has read ${count} in partition ${partition} after ${countBefore} was answered`,
+    );
+  }
+
   answered(partition: number, name: string, reply: string): void {
-    if (reply.startsWith(':')) this.taken++;
+    if (reply.startsWith(':')) {
+      this.taken++;
+      this.counts.set(partition, Math.max(this.countOf(partition), Number(reply.slice(1))));
+    }
     this.replies.set(name, { partition, reply: reply.trim() });
   }
 

@@ -3,6 +3,7 @@ import { EPOCH_MS } from '../machine.js';
 import type { Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
+import { CHILD_WITHOUT_SNAPSHOTS, CRASH_AFTER_EACH_STEP, CRASH_BESIDE_READERS } from './split-steps.js';
 import {
   elected,
   heal,
@@ -15,6 +16,7 @@ import {
   settled,
   requestNodeChange,
   withGoodClocks,
+  setClocks,
 } from './stage.js';
 
 /**
@@ -22,6 +24,9 @@ import {
  * After the script all faults are healed, and all invariants must hold.
  */
 export const SCENARIOS = {
+  'split-crashes': CRASH_AFTER_EACH_STEP,
+  'split-readers': CRASH_BESIDE_READERS,
+  'split-late-snapshots': CHILD_WITHOUT_SNAPSHOTS,
   /** B commits with C while A is cut off. C crashes, and A and C elect a leader, which must have all of B's commits. */
   'part-kill': {
     swarm: quiet,
@@ -454,11 +459,6 @@ export const SCENARIOS = {
     },
   },
 } as const satisfies Record<string, Script>;
-
-const setClocks = (world: World, offsetMs: number): void => {
-  world.trace.note(`all clocks are off by ${offsetMs} ms`);
-  for (const machine of world.machines) machine.wallOffsetMs = offsetMs;
-};
 
 /** Checks that log time advances with real time for 10 s, within a second and the 10 % by which it follows the clocks. */
 const logTimeAdvances = (world: World): void => {

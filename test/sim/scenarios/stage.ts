@@ -12,6 +12,7 @@ export const quiet = (swarm: Swarm): Swarm => ({
   voters: 3,
   copies: 'all',
   regions: 1,
+  hasSplits: false,
   partitions: 1,
   clients: 4,
   thinkMs: 60,
@@ -93,6 +94,11 @@ export const hide = (world: World, hidden: Machine): void => {
     world.network.block(id, hidden.id);
     world.network.block(hidden.id, id);
   }
+};
+
+export const setClocks = (world: World, offsetMs: number): void => {
+  world.trace.note(`all clocks are off by ${offsetMs} ms`);
+  for (const machine of world.machines) machine.wallOffsetMs = offsetMs;
 };
 
 export const heal = (world: World): void => {

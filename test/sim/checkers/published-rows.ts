@@ -1,0 +1,68 @@
+import { META_GROUP } from '#kernel';
+import { batchHasBookmark, decodeRecords } from '#wire';
+import type { Checker, GroupRecord } from '../observer.js';
+import { EVENTS } from '../place.js';
+import type { ShadowEntry } from '../shadow-log.js';
+import { must } from '../violation.js';
+import type { World } from '../world.js';
+import { PUBLISHED } from './derived-views.js';
+
+const SET_UP_EVERY_MS = 300;
+const ARRIVAL_MS = 30_000;
+
+/** 48: the topic of `publishTo` converges to its view, repeats no record, and sets no key back. The view's rows are growing numbers. */
+export class PublishedRowsChecker implements Checker {
+  records = 0;
+  private groups: readonly number[] = [];
+  /** The topic's entries. */
+  private readonly entries = new Map<string, number>();
+  private readonly highest = new Map<string, number>();
+
+  constructor(private readonly world: World) {}
+
+  /** The initial topics must be created first, since the checkers derive their group numbers from their order. */
+  createTopic(): void {
+    const { world } = this;
+    const machine = world.leader(META_GROUP);
+    const topics = machine?.controller?.metadata.topics;
+    if (topics?.has(PUBLISHED) === true) return;
+    if (topics?.has(EVENTS) === true)
+      machine!.leader!.createTopic({ name: PUBLISHED, partitions: 2, view: { kind: 'map' } }).catch(() => undefined);
+    world.queue.after(SET_UP_EVERY_MS, 0, () => this.createTopic());
+  }
+
+  committed = (record: GroupRecord, entry: ShadowEntry): void => {
+    if (!this.world.swarm.hasDerivedViews || !batchHasBookmark(entry.bytes!)) return;
+    for (const { controller } of this.world.up)
+      this.groups = controller?.metadata.topics.get(PUBLISHED)?.partitions ?? this.groups;
+    if (!this.groups.includes(record.id)) return;
+    for (const { key, value } of decodeRecords(Buffer.from(entry.bytes!))) {
+      const name = key!.toString();
+      const row = value === null ? undefined : Number(value.toString());
+      const highest = this.highest.get(name) ?? 0;
+      must(row !== this.entries.get(name), 48, () => `${name} is published as ${row} twice`);
+      must(row === undefined || row >= highest, 48, () => `${name} goes back from ${highest} to ${row}`);
+      this.highest.set(name, row ?? highest);
+      if (row === undefined) this.entries.delete(name);
+      else this.entries.set(name, row);
+      this.records++;
+    }
+  };
+
+  /** The cluster must have converged. */
+  end(): void {
+    const differs = (): boolean =>
+      this.world.up.some(({ views }) => {
+        const view = views?.hosted.derived.byName.get('writes')?.newest;
+        const rows = view?.isLive === true ? view.dataflow.result.partitions.get(0)! : null;
+        const has = ([key, row]: [string, number]): boolean =>
+          rows!.get(Buffer.from(key), rows!.logTime)?.value.toString() === String(row);
+        return rows !== null && (rows.entries !== this.entries.size || ![...this.entries].every(has));
+      });
+    must(
+      this.world.runUntil(() => !differs(), ARRIVAL_MS),
+      48,
+      () => `the topic stays at ${[...this.entries].join(' ')}, which is not the view`,
+    );
+  }
+}

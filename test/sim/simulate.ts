@@ -1,0 +1,39 @@
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from '@jest/globals';
+
+/** The simulator is a separate compiled program; `npm test` builds it first. */
+const PROGRAM = join(import.meta.dirname, '..', '..', 'dist', 'test', 'sim', 'main.js');
+/** These save a fifth of the CPU time. */
+const NODE_FLAGS = [
+  '--single-threaded-gc',
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  '--initial-old-space-size=512',
+];
+
+interface RunResult {
+  readonly code: number;
+  readonly output: string;
+}
+
+export const simulate = (...args: readonly string[]): Promise<RunResult> =>
+  new Promise((resolve, reject) => {
+    expect(existsSync(PROGRAM)).toBe(true);
+    execFile(
+      process.execPath,
+      [...NODE_FLAGS, PROGRAM, '--quiet', ...args],
+      { maxBuffer: 64 * 1024 * 1024 },
+      (error, stdout, stderr) => {
+        const code = error === null ? 0 : Number(error.code);
+        if (code === 0 || code === 1) resolve({ code, output: `${stdout}${stderr}` });
+        else reject(error!);
+      },
+    );
+  });
+
+/** Throws the simulator's output, which explains the failure. */
+export const expectNoFailure = ({ code, output }: RunResult): void => {
+  if (code !== 0) throw new Error(output);
+};
