@@ -1,25 +1,15 @@
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { brotliDecompressSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { reservePorts, type ReservedPorts } from '../../support/free-ports.js';
 import { untilTrue } from '../../support/until-true.js';
+import { unpack } from '../release-node.js';
 import { AFTER_THE_SNAPSHOT, ENTRIES, PASSWORD, USER } from './contents.js';
 
 const STORED = 'test/releases/0.1.0/stored';
-
-const unpack = (directory: string): void => {
-  for (const entry of readdirSync(STORED, { recursive: true, withFileTypes: true })) {
-    if (!entry.isFile()) continue;
-    const packed = join(entry.parentPath ?? entry.path, entry.name);
-    const path = join(directory, packed.slice(STORED.length, -'.br'.length));
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, brotliDecompressSync(readFileSync(packed)));
-  }
-};
 
 /** The folder was left by a node that was killed, and lies elsewhere than where it was written. */
 describe('a data folder of release 0.1.0', () => {
@@ -41,7 +31,7 @@ describe('a data folder of release 0.1.0', () => {
   };
 
   beforeAll(async () => {
-    unpack(directory);
+    unpack(STORED, directory);
     ports = await reservePorts(1);
     const options = ['--data-dir', join(directory, 'folder'), '--base-port', String(ports.basePort)];
     node = spawn('node', ['dist/test/releases/0.1.0/node.js', ...options, '--log-level', 'warn'], { stdio: 'ignore' });
