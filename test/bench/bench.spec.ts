@@ -25,7 +25,7 @@ const bench = (
 beforeAll(
   () =>
     new Promise<void>((resolve, reject) => {
-      execFile(process.execPath, [join(root, 'apps/cli/bin/build.mjs'), '--if-needed'], (error) =>
+      execFile(process.execPath, [join(root, 'apps/package/build/build.mjs'), '--if-needed'], (error) =>
         error ? reject(error) : resolve(),
       );
     }),

@@ -80,8 +80,9 @@ export class GeneratedLog implements CommandLog {
     return readOnly();
   }
 
-  fetch(): never {
-    return readOnly();
+  /** A host with snapshots fetches to learn whether the log is trimmed. */
+  fetch(): ReturnType<CommandLog['fetch']> {
+    return Promise.reject(new Error('the log is only tailed'));
   }
 
   offsetAtTime(): never {

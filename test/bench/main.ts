@@ -8,7 +8,7 @@ import { machine } from './machine.js';
 import { jsonOf, resultOf, tableOf, type CaseResult } from './result.js';
 
 /**
- * `npm run bench` lists the benchmarks; `npm run bench -- NAME [--vs etcd|nats|redis|kafka|bare|open] [--case C | --first] [--seconds S] [--runs R] [--json]
+ * `npm run bench` lists the benchmarks; `npm run bench -- NAME [--vs PEER] [--case C | --first] [--seconds S] [--runs R] [--json]
  * [--profile DIR]` runs one, or several, or `all`. Ours and the peer run in turn, in one run of this program; what was started is stopped by its
  * process id, also when the program is interrupted.
  *
@@ -83,7 +83,7 @@ const interrupted = (): void => {
 
 const list = (): void => {
   console.log(
-    'npm run bench -- NAME|all [--vs etcd|nats|redis|kafka|bare|open] [--case CASE | --first] [--seconds 5] [--runs 3] [--json] [--profile DIR]\n',
+    'npm run bench -- NAME|all [--vs PEER] [--case CASE | --first] [--seconds 5] [--runs 3] [--json] [--profile DIR]\n',
   );
   for (const benchmark of benchmarks) {
     console.log(`  ${benchmark.name.padEnd(16)} ${benchmark.summary}`);

@@ -8,6 +8,7 @@ import type { Sample } from './bench.js';
 /** A cluster of standalone nodes for benchmarks: three by default, with the default options, so writes are synced. */
 export interface TidelineCluster {
   readonly launcher: ClusterLauncher;
+  readonly description: string;
   /** Native addresses, all nodes. */
   readonly addresses: readonly string[];
   /** HTTP port of the node that leads partition 0 of the topic at the moment. */
@@ -19,9 +20,16 @@ export interface TidelineCluster {
   stop(): Promise<void>;
 }
 
+/** A release may take minutes to open a thousand partitions on a slow machine. */
+export const START_TIMEOUT_MS = 240_000;
+const RELEASE = process.env['TIDELINE_TEST_RELEASE_020'];
+
 export const TIDELINE_DESCRIPTION = 'Tideline ×3, synced';
 
 export const describeTideline = (nodes: number): string => `Tideline ×${nodes}, synced`;
+
+/** The servers of release 0.2.0, the peer of that name. Undefined unless a built checkout of it is named. */
+export const releasedServers = RELEASE === undefined ? undefined : join(RELEASE, 'dist/image');
 
 export const startTideline = async (
   directory: string,
@@ -30,6 +38,8 @@ export const startTideline = async (
     readonly split?: boolean;
     readonly topics?: string;
     readonly readMode?: 'barrier' | 'lease';
+    /** The servers of a release that run instead of this checkout's. */
+    readonly release?: string | undefined;
     /** Further options of every node. */
     readonly given?: Readonly<Record<string, string>>;
   } = {},
@@ -37,7 +47,7 @@ export const startTideline = async (
   const nodes = options.nodes ?? 3;
   const launcher = new ClusterLauncher({
     nodes,
-    dataDir: join(directory, 'tideline'),
+    dataDir: join(directory, options.release === undefined ? 'tideline' : 'release'),
     // The split shape has two materializers and a gateway beside the log nodes.
     basePort: await freeBasePort(options.split ? nodes + 3 : nodes),
     split: options.split === true,
@@ -48,8 +58,9 @@ export const startTideline = async (
       ...options.given,
     },
   });
+  for (const process of launcher.processes) process.dist = options.release ?? process.dist;
   try {
-    await launcher.start();
+    await launcher.start(START_TIMEOUT_MS);
   } catch (error) {
     await launcher.stop();
     throw error;
@@ -69,6 +80,7 @@ export const startTideline = async (
   const pids = (): number[] => launcher.processes.map((process) => process.pid);
   return {
     launcher,
+    description: `${describeTideline(nodes)}${options.release === undefined ? '' : ', 0.2.0'}`,
     addresses: launcher.gateways.map((process) => process.nativeAddress),
     leaderIndex,
     leaderHttpPort: async (topic) => launcher.gateways[await leaderIndex(topic)].basePort,

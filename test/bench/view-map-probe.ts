@@ -162,6 +162,11 @@ class HostProbe {
     });
   }
 
+  /** The figures of the metrics. They count expired entries until these are removed, and cost nothing to read. */
+  private get figures(): { readonly offset: number; readonly entries: number } | undefined {
+    return this.host.hosted.partitionStats().at(0);
+  }
+
   async note(name: string, work: () => Promise<unknown>): Promise<void> {
     const watch = new TurnWatch();
     await work();
@@ -173,11 +178,7 @@ class HostProbe {
     const before = this.source.nextOffset;
     this.parts.add(setsOf(count, { source: this.source, ...(ttlMs !== undefined && { ttlMs }) }));
     this.log.wake();
-    for (;;) {
-      const [stats] = await this.host.stats().catch(() => []);
-      if ((stats?.partitions[0]?.offset ?? 0) >= before + count - 1) return;
-      await pause(5);
-    }
+    while ((this.figures?.offset ?? 0) < before + count - 1) await pause(5);
   }
 
   /** Advances log time beyond the entries' time to live, and waits until at most `left` entries remain. */
@@ -185,11 +186,7 @@ class HostProbe {
     this.source.logTime += 2 * TTL_MS;
     this.parts.add([this.source.timeRecord()].values());
     this.log.wake();
-    for (;;) {
-      const [stats] = await this.host.stats();
-      if (stats.entries <= left) return;
-      await pause(5);
-    }
+    while (this.figures!.entries > left) await pause(5);
   }
 }
 

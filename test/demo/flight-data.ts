@@ -18,8 +18,8 @@ export const keyOf = (flight: Flight): string => `${flight.distance}/${Math.floo
 
 export const valueOf = (flight: Flight, n: number): string => JSON.stringify({ n, ...flight });
 
-export const readFlights = (limit: number): readonly Flight[] => {
-  const index = createRequire(import.meta.url).resolve('vega-datasets');
-  const file = join(dirname(index), '..', 'data', 'flights-200k.json');
-  return (JSON.parse(readFileSync(file, 'utf8')) as Flight[]).slice(0, limit);
-};
+export const readDataset = (name: string): string =>
+  readFileSync(join(dirname(createRequire(import.meta.url).resolve('vega-datasets')), '..', 'data', name), 'utf8');
+
+export const readFlights = (limit: number): readonly Flight[] =>
+  (JSON.parse(readDataset('flights-200k.json')) as Flight[]).slice(0, limit);

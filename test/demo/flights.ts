@@ -7,13 +7,15 @@ import { ClusterLauncher, type LaunchedProcess } from '../../apps/cli/src/cluste
 import { startProgress } from '../../apps/cli/src/progress.js';
 import { untilTrue } from '../support/until-true.js';
 import { freeBasePort } from '../support/free-ports.js';
+import { copyViewsFile } from '../support/views-file.js';
 import { Differences, say } from './differences.js';
 import { FLIGHTS, keyOf, readFlights, valueOf, type Flight } from './flight-data.js';
+import { FlightTables } from './flight-tables.js';
 import { IN_THE_AIR, flyUntil } from './live-traffic.js';
 
 /**
  * `npm run demo [-- --quick | --limit N] [--keep] [--base-port P]` imports 231,083 flights into three nodes and kills the leader half way.
- * It exits 1 if a record is missing, doubled, out of order or different on any node.
+ * It exits 1 if a record is missing, doubled, out of order or different on any node, or if a derived view differs from SQLite.
  * Then the cluster keeps running until Ctrl-C, unless the number of flights is limited.
  */
 const PARTITIONS = 4;
@@ -22,6 +24,8 @@ const BATCHES_IN_FLIGHT = 32;
 const PAGE_RECORDS = 10_000;
 const NODES = 3;
 const QUICK_FLIGHTS = 20_000;
+/** The derived views get fewer flights by this factor, from a file that names their airports. */
+const FLIGHTS_PER_DEPARTURE = 10;
 /** The exit code of shells after Ctrl-C. */
 const INTERRUPTED = 130;
 
@@ -190,6 +194,9 @@ const prove = async (
     `three nodes ready after ${seconds(began)}: ${launcher.processes.map((process) => `${process.name} pid ${process.pid}`).join(', ')}`,
   );
 
+  const tables = new FlightTables(Math.ceil(flights.length / FLIGHTS_PER_DEPARTURE));
+  await tables.load(launcher.gateways);
+
   const importBegan = performance.now();
   const { killed, gapMs } = await importFlights(launcher, flights);
   const importSeconds = (performance.now() - importBegan) / 1000;
@@ -198,6 +205,7 @@ const prove = async (
   );
 
   signal.throwIfAborted();
+  await tables.change(launcher.gateways.filter((process) => process !== killed));
   killed.start();
   await launcher.ready(60_000);
   say(`${killed.name} is back`);
@@ -217,6 +225,8 @@ const prove = async (
       `${node.name}: view of ${count(view.entries)} entries equals a fold of the file (${seconds(viewBegan)})`,
       view.problems,
     );
+    const derived = await tables.check(node);
+    differences.report(`${node.name}: ${count(derived.rows)} rows of derived views equal SQLite's`, derived.problems);
   }
   say(differences.count === 0 ? `demo passed in ${seconds(began)}` : `demo FAILED: ${differences.count} differences`);
 };
@@ -253,7 +263,11 @@ export const runFlights = async (args: readonly string[]): Promise<number> => {
     dataDir,
     basePort: Number(values['base-port'] ?? (await freeBasePort(NODES))),
     split: false,
-    options: { topics: `default,${FLIGHTS}:${PARTITIONS},${IN_THE_AIR}+archive`, 'log-level': 'warn' },
+    options: {
+      topics: `default,${FLIGHTS}:${PARTITIONS},${IN_THE_AIR}+archive,departures:3,airports`,
+      views: copyViewsFile(new URL('flight-views.js', import.meta.url), dataDir),
+      'log-level': 'warn',
+    },
     onUnexpectedExit: (process_, why) =>
       console.error(`${process_.name} ended: ${why}; see ${launcher.logFile(process_)}`),
   });

@@ -3,13 +3,14 @@ import { RespClient } from '../../support/resp-client.js';
 import { untilTrue } from '../../support/until-true.js';
 import type { Benchmark, Contender, Sample } from '../bench.js';
 import { measuringCpu } from '../processes.js';
-import { startTideline, TIDELINE_DESCRIPTION } from '../tideline-cluster.js';
+import { releasedServers, startTideline } from '../tideline-cluster.js';
 import { startSyncedRedis } from './redis.js';
 
 const RESP_PORT = 3;
 const WORKERS = 8;
 /** Jobs added in one call. */
 const JOBS_ADDED = 50;
+const WARM_UP_ROUNDS = 3;
 const KEPT = { removeOnComplete: { count: 1000 } };
 
 /** Waits until the cluster accepts scripts, which it does once all nodes have reported that they support them. */
@@ -57,15 +58,32 @@ const contender = (
   stop: () => Promise<void>,
 ): Contender => {
   let rate = 100;
+  const run = async (seconds: number): Promise<Sample> => {
+    const sample = await measured(() => runJobs(port, Math.ceil(rate * seconds)));
+    rate = sample.value;
+    return sample;
+  };
   return {
     description,
-    run: async (seconds) => {
-      const sample = await measured(() => runJobs(port, Math.ceil(rate * seconds)));
-      rate = sample.value;
-      return sample;
+    run,
+    // A run lasts as long as intended only once the rate is known.
+    warmUp: async (seconds) => {
+      for (let round = 0; round < WARM_UP_ROUNDS; round++) await run(seconds / WARM_UP_ROUNDS);
     },
     stop,
   };
+};
+
+const startNodes = async (directory: string, release?: string): Promise<Contender> => {
+  const cluster = await startTideline(directory, { release });
+  const port = (await cluster.leaderHttpPort('default')) + RESP_PORT;
+  await untilScriptsRun(port);
+  return contender(
+    port,
+    cluster.description,
+    (work) => cluster.measured(work),
+    () => cluster.stop(),
+  );
 };
 
 export const bullMq: Benchmark = {
@@ -74,19 +92,10 @@ export const bullMq: Benchmark = {
   higherIsBetter: true,
   summary: `jobs of one BullMQ queue with ${WORKERS} workers, at the leader's Redis port; a Redis has one copy, and syncs each write too`,
   cases: [`${WORKERS} workers`],
-  peers: ['redis'],
-  ours: async ({ directory }) => {
-    const cluster = await startTideline(directory);
-    const port = (await cluster.leaderHttpPort('default')) + RESP_PORT;
-    await untilScriptsRun(port);
-    return contender(
-      port,
-      TIDELINE_DESCRIPTION,
-      (work) => cluster.measured(work),
-      () => cluster.stop(),
-    );
-  },
-  peer: async ({ directory }) => {
+  peers: ['redis', '0.2.0'],
+  ours: ({ directory }) => startNodes(directory),
+  peer: async ({ directory }, _case, peer) => {
+    if (peer === '0.2.0') return releasedServers === undefined ? null : startNodes(directory, releasedServers);
     const redis = await startSyncedRedis(directory);
     if (redis === null) return null;
     return contender(redis.port, 'Redis ×1, synced', (work) => measuringCpu([redis.pid], work), redis.stop);

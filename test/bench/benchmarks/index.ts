@@ -2,17 +2,22 @@ import type { Benchmark } from '../bench.js';
 import { appendBatches } from './append-batches.js';
 import { archiveTurn } from './archive-turn.js';
 import { archive } from './archive.js';
+import { backup } from './backup.js';
 import { bullMq } from './bullmq.js';
+import { conditions } from './conditions.js';
+import { derived, derivedReads, derivedRebuild } from './derived.js';
 import { farCopy } from './far-copy.js';
 import { getNative } from './get-native.js';
 import { getRest } from './get-rest.js';
 import { growth } from './growth.js';
 import { idle } from './idle.js';
+import { kafkaConsume, kafkaLatency } from './kafka-consume.js';
 import { kafkaProduce } from './kafka-produce.js';
 import { kafkaGet, kafkaLoad } from './kafka-views.js';
 import { latency } from './latency.js';
 import { leaderKill } from './leader-kill.js';
 import { memory } from './memory.js';
+import { kafkaCreate, start } from './partitions.js';
 import { putGrpc } from './put-grpc.js';
 import { putNative } from './put-native.js';
 import { putRest } from './put-rest.js';
@@ -21,6 +26,7 @@ import { regions } from './regions.js';
 import { replay } from './replay.js';
 import { scale } from './scale.js';
 import { snapshot } from './snapshot.js';
+import { split } from './split.js';
 import { tail } from './tail.js';
 import { viewMap } from './view-map.js';
 
@@ -33,21 +39,31 @@ export const benchmarks: readonly Benchmark[] = [
   latency,
   appendBatches,
   kafkaProduce,
+  kafkaConsume,
+  kafkaLatency,
   redis,
   bullMq,
   tail,
+  conditions,
+  derived,
+  derivedReads,
+  derivedRebuild,
   replay,
   memory,
   viewMap,
   archive,
   archiveTurn,
   snapshot,
+  backup,
   kafkaLoad,
   kafkaGet,
   leaderKill,
   regions,
   farCopy,
   growth,
+  split,
   idle,
+  start,
+  kafkaCreate,
   scale,
 ];

@@ -1,13 +1,11 @@
-import { freeBasePort } from '../../support/free-ports.js';
-import { KafkaBrokers, hasKafkaBroker, kafkaClassPath, runKafkaTool } from '../../support/kafka-brokers.js';
+import { runKafkaTool } from '../../support/kafka-brokers.js';
 import type { Benchmark, Contender } from '../bench.js';
+import { KAFKA_NODES, KafkaLoad, onKafkaServers, type KafkaServers } from '../kafka-load.js';
+import { leadingNumber } from '../looping.js';
 import { leaderFirst } from '../processes.js';
 import { runProducerPerformance } from '../producer-performance.js';
-import { startTideline, TIDELINE_DESCRIPTION } from '../tideline-cluster.js';
 
-const KAFKA_PORT = 5;
 const TOPIC = 'bench';
-const NODES = 3;
 /** The factor by which the warm-up is longer, since Kafka's brokers warm up slowly. */
 const BROKER_WARM_UP = 2;
 
@@ -17,19 +15,16 @@ const CASES: Readonly<Record<string, readonly string[]>> = {
   'linger.ms=20 batch.size=131072': ['linger.ms=20', 'batch.size=131072'],
 };
 
-interface Servers extends Pick<Contender, 'description' | 'stop'> {
-  readonly classPath: string;
-  readonly brokers: string;
-  readonly pids: readonly number[];
-}
+/** ProducerPerformance sends no keys, so these cases use KafkaLoad.java. */
+const KEYED_CASES = ['12 partitions with keys', '48 partitions with keys'];
 
 /** Creates the topic with Kafka's own tool, and lists its leader first among the measured processes. */
-const contender = async ({ classPath, brokers, pids, ...parts }: Servers, which: string): Promise<Contender> => {
+const contender = async ({ classPath, brokers, pids, ...parts }: KafkaServers, which: string): Promise<Contender> => {
   const topic = (...args: readonly string[]): Promise<string> => {
     const command = ['org.apache.kafka.tools.TopicCommand', '--bootstrap-server', brokers, '--topic', TOPIC];
     return runKafkaTool(classPath, [...command, ...args]);
   };
-  await topic('--create', '--partitions', '1', '--replication-factor', String(NODES));
+  await topic('--create', '--partitions', '1', '--replication-factor', String(KAFKA_NODES));
   const leader = Number(/Leader: (\d+)/.exec(await topic('--describe'))?.[1]);
   const load = { classPath, brokers, topic: TOPIC, settings: CASES[which], servers: leaderFirst(pids, leader - 1) };
   return {
@@ -39,26 +34,17 @@ const contender = async ({ classPath, brokers, pids, ...parts }: Servers, which:
   };
 };
 
+const keyedContender = async (servers: KafkaServers, which: string): Promise<Contender> => {
+  const load = new KafkaLoad(servers);
+  await load.ask('create', leadingNumber(which), TOPIC);
+  return load.contender((seconds) => load.measure('produce', seconds));
+};
+
 export const kafkaProduce: Benchmark = {
   name: 'kafka-produce',
   unit: 'records/s',
   higherIsBetter: true,
-  summary: "100-byte records of one producer, by Kafka's ProducerPerformance; Kafka's brokers sync each write, too",
-  cases: Object.keys(CASES),
-  peers: ['kafka'],
-  ours: async ({ directory }, which) => {
-    const classPath = kafkaClassPath(directory);
-    const { launcher, stop } = await startTideline(directory);
-    const brokers = launcher.gateways.map(({ basePort }) => `127.0.0.1:${basePort + KAFKA_PORT}`).join();
-    const pids = launcher.processes.map(({ pid }) => pid);
-    return contender({ classPath, brokers, pids, description: TIDELINE_DESCRIPTION, stop }, which);
-  },
-  peer: async (_settings, which) => {
-    if (!hasKafkaBroker) return null;
-    const extra = { 'log.flush.interval.messages': 1 };
-    const kafka = await KafkaBrokers.start(await freeBasePort(1), { brokers: NODES, extra });
-    const { classPath, addresses: brokers, pids } = kafka;
-    const stop = (): Promise<void> => kafka.remove();
-    return contender({ classPath, brokers, pids, description: `Kafka ×${NODES}, synced`, stop }, which);
-  },
+  summary: '100-byte records of one Java producer; the peer kafka syncs each write, as Tideline does',
+  cases: [...Object.keys(CASES), ...KEYED_CASES],
+  ...onKafkaServers((servers, which) => (KEYED_CASES.includes(which) ? keyedContender : contender)(servers, which)),
 };

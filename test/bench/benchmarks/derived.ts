@@ -1,0 +1,145 @@
+import { fork } from 'node:child_process';
+import { TidelineClient } from '#client';
+import { SERVER_NODE_FLAGS } from '../../../apps/cli/src/cluster-launcher.js';
+import { copyViewsFile } from '../../support/views-file.js';
+import { FULL_SIZE_SECONDS, type Benchmark, type Contender, type Sample } from '../bench.js';
+import {
+  AIRPORTS,
+  PARTITIONS,
+  airportRows,
+  changeAll,
+  flightRow,
+  writeToRead,
+  type ViewUnderLoad,
+} from '../derived-load.js';
+import { runInFlight } from '../in-flight.js';
+import { startKafkaStreams } from '../peers/kafka-streams.js';
+import { startTideline } from '../tideline-cluster.js';
+
+const ROWS = 200_000;
+const REBUILT_ROWS = 1_000_000;
+const ROWS_OF_A_SHORT_RUN = 10_000;
+const WARM_UP_ROUNDS = 3;
+const READS_IN_FLIGHT = 64;
+const WAIT = { timeoutMs: 60_000 };
+
+const rowsFor = (seconds: number, rows: number): number => (seconds >= FULL_SIZE_SECONDS ? rows : ROWS_OF_A_SHORT_RUN);
+
+const start = async (directory: string, nodes: number, given: Readonly<Record<string, string>> = {}) => {
+  const topics = `airports,${['aggregate', 'join', 'events', 'plain'].map((name) => `${name}:${PARTITIONS}`).join()}`;
+  const views = copyViewsFile(new URL('../derived-views.js', import.meta.url), directory);
+  const cluster = await startTideline(directory, { nodes, topics, given: { views, ...given } });
+  const client = await TidelineClient.connect({ addresses: [...cluster.addresses], ...WAIT });
+  await client.append('airports', airportRows());
+  const stop = async (): Promise<void> => {
+    await client.close();
+    await cluster.stop();
+  };
+  return { cluster, client, stop };
+};
+
+/** Each run is one round of changes. `plain` takes the same load without a view. */
+const contender = (
+  { view, plain }: { readonly view: ViewUnderLoad; readonly plain?: ViewUnderLoad },
+  {
+    which,
+    rows,
+    ...parts
+  }: Pick<Contender, 'description' | 'stop'> & { readonly which: string; readonly rows: number },
+): Contender => {
+  let round = 0;
+  const change = async (): Promise<Sample> => {
+    round++;
+    const without = plain && (await changeAll(plain, round, rows));
+    const value = await changeAll(view, round, rows);
+    return { value, ...(without !== undefined && { also: { "the view's part µs": value - without } }) };
+  };
+  return {
+    ...parts,
+    run: async () => ({ ...(await change()), ...(await writeToRead(view, round, which === 'join')) }),
+    warmUp: async () => {
+      for (let i = 0; i < WARM_UP_ROUNDS; i++) await change();
+    },
+  };
+};
+
+export const derived: Benchmark = {
+  name: 'derived',
+  unit: 'µs/change',
+  higherIsBetter: false,
+  summary: 'CPU time of all servers per change of a view’s source; p50 and p99 are from a write to a read that has it',
+  cases: ['aggregate', 'join', 'events'],
+  peers: ['kafka'],
+  ours: async ({ directory, seconds }, which) => {
+    const { cluster, client, stop } = await start(directory, 1, { durability: 'os' });
+    const underLoad = (topic: string, view: string): ViewUnderLoad => ({
+      pids: cluster.launcher.processes.map(({ pid }) => pid),
+      append: (rows) => client.append(topic, rows),
+      caughtUp: () => Promise.all(Array.from({ length: 8 * PARTITIONS }, (_, n) => client.get(view, `A${n}`))),
+      read: async (key) => {
+        if ((await client.get(view, key)) === null) throw new Error(`a read of ${view} lacks the write of ${key}`);
+      },
+    });
+    const views = { view: underLoad(which, `${which}-view`), plain: underLoad('plain', 'plain') };
+    return contender(views, { description: 'Tideline ×1, not synced', which, rows: rowsFor(seconds, ROWS), stop });
+  },
+  peer: async ({ directory, seconds }, which) => {
+    const view = await startKafkaStreams(directory, which);
+    if (view === null) return null;
+    const description = 'Kafka Streams and one broker, not synced';
+    return contender({ view }, { description, which, rows: rowsFor(seconds, ROWS), stop: view.stop });
+  },
+};
+
+export const derivedReads: Benchmark = {
+  name: 'derived-reads',
+  unit: 'gets/s',
+  higherIsBetter: true,
+  summary: `default gets of a derived view of ${PARTITIONS} partitions, ${READS_IN_FLIGHT} in flight, beside those of its source`,
+  cases: [''],
+  peers: [],
+  ours: async ({ directory }) => {
+    const { client, stop } = await start(directory, 3);
+    await client.append(
+      'aggregate',
+      Array.from({ length: AIRPORTS }, (_, n) => flightRow(n, 1)),
+    );
+    const gets = (seconds: number, view: string, prefix: string): Promise<Sample> =>
+      runInFlight({ inFlight: READS_IN_FLIGHT, seconds }, (n) => client.get(view, `${prefix}${n % AIRPORTS}`));
+    const run = async (seconds: number): Promise<Sample> => {
+      const ofMap = await gets(seconds / 2, 'aggregate', 'flight-');
+      const sample = await gets(seconds / 2, 'aggregate-view', 'A');
+      return { ...sample, also: { 'map view gets/s': ofMap.value, 'share of that': sample.value / ofMap.value } };
+    };
+    return { description: 'Tideline ×3', run, stop };
+  },
+};
+
+const probe = (rows: number): Promise<Record<string, number>> =>
+  new Promise((resolve, reject) => {
+    const options = { execArgv: ['--expose-gc', ...SERVER_NODE_FLAGS] };
+    const child = fork(new URL('../derived-probe.js', import.meta.url), [String(rows)], options);
+    child.once('message', (message) => resolve(message as Record<string, number>));
+    child.once('error', reject);
+    child.once('exit', (code) => reject(new Error(`the probe ended with ${code}`)));
+  });
+
+export const derivedRebuild: Benchmark = {
+  name: 'derived-rebuild',
+  unit: 's',
+  higherIsBetter: false,
+  summary:
+    'the build of a grouping of a million rows, its heap, and the longest turn while one row changes a large join',
+  cases: [''],
+  peers: [],
+  ours: () =>
+    Promise.resolve({
+      description: 'a host in a process of its own',
+      warmUp: () => Promise.resolve(),
+      run: async (runSeconds): Promise<Sample> => {
+        const { seconds, ...also } = await probe(rowsFor(runSeconds, REBUILT_ROWS));
+        return { value: seconds, also };
+      },
+      stop: () => Promise.resolve(),
+    }),
+};

@@ -1,0 +1,14 @@
+<!-- The libraries of FlightViews.java. To fetch them: mvn -f test/bench/peers/kafka-streams.pom.xml dependency:build-classpath -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>tideline</groupId>
+  <artifactId>kafka-streams</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka-streams</artifactId>
+      <version>4.2.0</version>
+    </dependency>
+  </dependencies>
+</project>
