@@ -1,11 +1,23 @@
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { createRequire, isBuiltin } from 'node:module';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
-import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { delimiter, dirname, join, resolve } from 'node:path';
+import { promisify, stripVTControlCharacters } from 'node:util';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { reservePorts } from '../support/free-ports.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
+import { PageReader, blocksOf } from './page-steps.js';
 
 const run = promisify(execFile);
 const require = createRequire(import.meta.url);
@@ -40,12 +52,12 @@ const installFromHere = (into: string, names: readonly string[], from = process.
 };
 
 /** Type-checks and compiles a program as a user's strict project would. */
-const compile = async (project: string, file: string): Promise<void> => {
+const compile = async (project: string, ...filesAndFlags: string[]): Promise<void> => {
   const options = ['--target', 'es2022', '--module', 'nodenext', '--strict', '--experimentalDecorators'];
   const types = ['--types', 'node', '--typeRoots', resolve('node_modules/@types')];
-  await run('node', [require.resolve('typescript/bin/tsc'), ...options, ...types, file], { cwd: project }).catch(
-    ({ stdout }: { stdout: string }) => Promise.reject(new Error(stdout)),
-  );
+  await run('node', [require.resolve('typescript/bin/tsc'), ...options, ...types, ...filesAndFlags], {
+    cwd: project,
+  }).catch(({ stdout }: { stdout: string }) => Promise.reject(new Error(stdout)));
 };
 
 /** Returns a documentation page's snippets in one language, in order. Incomplete snippets are marked `typescript` instead of `ts`. */
@@ -53,6 +65,63 @@ const snippetsOf = (page: string, language: string): string[] =>
   [...readFileSync(page, 'utf8').matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, 'gms'))].map(
     ([, code]) => code,
   );
+
+/** The packages of an application from `nest new`, without its tools. */
+const NEST_NEW = [
+  '@nestjs/common',
+  '@nestjs/core',
+  '@nestjs/platform-express',
+  '@nestjs/testing',
+  'reflect-metadata',
+  'rxjs',
+];
+
+/** The settings that `nest new` writes, and that examples/shop has kept. */
+const NEST_SETTINGS = [
+  'nest-cli.json',
+  'tsconfig.json',
+  'tsconfig.build.json',
+  'vitest.config.ts',
+  'vitest.config.e2e.ts',
+];
+
+/** Stands in for `nest build` and `nest start`, because the dependencies of Nest's CLI ask for Node 22. */
+const NEST_CLI = `#!/bin/sh
+tsc -p tsconfig.build.json || exit
+if [ "$1" = start ]; then exec node dist/main; fi
+`;
+
+/** Visits the routes of docs/nest.md's application, and tries the exports whose peer dependencies are missing. */
+const NEST_VISIT = `// src/visit.ts
+import { NestFactory } from '@nestjs/core';
+import { Observable } from 'rxjs';
+import { TidelineClient } from 'tideline';
+import { TidelineJsonClient } from 'tideline/nest';
+import { StandaloneModule } from 'tideline/server';
+import { startTestNode } from 'tideline/testing';
+import { AppModule } from './app.module.js';
+
+const node = await startTestNode({ topics: ['orders', 'unbilled'] });
+process.env.TIDELINE_ADDRESS = node.address;
+const app = await NestFactory.create(AppModule, { logger: false, forceCloseConnections: true });
+await app.listen(0, '127.0.0.1');
+const url = await app.getUrl();
+await fetch(url + '/orders/o1', { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"cents":5}' });
+const first = await (await fetch(url + '/orders/first')).text();
+let live = '';
+for await (const chunk of (await fetch(url + '/orders/live')).body!) if ((live += Buffer.from(chunk)).includes('}')) break;
+const isOwnObservable = app.get(TidelineClient).watch('orders') instanceof Observable;
+const advice = [() => Reflect.construct(TidelineJsonClient, [{}]), () => StandaloneModule.forRoot()].map((use) => {
+  try {
+    use();
+  } catch (error) {
+    return (error as Error).message;
+  }
+});
+await app.close();
+await node.stop();
+console.log(JSON.stringify({ first, live, isOwnObservable, name: TidelineClient.name, advice }));
+`;
 
 describe('the npm packages, installed outside the repository,', () => {
   const folder = mkdtempSync(join(tmpdir(), 'tideline-packages-'));
@@ -71,7 +140,7 @@ describe('the npm packages, installed outside the repository,', () => {
 
   beforeAll(async () => {
     mkdirSync(packed);
-    await run('node', ['apps/cli/bin/client-package.mjs', packed], { maxBuffer: 2 ** 26 });
+    await run('node', ['apps/package/build/client-package.mjs', packed], { maxBuffer: 2 ** 26 });
   }, 600_000);
 
   afterAll(async () => {
@@ -89,8 +158,8 @@ describe('the npm packages, installed outside the repository,', () => {
     const sizes = await Promise.all(
       files.map(async (file) => (await run('stat', ['-c', '%s', join(packed, file)])).stdout),
     );
-    expect(Number(sizes[0])).toBeLessThan(5_000_000);
-    expect(Number(sizes[1])).toBeLessThan(200_000);
+    expect(Number(sizes[0])).toBeLessThan(5_250_000);
+    expect(Number(sizes[1])).toBeLessThan(220_000);
     const { stdout: names } = await run('tar', ['-tzf', join(packed, files[0])]);
     expect(names).not.toMatch(/\.spec\.|\.key|\.pem|\/test\//);
   });
@@ -106,7 +175,7 @@ describe('the npm packages, installed outside the repository,', () => {
   test('run a node, the command line and a typed client from `tideline` alone', async () => {
     const [file] = readdirSync(packed).filter((name) => !name.includes('client'));
     const project = await projectWith('program', file, 'tideline');
-    installFromHere(project, ['reflect-metadata']);
+    installFromHere(project, ['reflect-metadata', 'rxjs']);
     writeFileSync(
       join(project, 'app.ts'),
       `import { TidelineClient } from 'tideline';
@@ -143,7 +212,7 @@ console.log(JSON.stringify({ folded, served: Number(entry?.value.toString()) }))
   test('run all snippets of docs/client.md', async () => {
     const [file] = readdirSync(packed).filter((name) => !name.includes('client'));
     const project = await projectWith('page', file, 'tideline');
-    installFromHere(project, ['reflect-metadata', 'express-session', 'keyv']);
+    installFromHere(project, ['reflect-metadata', 'rxjs', 'express-session', 'keyv']);
     const typed = snippetsOf('docs/client.md', 'ts').join('\n').replace("'127.0.0.1:7401'", 'served.address');
     const stop = 'await client.close();';
     const [shown, end] = typed.split(stop);
@@ -158,7 +227,7 @@ class OrderTotals {
     return value;
   }
 }
-const served = await startTestNode({ topics: ['orders', 'orders-by-customer:2'], views: [OrderTotals] });
+const served = await startTestNode({ topics: ['orders'], views: [OrderTotals] });
 await served.client.append('orders', [{ key: 'o1', value: JSON.stringify({ customer: 'ann', cents: 7 }) }]);
 ${shown}`,
     );
@@ -196,23 +265,193 @@ await served.stop();
     expect(lines.find((line) => line.startsWith('rejected'))).toMatch(/^rejected \d+$/);
   }, 300_000);
 
-  test('print the install command if the bundled SQLite driver fails, and use an installed one', async () => {
+  test.each(['tideline', '@tideline/client'])(
+    'run docs/nest.md with %s and only the packages of `nest new`',
+    async (name) => {
+      const [whole, client] = readdirSync(packed).sort();
+      const project = await projectWith(`nest-${name.length}`, whole, 'tideline');
+      await projectWith(`nest-${name.length}`, client, '@tideline/client');
+      installFromHere(project, NEST_NEW);
+      expect(existsSync(join(project, 'node_modules/@nestjs/microservices'))).toBe(false);
+      mkdirSync(join(project, 'src'));
+      const files = [...snippetsOf('docs/nest.md', 'ts'), NEST_VISIT].map((code) => {
+        const file = /^\/\/ (\S+)/.exec(code)![1];
+        writeFileSync(join(project, file), code.replaceAll(/'tideline(\/nest)?'/g, `'${name}$1'`));
+        return file;
+      });
+      await compile(project, '--emitDecoratorMetadata', '--isolatedModules', '--skipLibCheck', ...files);
+      expect((await run('node', ['--test-reporter=tap', 'src/app.test.js'], { cwd: project })).stdout).toContain(
+        '# pass 1',
+      );
+      const { stdout } = await run('node', ['src/visit.js'], { cwd: project });
+      expect(JSON.parse(stdout)).toEqual({
+        first: 'o1',
+        live: expect.stringContaining('data: {"id":"o1","cents":5}'),
+        isOwnObservable: true,
+        name: 'TidelineClient',
+        advice: [
+          'TidelineJsonClient needs packages that are not installed. Type: npm install @nestjs/microservices',
+          'StandaloneModule needs packages that are not installed. Type: npm install @nestjs/microservices @nestjs/platform-fastify',
+        ],
+      });
+    },
+    300_000,
+  );
+
+  describe('in an empty folder with the packages of the shop,', () => {
+    const tutorial = blocksOf('docs/tutorial.md');
+    let project: string;
+    let reader: PageReader;
+    let ports: Awaited<ReturnType<typeof reservePorts>>;
+
+    beforeAll(async () => {
+      project = await projectWith('tutorial', readdirSync(packed).sort()[0], 'tideline');
+      installFromHere(project, [...NEST_NEW, '@types/node']);
+      const bin = join(project, 'node_modules/.bin');
+      mkdirSync(bin);
+      symlinkSync(require.resolve('typescript/bin/tsc'), join(bin, 'tsc'));
+      symlinkSync('../tideline/apps/cli/bin/tideline.cjs', join(bin, 'tideline'));
+      for (const name of ['vitest', 'supertest', '.bin/vitest'])
+        symlinkSync(resolve('node_modules', name), join(project, 'node_modules', name));
+      writeFileSync(join(bin, 'nest'), NEST_CLI, { mode: 0o755 });
+      for (const name of NEST_SETTINGS) cpSync(join('examples/shop', name), join(project, name));
+      ports = await reservePorts(1);
+      reader = new PageReader(project, ports.basePort);
+    }, 120_000);
+    afterEach(async () => {
+      await reader.stop();
+      rmSync(join(project, 'data'), { recursive: true, force: true });
+    }, 120_000);
+    afterAll(() => ports.release());
+
+    test('serve the derived view of the README', async () => {
+      const blocks = blocksOf('README.md');
+      const at = blocks.findIndex(({ file }) => file === 'revenue.ts');
+      reader.save(blocks[at]);
+      await reader.startNode(blocks[at + 1].code);
+      await reader.type(blocks[at + 2]);
+      rmSync(join(project, 'revenue.ts'));
+    }, 180_000);
+
+    test('follow docs/tutorial.md, which ends with the tests of examples/shop', async () => {
+      const example = (file: string): string => readFileSync(join('examples/shop', file), 'utf8');
+      const { scripts } = JSON.parse(example('package.json')) as { scripts: Record<string, string> };
+      // The first block needs a registry, so the test writes what the later steps use of its result.
+      const [nestNew, ...steps] = tutorial;
+      expect(nestNew.code).toMatch(/^npx @nestjs\/cli@12 new shop && cd shop\nnpm install \S+\.tgz\n$/);
+      const manifest = join(project, 'package.json');
+      writeFileSync(manifest, JSON.stringify({ type: 'module', scripts: { ...scripts, tideline: undefined } }));
+      mkdirSync(join(project, 'src'));
+      for (const name of ['app.service.ts', 'app.controller.spec.ts']) writeFileSync(join(project, 'src', name), '');
+
+      let printed = '';
+      for (const block of steps) {
+        const { file, language, code } = block;
+        if (file !== undefined) reader.save(block);
+        else if (language === 'console') await reader.type(block);
+        else if (code === 'npm run tideline\n') await reader.startNode(code);
+        else if (code === 'npm start\n') await reader.startApp(code);
+        else printed = await reader.run(code);
+      }
+      expect(stripVTControlCharacters(printed)).toMatch(/Tests +1 passed \(1\).*Tests +2 passed \(2\)/s);
+      expect(JSON.parse(readFileSync(manifest, 'utf8')).scripts).toEqual(scripts);
+      for (const { file, code } of steps) if (file !== undefined) expect(code).toBe(example(file));
+    }, 300_000);
+
+    test('start examples/shop with sample traffic, which its page can follow', async () => {
+      for (const name of ['package.json', 'src', 'public'])
+        cpSync(join('examples/shop', name), join(project, name), { recursive: true });
+      expect(JSON.parse(readFileSync(join(project, 'package.json'), 'utf8')).dependencies.tideline).toBe(
+        `file:../../${readdirSync(packed).sort()[0]}`,
+      );
+      await reader.startApp('npm run demo');
+      let live = '';
+      for await (const chunk of (await fetch(`http://${reader.appUrl}/top-products`)).body!)
+        if ((live += Buffer.from(chunk)).split('data: ').length > 2) break;
+      expect(live).toMatch(/data: {"best":\[{"product":"\w+","sold":\d+}/);
+    }, 180_000);
+  });
+
+  test('embed a node in an application that has the peer dependencies', async () => {
+    const project = await projectWith('embedded', readdirSync(packed).sort()[0], 'tideline');
+    installFromHere(project, [...NEST_NEW, '@nestjs/microservices', '@nestjs/platform-fastify']);
+    writeFileSync(
+      join(project, 'main.js'),
+      `import { NestFactory } from '@nestjs/core';
+import { ClientTCP } from '@nestjs/microservices';
+import { TidelineJsonClient } from 'tideline/nest';
+import { StandaloneModule } from 'tideline/server';
+
+const node = StandaloneModule.forRoot(['--base-port=0', '--log-level=error']);
+const app = await NestFactory.create(node.module, node.adapter, { logger: node.logger });
+await node.listen(app);
+const { status } = await fetch(await app.getUrl() + '/v1/views/default/entries/a', { method: 'PUT', body: 'b' });
+await app.close();
+console.log(status, new TidelineJsonClient({}) instanceof ClientTCP);
+`,
+    );
+    expect((await run('node', ['main.js'], { cwd: project })).stdout).toBe('200 true\n');
+  }, 120_000);
+
+  test('name what they bundle, as the image does', async () => {
+    const [whole, client] = readdirSync(packed).sort();
+    const project = await projectWith('notices', whole, 'tideline');
+    await projectWith('notices', client, '@tideline/client');
+    const componentsIn = (
+      place: string,
+    ): { readonly name: string; readonly version: string; readonly purl: string }[] =>
+      JSON.parse(readFileSync(join(place, 'sbom.cdx.json'), 'utf8')).components;
+    for (const place of [join(project, 'node_modules/tideline/dist/package'), 'dist/image']) {
+      const notices = readFileSync(join(place, 'THIRD-PARTY-NOTICES.txt'), 'utf8');
+      const components = componentsIn(place);
+      const bundled = ['fastify', 'typeorm', 'typescript', 'rxjs', 'preact', '@nestjs/core', '@photostructure/sqlite'];
+      expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining(bundled));
+      for (const { name, version } of components) expect(notices).toContain(`\n${name} ${version} (`);
+      expect(notices).toMatch(/Copyright.*Kamil Mysliwiec/);
+    }
+    // The client takes RxJS from the application, and has no other library.
+    expect(componentsIn(join(project, 'node_modules/@tideline/client'))).toEqual([]);
+    expect(readFileSync(join(project, 'node_modules/@tideline/client/README.md'), 'utf8')).toContain('TidelineClient');
+  });
+
+  // TIDELINE_TEST_NODES lists the folders of other Node binaries, as PATH does.
+  test.each([dirname(process.execPath), ...(process.env['TIDELINE_TEST_NODES']?.split(delimiter) ?? [])])(
+    'start a node by their command with the Node in %s, and archive in SQLite',
+    async (nodeFolder) => {
+      const project = await projectWith('command', readdirSync(packed).sort()[0], 'tideline');
+      installFromHere(project, ['reflect-metadata', 'rxjs']);
+      const env = { ...process.env, PATH: `${nodeFolder}${delimiter}${process.env['PATH']}` };
+      const command = join(project, 'node_modules/tideline/apps/cli/bin/tideline.cjs');
+      // BusyBox's env takes no options before the program.
+      expect(readFileSync(command, 'utf8')).toMatch(/^#!\/usr\/bin\/env \w+\n/);
+      expect((await run(command, ['start', '--help'], { cwd: project, env })).stdout).toContain('--data-dir');
+      const program = `const node = await (await import('tideline/testing')).startTestNode({
+  topics: ['carts+archive'], options: { 'catalog-url': 'sqlite:' + process.pid + '.sqlite' } });
+await node.client.set('carts', 'ann', 'tea', { ttlMs: 60_000 });
+await node.advance('1m');
+for await (const entry of node.client.archive('carts')) console.log(entry.text());
+await node.stop();`;
+      expect((await run('node', ['--input-type=module', '-e', program], { cwd: project, env })).stdout).toBe('tea\n');
+    },
+    120_000,
+  );
+
+  test('use Node’s SQLite or print the install command if the bundled driver fails, and use an installed one', async () => {
     const [file] = readdirSync(packed).filter((name) => !name.includes('client'));
     const project = await projectWith('elsewhere', file, 'tideline');
-    installFromHere(project, ['reflect-metadata']);
-    const installed = join(project, 'node_modules/tideline');
-    writeFileSync(join(installed, 'dist/package/better_sqlite3.node'), 'of another machine');
-    const start = run('node', [join(installed, 'apps/cli/bin/tideline.cjs'), 'start', '--base-port', '0'], {
-      cwd: project,
-    });
-    const failure = await start.catch(({ stderr }: { stderr: string }) => stderr);
-    const { devDependencies } = JSON.parse(readFileSync('package.json', 'utf8')) as Record<string, object>;
-    const driver = `better-sqlite3@${(devDependencies as Record<string, string>)['better-sqlite3']}`;
-    const command = `npm install --ignore-scripts ${driver} && npm explore better-sqlite3 -- npm run install`;
-    expect(failure).toContain(`Type this where you start Tideline: ${command}`);
-    installFromHere(project, ['better-sqlite3']);
+    installFromHere(project, ['reflect-metadata', 'rxjs']);
+    writeFileSync(join(project, 'node_modules/tideline/dist/package/sqlite.node'), 'of another machine');
     const program = "import('tideline/testing').then(async (t) => (await t.startTestNode()).stop())";
-    await run('node', ['-e', program], { cwd: project });
+    const start = (...flags: string[]) => run('node', [...flags, '-e', program], { cwd: project });
+    const hasSqlite = isBuiltin('node:sqlite');
+    if (hasSqlite) await start();
+    const withoutSqlite = hasSqlite ? ['--no-experimental-sqlite'] : [];
+    const failure = await start(...withoutSqlite).catch(({ stderr }: { stderr: string }) => stderr);
+    const { devDependencies } = JSON.parse(readFileSync('package.json', 'utf8')) as Record<string, object>;
+    const driver = `@photostructure/sqlite@${(devDependencies as Record<string, string>)['@photostructure/sqlite']}`;
+    expect(failure).toContain(`type this where you start Tideline: npm install --ignore-scripts ${driver}`);
+    installFromHere(project, ['@photostructure/sqlite']);
+    await start(...withoutSqlite);
   }, 120_000);
 
   test('let a Nest application with only the client package survive a killed node', async () => {

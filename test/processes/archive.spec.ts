@@ -5,7 +5,7 @@ import { untilTrue } from '../support/until-true.js';
 
 /** The copies of SQLite that a process has loaded. */
 const driversOf = (pid: number): ReadonlySet<string> =>
-  new Set(readFileSync(`/proc/${pid}/maps`, 'utf8').match(/\/\S*better_sqlite3\.node/g));
+  new Set(readFileSync(`/proc/${pid}/maps`, 'utf8').match(/\/\S*sqlite\S*\.node/g));
 
 const onLinux = existsSync('/proc/self/maps') ? test : test.skip;
 

@@ -43,6 +43,25 @@ test('the home region moves without rejecting appends, and another region takes 
   await agree(au, 0, 1, 2, 3);
   await untilCopies(au, 'default', /^1 2 3 \| 4$/);
 
+  await untilTrue('a compacted topic', async () => {
+    return (await ask(eu[0], 'POST', '/v1/topics', { name: 'prices', compact: true, retention: { ms: 1000 } })).ok;
+  });
+  const prices = [
+    { key: 'a', value: 1 },
+    { key: 'b', value: 2, headers: { h: 'v' } },
+    { key: 'a', value: null },
+  ];
+  expect((await ask(eu[0], 'POST', '/v1/topics/prices/records', { records: prices })).ok).toBe(true);
+  /** Waits until the first price is beyond the history, so that the view stands in for the log. */
+  const untilCompactedInAu = (): Promise<void> =>
+    untilTrue('the compacted records in au', async () => {
+      const answer = await ask(au, 'GET', '/v1/topics/prices/records?from=earliest');
+      const { records = [] } = (await answer.json()) as { records?: object[] };
+      if (records.length === 2) expect(records).toMatchObject([{ key: 'b', headers: { h: 'v' } }, { key: 'a' }]);
+      return records.length === 2;
+    });
+  await untilCompactedInAu();
+
   await ask(eu[0], 'POST', '/v1/topics', { name: 'orders', copies: 1, regions: ['eu', 'au'] });
   await untilCopies(au, 'orders', /^[123] \| 4$/);
   const refused: string[] = [];
@@ -65,6 +84,10 @@ test('the home region moves without rejecting appends, and another region takes 
 
   expect((await ask(eu[0], 'PUT', ENTRY, { from: 'eu' })).ok).toBe(true);
   await untilTrue('the entry in au', async () => (await ask(au, 'GET', `${ENTRY}?consistency=stale`)).ok);
+  await untilTrue(
+    'the prices in au',
+    async () => (await ask(au, 'GET', '/v1/views/prices/entries/b?consistency=stale')).ok,
+  );
   const { id } = (await (await ask(au, 'GET', '/v1/cluster')).json()) as { id: string };
   for (const node of eu) node.kill('SIGKILL');
   await untilTrue('the loss to be noticed', async () => {
@@ -73,6 +96,7 @@ test('the home region moves without rejecting appends, and another region takes 
   });
   await untilTrue('writes in au', async () => (await ask(au, 'PUT', '/v1/views/default/entries/after', {})).ok);
   expect(await (await ask(au, 'GET', ENTRY)).json()).toEqual({ from: 'eu' });
+  await untilCompactedInAu();
 
   for (const node of eu) node.start();
   await untilTrue('the old home to end', async () => eu.every(({ running }) => !running));

@@ -190,12 +190,12 @@ export class KafkaBrokers {
 
 const folderOf = (basePort: number): string => join(tmpdir(), `kafka-brokers-${basePort}`);
 
-/** The libraries of the broker and of Kafka's tools as Maven has them; a file in the folder names them, too. */
-export const kafkaClassPath = (folder: string): string => {
+/** The libraries of the broker and of Kafka's tools, or those of another pom, as Maven has them; a file in the folder names them, too. */
+export const kafkaClassPath = (folder: string, pom = POM): string => {
   const file = join(folder, 'class-path');
-  const args = ['-o', '-q', '-f', POM, 'dependency:build-classpath', `-Dmdep.outputFile=${file}`];
+  const args = ['-o', '-q', '-f', pom, 'dependency:build-classpath', `-Dmdep.outputFile=${file}`];
   const { status, stdout } = spawnSync('mvn', args, { encoding: 'utf8' });
-  if (status !== 0) throw new Error(`Maven does not find the broker's libraries: ${stdout}`);
+  if (status !== 0) throw new Error(`Maven does not find the libraries of ${pom}: ${stdout}`);
   return readFileSync(file, 'utf8').trim();
 };
 

@@ -19,6 +19,8 @@ export const startRealCluster = async (
   options: {
     readonly nodes?: number;
     readonly split?: boolean;
+    /** The number of gateways of a split cluster. */
+    readonly gateways?: number;
     readonly topics?: string;
     /** Further options of every process. */
     readonly given?: Readonly<Record<string, string>>;
@@ -26,13 +28,15 @@ export const startRealCluster = async (
 ): Promise<RealCluster> => {
   const nodes = options.nodes ?? 3;
   const split = options.split ?? false;
+  const gateways = options.gateways ?? 1;
   const directory = mkdtempSync(join(tmpdir(), 'tideline-test-'));
-  const ports = await reservePorts(split ? nodes + 3 : nodes);
+  const ports = await reservePorts(split ? nodes + 2 + gateways : nodes);
   const launcher = new ClusterLauncher({
     nodes,
     dataDir: directory,
     basePort: ports.basePort,
     split,
+    gateways,
     options: { 'log-level': 'warn', ...(options.topics ? { topics: options.topics } : {}), ...options.given },
   });
   const stop = async (): Promise<void> => {

@@ -60,10 +60,10 @@ withBrowser('the console for operators', () => {
     await page.getByRole('listitem').getByText('2026-03-01 09:30:00 node 3 does not answer any more').waitFor();
     const second = page.getByRole('row', { name: /^2 up/ });
     await second.getByRole('button', { name: 'Drain' }).click();
-    await page.getByRole('dialog').getByText('Its 7 copies move to other nodes').waitFor();
+    await page.getByRole('dialog').getByText('Its 7 replicas move to other nodes').waitFor();
     expect(requests).toEqual([]);
     await page.getByRole('button', { name: 'Drain node 2' }).click();
-    await page.getByText('Moving a copy of orders/3 from node 2 to node 1, 40 %').waitFor();
+    await page.getByText('Moving a replica of orders/3 from node 2 to node 1, 40 %').waitFor();
     expect(requests).toEqual(['PUT /v1/cluster/members/2 {"state":"draining"}']);
     await second.getByRole('button', { name: 'Remove' }).click();
     await page.getByRole('button', { name: 'Remove node 2' }).click();
@@ -76,6 +76,83 @@ withBrowser('the console for operators', () => {
     await page.getByText('Only if the disk of node 3 is lost').waitFor();
     await page.getByRole('button', { name: 'Cancel' }).click();
     expect(requests).toHaveLength(2);
+  });
+
+  test('turns its header when a check fails', async () => {
+    const page = await console.open('#/topics');
+    await page.getByRole('banner').getByText('1 of 1 node up').waitFor();
+    const checks = [{ name: 'catalog', ok: false, detail: 'the database does not answer' }];
+    await page.route('**/readyz?verbose', (route) => route.fulfill({ status: 503, json: { checks } }));
+    await lookAgain(page);
+    await page.getByRole('banner').getByRole('link', { name: 'One check fails' }).click();
+    await page.getByText('catalog: the database does not answer').waitFor();
+  });
+
+  test("shows a topic's size on disk, and changes only the settings that were edited", async () => {
+    await console.call('POST', '/v1/topics', { name: 'altered' });
+    await console.call('PUT', '/v1/views/altered/entries/large', 'x'.repeat(300_000));
+    const page = await console.open('#/topics/altered/settings');
+    await page.getByText(/^29\d KiB$/).waitFor();
+    const save = async (retention: string): Promise<void> => {
+      await page.getByLabel(/^Retention/).fill(retention);
+      await page.getByRole('button', { name: 'See changes' }).click();
+      await page.getByRole('dialog').getByText('deleted for good').waitFor();
+      await page.getByRole('button', { name: 'Save' }).click();
+    };
+    await page.getByLabel(/^Reads/).fill('bounded=2s');
+    await save('7');
+    await page.getByText('The retention "7" is not').waitFor();
+    await console.call('PATCH', '/v1/topics/altered', { copies: 1 });
+    await save('7d, 1GiB');
+    await page.getByText('Committed').waitFor();
+    expect(await (await console.call('GET', '/v1/topics/altered')).json()).toMatchObject({
+      copies: 1,
+      retention: { ms: 7 * 86_400_000, bytes: 2 ** 30 },
+      reads: { consistency: 'bounded', maxLagMs: 2000 },
+    });
+    await console.call('DELETE', '/v1/topics/altered');
+  });
+
+  test.each([
+    ['grown', 'partitions', '2', { partitions: [{ partition: 0 }, { partition: 1 }] }],
+    ['compacted', 'compact', 'yes', { compact: true }],
+  ])('leaves a topic %s by its settings', async (name, member, text, expected) => {
+    await console.call('POST', '/v1/topics', { name, view: { kind: member === 'compact' ? 'map' : 'none' } });
+    const page = await console.open(`#/topics/${name}/settings`);
+    const field = page.locator(`[name=${member}]`);
+    await (member === 'compact' ? field.selectOption(text) : field.fill(text));
+    await page.getByRole('button', { name: 'See changes' }).click();
+    await page.getByRole('button', { name: 'Save' }).click();
+    await page.getByText('Committed').waitFor();
+    await page.getByText('Growing').waitFor({ state: 'detached' });
+    expect(await (await console.call('GET', `/v1/topics/${name}`)).json()).toMatchObject(expected);
+    await console.call('DELETE', `/v1/topics/${name}`);
+  });
+
+  test("skips one record of a group, and sets the group's offset", async () => {
+    const records = ['poison', 'good'].map((value) => ({ value }));
+    const appended = await console.call('POST', '/v1/topics/default/records', { records });
+    const { firstOffset } = (await appended.json()) as { firstOffset: number };
+    await console.call('PUT', '/v1/groups/stuck/offsets', { topic: 'default', to: 'earliest' });
+    const page = await console.open('#/groups/stuck');
+    const dialog = page.getByRole('dialog');
+    const expectNext = async (value: string, committedOffset: number): Promise<void> => {
+      await dialog.waitFor({ state: 'detached' });
+      const group = await (await console.call('GET', '/v1/groups/stuck')).json();
+      expect(group).toMatchObject({ partitions: [{ committedOffset }] });
+      await page.getByRole('button', { name: 'Set offset in default, partition 0' }).click();
+      await dialog.getByLabel('Value').getByText(value).waitFor();
+    };
+    await page.getByRole('button', { name: 'Set offset in default, partition 0' }).click();
+    await dialog.getByLabel('Value').getByText('poison').waitFor();
+    await dialog.getByRole('button', { name: 'Skip this record' }).click();
+    await expectNext('good', firstOffset + 1);
+    await dialog.getByLabel('an offset or a time').fill('999999');
+    await page.keyboard.press('Enter');
+    await dialog.getByText('The partition ends at offset').waitFor();
+    await dialog.getByLabel('an offset or a time').fill(String(firstOffset));
+    await page.keyboard.press('Enter');
+    await expectNext('poison', firstOffset);
   });
 
   test('adds users and a token, and shows a user only what is allowed until the login ends', async () => {

@@ -86,6 +86,16 @@ withBrowser('the charts of the last hour', () => {
     expect(new Set(lines).size).toBe(1);
   });
 
+  test('agree with the figures of the overview as soon as they are drawn', async () => {
+    const page = await open('#/');
+    await expectSoon(async () => (await legends(page))[0], 'Records/sin 33out –');
+    expect(await page.getByRole('region', { name: 'Now' }).textContent()).toContain('33 records/s6 highest lag');
+    await page
+      .getByRole('row', { name: /^orders/ })
+      .getByRole('cell', { name: '30', exact: true })
+      .waitFor();
+  });
+
   test('are available as a table for screen readers', async () => {
     const page = await open('#/');
     await page.getByRole('button', { name: 'As a table' }).click();

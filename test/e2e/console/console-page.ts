@@ -84,6 +84,9 @@ export const startConsole = async (): Promise<Console> => {
   const ended = new Promise((resolve) => node.once('exit', resolve));
   let browser: Browser | null = null;
   const stop = async (): Promise<void> => {
+    // A route's handler that is still waiting for the node would fail when the browser closes.
+    for (const page of browser?.contexts().flatMap((context) => context.pages()) ?? [])
+      await page.unrouteAll({ behavior: 'ignoreErrors' });
     await browser?.close();
     node.kill('SIGTERM');
     await ended;

@@ -207,6 +207,88 @@ withBrowser('the console', () => {
     expect(await (await call('GET', path)).text()).toBe('{"n":9}');
   });
 
+  const command = async (key: string, op: string, ...args: unknown[]): Promise<unknown> => {
+    const answer = await call('POST', `/v1/views/default/entries/${key}/commands`, { op, args });
+    return ((await answer.json()) as { result: unknown }).result;
+  };
+  /** Opens an entry, and returns the means to read and change its items. */
+  const openItems = async (key: string) => {
+    const page = await open(`#/views/default?key=${Buffer.from(key).toString('base64url')}`);
+    const panel = page.getByRole('complementary');
+    const click = (name: string) => panel.getByRole('button', { name, exact: true }).click();
+    const save = async (fields: Readonly<Record<string, string>>): Promise<void> => {
+      for (const [name, text] of Object.entries(fields))
+        await panel.getByRole('textbox', { name, exact: true }).fill(text);
+      await click('Save');
+    };
+    const expectCells = (texts: readonly string[]) =>
+      expectSoon(() => panel.locator('.items code').allTextContents(), [...texts]);
+    return { panel, click, save, expectCells };
+  };
+
+  test('edits a hash field by field, keeps its TTL, and shows its earlier versions', async () => {
+    await command('person', 'hset', 'name', '<b>Ann</b>', 'city', 'Oslo');
+    await command('person', 'expire', 3_600_000);
+    const { panel, click, save, expectCells } = await openItems('person');
+    await click('Edit city');
+    await save({ Field: 'town', Value: 'Rome' });
+    await expectCells(['name', '<b>Ann</b>', 'town', 'Rome']);
+    await panel.getByLabel('Command').fill('HSET zip "00 100"');
+    await click('Run');
+    await click('Remove name');
+    await expectCells(['town', 'Rome', 'zip', '00 100']);
+    expect(await command('person', 'pttl')).toBeGreaterThan(0);
+    await panel.getByRole('link', { name: /hset$/ }).last().click();
+    await expectCells(['city', 'Oslo', 'name', '<b>Ann</b>']);
+    expect(await panel.getByRole('button', { name: /^(Edit|Remove|Put back)/ }).count()).toBe(0);
+  });
+
+  test('pages through a list, and changes an element only while the list is as it was read', async () => {
+    await command('queue', 'rpush', ...Array.from({ length: 22 }, (_, i) => `job-${i % 21}`));
+    const { panel, click, save, expectCells } = await openItems('queue');
+    await click('Next');
+    await expectCells(['job-20', 'job-0']);
+    await click('Remove element 21');
+    await expectCells(['job-20']);
+    await click('Edit element 20');
+    await command('queue', 'lpush', 'first');
+    await save({ Element: 'changed' });
+    await panel.getByText('Rejected: nothing was changed').waitFor();
+    expect(await command('queue', 'lrange', 0, 1)).toEqual(['first', 'job-0']);
+    expect(await command('queue', 'lrange', 20, -1)).toEqual(['job-19', 'job-20']);
+  });
+
+  test('edits sets, sorted sets and streams by their commands', async () => {
+    await command('tags', 'sadd', 'old');
+    const set = await openItems('tags');
+    await set.click('Edit old');
+    await set.save({ Member: 'new' });
+    await set.expectCells(['new']);
+
+    await command('scores', 'zadd', 1, 'ann', 2, 'bob');
+    const sorted = await openItems('scores');
+    await sorted.click('Edit ann');
+    await sorted.save({ Member: 'anna', Score: 'high' });
+    await sorted.panel.getByText('Rejected: nothing was changed').waitFor();
+    expect(await command('scores', 'zrange', 0, -1)).toEqual(['ann', 'bob']);
+    await sorted.save({ Score: '2.5' });
+    await sorted.expectCells(['bob', '2', 'anna', '2.5']);
+
+    await command('events', 'xadd', '1-1', 'kind', 'first');
+    const stream = await openItems('events');
+    await stream.click('Add message');
+    await stream.save({ Id: '2-1', 'Fields and values': 'kind "the second"' });
+    await stream.click('Remove 1-1');
+    await stream.expectCells(['2-1', 'kind "the second"']);
+  });
+
+  test("gives a record's value a line of its own on a narrow screen", async () => {
+    const page = await open('#/topics/orders?q=key:order-77');
+    await page.setViewportSize({ width: 400, height: 800 });
+    const value = page.getByRole('cell', { name: '{"item":"tea","qty":77}' });
+    await expectSoon(async () => (await value.boundingBox())!.width > 340, true);
+  });
+
   test('reports a write of unknown outcome, and retries it without a duplicate', async () => {
     const page = await open('#/topics/default');
     await page.getByRole('button', { name: 'Append', exact: true }).click();
@@ -333,8 +415,8 @@ withBrowser('the console', () => {
   test('lists the dead letters of a projection, and replays them', async () => {
     const page = await open('#/projections');
     await page.getByText('many is no quantity').waitFor();
-    await page.getByRole('button', { name: 'Try again' }).click();
-    await page.getByText('was tried again').waitFor();
+    await page.getByRole('button', { name: 'Replay', exact: true }).click();
+    await page.getByText('was replayed').waitFor();
   });
 
   test('keeps its data and shows a notice when the node does not answer or the login has ended', async () => {
@@ -343,7 +425,7 @@ withBrowser('the console', () => {
     await row.waitFor();
     await page.route('**/v1/**', (route) => route.abort());
     await lookAgain(page);
-    await page.getByText(/^No answer, data is of \d/).waitFor();
+    await page.getByText(/^No answer since \d/).waitFor();
     expect(await row.isVisible()).toBe(true);
     await page.unroute('**/v1/**');
     const problem = { code: 'unauthenticated', detail: 'log in' };

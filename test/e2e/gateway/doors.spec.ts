@@ -55,6 +55,7 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'POST /v1/topics': { needs: ADMIN, body: { name: 'default' } },
   'GET /v1/topics/:topic': DESCRIBE,
   'PATCH /v1/topics/:topic': { needs: ADMIN, body: {} },
+  'POST /v1/topics/:topic/trim': { needs: ADMIN, body: { before: 'earliest' } },
   'DELETE /v1/topics/:topic': { needs: 'admin absent', path: '/v1/topics/absent' },
   'GET /v1/topics/:topic/records': READ,
   'POST /v1/topics/:topic/records': { needs: WRITE, body: { records: [{ value: 'a' }] } },
@@ -87,6 +88,7 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'PUT /v1/views/:view/entries/:key': { needs: WRITE, body: 'value' },
   'DELETE /v1/views/:view/entries/:key': WRITE,
   'GET /v1/views/:view/entries/:key/history': READ,
+  'GET /v1/views/:view/entries/:key/items': READ,
   'POST /v1/views/:view/entries/:key/commands': { needs: [WRITE, READ], body: { op: 'incrby', args: ['1'] } },
   'POST /v1/views/:view/transactions': {
     needs: [WRITE, READ],
@@ -127,6 +129,7 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   readCommands: [READ, { view: 'default', ...read, commands: [{ key, name: 'exists', args: [] }] }],
   scan: [READ, { ...view, ...read, ...range }],
   lookup: [READ, { ...view, ...read, ...range, index: 'a', value: 'b' }],
+  range: [READ, { ...view, ...read, ...range, index: 'a', from: null, to: null, descending: false }],
   results: [READ, { ...view, firstOffset: asOffset(1), lastOffset: asOffset(1), timeoutMs: 100 }],
   archive: [READ, { view: 'default', key: null, from: null, to: null, limit: 1, cursor: null }],
   views: ['anybody', undefined],
@@ -210,7 +213,7 @@ const OTHER_COMMANDS: Readonly<Record<string, Needed>> = {
   'evalsha_ro e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0': 'anybody',
   'script load return(1)': 'anybody',
   'script exists a': 'anybody',
-  'script flush': 'anybody',
+  'script flush': MANAGE,
   'script kill': 'anybody',
   'function flush': 'anybody',
   time: 'anybody',
@@ -379,13 +382,18 @@ describe('access control of the native protocol', () => {
     if (!('encodeItem' in described)) return ask(connection, described, request, 5000).then(() => null, codeOf);
     return new Promise((resolve) => {
       const credit = { creditBytes: 1000 };
-      const stream = connection.openStream(described.method, described.encodeRequest(request), credit, {
-        item: () => {
-          stream.cancel();
-          resolve(null);
+      const stream = connection.openStream(
+        described.method,
+        described.encodeRequest(request, connection.level),
+        credit,
+        {
+          item: () => {
+            stream.cancel();
+            resolve(null);
+          },
+          end: (error) => resolve(error?.code),
         },
-        end: (error) => resolve(error?.code),
-      });
+      );
     });
   };
 

@@ -93,13 +93,18 @@ describe('the history of an entry', () => {
     await at(before + 1).expect(404);
   });
 
-  test('marks a write inside a conditional transaction as unknown', async () => {
+  test('has the writes of accepted transactions, and nothing of rejected ones', async () => {
     await put('guarded', '1');
     const conditions = [{ key: 'guarded', ifNoneMatch: '*' }];
     const commands = [{ key: 'guarded', value: '2' }];
     await request(gateway.server).post('/v1/views/default/transactions').send({ conditions, commands }).expect(412);
+    const accepted = { conditions: [{ key: 'guarded', ifMatch: '*' }], commands: [{ key: 'guarded', value: '3' }] };
+    await request(gateway.server).post('/v1/views/default/transactions').send(accepted).expect(200);
     const { versions } = await history('guarded');
-    expect(versions.map(({ change }: Version) => change)).toEqual(['unknown', 'none', 'put']);
+    expect(versions.map(({ change, value }: Version) => [change, value])).toEqual([
+      ['put', '3'],
+      ['put', '1'],
+    ]);
   });
 
   test('is paginated', async () => {
@@ -266,4 +271,55 @@ test('responses about entries carry the log time that decides expiry', async () 
   expect(leftMs).toBeLessThanOrEqual(3_600_000);
   const scanned = await request(gateway.server).get('/v1/views/order/entries').expect(200);
   expect(scanned.headers['tideline-log-time']).toMatch(/^\d{4}-/);
+});
+
+describe('the items of a collection', () => {
+  const items = (key: string, query = {}) =>
+    request(gateway.server)
+      .get(`${entry(key)}/items`)
+      .query(query);
+  const elementsOf = async (key: string, query = {}): Promise<unknown[]> =>
+    (await items(key, query).expect(200)).body.items.map(({ elements }: { elements: unknown }) => elements);
+
+  test.each([
+    ['hset', ['b', '2', 'a', ''], 'hash', '[["a",""],["b","2"]]'],
+    ['rpush', ['b', '', 'b'], 'list', '[["b"],[""],["b"]]'],
+    ['sadd', ['b', 'a'], 'set', '[["a"],["b"]]'],
+    ['zadd', [1.5, 'a', '-inf', 'b'], 'sorted-set', '[["b","-inf"],["a","1.5"]]'],
+    ['xadd', ['7-1', 'f', 'v', 'g', 'w'], 'stream', '[["7-1","f","v","g","w"]]'],
+  ])('are listed after %s', async (op, args, type, expected) => {
+    await command(`items-${op}`, op, ...args).expect(200);
+    expect((await items(`items-${op}`)).body).toMatchObject({ type, next: null });
+    expect(await elementsOf(`items-${op}`)).toEqual(JSON.parse(expected));
+  });
+
+  test('come page by page, by their text, and as they were earlier', async () => {
+    const members = Array.from({ length: 1000 }, (_, i) => `member-${i}-${'x'.repeat(20)}`);
+    const { offset } = (await command('items-paged', 'rpush', ...members).expect(200)).body;
+    await command('items-paged', 'lpop').expect(200);
+    const found: unknown[] = [];
+    for (let from: number | null = 0; from !== null;) {
+      const { body } = await items('items-paged', { from, limit: 333 }).expect(200);
+      found.push(...body.items.flatMap(({ elements }: { elements: string[] }) => elements));
+      from = body.next as number | null;
+    }
+    expect(found).toEqual(members.slice(1));
+    expect((await items('items-paged', { contains: '77-', from: 100, limit: 2 })).body).toMatchObject({
+      length: 999,
+      items: [{ index: 176 }, { index: 276 }],
+      next: 376,
+    });
+    expect(await elementsOf('items-paged', { at: offset, limit: 1 })).toEqual([[members[0]]]);
+  });
+
+  test('are refused for a plain entry, also one with the content type of a collection', async () => {
+    await put('no-items', 'text');
+    expect((await items('no-items')).body.code).toBe('wrong-type');
+    for (const bytes of [[], [1, 255, 255, 255, 127], [1, 2, 9, 65]]) {
+      const forged = request(gateway.server).put(entry('no-items')).type('application/vnd.tideline.hash');
+      await forged.serialize((body) => body).send(Buffer.from(bytes));
+      expect((await items('no-items')).body).toMatchObject({ detail: expect.stringContaining('but is none') });
+    }
+    await items('never-written').expect(404);
+  });
 });

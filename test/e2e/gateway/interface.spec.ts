@@ -54,6 +54,7 @@ describe('the OpenAPI document', () => {
     const page = await get('/docs').expect(200);
     expect(page.headers['content-type']).toContain('text/html');
     expect(page.text).toContain('/v1/topics/{topic}/records');
+    expect(page.text).toContain('<a href="#RecordInput">');
     expect(page.text).not.toMatch(/<script|src=|href="http/);
     expect(page.headers['content-security-policy']).toContain("default-src 'none'");
   });

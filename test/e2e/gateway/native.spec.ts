@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { asGroupId, asOffset, type GroupId, type TidelineError } from '#kernel';
+import { THIS_PROGRAM, asGroupId, asOffset, type GroupId, type TidelineError } from '#kernel';
 import { ask as askOver, tcpTransport, type Connection } from '#net';
 import {
   DEL_IF,
@@ -41,18 +41,24 @@ const tailRequest = (request: {
   readonly topic?: string;
   readonly partition?: number;
   readonly topicGroup?: GroupId;
-}) => v1.tail.encodeRequest({ ...target, topicGroup: ANY_GROUP, from: asOffset(1), ...request });
+}) =>
+  v1.tail.encodeRequest(
+    { ...target, raw: false, topicGroup: ANY_GROUP, from: asOffset(1), ...request },
+    THIS_PROGRAM.level,
+  );
 const append = (batch: Buffer, acks: 'quorum' | 'applied' | 'leader' | 'none' = 'quorum') =>
-  ask(v1.append, { ...target, acks, timeoutMs: 5_000, batch });
+  ask(v1.append, { ...target, acks, partitions: 0, timeoutMs: 5_000, batch });
 const read = { consistency: 'linearizable', minOffset: 0, maxLagMs: 0, timeoutMs: 0 } as const;
 
 describe('a native client', () => {
   test('gets an error when it reads from beyond the end, or writes a content type with control characters', async () => {
     const from = asOffset(1e12);
     const outOfRange = { code: 'offset-out-of-range' };
-    await expect(ask(v1.fetch, { ...target, from, maxBytes: 1, maxWaitMs: 0 })).rejects.toMatchObject(outOfRange);
+    await expect(ask(v1.fetch, { ...target, from, maxBytes: 1, maxWaitMs: 0, raw: false })).rejects.toMatchObject(
+      outOfRange,
+    );
     const ended = new Promise((resolve) => {
-      const request = v1.tail.encodeRequest({ ...target, topicGroup: ANY_GROUP, from });
+      const request = v1.tail.encodeRequest({ ...target, raw: false, topicGroup: ANY_GROUP, from }, THIS_PROGRAM.level);
       connection.openStream(v1.tail.method, request, { creditBytes: 1 }, { item: () => undefined, end: resolve });
     });
     expect(await ended).toMatchObject(outOfRange);
@@ -111,7 +117,7 @@ describe('a native client', () => {
       seen: [],
     });
     expect(page.entries.map((entry) => entry.key.toString())).toEqual(['r1', 'r2']);
-    const fetched = await ask(v1.fetch, { ...target, from: firstOffset, maxBytes: 100_000, maxWaitMs: 0 });
+    const fetched = await ask(v1.fetch, { ...target, from: firstOffset, maxBytes: 100_000, maxWaitMs: 0, raw: false });
     expect(decodeRecords(fetched.batches as Buffer).map((record) => record.key?.toString())).toEqual(['r1', 'r2']);
     const { results } = await ask(v1.results, {
       view: 'default',
@@ -133,7 +139,8 @@ describe('a native client', () => {
     ['a key that is too long', () => append(batchOf('k'.repeat(5000))), 'key-too-large'],
     [
       'an unknown topic',
-      () => ask(v1.append, { topic: 'no', partition: 0, acks: 'quorum', timeoutMs: 0, batch: batchOf('a') }),
+      () =>
+        ask(v1.append, { topic: 'no', partition: 0, acks: 'quorum', partitions: 0, timeoutMs: 0, batch: batchOf('a') }),
       'unknown-topic',
     ],
     ['the system topic', () => ask(v1.openSession, { topic: '__meta', partition: 0 }), 'unknown-topic'],
@@ -163,7 +170,7 @@ describe('a native stream', () => {
     let wake: () => void = () => undefined;
     const stream = connection.openStream(
       v1.tail.method,
-      v1.tail.encodeRequest({ ...target, topicGroup: ANY_GROUP, from: firstOffset }),
+      v1.tail.encodeRequest({ ...target, raw: false, topicGroup: ANY_GROUP, from: firstOffset }, THIS_PROGRAM.level),
       { creditBytes: 1 },
       {
         item: (item) => {

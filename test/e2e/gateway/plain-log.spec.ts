@@ -1,10 +1,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { NestFactory } from '@nestjs/core';
-import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import request from 'supertest';
 import { GatewayModule } from '#apps/gateway';
 import { systemClock, systemScheduler } from '#kernel';
-import { createHttpEdge, loadOptions } from '#platform';
+import { createApp, loadOptions, openPlatform } from '#platform';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { PlainLog } from '../../../libs/command-log/src/testing/index.js';
 import { EventReader } from '../support/event-source.js';
@@ -19,13 +17,11 @@ const start = async () => {
   });
   const log = new PlainLog({ topics: [{ name: 'default' }, { name: 'wide', partitions: 3 }] });
   const host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler });
-  const edge = createHttpEdge(options);
-  const app = await NestFactory.create<NestFastifyApplication>(
-    GatewayModule.forRoot({ options, commandLog: { useValue: { log } }, viewQuery: { useValue: host } }),
-    edge.adapter,
-    { logger: false },
+  const platform = openPlatform(options);
+  const app = await createApp(
+    platform,
+    GatewayModule.forRoot({ platform, commandLog: { useValue: { log } }, viewQuery: { useValue: host } }),
   );
-  app.useGlobalFilters(edge.filter);
   await log.topic('default');
   await app.listen(0, '127.0.0.1');
   return {

@@ -253,6 +253,32 @@ describe('consumer groups over REST', () => {
     await put('busy', { topic: TOPIC, partition: 9, to: '1' }).expect(404);
   });
 
+  test('a Kafka client may commit -1 or -2, after which the group has no position', async () => {
+    await put('anew', { topic: TOPIC, to: 'latest' }).expect(200);
+    const kafka = await RawKafka.connect(gateway.kafkaPort);
+    const offsets = [-1, -2, -1, -2];
+    const partitions = offsets.map((committedOffset, partition) => ({
+      partition,
+      committedOffset,
+      committedMetadata: '',
+    }));
+    const commit = { groupId: 'anew', generationId: -1, memberId: '', topics: [{ name: TOPIC, partitions }] };
+    expect((await kafka.ask(offsetCommit, commit)).topics[0].partitions).toMatchObject(
+      offsets.map(() => ({ errorCode: 0 })),
+    );
+    const { topics } = await kafka.ask(
+      offsetFetch,
+      { groupId: 'anew', topics: [{ name: TOPIC, partitions: [0, 1] }] },
+      7,
+    );
+    kafka.close();
+    expect(topics[0].partitions).toMatchObject([{ committedOffset: -1 }, { committedOffset: -2 }]);
+    expect((await stateOf('anew')).partitions).toMatchObject(offsets.map(() => ({ committedOffset: null })));
+    const consumer = consume('anew');
+    await untilTrue('all records to be read again', async () => consumer.seen.length === appended);
+    await consumer.stop();
+  });
+
   test('the lag is a metric', async () => {
     const metrics = async (): Promise<string> => (await request(gateway.server).get('/metrics')).text;
     await untilTrue('the lag of the group', async () =>

@@ -12,7 +12,11 @@ let client: GrpcClient;
 
 beforeAll(async () => {
   gateway = await startTestGateway({
-    topics: [{ name: 'default' }, { name: 'relaxed', reads: { consistency: 'stale', maxLagMs: null } }],
+    topics: [
+      { name: 'default' },
+      { name: 'wide', partitions: 8 },
+      { name: 'relaxed', reads: { consistency: 'stale', maxLagMs: null } },
+    ],
     viewQuery: (log) => (host = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler })),
   });
   client = new GrpcClient(gateway.grpcPort);
@@ -104,6 +108,21 @@ test('a scan goes through the entries page by page', async () => {
   const rest = await client.call('Scan', { prefix: 's/', cursor: first['cursor'] });
   expect(rest).toMatchObject({ entries: [{ key: 's/3' }] });
   expect(rest['cursor'] ?? '').toBe('');
+});
+
+test('a page of a scan fits the 4 MiB that clients accept, also if each partition has large entries', async () => {
+  const keys = [...'abcdefghij'];
+  for (const key of keys) await client.call('Put', { view: 'wide', key, value: Buffer.alloc(900_000) });
+  const found: string[] = [];
+  let cursor = '';
+  do {
+    const page = await client.call('Scan', { view: 'wide', values: true, cursor });
+    const entries = page['entries'] as { key: string }[];
+    expect(entries.length).toBeLessThanOrEqual(4);
+    found.push(...entries.map(({ key }) => key));
+    cursor = (page['cursor'] as string | undefined) ?? '';
+  } while (cursor !== '');
+  expect(found).toEqual(keys);
 });
 
 test('commands return typed results', async () => {

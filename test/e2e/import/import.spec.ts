@@ -12,7 +12,20 @@ import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 let gateway: TestGateway;
 let client: TidelineClient;
 let directory: string;
-const topics = ['default', 'large', 'half', 'broken', 'log', 'lines', 'copy', 'table', 'gzip', 'wide'];
+const topics = [
+  'default',
+  'large',
+  'half',
+  'broken',
+  'log',
+  'lines',
+  'copy',
+  'table',
+  'gzip',
+  'wide',
+  'saved',
+  'orders',
+];
 
 beforeAll(async () => {
   gateway = await startTestGateway({
@@ -105,6 +118,32 @@ describe('an import', () => {
     const partitions = await Promise.all([0, 1, 2].map((partition) => recordsOf('wide', partition)));
     const values = partitions.flat().map(({ value }) => Number(value));
     expect(values.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 90 }, (_, i) => i));
+  });
+
+  test('reads Windows-1252 and a table without a header, and guesses no other encoding', async () => {
+    const western = file('western.csv', Buffer.from('7|\x84Gru\xdf\x93 5 \x80\r\n8|caf\xe9', 'latin1'));
+    expect(await cli('import', western, '-t', 'saved')).toMatch(/--no-header.*--header.*exit 2$/s);
+    expect(await cli('import', western, '-t', 'saved', '--no-header', '-k', '1')).toMatch(/Windows-1252.*exit 0$/s);
+    const russian = file('russian.csv', Buffer.from('ID,2\n9,\xcc\xee\xf1\xea\xe2\xe0\n', 'latin1'));
+    const args = ['import', russian, '-t', 'saved', '-k', 'id', '--header'];
+    expect(await cli(...args)).toMatch(/line 2 is not UTF-8; --encoding.*exit 2$/s);
+    expect(await cli(...args, '--encoding', 'windows-1251')).toMatch(/exit 0$/);
+    const mixed = file('mixed.csv', Buffer.concat([Buffer.from('a,b\né,x\n'), Buffer.from('é,y\n', 'latin1')]));
+    expect(await cli('import', mixed, '-t', 'saved')).toMatch(/line 3 is not UTF-8.*exit 2$/s);
+    expect((await recordsOf('saved')).map(({ key, value }) => `${key} ${value}`)).toEqual([
+      '7 {"1":"7","2":"„Gruß“ 5 €"}',
+      '8 {"1":"8","2":"café"}',
+      '9 {"ID":"9","2":"Москва"}',
+    ]);
+  });
+
+  test('says that a file is empty, and takes an object with an array only if it is meant as a record', async () => {
+    expect(await cli('import', file('empty', '\n'), '-t', 'orders')).toMatch(/empty: it is empty.*exit 0$/s);
+    const order = `{"no":7,"lines":[{"text":"${'x'.repeat(100_000)}"}]}\n`;
+    expect(await cli('import', file('one', order), '-t', 'orders')).toMatch(/wraps the array "lines".*exit 2$/s);
+    expect(await cli('import', file('one'), '-t', 'orders', '-k', 'no')).toMatch(/^1 records/m);
+    expect(await cli('import', file('one'), '-t', 'orders', '--format', 'values')).toMatch(/^1 records/m);
+    expect(await cli('import', file('two', order + order), '-t', 'orders')).toMatch(/^2 records/m);
   });
 
   test('reads a gzipped UTF-16 file, and refuses a truncated one', async () => {

@@ -1,21 +1,27 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { encodeBatch } from '#wire';
 import {
   EARLIEST,
+  EARLIEST_LOCAL,
+  MAX_TIMESTAMP,
+  alterPartitionReassignments,
+  describeAcls,
+  electLeaders,
+  listPartitionReassignments,
   LATEST,
   apiVersions,
   fetch,
   findCoordinator,
   initProducerId,
-  listOffsets,
   metadata,
   produce,
-  readBatches,
-  recordsOf,
   writeBatch,
   type KafkaRecord,
 } from '#kafka';
+import { CHUNK_OFFSETS } from '../../../apps/gateway/src/kafka/record-times.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { RawKafka } from './raw-kafka.js';
+import { TopicRequests, batchOf, record } from './requests.js';
 
 let gateway: TestGateway;
 let kafka: RawKafka;
@@ -29,46 +35,9 @@ afterAll(async () => {
   await gateway.stop();
 });
 
-const record = (value: string | null, overrides: Partial<KafkaRecord> = {}): KafkaRecord => ({
-  offset: 0,
-  timestamp: 1_700_000_000_000,
-  key: Buffer.from('k'),
-  value: value === null ? null : Buffer.from(value),
-  headers: [],
-  ...overrides,
-});
-
-const send = async (topic: string, ...records: KafkaRecord[]): Promise<{ errorCode: number; baseOffset: number }> => {
-  const numbered = records.map((each, offset) => ({ ...each, offset }));
-  const answer = await kafka.ask(produce, {
-    acks: -1,
-    timeoutMs: 1000,
-    topics: [{ name: topic, partitions: [{ index: 0, records: writeBatch({ records: numbered }) }] }],
-  });
-  return answer.topics[0].partitions[0];
-};
-
-const read = async (topic: string, fetchOffset: number, maxWaitMs = 0) => {
-  const answer = await kafka.ask(
-    fetch,
-    {
-      maxWaitMs,
-      minBytes: 1,
-      maxBytes: 1024 * 1024,
-      topics: [{ name: topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1024 * 1024 }] }],
-    },
-    12,
-  );
-  const [partition] = answer.topics[0].partitions;
-  const batches = [...readBatches(partition.records ?? Buffer.alloc(0))];
-  const records = (await Promise.all(batches.map(recordsOf))).flat();
-  return { ...partition, records };
-};
-
-const offsetAt = async (topic: string, timestamp: number): Promise<number> => {
-  const answer = await kafka.ask(listOffsets, { topics: [{ name: topic, partitions: [{ partition: 0, timestamp }] }] });
-  return answer.topics[0].partitions[0].offset;
-};
+const send = (topic: string, ...records: KafkaRecord[]) => new TopicRequests(kafka, topic).send(...records);
+const read = (topic: string, from: number, maxWaitMs = 0) => new TopicRequests(kafka, topic).read(from, { maxWaitMs });
+const offsetAt = (topic: string, timestamp: number) => new TopicRequests(kafka, topic).offsetAt(timestamp);
 
 test('ApiVersions in version 0 lists the supported versions', async () => {
   const answer = await kafka.ask({ ...apiVersions, versions: [0, 0], flexibleFrom: 99 }, {}, 0);
@@ -119,6 +88,7 @@ test('an idempotent producer may retry batches, and send several at once', async
   expect(await sendWithSequence(1)).toEqual(second);
   expect(await sendWithSequence(4)).toMatchObject({ errorCode: 45 });
   expect(await sendWithSequence(0, 1)).toMatchObject({ errorCode: 0, baseOffset: third.baseOffset + 1 });
+  expect(await sendWithSequence(3)).toMatchObject({ errorCode: 47 });
   const { records } = await read('numbered', 0);
   expect(records.map(({ value }) => value?.toString())).toEqual(['n0', 'n1', 'n2', 'n0']);
 });
@@ -146,4 +116,172 @@ test('FindCoordinator names the groups’ leader, and no coordinator for transac
   expect(await kafka.ask(findCoordinator, { key: 't', keyType: 1 }, 3)).toMatchObject({ errorCode: 35 });
   const { topics } = await kafka.ask(metadata, { topics: null });
   expect(topics.map(({ name }) => name)).not.toContain('__groups');
+});
+
+const MEGABYTE = 1_000_000;
+const IDEMPOTENT = { producerId: 900, producerEpoch: 0, baseSequence: 0 };
+
+test.each([
+  ['plain', {}],
+  ['idempotent', IDEMPOTENT],
+])(
+  'a topic without a view keeps empty and long keys, and null and long headers, of a %s producer',
+  async (name, producer) => {
+    const topic = await TopicRequests.create(kafka, `keys-${name}`);
+    const headers = [
+      { name: 'empty', value: Buffer.alloc(0) },
+      { name: 'null', value: null },
+      { name: 'trace', value: Buffer.alloc(20_000) },
+    ];
+    const given = [record('1', { key: Buffer.alloc(0) }), record('2', { key: Buffer.alloc(5_000), headers })];
+    const { errorCode, baseOffset, logStartOffset } = await topic.sendBatch(batchOf(given, producer));
+    expect([errorCode, logStartOffset]).toEqual([0, 1]);
+    expect((await topic.read(0)).records).toEqual(given.map((each, i) => ({ ...each, offset: baseOffset + i })));
+  },
+);
+
+test('a topic with a view refuses the keys that the view cannot store', async () => {
+  for (const key of [Buffer.alloc(0), Buffer.alloc(5_000)])
+    expect(await send('default', record('1', { key }))).toMatchObject({ errorCode: 87 });
+});
+
+test('max.message.bytes raises and lowers the limit of a batch, and without it only records are limited', async () => {
+  const large = await TopicRequests.create(kafka, 'large', { 'max.message.bytes': String(3 * MEGABYTE) });
+  const small = await TopicRequests.create(kafka, 'small', { 'max.message.bytes': '1000' });
+  const sized = (bytes: number): KafkaRecord => record(Buffer.alloc(bytes));
+  expect(await large.send(sized(2 * MEGABYTE))).toMatchObject({ errorCode: 0 });
+  expect((await large.read(0)).records.map(({ value }) => value?.length)).toEqual([2 * MEGABYTE]);
+  expect(await small.send(sized(600), sized(600))).toMatchObject({ errorCode: 10 });
+  expect(await send('new', sized(2 * MEGABYTE))).toMatchObject({ errorCode: 10 });
+  expect(await send('new', sized(MEGABYTE), sized(MEGABYTE))).toMatchObject({ errorCode: 0 });
+});
+
+test('timestamps in nanoseconds or beyond the topic’s limit, and acks=2, are refused with Kafka’s numbers', async () => {
+  const topic = await TopicRequests.create(kafka, 'timely', { 'message.timestamp.after.max.ms': '3600000' });
+  const nanoseconds = batchOf([record('ms'), record('ns', { timestamp: 1.7e18 })], IDEMPOTENT);
+  expect(await new TopicRequests(kafka, 'default').sendBatch(nanoseconds)).toMatchObject({ errorCode: 32 });
+  expect(await topic.send(record('late', { timestamp: Date.now() + 7_200_000 }))).toMatchObject({ errorCode: 32 });
+  expect(await topic.sendBatch(batchOf([record('x')]), 2)).toMatchObject({ errorCode: 21 });
+  expect((await topic.read(0)).records).toEqual([]);
+});
+
+test('a timestamp in nanoseconds that an earlier release stored stops no reader', async () => {
+  const topic = await TopicRequests.create(kafka, 'nanoseconds');
+  const records = [1.7e12, 1.7e18, 1.7e12].map((timestamp, i) => ({ value: Buffer.from(String(i)), timestamp }));
+  const target = { topic: topic.name, partition: 0 };
+  const { logTime, lastOffset } = await gateway.log.append(target, encodeBatch(records, { createTime: 1.7e12 }));
+  expect((await topic.read(0)).records.map(({ timestamp }) => timestamp)).toEqual([1.7e12, logTime, 1.7e12]);
+  expect(await topic.offsetAt(LATEST)).toBe(lastOffset + 1);
+  const page = await globalThis.fetch(`${gateway.url}/v1/topics/${topic.name}/records`);
+  expect(await page.json()).toMatchObject({ records: { length: 3 } });
+});
+
+test('with LogAppendTime the answer and the records have the time of the append', async () => {
+  const topic = await TopicRequests.create(kafka, 'appended', { 'message.timestamp.type': 'LogAppendTime' });
+  const { logAppendTimeMs } = await topic.send(record('1', { timestamp: 1000 }), record('2', { timestamp: 1.7e18 }));
+  expect(logAppendTimeMs).toBeGreaterThan(1_700_000_000_000);
+  expect((await topic.read(0)).batches).toMatchObject([{ appendTime: logAppendTimeMs, count: 2 }]);
+});
+
+test('a fetch that has found a little is answered when its least bytes have come, or when more is there than fits', async () => {
+  const topic = await TopicRequests.create(kafka, 'growing');
+  await topic.send(record('little'));
+  const waiting = topic.read(0, { minBytes: 10_000, maxWaitMs: 60_000 });
+  await topic.send(record(Buffer.alloc(20_000)));
+  expect((await waiting).records).toHaveLength(2);
+  const limited = await topic.read(0, { minBytes: MEGABYTE, maxWaitMs: 60_000, partitionMaxBytes: 1_000 });
+  expect(limited.values).toEqual(['little']);
+});
+
+test('only the first batch of an answer exceeds the limits, and the other partitions name their ends', async () => {
+  const names = ['first', 'second'];
+  const ends = [];
+  for (const name of names) {
+    const topic = await TopicRequests.create(kafka, name);
+    ends.push((await topic.send(record(Buffer.alloc(5_000)))).baseOffset + 1);
+  }
+  for (const [maxBytes, partitionMaxBytes] of [
+    [1_000, MEGABYTE],
+    [MEGABYTE, 1_000],
+  ]) {
+    const topics = names.map((name) => ({ name, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes }] }));
+    const answer = await kafka.ask(fetch, { maxWaitMs: 0, minBytes: 1, maxBytes, topics }, 12);
+    const partitions = answer.topics.map((topic) => topic.partitions[0]);
+    expect(partitions.map(({ records }) => records!.length > 0)).toEqual([true, false]);
+    expect(partitions.map(({ highWatermark }) => highWatermark)).toEqual(ends);
+  }
+});
+
+test('each kind of transactional client gets the error at which it gives up', async () => {
+  const other = await RawKafka.connect(gateway.kafkaPort);
+  const ask = () => other.ask(findCoordinator, { key: 't', keyType: 1 }, 2);
+  expect(await ask()).toMatchObject({ errorCode: 0, port: gateway.kafkaPort });
+  expect(await other.ask(initProducerId, { transactionalId: 't', transactionTimeoutMs: 1 })).toMatchObject({
+    errorCode: 35,
+  });
+  await other.ask(apiVersions, { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2' });
+  expect(await ask()).toMatchObject({ errorCode: 53, errorMessage: expect.stringContaining('does not support') });
+  other.close();
+});
+
+test('a lookup by time finds the first record whose own timestamp is late enough, in any order of timestamps', async () => {
+  const topic = await TopicRequests.create(kafka, 'backfilled');
+  const times = Array.from({ length: 2 * CHUNK_OFFSETS + 10 }, (_, i) => 1_000 + i);
+  const peak = CHUNK_OFFSETS + 100;
+  times[peak] = 900_000;
+  const { baseOffset } = await topic.send(...times.map((timestamp) => record('', { timestamp })));
+  // The second round is answered with the cached chunks.
+  for (let round = 0; round < 2; round++) {
+    const found = [];
+    for (const time of [0, 1_007, 1_000 + CHUNK_OFFSETS, times.at(-1)!, MAX_TIMESTAMP])
+      found.push(await topic.offsetAt(time));
+    expect(found).toEqual([0, 7, CHUNK_OFFSETS, peak, peak].map((index) => baseOffset + index));
+    expect(await topic.offsetAt(900_001)).toBe(-1);
+  }
+  const ahead = Date.now() + 3_600_000;
+  const { baseOffset: last } = await topic.send(record('ahead', { timestamp: ahead }));
+  expect([await topic.offsetAt(ahead), await topic.offsetAt(MAX_TIMESTAMP)]).toEqual([last, last]);
+  expect(await topic.offsetAt(EARLIEST_LOCAL)).toBe(await topic.offsetAt(EARLIEST));
+});
+
+test('tools learn that there are no ACLs, no moves, and no elections to hold', async () => {
+  const any = { resourceType: 1, resourceName: null, principal: null, host: null, operation: 1, permissionType: 1 };
+  expect(await kafka.ask(describeAcls, any)).toMatchObject({ errorCode: 54, resources: [] });
+  expect(await kafka.ask(listPartitionReassignments, { timeoutMs: 1, topics: null })).toMatchObject({
+    errorCode: 0,
+    topics: [],
+  });
+  const { topics } = await kafka.ask(electLeaders, { timeoutMs: 1, topics: [{ name: 'default', partitions: [0, 9] }] });
+  expect(topics[0].partitions).toMatchObject([{ errorCode: 84 }, { errorCode: 3 }]);
+});
+
+test('a reassignment is refused with the reason, and one of an unknown partition as unknown', async () => {
+  const partitions = [
+    { partition: 0, replicas: [1] },
+    { partition: 0, replicas: null },
+    { partition: 9, replicas: [1] },
+  ];
+  const { topics } = await kafka.ask(alterPartitionReassignments, {
+    timeoutMs: 1,
+    topics: [{ name: 'default', partitions }],
+  });
+  expect(topics[0].partitions).toMatchObject([
+    { errorCode: 39, errorMessage: expect.stringContaining('places replicas by itself') },
+    { errorCode: 85 },
+    { errorCode: 3 },
+  ]);
+});
+
+test('a listing of all topics waits for the first leader of a topic that is being created', async () => {
+  const { log } = gateway;
+  log.cluster.createTopic({ name: 'unborn' });
+  const unborn = Object.assign(log.cluster.log('unborn'), { leader: 0 });
+  const { barrier } = log;
+  log.barrier = (target, options) => {
+    log.barrier = barrier;
+    unborn.elect(log.node.id);
+    return log.barrier(target, { ...options, timeoutMs: 30_000 });
+  };
+  const { topics } = await kafka.ask(metadata, { topics: null, allowAutoTopicCreation: false });
+  expect(topics.find(({ name }) => name === 'unborn')?.partitions).toMatchObject([{ errorCode: 0, leaderId: 1 }]);
 });

@@ -28,6 +28,8 @@ export class RawKafka {
           this.onBareFrame = null;
           continue;
         }
+        // A corrupted request may pass for a bare PLAIN login, whose answer is empty.
+        if (frame.length === 0) continue;
         const id = frame.readInt32BE();
         this.answered.push(id);
         this.waiting.get(id)?.(frame);

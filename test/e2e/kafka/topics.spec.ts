@@ -31,7 +31,7 @@ const create = async (name: string, configs: Readonly<Record<string, string>> = 
   return (await kafka.ask(createTopics, { topics: [{ ...topic, configs: configEntries }], timeoutMs: 1000 })).topics[0];
 };
 
-test('CreateTopics gives a compacted topic a view, and applies retention.ms', async () => {
+test('CreateTopics gives a compacted topic a view, and an hour of history', async () => {
   expect(await create('compacted', { 'cleanup.policy': 'compact', 'retention.ms': '60000' })).toMatchObject({
     errorCode: 0,
     partitions: 1,
@@ -48,7 +48,9 @@ test('CreateTopics gives a compacted topic a view, and applies retention.ms', as
       expect.objectContaining({
         name: 'compacted',
         view: expect.objectContaining({ kind: 'map' }),
-        retention: { ms: 60_000, bytes: null },
+        compact: true,
+        retention: { ms: 3_600_000, bytes: null },
+        configs: { 'cleanup.policy': 'compact', 'retention.ms': '60000' },
       }),
       expect.objectContaining({ name: 'plain', view: expect.objectContaining({ kind: 'none' }) }),
     ]),
@@ -58,12 +60,36 @@ test('CreateTopics gives a compacted topic a view, and applies retention.ms', as
 test.each([
   [36, 'default', {}],
   [17, 'no name', {}],
-  [17, '__hidden', {}],
+  [17, '__groups', {}],
+  [17, '__consumer_offsets', {}],
+  [40, 'one', { 'segment.ms': 'soon' }],
+  [40, 'one', { 'min.insync.replicas': '3' }],
   [40, 'one', { 'no.such.config': '1' }],
   [40, 'one', { 'retention.ms': 'long' }],
   [40, 'one', { 'cleanup.policy': 'shred' }],
 ])('CreateTopics returns error %i for topic %s with %j', async (errorCode, name, configs) => {
   expect(await create(name, configs)).toMatchObject({ errorCode });
+});
+
+test('CreateTopics has Kafka’s numbers for no partitions and no replicas, and takes Kafka’s names', async () => {
+  expect(await create('one', {}, { partitions: 0 })).toMatchObject({ errorCode: 37 });
+  expect(await create('one', {}, { replicationFactor: 0 })).toMatchObject({ errorCode: 38 });
+  expect(await create('n'.repeat(250))).toMatchObject({ errorCode: 17 });
+  for (const name of ['n'.repeat(249), '__debezium-heartbeat.shop']) {
+    expect(await create(name)).toMatchObject({ errorCode: 0 });
+    expect((await kafka.ask(metadata, { topics: null })).topics.map((topic) => topic.name)).toContain(name);
+  }
+});
+
+test('DescribeConfigs tells the configs that were given from the defaults', async () => {
+  await create('declared', { 'segment.ms': '600000', 'retention.ms': '-1' }, { replicationFactor: 1 });
+  const configurationKeys = ['segment.ms', 'retention.ms', 'min.insync.replicas'];
+  const resources = [{ resourceType: TOPIC_RESOURCE, resourceName: 'declared', configurationKeys }];
+  expect((await kafka.ask(describeConfigs, { resources })).results[0].configs).toMatchObject([
+    { name: 'retention.ms', value: '-1', configSource: 1, configType: 5 },
+    { name: 'min.insync.replicas', value: '1', configSource: 5, configType: 3 },
+    { name: 'segment.ms', value: '600000', configSource: 1 },
+  ]);
 });
 
 test('a topic is deleted by its name or its id', async () => {
@@ -78,7 +104,7 @@ test('a topic is deleted by its name or its id', async () => {
   expect(await kafka.ask(metadata, metadataRequest)).toMatchObject({ topics: [{ errorCode: 3 }] });
 });
 
-test('a topic’s retention can be described and altered, but not its cleanup.policy', async () => {
+test('a topic’s retention can be described and altered, and so can its cleanup.policy', async () => {
   await create('kept', { 'retention.ms': '1000' });
   const resource = { resourceType: TOPIC_RESOURCE, resourceName: 'kept' };
   const retention = async (): Promise<unknown> => {
@@ -95,7 +121,8 @@ test('a topic’s retention can be described and altered, but not its cleanup.po
   expect(await retention()).toEqual({ 'retention.ms': '1000', 'retention.bytes': '5000' });
   expect(await set('retention.ms', null, 1)).toBe(0);
   expect(await retention()).toEqual({ 'retention.ms': '-1', 'retention.bytes': '5000' });
-  expect(await set('cleanup.policy', 'compact', 2)).toBe(40);
+  expect(await set('cleanup.policy', 'compact', 2)).toBe(0);
+  expect(await set('segment.ms', '1', 2)).toBe(40);
   const configs = [{ name: 'retention.ms', value: '7000' }];
   await kafka.ask(alterConfigs, { resources: [{ ...resource, configs }], validateOnly: false });
   expect(await retention()).toEqual({ 'retention.ms': '7000', 'retention.bytes': '-1' });
@@ -111,4 +138,10 @@ test('DescribeCluster and DescribeLogDirs succeed', async () => {
     errorCode: 0,
     results: [{ errorCode: 0 }],
   });
+});
+
+test('CreateTopics answers for a large topic only when clients can find all its partitions', async () => {
+  expect(await create('large', {}, { partitions: 65 })).toMatchObject({ errorCode: 0, partitions: 65 });
+  const { topics } = await kafka.ask(metadata, { topics: [{ name: 'large' }], allowAutoTopicCreation: false });
+  expect(topics[0].partitions).toHaveLength(65);
 });

@@ -3,7 +3,15 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/
 import request from 'supertest';
 import {
   createTopics,
+  deleteGroups,
   deleteTopics,
+  describeGroups,
+  joinGroup,
+  readAssignment,
+  readSubscription,
+  syncGroup,
+  writeAssignment,
+  writeSubscription,
   metadata,
   offsetDelete,
   produce,
@@ -15,6 +23,7 @@ import { systemClock, systemScheduler } from '#kernel';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { RawKafka } from './raw-kafka.js';
+import { TopicRequests, record } from './requests.js';
 
 let gateway: TestGateway;
 let kafka: RawKafka;
@@ -99,6 +108,17 @@ test('SASL/PLAIN grants what the user’s rules allow', async () => {
   ).toMatchObject({ topics: [{ errorCode: 29 }] });
 });
 
+test('a user who may not read a topic gets none of the records that were cached for another user', async () => {
+  await plain('root', 'secret');
+  const topic = new TopicRequests(kafka, 'default');
+  const { baseOffset } = await topic.send(record('secret'));
+  expect((await topic.read(baseOffset)).values).toEqual(['secret']);
+  await topic.read(baseOffset + 1, { maxWaitMs: 1 });
+  await plain('ada', 'secret');
+  for (const offset of [baseOffset, baseOffset + 1])
+    expect(await topic.read(offset, { maxWaitMs: 1 })).toMatchObject({ errorCode: 29, values: [], highWatermark: -1 });
+});
+
 test('OffsetDelete keeps the offsets of a topic that the user may not read', async () => {
   const asRoot = (method: 'get' | 'put' | 'post', path: string) =>
     request(gateway.server)[method](path).auth('root', 'secret');
@@ -113,6 +133,37 @@ test('OffsetDelete keeps the offsets of a topic that the user may not read', asy
     topics: [{ partitions: [{ errorCode: 29 }] }, { partitions: [{ errorCode: 0 }] }],
   });
   expect((await asRoot('get', '/v1/groups/orders-billing')).body.partitions).toMatchObject([{ topic: 'default' }]);
+});
+
+test('a group with offsets in a topic that the user may not read is not deleted', async () => {
+  const path = '/v1/groups/orders-audit';
+  await request(gateway.server)
+    .put(`${path}/offsets`)
+    .auth('root', 'secret')
+    .send({ topic: 'default', to: 'earliest' })
+    .expect(200);
+  await plain('ada', 'secret');
+  expect(await kafka.ask(deleteGroups, { groups: ['orders-audit'] })).toMatchObject({ results: [{ errorCode: 30 }] });
+  const { text } = await request(gateway.server).delete(path).auth('ada', 'secret').expect(403);
+  expect(text).not.toContain('default');
+  await request(gateway.server).delete(path).auth('root', 'secret').expect(204);
+});
+
+test('the members of a group show only the topics that the user may know', async () => {
+  const [groupId, topics] = ['orders-live', ['default', 'orders']];
+  await plain('root', 'secret');
+  const protocols = [{ name: 'range', metadata: writeSubscription(topics) }];
+  const member = { groupId, memberId: '', sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 2 ** 31 - 1 };
+  const { memberId, generationId } = await kafka.ask(joinGroup, { ...member, protocolType: 'consumer', protocols }, 3);
+  const assignments = [{ memberId, assignment: writeAssignment(topics.map((topic) => ({ topic, partitions: [0] }))) }];
+  expect(await kafka.ask(syncGroup, { groupId, memberId, generationId, assignments })).toMatchObject({ errorCode: 0 });
+  await plain('ada', 'secret');
+  const [{ memberMetadata, memberAssignment }] = (await kafka.ask(describeGroups, { groups: [groupId] })).groups[0]
+    .members;
+  expect(readSubscription(memberMetadata)).toEqual(['orders']);
+  expect(readAssignment(memberAssignment)).toEqual([{ topic: 'orders', partitions: [0] }]);
+  const { body } = await request(gateway.server).get(`/v1/groups/${groupId}`).auth('ada', 'secret').expect(200);
+  expect(body.members[0].partitions).toEqual([{ topic: 'orders', partition: 0 }]);
 });
 
 test('with SCRAM each side proves that it knows the password', async () => {

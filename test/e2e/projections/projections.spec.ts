@@ -4,14 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { Injectable, Module } from '@nestjs/common';
-import { NestFactory } from '@nestjs/core';
-import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import request from 'supertest';
 import { Doors } from '#apps/gateway';
 import { InjectView, ViewHandle, type ViewStateChange } from '#apps/materializer';
 import { StandaloneModule } from '#apps/standalone';
 import { TidelineClient } from '#client';
-import { PlatformModule, TidelineLogger, createHttpEdge, loadOptions } from '#platform';
+import { createApp, loadOptions, openPlatform } from '#platform';
 import { View } from '#views';
 import { firstValueFrom, take, toArray } from 'rxjs';
 import { main } from '../../../apps/cli/src/main.js';
@@ -28,16 +26,10 @@ class OrderDesk {
 const startApp = async (directory: string, views: readonly (new () => object)[]) => {
   const argv = ['--base-port', '0', '--data-dir', directory, '--topics', 'orders:2', '--log-level', 'silent'];
   const options = loadOptions({ app: 'standalone', argv, env: {}, readFile: () => '' });
-  const logger = new TidelineLogger({ ...options, fields: {} });
-  PlatformModule.forRoot(options, { logger });
-  const edge = createHttpEdge(options);
-  @Module({ imports: [StandaloneModule.forRoot(options, logger, { views })], providers: [OrderDesk] })
+  const platform = openPlatform(options);
+  @Module({ imports: [StandaloneModule.forRoot(platform, { views })], providers: [OrderDesk] })
   class ShopModule {}
-  const app = await NestFactory.create<NestFastifyApplication>(ShopModule, edge.adapter, {
-    logger: false,
-    abortOnError: false,
-  });
-  app.useGlobalFilters(edge.filter);
+  const app = await createApp(platform, ShopModule);
   await app.listen(0, '127.0.0.1');
   const server = app.getHttpServer();
   return { app, server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
@@ -163,7 +155,7 @@ describe("a projection in a user's own app", () => {
   test('reserves its name against topics, and an append to it names the source topic', async () => {
     for (const name of ['order-totals', 'Order-Totals']) {
       const refused = await request(running.server).post('/v1/topics').send({ name }).expect(400);
-      expect(refused.body.detail).toContain('order-totals is a projection of topic orders');
+      expect(refused.body.detail).toContain('order-totals is a view of topic orders');
     }
     const appended = await request(running.server)
       .post('/v1/topics/order-totals/records')

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { untilTrue } from '../../support/until-true.js';
 import type { TestGateway } from '../support/test-gateway.js';
+import { luaScript } from './support/lua-scripts.js';
 import { hasProgram } from './support/redis-program.js';
 import { RawRedis, encodeCommand } from './support/raw-redis.js';
 import { startRedisGateway } from './support/redis-gateway.js';
@@ -248,5 +249,20 @@ const commandsOf = (grammar: Grammar): fc.Arbitrary<string[][]> =>
     );
     tideline.close();
     redis.close();
+  });
+
+  test("for scripts that use Lua's libraries, with the texts of their errors", async () => {
+    const clients = await Promise.all([RawRedis.connect(gateway.respPort), RawRedis.connect(socket)]);
+    const scripts = fc.sample(luaScript, 1000);
+    const answers = async (client: RawRedis): Promise<string[]> => {
+      await client.command('FLUSHALL');
+      const commands = scripts.map((text, i) => encodeCommand(['EVAL', text, 1, `k${i % 50}`, '9']));
+      return (await client.exchange(Buffer.concat(commands))).split(/\r\n(?=[$-]\w)/);
+    };
+    const [actual, expected] = await Promise.all(clients.map(answers));
+    expect(expected).toHaveLength(scripts.length);
+    const compared = scripts.map((text, i) => [text.slice(text.lastIndexOf('\n')), actual[i], expected[i]]);
+    expect(compared.filter(([, ours, theirs]) => ours !== theirs)).toEqual([]);
+    for (const client of clients) client.close();
   });
 });

@@ -11,6 +11,7 @@ beforeAll(async () => {
   gateway = await startRedisGateway({
     topics: [{ name: 'default' }, { name: 'wide', partitions: 4 }],
     argv: ['--resp-databases', 'default,wide'],
+    limits: { scriptMsMax: 1000 },
   });
 });
 afterAll(() => gateway.stop());
@@ -63,6 +64,22 @@ describe('a script', () => {
     );
   });
 
+  test('gets the types of RESP3 after setresp(3), and the next script gets those of RESP2', async () => {
+    await redis.exchange('HSET h f v\r\nSADD s m\r\nZADD z 1.5 m\r\n');
+    const text = `redis.setresp(3) local call = redis.call
+      return {call('hgetall', 'h').map.f, call('smembers', 's').set.m, tostring(call('zscore', 'z', 'm').double),
+        type(call('get', 'none')), call('zrange', 'z', 0, 0, 'withscores')[1][1], false}`;
+    expect(await run(text)).toBe('*6\r\n$1\r\nv\r\n:1\r\n$3\r\n1.5\r\n$3\r\nnil\r\n$1\r\nm\r\n:0\r\n');
+    expect(await run("return {redis.call('hgetall', 'h')[2], type(redis.call('get', 'none'))}")).toBe(
+      '*2\r\n$1\r\nv\r\n$7\r\nboolean\r\n',
+    );
+    await redis.command('HELLO', 3);
+    expect(
+      await run("redis.setresp(3) return {redis.call('hgetall', 'h'), redis.call('zscore', 'z', 'm'), true}"),
+    ).toBe('*3\r\n%1\r\n$1\r\nf\r\n$1\r\nv\r\n,1.5\r\n#t\r\n');
+    expect(await run('redis.setresp(4)')).toMatch(/^-ERR RESP version must be 2 or 3/);
+  });
+
   test('keeps the writes made before an error, as in Redis', async () => {
     expect(await run("redis.call('set', 'before', 1) return redis.call('lpop', 'before')")).toMatch(/^-WRONGTYPE /);
     expect(await redis.command('GET', 'before')).toBe('$1\r\n1\r\n');
@@ -78,6 +95,51 @@ describe('a script', () => {
     expect(answer).toBe(':1\r\n');
     expect(await redis.command('MGET', 'lost', 'kept')).toBe('*2\r\n$-1\r\n$1\r\n1\r\n');
     other.close();
+  });
+
+  test('that is stopped is counted', async () => {
+    const count = async (reason: string): Promise<number> => {
+      const { text } = await request(gateway.server).get('/metrics');
+      const series = new RegExp(`^tideline_scripts_stopped_total\\{view="default",reason="${reason}".*\\} (\\d+)`, 'm');
+      return Number(series.exec(text)?.[1] ?? 0);
+    };
+    const before = { size: await count('size'), time: await count('time') };
+    const reply = await run("local s, t = ('x'):rep(1e6), {} for i = 1, 99 do t[i] = s end return t");
+    // On a slow machine, copying the reply reaches the limit on time first.
+    expect(reply).toMatch(/^-ERR the script (made a reply of more than 64 MiB|ran for more than 250 ms)/);
+    const reason = reply.includes('64 MiB') ? 'size' : 'time';
+    expect(await count(reason)).toBe(before[reason] + 1);
+  });
+
+  test('does not fail because the scripts beside it write much to one key', async () => {
+    const push = encodeCommand(['EVAL', "return redis.call('rpush', 'big', ARGV[1])", 0, 'x'.repeat(40_000)]);
+    const clients = await Promise.all(Array.from({ length: 4 }, () => RawRedis.connect(gateway.respPort)));
+    const answers = await Promise.all(clients.map((client) => client.exchange(Buffer.concat(Array(20).fill(push)))));
+    expect(answers.join('')).toMatch(/^(:\d+\r\n){80}$/);
+    for (const client of clients) client.close();
+  });
+
+  test('renames a collection that is larger than a record, and moves a member out of one', async () => {
+    const text = `for i = 1, 30 do redis.call('sadd', 'a', ('x'):rep(50000) .. i) end redis.call('sadd', 'a', 'm')
+      redis.call('pexpire', 'a', 1000000) return 1`;
+    expect(await run(text)).toBe(':1\r\n');
+    expect(await run("redis.call('rename', 'a', 'b') return redis.call('smove', 'b', 'c', 'm')")).toBe(':1\r\n');
+    expect(await run("return {redis.call('exists', 'a'), redis.call('scard', 'b'), redis.call('ttl', 'b') > 0}")).toBe(
+      '*3\r\n:0\r\n:30\r\n:1\r\n',
+    );
+  });
+
+  test('may use more keys than the conditions of one record hold', async () => {
+    const text = "for i = 1, 400 do redis.call('incr', ('k'):rep(4000) .. i) end return 1";
+    expect(await run(text)).toBe(':1\r\n');
+    expect(await redis.command('DBSIZE')).toBe(':400\r\n');
+  });
+
+  test('may call INFO, PUBSUB and SORT, and SELECT its own database', async () => {
+    const text = `redis.call('select', 0) redis.call('rpush', 'l', 2, 1)
+      return {redis.call('info', 'server'):match('redis_mode:(%a+)'), redis.call('pubsub', 'numpat'), redis.call('sort', 'l')[1]}`;
+    expect(await run(text)).toBe('*3\r\n$10\r\nstandalone\r\n:0\r\n$1\r\n1\r\n');
+    expect(await run("return redis.call('select', 1)")).toMatch(/^-ERR a script works on one database/);
   });
 
   test('is limited to one partition, also for keys that it has not declared', async () => {

@@ -81,6 +81,7 @@ describe('a user with rights to some key prefixes', () => {
     ['RANDOMKEY'],
     ['FLUSHDB'],
     ['FLUSHALL'],
+    ['SCRIPT FLUSH'],
   ])('may not %s', async (command) => {
     expect(await ada.exchange(lines(command, 'PING'))).toBe(`${NO_PERMISSION}+PONG\r\n`);
   });
@@ -164,4 +165,33 @@ describe('records that a client appends itself', () => {
     expect(guarded.status).toBe(400);
     for (const { body } of others) expect(body.results).toMatchObject([{ ok: true }]);
   });
+});
+
+test('a user gets neither entries nor events of a database without a right to it', async () => {
+  expect(await ada.exchange(lines('SELECT 1', 'GET k', 'SET k 1', 'EVAL "return 1" 0'))).toBe(
+    `+OK\r\n${NO_PERMISSION.repeat(3)}`,
+  );
+  const allow = ['read default'];
+  await request(gateway.server)
+    .put('/v1/users/listener')
+    .auth('root', 'secret')
+    .send({ password: 'secret', allow })
+    .expect(204);
+  const [root, listener] = [await RawRedis.connect(gateway.respPort), await RawRedis.connect(gateway.respPort)];
+  await root.exchange(lines('AUTH root secret', 'SELECT 1', 'SET made 1'));
+  listener.write(lines('AUTH listener secret', 'PSUBSCRIBE __keyevent@*'));
+  await listener.next(':1\r\n');
+  await root.exchange(
+    lines(
+      'SET hidden 1',
+      'PEXPIREAT hidden 1',
+      'SET hidden 2',
+      'SELECT 0',
+      'SET shown 1',
+      'PEXPIREAT shown 1',
+      'SET shown 2',
+    ),
+  );
+  expect(await listener.next('shown')).not.toContain('hidden');
+  for (const client of [root, listener]) client.close();
 });

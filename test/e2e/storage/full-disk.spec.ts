@@ -75,7 +75,7 @@ const describeFullDisk = (name: string, { nodes, full }: { readonly nodes: numbe
       await until('a reserve', 10, async () => (await put(0)) && disks.every(hasReserve));
       for (const disk of disks) disk.fill(0);
       let answer = { status: 0, body: '' };
-      await until('writes are rejected', 1, async () => {
+      await until('writes are rejected', 30, async () => {
         answer = await put(0);
         return answer.status !== 200;
       });

@@ -16,6 +16,7 @@ import type {
 } from '#views';
 import {
   DEL_IF,
+  OffsetSet,
   PUT_IF,
   decodeCondition,
   decodeOp,
@@ -222,6 +223,27 @@ export class FoldingViews implements ViewQuery {
     return { results, position: folded.position };
   }
 
+  async outcomes(request: Parameters<ViewQuery['outcomes']>[0]) {
+    const folded = this.partition(request.view, request.partition);
+    await folded.reach(request.to, request.timeoutMs);
+    const rejected = new OffsetSet();
+    for (const [offset, { code }] of folded.results) if (code === 'condition-failed') rejected.add(asOffset(offset));
+    return { rejected: rejected.copyOf(request), unknownThrough: NO_OFFSET, position: folded.position };
+  }
+
+  /** Like hosts before 0.3.0, these views do not stand in for a log. */
+  compacted(): Promise<never> {
+    return Promise.reject(new TidelineError('unsupported-version', 'these views keep no records'));
+  }
+
+  nextExpiry(): Promise<never> {
+    return this.compacted();
+  }
+
+  effects(): Promise<never> {
+    return this.compacted();
+  }
+
   readCommands(): Promise<never> {
     return Promise.reject(new TidelineError('bad-request', 'there are no data types here'));
   }
@@ -251,6 +273,10 @@ export class FoldingViews implements ViewQuery {
 
   async projections(): Promise<[]> {
     return [];
+  }
+
+  range(): Promise<never> {
+    return this.lookup();
   }
 
   lookup(): Promise<never> {

@@ -1,9 +1,8 @@
 import type { AddressInfo } from 'node:net';
-import { NestFactory } from '@nestjs/core';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import type { FastifyInstance } from 'fastify';
 import { GatewayModule, Doors, type GatewayLimits, type GatewayTime } from '#apps/gateway';
-import { createHttpEdge, loadOptions, tlsOf } from '#platform';
+import { createApp, httpEdgeOf, loadOptions, openPlatform } from '#platform';
 import type { ViewQuery } from '#views';
 import { MemoryCommandLog, type MemoryTopic } from '../../../libs/command-log/src/testing/index.js';
 import { FoldingViews } from './folding-views.js';
@@ -47,23 +46,23 @@ export const startTestGateway = async (
     topics: settings.topics ?? [{ name: 'default' }, { name: 'wide', partitions: 4 }],
   });
   const views = new FoldingViews(log);
-  const edge = createHttpEdge(options, tlsOf(options));
+  const platform = openPlatform(options);
+  const edge = httpEdgeOf(platform);
   const routes: string[] = [];
   (edge.adapter.getInstance() as unknown as FastifyInstance).addHook('onRoute', ({ method, url }) => {
     for (const each of [method].flat()) routes.push(`${each} ${url}`);
   });
-  const app = await NestFactory.create<NestFastifyApplication>(
+  const app = await createApp(
+    platform,
     GatewayModule.forRoot({
-      options,
+      platform,
       commandLog: { useValue: log.ports },
       viewQuery: { useValue: (await settings.viewQuery?.(log)) ?? views },
       ...(settings.limits && { limits: settings.limits }),
       ...(settings.time && { time: settings.time }),
     }),
-    edge.adapter,
-    { logger: false },
+    edge,
   );
-  app.useGlobalFilters(edge.filter);
   await log.topic('default');
   for (const { name, partitions } of log.topics)
     for (let partition = 0; partition < partitions; partition++) views.partition(name, partition);

@@ -1,6 +1,6 @@
 - main:
   - heading "Archive" [level=1]
-  - paragraph: Entries that have expired or had to make room, the last ones first.
+  - paragraph: Entries that expired or were evicted, the newest first.
   - text: view
   - combobox "view":
     - option "sessions" [selected]
@@ -12,7 +12,7 @@
   - text: to
   - textbox "to":
     - /placeholder: now
-  - paragraph: "Nothing has expired yet, or not in this time. An entry comes here when its time is over:"
+  - paragraph: "No entry has expired in this period. Entries come here when they expire:"
   - text: curl -X PUT 'http://#/v#/views/sessions/entries/brief?ttl=#s' -d 'soon gone'
   - button "Copy"
   - paragraph

@@ -5,13 +5,13 @@
   - region "Nodes":
     - table:
       - rowgroup:
-        - row "Node State Version Region, zone Leads Copies Views Memory free Disk free Address":
+        - row "Node State Version Region, zone Leads Replicas Views Memory free Disk free Address":
           - columnheader "Node"
           - columnheader "State"
           - columnheader "Version"
           - columnheader "Region, zone"
           - columnheader "Leads"
-          - columnheader "Copies"
+          - columnheader "Replicas"
           - columnheader "Views"
           - columnheader "Memory free"
           - columnheader "Disk free"

@@ -56,6 +56,10 @@
       - button "Copy as curl": curl
       - button "Copy as tideline": tideline
       - button "Copy as TypeScript": TypeScript
+    - paragraph:
+      - textbox "Command" [required]:
+        - /placeholder: "A command without the key: hset city \"New York\""
+      - button "Run"
     - heading "History" [level=3]
     - list:
       - listitem:

@@ -3,7 +3,7 @@
     - link "Groups":
       - /url: "#/groups"
     - text: / billing
-  - paragraph: no members # offsets behind
+  - paragraph: no members · current lag #
   - region "The last hour":
     - heading "The last hour" [level=2]
     - button "As a table"
@@ -15,15 +15,16 @@
   - region "Partitions":
     - table:
       - rowgroup:
-        - row "Topic Partition Committed End Behind Member":
+        - row "Topic Partition Committed End Lag Member Set offset":
           - columnheader "Topic"
           - columnheader "Partition"
           - columnheader "Committed"
           - columnheader "End"
-          - columnheader "Behind"
+          - columnheader "Lag"
           - columnheader "Member"
+          - columnheader "Set offset"
       - rowgroup:
-        - row "orders # # # # –":
+        - row "orders # # # # – Set offset in orders, partition #":
           - cell "orders":
             - link "orders":
               - /url: "#/topics/orders"
@@ -32,7 +33,9 @@
           - cell "#"
           - cell "#"
           - cell "–"
-        - row "orders # # # # –":
+          - cell "Set offset in orders, partition #":
+            - button "Set offset in orders, partition #": Set offset
+        - row "orders # # # # – Set offset in orders, partition #":
           - cell "orders":
             - link "orders":
               - /url: "#/topics/orders"
@@ -41,7 +44,9 @@
           - cell "#"
           - cell "#"
           - cell "–"
-        - row "orders # # # # –":
+          - cell "Set offset in orders, partition #":
+            - button "Set offset in orders, partition #": Set offset
+        - row "orders # # # # – Set offset in orders, partition #":
           - cell "orders":
             - link "orders":
               - /url: "#/topics/orders"
@@ -50,7 +55,9 @@
           - cell "#"
           - cell "#"
           - cell "–"
-        - row "orders # # # # –":
+          - cell "Set offset in orders, partition #":
+            - button "Set offset in orders, partition #": Set offset
+        - row "orders # # # # – Set offset in orders, partition #":
           - cell "orders":
             - link "orders":
               - /url: "#/topics/orders"
@@ -59,3 +66,5 @@
           - cell "#"
           - cell "#"
           - cell "–"
+          - cell "Set offset in orders, partition #":
+            - button "Set offset in orders, partition #": Set offset

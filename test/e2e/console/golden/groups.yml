@@ -1,14 +1,14 @@
 - main:
   - heading "Groups" [level=1]
-  - paragraph: Consumers of a group share the partitions of a topic, and go on where the group left off.
+  - paragraph: The consumers of a group share a topic’s partitions, and resume at its committed offsets.
   - region "Groups":
     - table:
       - rowgroup:
-        - row "Group State Members Shared out by":
+        - row "Group State Members Assignor":
           - columnheader "Group"
           - columnheader "State"
           - columnheader "Members"
-          - columnheader "Shared out by"
+          - columnheader "Assignor"
       - rowgroup:
         - row "billing no members # –":
           - cell "billing":

@@ -39,6 +39,8 @@
     - text: Paused
     - button "Go on"
     - button "Jump to now"
+  - checkbox "Show rejected writes"
+  - text: Show rejected writes
   - button "Append"
   - button "Export JSON"
   - button "CSV"

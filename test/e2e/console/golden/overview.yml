@@ -28,7 +28,7 @@
     - /url: "#/users"
 - main:
   - heading "Overview" [level=1]
-  - region "Now": Ready all # checks pass # records/s # entries in views # records not yet in them
+  - region "Now": Ready all # checks pass # entries in views – records/s – highest lag of a view
   - region "The last hour":
     - heading "The last hour" [level=2]
     - button "As a table"
@@ -48,10 +48,10 @@
   - region "Topics":
     - table:
       - rowgroup:
-        - row "Topic Partitions Offsets Records/s Entries Lag Leaders (node)":
+        - row "Topic Partitions On disk Records/s Entries Lag Leaders (node)":
           - columnheader "Topic"
           - columnheader "Partitions"
-          - columnheader "Offsets"
+          - columnheader "On disk"
           - columnheader "Records/s"
           - columnheader "Entries"
           - columnheader "Lag"

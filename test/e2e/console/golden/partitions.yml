@@ -15,15 +15,16 @@
   - region "Partitions":
     - table:
       - rowgroup:
-        - row "Partition First offset Last offset Leader Copies on nodes Term":
+        - row "Partition First offset Last offset On disk Leader Replicas on nodes Term":
           - columnheader "Partition"
           - columnheader "First offset"
           - columnheader "Last offset"
+          - columnheader "On disk"
           - columnheader "Leader"
-          - columnheader "Copies on nodes"
+          - columnheader "Replicas on nodes"
           - columnheader "Term"
       - rowgroup:
-        - row "# # # # # #":
+        - row "# # # # # # #":
           - rowheader "#":
             - link "#":
               - /url: "#/topics/orders?partition=#"
@@ -32,7 +33,8 @@
           - cell "#"
           - cell "#"
           - cell "#"
-        - row "# # # # # #":
+          - cell "#"
+        - row "# # # # # # #":
           - rowheader "#":
             - link "#":
               - /url: "#/topics/orders?partition=#"
@@ -41,7 +43,8 @@
           - cell "#"
           - cell "#"
           - cell "#"
-        - row "# # # # # #":
+          - cell "#"
+        - row "# # # # # # #":
           - rowheader "#":
             - link "#":
               - /url: "#/topics/orders?partition=#"
@@ -50,10 +53,12 @@
           - cell "#"
           - cell "#"
           - cell "#"
-        - row "# # # # # #":
+          - cell "#"
+        - row "# # # # # # #":
           - rowheader "#":
             - link "#":
               - /url: "#/topics/orders?partition=#"
+          - cell "#"
           - cell "#"
           - cell "#"
           - cell "#"

@@ -1,6 +1,6 @@
 - main:
   - heading "Projections" [level=1]
-  - paragraph: Views that a class of your own makes of a topic’s events.
+  - paragraph: Views that your own code computes from topics and from other views.
   - region "Projections":
     - table:
       - rowgroup:
@@ -25,25 +25,25 @@
           - cell "#"
           - cell "#"
           - cell "live"
-  - 'heading "pieces: events it could not apply" [level=2]':
+  - 'heading "pieces: dead letters" [level=2]':
     - link "pieces":
       - /url: "#/views/pieces"
-    - text: ": events it could not apply"
+    - text: ": dead letters"
   - paragraph:
-    - button "Try all again"
+    - button "Replay all"
   - region "Dead letters":
     - table:
       - rowgroup:
-        - row "Position Type Key Error Value Tries Try again":
+        - row "Position Type Key Error Value Attempts Replay":
           - columnheader "Position"
           - columnheader "Type"
           - columnheader "Key"
           - columnheader "Error"
           - columnheader "Value"
-          - columnheader "Tries"
-          - columnheader "Try again"
+          - columnheader "Attempts"
+          - columnheader "Replay"
       - rowgroup:
-        - 'row "# placed order-bad RangeError: many is no quantity {\"qty\":\"many\"} # Try again"':
+        - 'row "# placed order-bad RangeError: many is no quantity {\"qty\":\"many\"} # Replay"':
           - rowheader "#":
             - link "#":
               - /url: "#/topics/orders?open=#%#A#"
@@ -52,5 +52,5 @@
           - 'cell "RangeError: many is no quantity"'
           - 'cell "{\"qty\":\"many\"}"'
           - cell "#"
-          - cell "Try again":
-            - button "Try again"
+          - cell "Replay":
+            - button "Replay"

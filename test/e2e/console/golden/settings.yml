@@ -12,22 +12,44 @@
       - /url: "#/topics/orders/settings"
     - link "Entries":
       - /url: "#/views/orders"
-  - term: Keeps
-  - definition: everything
-  - term: Copies
-  - definition: # of #
-  - term: View
-  - definition: a map of its keys
-  - term: Expired entries
-  - definition: are gone
-  - term: Default lifetime
+  - term: On disk
+  - definition: #
+  - text: Retention
+  - textbox "Retention A time (#d), a size (#GiB), both (#d, #GiB), state (only the records that views need) or all": all
+  - text: A time (#d), a size (#GiB), both (#d, #GiB), state (only the records that views need) or all Compact
+  - combobox "Compact Readers get all records within the retention (one hour by default), and the latest of each older key":
+    - option "no" [selected]
+    - option "yes"
+  - text: Readers get all records within the retention (one hour by default), and the latest of each older key Partitions
+  - textbox "Partitions A multiple of the present number. The topic serves while it grows, and the present number cancels that": "#"
+  - text: A multiple of the present number. The topic serves while it grows, and the present number cancels that Replicas
+  - combobox "Replicas Of each partition; fewer while the cluster has too few nodes":
+    - option "#"
+    - option "#" [selected]
+    - option "#"
+  - text: Of each partition; fewer while the cluster has too few nodes Reads
+  - 'textbox "Reads The default consistency: linearizable, session, bounded=#s or stale"': linearizable
+  - text: "The default consistency: linearizable, session, bounded=#s or stale Expired entries go to"
+  - textbox "Expired entries go to A topic that gets each entry that expires or is evicted; empty for none"
+  - text: A topic that gets each entry that expires or is evicted; empty for none Regions
+  - textbox "Regions The regions that hold replicas (eu, au), with the voters in the first; or all": all
+  - text: The regions that hold replicas (eu, au), with the voters in the first; or all Spread
+  - combobox "Spread Voters in three regions, so that the topic survives the loss of one":
+    - option "no" [selected]
+    - option "yes"
+  - text: Voters in three regions, so that the topic survives the loss of one
+  - paragraph:
+    - button "See changes" [disabled]
+  - heading "Its view" [level=2]
+  - term: Archive
+  - definition: "no"
+  - term: Default TTL
   - definition: no limit
   - term: Idle time
   - definition: no limit
   - term: Entries at most
   - definition: no limit
-  - paragraph: "How long records are kept and how many copies there are can be changed at any time:"
-  - text: npx tideline topic alter orders --retention #d,#GiB
-  - button "Copy"
+  - term: Size at most
+  - definition: no limit
   - paragraph:
     - button "Delete topic"

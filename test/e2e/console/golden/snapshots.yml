@@ -12,7 +12,7 @@
       - /url: "#/views/orders/snapshots"
     - link "Archive":
       - /url: "#/archive?view=orders"
-  - paragraph: From these files the view is there again soon after a start. They are taken by themselves.
+  - paragraph: A node loads the view from its latest snapshot when it starts. Snapshots are taken automatically.
   - paragraph:
     - button "Take one now"
     - link "Download all entries":
@@ -29,35 +29,35 @@
           - columnheader "On"
           - columnheader "State"
       - rowgroup:
-        - row "# # # # #-#-# # node # checked":
+        - row "# # # # #-#-# # node # verified":
           - cell "#"
           - cell "#"
           - cell "#"
           - cell "#"
           - cell "#-#-# #"
           - cell "node #"
-          - cell "checked"
-        - row "# # # # #-#-# # node # checked":
+          - cell "verified"
+        - row "# # # # #-#-# # node # verified":
           - cell "#"
           - cell "#"
           - cell "#"
           - cell "#"
           - cell "#-#-# #"
           - cell "node #"
-          - cell "checked"
-        - row "# # # # #-#-# # node # checked":
+          - cell "verified"
+        - row "# # # # #-#-# # node # verified":
           - cell "#"
           - cell "#"
           - cell "#"
           - cell "#"
           - cell "#-#-# #"
           - cell "node #"
-          - cell "checked"
-        - row "# # # # #-#-# # node # checked":
+          - cell "verified"
+        - row "# # # # #-#-# # node # verified":
           - cell "#"
           - cell "#"
           - cell "#"
           - cell "#"
           - cell "#-#-# #"
           - cell "node #"
-          - cell "checked"
+          - cell "verified"

@@ -6,44 +6,48 @@
   - region "Topics":
     - table:
       - rowgroup:
-        - row "Topic Partitions Copies Records/s Keeps View":
+        - row "Topic Partitions Replicas On disk Records/s Retention View":
           - columnheader "Topic"
           - columnheader "Partitions"
-          - columnheader "Copies"
+          - columnheader "Replicas"
+          - columnheader "On disk"
           - columnheader "Records/s"
-          - columnheader "Keeps"
+          - columnheader "Retention"
           - columnheader "View"
       - rowgroup:
-        - row "default # # of # # everything entries":
+        - row "default # # of # # # all entries":
           - rowheader "default":
             - link "default":
               - /url: "#/topics/default"
           - cell "#"
           - cell "# of #"
           - cell "#"
-          - cell "everything"
+          - cell "#"
+          - cell "all"
           - cell "entries":
             - link "entries":
               - /url: "#/views/default"
-        - row "orders # # of # # everything entries":
+        - row "orders # # of # # # all entries":
           - rowheader "orders":
             - link "orders":
               - /url: "#/topics/orders"
           - cell "#"
           - cell "# of #"
           - cell "#"
-          - cell "everything"
+          - cell "#"
+          - cell "all"
           - cell "entries":
             - link "entries":
               - /url: "#/views/orders"
-        - row "sessions # # of # # everything entries":
+        - row "sessions # # of # # # all entries":
           - rowheader "sessions":
             - link "sessions":
               - /url: "#/topics/sessions"
           - cell "#"
           - cell "# of #"
           - cell "#"
-          - cell "everything"
+          - cell "#"
+          - cell "all"
           - cell "entries":
             - link "entries":
               - /url: "#/views/sessions"

@@ -1,0 +1,69 @@
+import {
+  createTopics,
+  fetch,
+  listOffsets,
+  produce,
+  readBatches,
+  recordsOf,
+  writeBatch,
+  type BatchToWrite,
+  type KafkaRecord,
+} from '#kafka';
+import type { RawKafka } from './raw-kafka.js';
+
+const MIB = 1024 * 1024;
+
+export const record = (value: string | Buffer | null, overrides: Partial<KafkaRecord> = {}): KafkaRecord => ({
+  offset: 0,
+  timestamp: 1_700_000_000_000,
+  key: Buffer.from('k'),
+  value: value === null ? null : Buffer.from(value),
+  headers: [],
+  ...overrides,
+});
+
+export const batchOf = (records: readonly KafkaRecord[], options: Omit<BatchToWrite, 'records'> = {}): Buffer =>
+  writeBatch({ records: records.map((each, offset) => ({ ...each, offset })), ...options });
+
+/** The usual requests about partition 0 of a topic. */
+export class TopicRequests {
+  constructor(
+    private readonly kafka: RawKafka,
+    readonly name: string,
+  ) {}
+
+  static async create(
+    kafka: RawKafka,
+    name: string,
+    configs: Readonly<Record<string, string>> = {},
+  ): Promise<TopicRequests> {
+    const given = Object.entries(configs).map(([config, value]) => ({ name: config, value }));
+    const topics = [{ name, partitions: 1, replicationFactor: -1, assignments: [], configs: given }];
+    const [{ errorCode, errorMessage }] = (await kafka.ask(createTopics, { topics, timeoutMs: 30_000 })).topics;
+    if (errorCode !== 0) throw new Error(`topic ${name} was not created: ${errorMessage}`);
+    return new TopicRequests(kafka, name);
+  }
+
+  send(...records: KafkaRecord[]) {
+    return this.sendBatch(batchOf(records));
+  }
+
+  async sendBatch(records: Buffer, acks = -1) {
+    const topics = [{ name: this.name, partitions: [{ index: 0, records }] }];
+    return (await this.kafka.ask(produce, { acks, timeoutMs: 1000, topics })).topics[0].partitions[0];
+  }
+
+  async read(fetchOffset: number, { maxWaitMs = 0, minBytes = 1, partitionMaxBytes = MIB } = {}) {
+    const topics = [{ name: this.name, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes }] }];
+    const answer = await this.kafka.ask(fetch, { maxWaitMs, minBytes, maxBytes: 16 * MIB, topics }, 12);
+    const [partition] = answer.topics[0].partitions;
+    const batches = [...readBatches(partition.records ?? Buffer.alloc(0))];
+    const records = (await Promise.all(batches.map((batch) => recordsOf(batch)))).flat();
+    return { ...partition, batches, records, values: records.map(({ value }) => value?.toString()) };
+  }
+
+  async offsetAt(timestamp: number): Promise<number> {
+    const topics = [{ name: this.name, partitions: [{ partition: 0, timestamp }] }];
+    return (await this.kafka.ask(listOffsets, { topics })).topics[0].partitions[0].offset;
+  }
+}

@@ -1,0 +1,127 @@
+import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { SERVERS, SERVER_NODE_FLAGS } from '../../../apps/cli/src/cluster-launcher.js';
+import { reservePorts, type ReservedPorts } from '../../support/free-ports.js';
+import { untilTrue } from '../../support/until-true.js';
+
+export const MIB = 1024 * 1024;
+export const CAP_BYTES = 1024 * MIB;
+
+/** These flags make Node see what it sees in a container of 1 GiB. The tests compare the process's peak with that cap. */
+const CAPPED = ['--max-old-space-size=512', `--import=data:text/javascript,process.constrainedMemory=()=>${CAP_BYTES}`];
+
+/** A standalone process with the default options of a small container, and a limit on open files. It needs Linux's /proc. */
+export class CappedNode {
+  output = '';
+  private child!: ChildProcess;
+  private readonly scratch = mkdtempSync(join(tmpdir(), 'tideline-limits-'));
+  readonly directory = join(this.scratch, 'data');
+
+  private constructor(
+    private readonly ports: ReservedPorts,
+    private readonly filesMax: number,
+  ) {}
+
+  static async start(filesMax: number): Promise<CappedNode> {
+    const node = new CappedNode(await reservePorts(1), filesMax);
+    await node.launch();
+    return node;
+  }
+
+  get port(): Readonly<Record<'http' | 'native' | 'nest' | 'redis' | 'grpc' | 'kafka', number>> {
+    const { basePort: http } = this.ports;
+    return { http, native: http + 1, nest: http + 2, redis: http + 3, grpc: http + 4, kafka: http + 5 };
+  }
+
+  get isRunning(): boolean {
+    return this.child.exitCode === null && this.child.signalCode === null;
+  }
+
+  get openFiles(): number {
+    return readdirSync(`/proc/${this.child.pid}/fd`).length;
+  }
+
+  /** Returns the most resident memory since the last call. */
+  takePeakBytes(): number {
+    const [, kib] = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${this.child.pid}/status`, 'latin1'))!;
+    writeFileSync(`/proc/${this.child.pid}/clear_refs`, '5');
+    return Number(kib) * 1024;
+  }
+
+  /** Resolves with the number of live objects of each class, from a heap snapshot. */
+  async liveObjects(): Promise<ReadonlyMap<string, number>> {
+    const written = () => readdirSync(this.scratch).find((name) => name.endsWith('.heapsnapshot'));
+    this.child.kill('SIGUSR2');
+    await untilTrue('a heap snapshot', async () => written() !== undefined, 120_000);
+    // The process answers again when the file is complete.
+    await this.rest('/livez');
+    const path = join(this.scratch, written()!);
+    const { snapshot, nodes, strings } = JSON.parse(readFileSync(path, 'utf8'));
+    rmSync(path);
+    const counts = new Map<string, number>();
+    const objectType = snapshot.meta.node_types[0].indexOf('object');
+    for (let at = 0; at < nodes.length; at += snapshot.meta.node_fields.length) {
+      const name = strings[nodes[at + 1]];
+      if (nodes[at] === objectType) counts.set(name, (counts.get(name) ?? 0) + 1);
+    }
+    return counts;
+  }
+
+  rest(path: string, method = 'GET', body?: object | string): Promise<Response> {
+    const isJson = typeof body === 'object';
+    return fetch(`http://127.0.0.1:${this.port.http}${path}`, {
+      method,
+      ...(body !== undefined && { body: isJson ? JSON.stringify(body) : body }),
+      ...(isJson && { headers: { 'content-type': 'application/json' } }),
+    });
+  }
+
+  async restart(): Promise<void> {
+    await this.kill();
+    await this.launch();
+  }
+
+  /** @throws (rejects) if the node has ended by itself */
+  async stop(): Promise<void> {
+    const hasEnded = !this.isRunning;
+    await this.kill();
+    this.ports.release();
+    rmSync(this.scratch, { recursive: true, force: true });
+    if (hasEnded) throw new Error(`the node has ended: ${this.output.slice(-2000)}`);
+  }
+
+  private async launch(): Promise<void> {
+    const main = join(SERVERS, 'apps/standalone/src/main.js');
+    const options = [`--data-dir=${this.directory}`, `--base-port=${this.ports.basePort}`, '--log-level=warn'];
+    const command = [
+      process.execPath,
+      ...SERVER_NODE_FLAGS,
+      ...CAPPED,
+      '--heapsnapshot-signal=SIGUSR2',
+      main,
+      ...options,
+    ];
+    this.child = spawn('sh', ['-c', `ulimit -n ${this.filesMax} && exec "$@"`, 'sh', ...command], {
+      cwd: this.scratch,
+    });
+    for (const stream of [this.child.stdout!, this.child.stderr!])
+      stream.on('data', (chunk: Buffer) => (this.output += chunk.toString()));
+    const isReady = async (): Promise<boolean> => {
+      if (!this.isRunning) throw new Error(`the node has ended: ${this.output}`);
+      return this.rest('/readyz').then(
+        ({ ok }) => ok,
+        () => false,
+      );
+    };
+    await untilTrue('the node', isReady, 120_000);
+  }
+
+  private async kill(): Promise<void> {
+    if (!this.isRunning) return;
+    this.child.kill('SIGKILL');
+    await once(this.child, 'exit');
+  }
+}

@@ -1,0 +1,27 @@
+import { execFile } from 'node:child_process';
+
+export const TIDELINE = 'apps/cli/bin/tideline.cjs';
+
+export interface Ended {
+  readonly code: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** Runs the built `tideline` command without a terminal. */
+export const runTideline = (args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Ended> =>
+  new Promise((resolve) => {
+    execFile(process.execPath, [TIDELINE, ...args], { env: { ...process.env, ...env } }, (error, stdout, stderr) =>
+      resolve({ code: error === null ? 0 : Number(error.code ?? 1), stdout, stderr }),
+    );
+  });
+
+/** Runs a command with --json, and returns what it printed. @throws (rejects) if the command fails */
+export const askTideline = async <T = Record<string, unknown>>(
+  args: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+): Promise<T> => {
+  const { code, stdout, stderr } = await runTideline([...args, '--json'], env);
+  if (code !== 0) throw new Error(`tideline ${args.join(' ')} ended with ${code}: ${stderr}`);
+  return JSON.parse(stdout) as T;
+};
