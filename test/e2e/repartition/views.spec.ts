@@ -247,6 +247,7 @@ test.concurrent(
         expect(await Promise.all(KEYS.map(run))).toEqual(KEYS.map(() => round));
       },
     );
+    await expect(scripts.eval('return 1', KEYS.length, ...KEYS)).rejects.toThrow(/^CROSSSLOT /);
     await redis.rpush(list, 'element');
     expect(await popped).toEqual([list, 'element']);
     await redis.flushdb();

@@ -2,8 +2,8 @@ import type { ScriptCalls } from '#command-log';
 import { ByteWriter, NO_NODE, TidelineError, toTidelineError } from '#kernel';
 import type { ScriptRunRequest } from '#wire';
 import { writeReply, type Reply } from '#redis';
-import { checked } from '../commands/checked-plan.js';
-import { argumentErrorReply, replyOf } from '../errors.js';
+import { checked, keysOf } from '../commands/checked-plan.js';
+import { TRY_AGAIN, argumentErrorReply, errorReply, replyOf } from '../errors.js';
 import type { RedisServer } from '../redis-server.js';
 import type { RedisSession, WatchedKey } from '../redis-session.js';
 import { scriptSession } from './scripted-commands.js';
@@ -41,9 +41,10 @@ export class LeaderScripts implements ScriptCalls {
     const run = async (commands: SentScripts['commands']): Promise<Buffer> =>
       (await calls.run({ ...request, commands: commands.map((words) => ({ words })) })).reply;
     try {
-      const reply = await run(sent.commands);
-      if (!reply.subarray(0, NOSCRIPT.length).equals(NOSCRIPT)) return { tag: 'raw', value: reply };
-      return { tag: 'raw', value: await run(sent.commands.map((words) => this.withText(words))) };
+      let reply = await run(sent.commands);
+      if (reply.subarray(0, NOSCRIPT.length).equals(NOSCRIPT))
+        reply = await run(sent.commands.map((words) => this.withText(words)));
+      return reply.equals(MOVED) ? errorReply(TRY_AGAIN) : { tag: 'raw', value: reply };
     } catch (thrown) {
       const error = toTidelineError(thrown);
       return error.outcome === 'unknown' ? replyOf(error, { wrote: true }) : null;
@@ -82,7 +83,7 @@ export class LeaderScripts implements ScriptCalls {
       });
       const [first] = plans;
       const job = isTransaction || first.does !== 'script' ? transactionJob(plans, watched) : first.job;
-      const keys = plans.flatMap((plan) => (plan.does === 'script' ? plan.keys : []));
+      const keys = [...watched.map(({ key }) => key), ...plans.flatMap(keysOf)];
       reply = await server.scripts.runHere({ job, keys }, { view, partition }, session);
     } catch (error) {
       if (error instanceof TidelineError) throw error;
@@ -97,3 +98,4 @@ export class LeaderScripts implements ScriptCalls {
 }
 
 const NOSCRIPT = Buffer.from('-NOSCRIPT');
+const MOVED = Buffer.from(`-${TRY_AGAIN}\r\n`);

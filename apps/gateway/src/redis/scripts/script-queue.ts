@@ -181,15 +181,17 @@ export class ScriptQueue {
 
   /** Never rejects. A job that fails has no effect. */
   private async runOne({ job, user, tracked, keys }: Waiting, commands: ScriptedCommands): Promise<Reply> {
-    const topic = this.server.services.topics.known(this.view);
-    if (topic?.splits !== undefined && keys.some((key) => partitionOf(key, topic.partitions) !== this.partition))
-      return errorReply(TRY_AGAIN);
+    if (this.haveMoved(keys)) return errorReply(TRY_AGAIN);
     const { clock } = this.server.services.time;
     const retriesEndMs = clock.monotonicMs() + this.retriesMs;
     commands.begin(tracked);
     for (;;) {
       try {
-        return await job(commands);
+        const reply = await job(commands);
+        if (!this.haveMoved(keys)) return reply;
+        // Commands have failed since this node learned of the split, so the job may have done half of its work.
+        commands.abandon();
+        return errorReply(TRY_AGAIN);
       } catch (thrown) {
         const isInterrupted = thrown instanceof ScriptInterrupted;
         if (isInterrupted && clock.monotonicMs() <= retriesEndMs) {
@@ -198,10 +200,17 @@ export class ScriptQueue {
         }
         commands.abandon();
         const error = isInterrupted ? new ScriptStopped('time', `waited for entries for ${this.retriesMs} ms`) : thrown;
-        if (!(error instanceof ScriptStopped)) return replyOf(error, { wrote: false });
+        if (!(error instanceof ScriptStopped))
+          return this.haveMoved(keys) ? errorReply(TRY_AGAIN) : replyOf(error, { wrote: false });
         this.server.scripts.report.stopped({ view: this.view, user: user.name, digest: commands.digest }, error);
         return errorReply(error.message);
       }
     }
+  }
+
+  /** Whether a split has taken one of the keys to another partition. */
+  private haveMoved(keys: readonly Buffer[]): boolean {
+    const topic = this.server.services.topics.known(this.view);
+    return topic?.splits !== undefined && keys.some((key) => partitionOf(key, topic.partitions) !== this.partition);
   }
 }

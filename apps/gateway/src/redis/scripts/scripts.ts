@@ -64,8 +64,8 @@ export class Scripts {
         if (reply.tag !== 'error' || reply.value !== TRY_AGAIN) return reply;
         const { topics } = this.server.services;
         if (topics.known(view)?.nextPartitions !== undefined) await topics.untilPartitions(view, partitions + 1);
-        if ((topics.known(view)?.partitions ?? 0) <= partitions) return reply;
         this.server.onePartition(keys, session);
+        if ((topics.known(view)?.partitions ?? 0) <= partitions) return reply;
       }
     } catch (error) {
       return replyOf(error, { wrote: false });
