@@ -22,11 +22,12 @@ const ROWS_OF_A_SHORT_RUN = 10_000;
 const WARM_UP_ROUNDS = 3;
 const READS_IN_FLIGHT = 64;
 const WAIT = { timeoutMs: 60_000 };
+const CASES = ['aggregate', 'join', 'events', 'projection'];
 
 const rowsFor = (seconds: number, rows: number): number => (seconds >= FULL_SIZE_SECONDS ? rows : ROWS_OF_A_SHORT_RUN);
 
 const start = async (directory: string, nodes: number, given: Readonly<Record<string, string>> = {}) => {
-  const topics = `airports,${['aggregate', 'join', 'events', 'plain'].map((name) => `${name}:${PARTITIONS}`).join()}`;
+  const topics = `airports,${[...CASES, 'plain'].map((name) => `${name}:${PARTITIONS}`).join()}`;
   const views = copyViewsFile(new URL('../derived-views.js', import.meta.url), directory);
   const cluster = await startTideline(directory, { nodes, topics, given: { views, ...given } });
   const client = await TidelineClient.connect({ addresses: [...cluster.addresses], ...WAIT });
@@ -68,7 +69,7 @@ export const derived: Benchmark = {
   unit: 'µs/change',
   higherIsBetter: false,
   summary: 'CPU time of all servers per change of a view’s source; p50 and p99 are from a write to a read that has it',
-  cases: ['aggregate', 'join', 'events'],
+  cases: CASES,
   peers: ['kafka'],
   ours: async ({ directory, seconds }, which) => {
     const { cluster, client, stop } = await start(directory, 1, { durability: 'os' });
@@ -84,7 +85,7 @@ export const derived: Benchmark = {
     return contender(views, { description: 'Tideline ×1, not synced', which, rows: rowsFor(seconds, ROWS), stop });
   },
   peer: async ({ directory, seconds }, which) => {
-    const view = await startKafkaStreams(directory, which);
+    const view = which === 'projection' ? null : await startKafkaStreams(directory, which);
     if (view === null) return null;
     const description = 'Kafka Streams and one broker, not synced';
     return contender({ view }, { description, which, rows: rowsFor(seconds, ROWS), stop: view.stop });
