@@ -208,6 +208,16 @@ describe('views', () => {
       expect([requestCount(cluster, getMany), requestCount(cluster, get)]).toEqual([4, 2]);
     });
 
+    test('share one request for a view that the client does not know, unless it has several partitions', async () => {
+      const { time, cluster, client } = await setUp();
+      const getBoth = (view: string) => time.until(Promise.all([client.get(view, 'a'), client.get(view, 'b')]));
+      cluster.topics.set('whole', cluster.topics.get('orders')!).set('parted', cluster.topics.get('wide')!);
+      expect(await getBoth('whole')).toEqual([null, null]);
+      expect([requestCount(cluster, getMany), requestCount(cluster, get)]).toEqual([1, 0]);
+      expect([await getBoth('parted'), await getBoth('parted')].flat()).toEqual([null, null, null, null]);
+      expect([requestCount(cluster, getMany), requestCount(cluster, get)]).toEqual([2, 4]);
+    });
+
     test('return large values that do not fit in one response', async () => {
       const { time, cluster, client } = await setUp();
       const keys = ['a', 'b', 'c', 'd'];

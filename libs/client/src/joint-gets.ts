@@ -8,6 +8,11 @@ export type JointConsistency = 'linearizable' | 'session' | 'stale';
 
 const CONSISTENCIES: readonly JointConsistency[] = ['linearizable', 'session', 'stale'];
 
+/** A partition, and the view's count of partitions by which keys were mapped to it. */
+export interface JointTarget extends AppendTarget {
+  readonly partitions: number;
+}
+
 /** The reader that sends the requests of JointGets. */
 export interface JointGetsReader {
   readonly options: {
@@ -18,13 +23,12 @@ export interface JointGetsReader {
   };
   /** Gets 2 … GET_KEYS_MAX keys of one partition. An entry is null if it does not exist, undefined if it did not fit in the answer. */
   getTogether(
-    target: AppendTarget,
+    target: JointTarget,
     keys: readonly Buffer[],
     consistency: JointConsistency,
   ): Promise<readonly (FoundEntryMessage | null | undefined)[]>;
   getAlone(
     view: string,
-    target: AppendTarget,
     key: Buffer,
     options: { readonly consistency: JointConsistency; readonly timeoutMs: number },
   ): Promise<ViewEntry | null>;
@@ -37,9 +41,9 @@ interface PendingGet {
 }
 
 interface GetBatch {
-  readonly target: AppendTarget;
+  readonly target: JointTarget;
   readonly consistency: JointConsistency;
-  waiting: PendingGet[];
+  readonly waiting: PendingGet[];
 }
 
 /**
@@ -54,7 +58,7 @@ export class JointGets {
   constructor(private readonly reader: JointGetsReader) {}
 
   /** The key is not copied. */
-  get(target: AppendTarget, key: Buffer, consistency: JointConsistency): Promise<ViewEntry | null> {
+  get(target: JointTarget, key: Buffer, consistency: JointConsistency): Promise<ViewEntry | null> {
     const batch = this.batchFor(target, consistency);
     return new Promise((resolve, reject) => {
       if (batch.waiting.length === 0) this.begin(batch);
@@ -62,7 +66,7 @@ export class JointGets {
     });
   }
 
-  private batchFor(target: AppendTarget, consistency: JointConsistency): GetBatch {
+  private batchFor(target: JointTarget, consistency: JointConsistency): GetBatch {
     let ofView = this.batches.get(target.topic);
     if (ofView === undefined) this.batches.set(target.topic, (ofView = []));
     const at = target.partition * CONSISTENCIES.length + CONSISTENCIES.indexOf(consistency);
@@ -77,9 +81,9 @@ export class JointGets {
   private readonly send = (): void => {
     const { scheduled } = this;
     this.scheduled = [];
+    this.batches.clear();
     for (const batch of scheduled) {
       const { waiting } = batch;
-      batch.waiting = [];
       for (let first = 0; first < waiting.length; first += GET_KEYS_MAX) {
         const part = waiting.length <= GET_KEYS_MAX ? waiting : waiting.slice(first, first + GET_KEYS_MAX);
         if (part.length === 1) this.askAlone(batch, part[0], this.reader.options.timeoutMs);
@@ -89,7 +93,7 @@ export class JointGets {
   };
 
   private askAlone({ target, consistency }: GetBatch, { key, resolve }: PendingGet, timeoutMs: number): void {
-    resolve(this.reader.getAlone(target.topic, target, key, { consistency, timeoutMs }));
+    resolve(this.reader.getAlone(target.topic, key, { consistency, timeoutMs }));
   }
 
   private askTogether(batch: GetBatch, waiting: readonly PendingGet[]): void {
@@ -107,7 +111,11 @@ export class JointGets {
       },
       (thrown: unknown) => {
         const error = toTidelineError(thrown);
-        for (const { reject } of waiting) reject(error);
+        for (const each of waiting) {
+          // The user may have the right to some of the keys.
+          if (error.code === 'forbidden') this.askAlone(batch, each, deadline - clock.monotonicMs());
+          else each.reject(error);
+        }
       },
     );
   }

@@ -3,6 +3,7 @@ import {
   NO_OFFSET,
   TidelineError,
   asOffset,
+  partitionOf,
   type Clock,
   type Scheduler,
   type TopicReads,
@@ -10,7 +11,7 @@ import {
 import { gatewayServiceV1, readAllFound, type Answers, type FoundEntryMessage } from '#wire';
 import { isKey, wrongKey } from './argument-checks.js';
 import type { CommandResult, Consistency, ReadOptions, ScanOptions, ScanPage } from './client-requests.js';
-import { JointGets, type JointConsistency } from './joint-gets.js';
+import { JointGets, type JointConsistency, type JointTarget } from './joint-gets.js';
 import type { AppendTarget } from './producer/append-port.js';
 import { toBuffer } from './record-inputs.js';
 import { asCommandResult, commandError, type RecordWriter } from './record-writer.js';
@@ -29,6 +30,8 @@ export const NO_READ_OPTIONS: ReadOptions = {};
 /** The reads of a TidelineClient from map views. */
 export class ViewReader {
   private readonly jointGets: JointGets;
+  /** Projections and derived views that have turned out to have several partitions. */
+  private readonly partitioned = new Set<string>();
 
   constructor(
     private readonly router: GatewayRouter,
@@ -42,18 +45,26 @@ export class ViewReader {
     if (!isKey(key)) return Promise.reject(wrongKey(key));
     // The key is copied, because it is sent after this call.
     const bytes = Buffer.from(key as Uint8Array);
-    const target = this.writer.targetIfKnown(view, bytes);
     const consistency = jointConsistencyOf(options, this.readsOf(view));
-    if (target === null || consistency === null) return this.getAlone(view, target, bytes, options);
-    return this.jointGets.get(target, bytes, consistency);
+    const target = consistency && this.jointTargetOf(view, bytes, consistency);
+    return target ? this.jointGets.get(target, bytes, consistency) : this.getAlone(view, bytes, options);
   }
 
-  async getAlone(
-    view: string,
-    target: AppendTarget | null,
-    key: Buffer,
-    options: ReadOptions,
-  ): Promise<ViewEntry | null> {
+  /**
+   * The cluster's description has no projections and derived views, so these are assumed to have one partition until a gateway answers no key.
+   * The client knows no offsets of theirs for a session.
+   */
+  private jointTargetOf(view: string, key: Buffer, consistency: JointConsistency): JointTarget | null {
+    const partitions = this.router.topicIfKnown(view)?.partitions.length;
+    if (partitions !== undefined)
+      return { topic: view, partition: partitions === 1 ? 0 : partitionOf(key, partitions), partitions };
+    return consistency === 'session' || this.partitioned.has(view)
+      ? null
+      : { topic: view, partition: 0, partitions: 1 };
+  }
+
+  async getAlone(view: string, key: Buffer, options: ReadOptions): Promise<ViewEntry | null> {
+    const target = this.writer.targetIfKnown(view, key);
     const { entry, partition, position } = await this.router.ask(
       gatewayServiceV1.get,
       (timeoutMs) => ({ view, partition: null, key, ...this.readOf(view, options, target, timeoutMs) }),
@@ -65,12 +76,11 @@ export class ViewReader {
   }
 
   async getTogether(
-    target: AppendTarget,
+    target: JointTarget,
     keys: readonly Buffer[],
     consistency: JointConsistency,
   ): Promise<readonly (FoundEntryMessage | null | undefined)[]> {
-    const { topic: view, partition } = target;
-    const partitions = this.router.topicIfKnown(view)?.partitions.length ?? 0;
+    const { topic: view, partition, partitions } = target;
     const { found, position } = await this.router.ask(
       gatewayServiceV1.getMany,
       (timeoutMs) => ({
@@ -85,7 +95,9 @@ export class ViewReader {
       { kind: consistency },
     );
     this.writer.seen.note(target, position.offset);
-    return readAllFound(found, keys.length);
+    const entries = readAllFound(found, keys.length);
+    if (entries[0] === undefined && this.router.topicIfKnown(view) === undefined) this.partitioned.add(view);
+    return entries;
   }
 
   async scan(view: string, options: ScanOptions): Promise<ScanPage> {

@@ -32,6 +32,20 @@ test('the next read has the write, in a grouping, a view of it, a partitioned jo
   expect((await json('/named/entries')).entries).toHaveLength(10);
 });
 
+test('gets of one turn have the write too, whether the view has one partition or several', async () => {
+  const { client } = node;
+  const keys = ['t1', 't2', 't3', 't4', 't5', 't6'];
+  const getAll = (view: string) => Promise.all([...keys, 'none'].map((key) => client.view(view).get(key)));
+  await Promise.all(keys.map((key) => client.view('customers').set(key, { name: key })));
+  for (const cents of [1, 2]) {
+    await Promise.all(keys.map((key) => put(key, { customer: key, cents })));
+    const [grouped, joined] = await Promise.all([getAll('revenue'), getAll('named')]);
+    expect(grouped).toEqual([...keys.map((customer) => ({ customer, orders: 1, cents })), null]);
+    expect(joined).toEqual([...keys.map((name) => ({ name, cents })), null]);
+  }
+  await Promise.all(keys.map((key) => client.del('orders', key)));
+});
+
 test('REST reads, scans and looks up, and does not call the answer linearizable', async () => {
   await put('b1', { customer: 'bob', cents: 7 });
   const answer = await rest('/revenue/entries/bob');

@@ -149,6 +149,22 @@ describe('users', () => {
     await admin('put', '/v1/users/Ada').send({ password: 'lovelace' }).expect(400);
   });
 
+  test('get their own keys by the SDK, although a get of the same turn is forbidden', async () => {
+    await addUsers();
+    await ada('put', ORDER).send('1').expect(200);
+    await admin('put', '/v1/users/bob')
+      .send({ password: 'the builder', allow: ['read default/order:*'] })
+      .expect(204);
+    const client = await TidelineClient.connect({
+      addresses: [`127.0.0.1:${gateway.nativePort}`],
+      user: 'bob',
+      password: 'the builder',
+    });
+    const gets = await Promise.allSettled([client.get('default', 'order:1'), client.get('default', 'secret')]);
+    await client.close();
+    expect(gets).toMatchObject([{ value: { value: Buffer.from('1') } }, { reason: { code: 'forbidden' } }]);
+  });
+
   test('log in from a browser with a cookie that a password change invalidates', async () => {
     await addUsers();
     await anonymous('post', '/v1/login').send({ user: 'ada', password: 'wrong' }).expect(401);
