@@ -100,7 +100,7 @@ export const derivedReads: Benchmark = {
   cases: [''],
   peers: [],
   ours: async ({ directory }) => {
-    const { client, stop } = await start(directory, 3);
+    const { cluster, client, stop } = await start(directory, 3);
     await client.append(
       'aggregate',
       Array.from({ length: AIRPORTS }, (_, n) => flightRow(n, 1)),
@@ -109,7 +109,7 @@ export const derivedReads: Benchmark = {
       runInFlight({ inFlight: READS_IN_FLIGHT, seconds }, (n) => client.get(view, `${prefix}${n % AIRPORTS}`));
     const run = async (seconds: number): Promise<Sample> => {
       const ofMap = await gets(seconds / 2, 'aggregate', 'flight-');
-      const sample = await gets(seconds / 2, 'aggregate-view', 'A');
+      const sample = await cluster.measured(() => gets(seconds / 2, 'aggregate-view', 'A'), 'aggregate');
       return { ...sample, also: { 'map view gets/s': ofMap.value, 'share of that': sample.value / ofMap.value } };
     };
     return { description: 'Tideline ×3', run, stop };
