@@ -28,7 +28,9 @@ export const revenue = table('orders')
   .aggregate({ cents: sum((order) => Number(order.cents) || 0) })
   .view({ name: 'revenue', version: 1 });
 
+// The padding of trimAway has no customer, and as dead letters its 16 MiB would halt the view.
 export const itemsSold = events('orders')
+  .filter((order) => order.customer !== undefined)
   .groupBy((order) => ({ customer: order.customer }))
   .aggregate({ items: count() })
   .view({ name: 'items-sold', version: 1 });
