@@ -431,6 +431,29 @@ export const MUTANTS = {
     { file: 'apps/gateway/src/groups/held-children.js', find: 'held.add(nameOf(child));', replace: ';' },
   ],
   'shares-miss-changes': [{ file: 'libs/views/src/map/view-shares.js', find: 'source.mirror = this;', replace: '' }],
+  'shares-of-another-count': [
+    {
+      file: 'apps/materializer/src/split/host-splits.js',
+      find: ' && hosted.view.partitions === partitions',
+      replace: '',
+    },
+    {
+      file: 'apps/materializer/src/split/partition-split.js',
+      find: 'this.shares?.plan.to === fence.to',
+      replace: 'this.shares !== null',
+    },
+  ],
+  'clears-miss-children': [
+    { file: 'apps/gateway/src/service/writes/write-path.js', find: 'cleared = topic.partitions;', replace: 'return;' },
+  ],
+  'markers-before-parts': [
+    {
+      file: 'apps/gateway/src/service/writes/stale-producers.js',
+      find: 'allProduced(await',
+      replace:
+        'await log.append(target, encodeForwarded(batch), { timeoutMs: limits.writeTimeoutMs }); allProduced(await',
+    },
+  ],
   'parents-not-asked-about-retries': [
     { file: 'libs/kernel/src/lineage.js', find: 'nowMs - atMs < OLD_COUNT_MS', replace: 'false' },
   ],
@@ -470,6 +493,9 @@ export const MUTANTS = {
 export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'births-skip-no-time': 'split-late-snapshots',
   'parents-snapshotted-first': 'split-late-snapshots',
+  'shares-of-another-count': 'split-late-host',
+  'clears-miss-children': 'split-clear',
+  'markers-before-parts': 'split-stale-producer',
 };
 
 export type MutantName = keyof typeof MUTANTS;

@@ -3,7 +3,13 @@ import { EPOCH_MS } from '../machine.js';
 import type { Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
-import { CHILD_WITHOUT_SNAPSHOTS, CRASH_AFTER_EACH_STEP, CRASH_BESIDE_READERS } from './split-steps.js';
+import {
+  CHILD_WITHOUT_SNAPSHOTS,
+  CRASH_AFTER_EACH_STEP,
+  CRASH_BESIDE_READERS,
+  HOST_TWO_SPLITS_BEHIND,
+} from './split-steps.js';
+import { CLEAR_AT_THE_FENCE, STALE_PRODUCER } from './split-writers.js';
 import {
   elected,
   heal,
@@ -27,6 +33,9 @@ export const SCENARIOS = {
   'split-crashes': CRASH_AFTER_EACH_STEP,
   'split-readers': CRASH_BESIDE_READERS,
   'split-late-snapshots': CHILD_WITHOUT_SNAPSHOTS,
+  'split-late-host': HOST_TWO_SPLITS_BEHIND,
+  'split-clear': CLEAR_AT_THE_FENCE,
+  'split-stale-producer': STALE_PRODUCER,
   /** B commits with C while A is cut off. C crashes, and A and C elect a leader, which must have all of B's commits. */
   'part-kill': {
     swarm: quiet,

@@ -3,9 +3,38 @@ import { groupsOf, type TopicEntry } from '#cluster';
 import { batchChangesCount } from '#wire';
 
 import { GROWING } from '../checkers/splits.js';
+import type { Machine } from '../machine.js';
 import type { Script } from '../run.js';
 import { must } from '../violation.js';
+import type { World } from '../world.js';
 import { setClocks, withAutomaticPlacement } from './stage.js';
+
+/** The topic, as the leader of the metadata knows it. */
+export const topicOf = (world: World, name: string): TopicEntry | undefined =>
+  world.leader(META_GROUP)?.controller?.metadata.topics.get(name);
+
+/** Runs the world until the topic is in the state that `what` names, and returns the topic. */
+export const until = (world: World, name: string, what: string, holds: (topic: TopicEntry) => boolean): TopicEntry => {
+  const hasPassed = (): boolean => {
+    const topic = topicOf(world, name);
+    return topic !== undefined && holds(topic);
+  };
+  must(world.runUntil(hasPassed, 60_000, 1), 59, `the topic is not ${what}`);
+  return topicOf(world, name)!;
+};
+
+/** Makes the machines fail to open files that have this text in their paths. Returns the function that ends the failure. */
+const failFiles = (machines: readonly Machine[], text: string): (() => void) => {
+  let isFailing = true;
+  for (const { disk } of machines) {
+    const open = disk.openSync.bind(disk);
+    disk.openSync = (path, options) => {
+      if (isFailing && path.includes(text)) throw Object.assign(new Error(path), { code: 'EIO' });
+      return open(path, options);
+    };
+  }
+  return () => void (isFailing = false);
+};
 
 /** After each step of two splits the power fails: on the leader of the metadata, of a parent or of a child, or on all nodes. */
 export const CRASH_AFTER_EACH_STEP: Script = {
@@ -58,10 +87,6 @@ export const CRASH_BESIDE_READERS: Script = {
 export const CHILD_WITHOUT_SNAPSHOTS: Script = {
   swarm: CRASH_AFTER_EACH_STEP.swarm,
   play(world, growing) {
-    const until = (what: string, holds: (topic: TopicEntry) => boolean): void => {
-      const hasPassed = (): boolean => growing!.topic !== undefined && holds(growing!.topic);
-      must(world.runUntil(hasPassed, 60_000, 1), 59, `the topic is not ${what}`);
-    };
     const logStart = (): number => {
       const [group] = growing!.topic!.partitions;
       return world.leader(group)?.group(group)?.logStartOffset ?? 0;
@@ -72,25 +97,35 @@ export const CHILD_WITHOUT_SNAPSHOTS: Script = {
     };
     growing!.maySplit = false;
     // The child cannot be built from the log alone.
-    until('trimmed', () => logStart() > 1);
+    until(world, GROWING, 'trimmed', () => logStart() > 1);
     // Running nodes follow a clock that is set only slowly.
     for (const offsetMs of [3_600_000, 0]) {
       setClocks(world, offsetMs);
       restartAll();
       world.run(4000);
     }
-    let isFailing = true;
-    for (const { disk } of world.machines) {
-      const open = disk.openSync.bind(disk);
-      disk.openSync = (path, options) => {
-        if (isFailing && path.includes(`/${GROWING}-1/`)) throw Object.assign(new Error(path), { code: 'EIO' });
-        return open(path, options);
-      };
-    }
+    const repair = failFiles(world.machines, `/${GROWING}-1/`);
     growing!.maySplit = true;
-    until('split', ({ partitions }) => partitions.length > 1);
+    until(world, GROWING, 'split', ({ partitions }) => partitions.length > 1);
     world.run(15_000);
-    isFailing = false;
+    repair();
     restartAll();
+  },
+};
+
+/** A node restarts when the second split is announced. No snapshot can be read, so it passes the first fence again. */
+export const HOST_TWO_SPLITS_BEHIND: Script = {
+  // With readers the topic keeps its whole log.
+  swarm: CRASH_BESIDE_READERS.swarm,
+  play(world) {
+    const [late, ...rest] = world.machines;
+    const repairLate = failFiles([late], `/${GROWING}-`);
+    until(world, GROWING, 'growing again', (topic) => groupsOf(topic).length > 2);
+    const repairRest = failFiles(rest, `/${GROWING}-`);
+    late.crash();
+    late.start();
+    until(world, GROWING, 'split twice', ({ partitions }) => partitions.length > 2);
+    repairLate();
+    repairRest();
   },
 };
