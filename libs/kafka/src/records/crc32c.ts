@@ -47,7 +47,7 @@ const sumByTables = (sumBefore: number, bytes: Uint8Array): number => {
   return sum;
 };
 
-/** It is made when the first long message comes. */
+/** The fold is created on first use, because most processes never check a long message. It is null where the runtime cannot run it. */
 let fold: Fold | null | undefined;
 
 export const crc32c = (bytes: Uint8Array): number => {

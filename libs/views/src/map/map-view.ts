@@ -437,7 +437,7 @@ export class MapView {
     return this.state.results.range(firstOffset, lastOffset);
   }
 
-  /** For the host that removes old results, since these may hold deleted values. */
+  /** The results of commands. They may hold deleted values, so the host removes them when the topic's retention ends. */
   get keptResults(): Pick<ResultRing, 'oldestTime' | 'evictBefore'> {
     return this.state.results;
   }
