@@ -443,6 +443,7 @@ export const MUTANTS = {
       replace: 'this.shares !== null',
     },
   ],
+  'moves-leave-projections': [{ file: 'libs/cluster/src/moves.js', find: ' || isFetchingViews(node)', replace: '' }],
   'clears-miss-children': [
     { file: 'apps/gateway/src/service/writes/write-path.js', find: 'cleared = topic.partitions;', replace: 'return;' },
   ],
@@ -495,6 +496,7 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'parents-snapshotted-first': 'split-late-snapshots',
   'shares-of-another-count': 'split-late-host',
   'clears-miss-children': 'split-clear',
+  'moves-leave-projections': 'moved-projection',
   'markers-before-parts': 'split-stale-producer',
 };
 

@@ -224,6 +224,7 @@ describe('steps of a move', () => {
       leading: { leader, term: asTerm(2), voters, learners },
       log: () => ({ name: four, state: 'ready', logStartOffset: asOffset(1) }),
       view: () => ({ state: 'ready', snapshotOffsets: [] }),
+      isFetchingViews: () => false,
       isLeaving: () => false,
       ...overrides,
     });
@@ -252,6 +253,7 @@ describe('steps of a move', () => {
         expect(step(learning, { view: () => ({ state, snapshotOffsets: [] }) })).toBeNull();
       expect(step(learning, { log: () => ({ ...copy, logStartOffset: asOffset(90) }) })).toBeNull();
       expect(step(learning, { view: null })).not.toBeNull();
+      expect(step(learning, { isFetchingViews: () => true })).toBeNull();
       expect(step(learning, { leading: null })).toBeNull();
     });
 

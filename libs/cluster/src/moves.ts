@@ -20,6 +20,8 @@ export interface MovingPartition {
   readonly log: (node: NodeId) => Pick<LogCopy, 'name' | 'state' | 'logStartOffset'> | undefined;
   /** The partition's view on a node; null: its topic has none. */
   readonly view: ((node: NodeId) => Pick<ViewCopy, 'state' | 'snapshotOffsets'> | undefined) | null;
+  /** Whether a node has yet to fetch one of the partition's views, projections included, which an old copy would take with it. */
+  readonly isFetchingViews: (node: NodeId) => boolean;
   /** Nodes that are to have no copies: drained, removed, or away for too long. */
   readonly isLeaving: (node: NodeId) => boolean;
 }
@@ -91,12 +93,12 @@ export const decideMove = (partition: MovingPartition): MoveStep | null => {
 };
 
 /**
- * Whether the copy on the node can vote: its log is writable, and its view serves and could be rebuilt from the node's disk. The
+ * Whether the copy on the node can vote: its log is writable, and its views serve and could be rebuilt from the node's disk. The
  * partition's leader separately rejects a copy that is too far behind.
  */
-const isReady = ({ log, view }: MovingPartition, node: NodeId): boolean => {
+const isReady = ({ log, view, isFetchingViews }: MovingPartition, node: NodeId): boolean => {
   const copy = log(node);
-  if (copy?.state !== 'ready') return false;
+  if (copy?.state !== 'ready' || isFetchingViews(node)) return false;
   if (view === null) return true;
   const served = view(node);
   return served?.state === 'ready' && (copy.logStartOffset <= 1 || served.snapshotOffsets.length > 0);
@@ -158,6 +160,7 @@ export class Mover {
         leading,
         log: (node) => copies.log(node, group),
         view: topic.view.kind === 'map' ? (node) => viewFor(node, { group, topic, place }) : null,
+        isFetchingViews: (node) => copies.isFetchingViews(node, group),
         isLeaving: (node) => lost.has(node) || (metadata.members.nodes.get(node)?.leaving ?? null) !== null,
       });
       if (step?.kind === 'place') changed.set(group, step.place);
@@ -188,7 +191,7 @@ export class Mover {
     return this.asked.size > 0;
   }
 
-  /** Chooses hosts of views among the nodes without logs. No data moves between such hosts: each builds its views from the log. */
+  /** Chooses hosts of views among the nodes without logs. A new host builds its views from the log and the old hosts' snapshots. */
   private placedViews(
     metadata: ClusterMetadata,
     reported: ReportedCopies,
@@ -213,7 +216,8 @@ export class Mover {
           candidates: candidates.filter(isNear).toSorted((a, b) => hosted.get(a)! - hosted.get(b)! || a - b),
           isLost: (id) => lost.has(id),
           isDrained: (id) => metadata.members.nodes.get(id)?.state === 'draining',
-          serves: (id) => reported.view(id, topic.name, group)?.state === 'ready',
+          serves: (id) =>
+            reported.view(id, topic.name, group)?.state === 'ready' && !reported.isFetchingViews(id, group),
         });
         return next ?? present;
       });

@@ -158,6 +158,22 @@ export class ReportedCopies {
     return this.views.get(node)?.get(name)?.get(group);
   }
 
+  /**
+   * Whether the node still needs another host's snapshot or archive for one of its views of the partition. A view that no host could give
+   * it does not count, since it would never come.
+   */
+  isFetchingViews(node: NodeId, group: GroupId): boolean {
+    const logStart = Math.max(1, ...[...this.logs.keys()].map((id) => this.log(id, group)?.logStartOffset ?? 1));
+    const isOffered = (name: string): boolean =>
+      [...this.views.keys()].some((id) => (this.view(id, name, group)?.snapshotOffsets[0] ?? -1) + 1 >= logStart);
+    return [...(this.views.get(node) ?? [])].some(([name, copies]) => {
+      // A node may open the log before it learns that it is to host the views.
+      const { state = 'building', snapshotOffsets = [] } = copies.get(group) ?? {};
+      const lacksSnapshot = snapshotOffsets.length === 0 && (logStart > 1 || state === 'building');
+      return state === 'archiving' || (lacksSnapshot && isOffered(name));
+    });
+  }
+
   /** Bytes of all views of the partition on the node. */
   viewBytes(node: NodeId, group: GroupId): number {
     let bytes = 0;

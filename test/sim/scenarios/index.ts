@@ -3,6 +3,7 @@ import { EPOCH_MS } from '../machine.js';
 import type { Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
+import { MOVED_PROJECTION } from './moved-projection.js';
 import {
   CHILD_WITHOUT_SNAPSHOTS,
   CRASH_AFTER_EACH_STEP,
@@ -30,6 +31,7 @@ import {
  * After the script all faults are healed, and all invariants must hold.
  */
 export const SCENARIOS = {
+  'moved-projection': MOVED_PROJECTION,
   'split-crashes': CRASH_AFTER_EACH_STEP,
   'split-readers': CRASH_BESIDE_READERS,
   'split-late-snapshots': CHILD_WITHOUT_SNAPSHOTS,

@@ -3,11 +3,10 @@ import { groupsOf, type TopicEntry } from '#cluster';
 import { batchChangesCount } from '#wire';
 
 import { GROWING } from '../checkers/splits.js';
-import type { Machine } from '../machine.js';
 import type { Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
-import { setClocks, withAutomaticPlacement } from './stage.js';
+import { failFiles, setClocks, withAutomaticPlacement } from './stage.js';
 
 /** The topic, as the leader of the metadata knows it. */
 export const topicOf = (world: World, name: string): TopicEntry | undefined =>
@@ -21,19 +20,6 @@ export const until = (world: World, name: string, what: string, holds: (topic: T
   };
   must(world.runUntil(hasPassed, 60_000, 1), 59, `the topic is not ${what}`);
   return topicOf(world, name)!;
-};
-
-/** Makes the machines fail to open files that have this text in their paths. Returns the function that ends the failure. */
-const failFiles = (machines: readonly Machine[], text: string): (() => void) => {
-  let isFailing = true;
-  for (const { disk } of machines) {
-    const open = disk.openSync.bind(disk);
-    disk.openSync = (path, options) => {
-      if (isFailing && path.includes(text)) throw Object.assign(new Error(path), { code: 'EIO' });
-      return open(path, options);
-    };
-  }
-  return () => void (isFailing = false);
 };
 
 /** After each step of two splits the power fails: on the leader of the metadata, of a parent or of a child, or on all nodes. */

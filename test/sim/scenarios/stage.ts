@@ -130,3 +130,16 @@ export const serves = (world: World, ms: number): void => {
   world.run(ms);
   must(sum() > before, 27, `nothing is committed in ${ms} ms though a majority can talk`);
 };
+
+/** Makes the machines fail to open files that have this text in their paths. Returns the function that ends the failure. */
+export const failFiles = (machines: readonly Machine[], text: string): (() => void) => {
+  let isFailing = true;
+  for (const { disk } of machines) {
+    const open = disk.openSync.bind(disk);
+    disk.openSync = (path, options) => {
+      if (isFailing && path.includes(text)) throw Object.assign(new Error(path), { code: 'EIO' });
+      return open(path, options);
+    };
+  }
+  return () => void (isFailing = false);
+};
