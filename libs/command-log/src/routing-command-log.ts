@@ -75,6 +75,9 @@ export const TAIL_CREDIT_BYTES = 4 * 1024 * 1024;
 const RECOVERY_TIMEOUT_MS = 25_000;
 /** A fetch that waits its whole time may take this much longer. */
 const FETCH_SLACK_MS = 3_000;
+/** The longest wait for a replica to apply a deletion of records. */
+const DELETION_WAIT_MS = 3_000;
+const DELETION_POLL_MS = 10;
 
 const GROUPS: Target = { topic: GROUPS_TOPIC, partition: 0 };
 
@@ -329,12 +332,21 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
     });
   }
 
-  deleteBefore(target: Target, offset: Offset): Promise<void> {
-    return this.calls.onLeader(target, {
+  async deleteBefore(target: Target, offset: Offset): Promise<void> {
+    await this.calls.onLeader(target, {
       timeoutMs: this.timeoutMs,
       repeatable: true,
       run: (node, group) => node.deleteBefore(group, offset),
     });
+    // Any replica serves readers, and each applies the deletion in its own time.
+    const partition = this.map.partition(target);
+    const endMs = this.clock.monotonicMs() + DELETION_WAIT_MS;
+    const untilApplied = async (node: LogNode): Promise<void> => {
+      while ((await node.extent(partition.group)).firstOffset < offset && this.clock.monotonicMs() < endMs)
+        await this.calls.sleep(DELETION_POLL_MS);
+    };
+    const replicas = this.map.replicasOf(partition);
+    await Promise.allSettled(replicas.map((node) => this.calls.within(DELETION_WAIT_MS, untilApplied(node))));
   }
 
   producersOf(target: Target): Promise<readonly ActiveProducer[]> {
