@@ -444,6 +444,13 @@ export const MUTANTS = {
     },
   ],
   'moves-leave-projections': [{ file: 'libs/cluster/src/moves.js', find: ' || isFetchingViews(node)', replace: '' }],
+  'extents-miss-acknowledged-writes': [
+    {
+      file: 'apps/raft-log/src/local-log-node.js',
+      find: 'hosted.readableOffset < hosted.commitOffset',
+      replace: 'false',
+    },
+  ],
   'clears-miss-children': [
     { file: 'apps/gateway/src/service/writes/write-path.js', find: 'cleared = topic.partitions;', replace: 'return;' },
   ],
@@ -496,6 +503,7 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'parents-snapshotted-first': 'split-late-snapshots',
   'shares-of-another-count': 'split-late-host',
   'clears-miss-children': 'split-clear',
+  'extents-miss-acknowledged-writes': 'slow-leader',
   'moves-leave-projections': 'moved-projection',
   'markers-before-parts': 'split-stale-producer',
 };

@@ -58,6 +58,8 @@ import { Observable } from 'rxjs';
 const TAIL_CHUNK_BYTES = 256 * 1024;
 /** The longest wait of a fetch beyond the next offset. Either this copy lags or the offset does not exist; only the leader knows. */
 const BEYOND_END_WAIT_MS = 200;
+/** The longest time for which the extent of a log waits for committed entries to reach this node's disk. */
+const OWN_DISK_WAIT_MS = 400;
 /** The most waiting fetches and tails on this node. */
 export const FOLLOWERS_MAX = 10_000;
 
@@ -149,16 +151,20 @@ export class LocalLogNode implements LogNode, LocalNode {
     return toPromise((done) => this.group(group).append(batch, options, done));
   }
 
-  extent(group: GroupId): Promise<LogExtent> {
-    const { readableOffset: lastOffset, reads, state, currentLogTime: now } = this.group(group);
+  async extent(group: GroupId): Promise<LogExtent> {
+    const hosted = this.group(group);
+    // The followers alone may form the majority, so a leader can acknowledge a write before its own disk has it.
+    if (hosted.readableOffset < hosted.commitOffset)
+      await this.untilReadable(hosted, hosted.commitOffset, OWN_DISK_WAIT_MS);
+    const { readableOffset: lastOffset, reads, state, currentLogTime: now } = hosted;
     const { logStartOffset: firstOffset, trimmedRecordsEnd } = reads.start;
-    return Promise.resolve({
+    return {
       firstOffset,
       lastOffset,
       now,
       ...(trimmedRecordsEnd < firstOffset && { trimmedRecordsEnd }),
       ...(state.deletedBefore > 0 && { deletedBefore: state.deletedBefore }),
-    });
+    };
   }
 
   async base(group: GroupId): ReturnType<LogNode['base']> {
@@ -206,42 +212,35 @@ export class LocalLogNode implements LogNode, LocalNode {
     return toPromise((done) => this.group(group).changeMembers(change, done));
   }
 
-  fetch(
+  async fetch(
     group: GroupId,
     from: Offset,
     options: { readonly maxBytes: number; readonly maxWaitMs: number } & ReadOptions,
   ): Promise<FetchResult> {
+    const hosted = this.group(group);
+    const { readableOffset } = hosted;
+    const maxWaitMs = from > readableOffset + 1 ? Math.min(options.maxWaitMs, BEYOND_END_WAIT_MS) : options.maxWaitMs;
+    if (from > readableOffset && maxWaitMs > 0) await this.untilReadable(hosted, from, maxWaitMs);
+    return toPromise((done) => readerOf(hosted, options)({ from, maxBytes: options.maxBytes }, done));
+  }
+
+  /** Resolves when the offset is readable, or after the wait. Rejects if the copy is closed. */
+  private untilReadable(hosted: Group, offset: Offset, maxWaitMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      const hosted = this.group(group);
-      const read = (): void =>
-        readerOf(hosted, options)({ from, maxBytes: options.maxBytes }, (error, result) =>
-          error ? reject(error) : resolve(result!),
-        );
-      const { readableOffset } = hosted;
-      const maxWaitMs = from > readableOffset + 1 ? Math.min(options.maxWaitMs, BEYOND_END_WAIT_MS) : options.maxWaitMs;
-      if (from <= readableOffset || maxWaitMs <= 0) {
-        read();
-        return;
-      }
-      const ended = (why: TidelineError): void => {
+      const end = (why?: TidelineError): void => {
         unfollow();
         cancel();
-        reject(why);
+        if (why === undefined) resolve();
+        else reject(why);
       };
       const unfollow = this.follow(
         hosted,
         () => {
-          if (hosted.readableOffset < from) return;
-          unfollow();
-          cancel();
-          read();
+          if (hosted.readableOffset >= offset) end();
         },
-        ended,
+        end,
       );
-      const cancel = this.options.scheduler.after(maxWaitMs, () => {
-        unfollow();
-        read();
-      });
+      const cancel = this.options.scheduler.after(maxWaitMs, () => end());
     });
   }
 

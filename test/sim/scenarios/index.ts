@@ -4,6 +4,7 @@ import type { Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
 import { MOVED_PROJECTION } from './moved-projection.js';
+import { SLOW_LEADER } from './slow-leader.js';
 import {
   CHILD_WITHOUT_SNAPSHOTS,
   CRASH_AFTER_EACH_STEP,
@@ -32,6 +33,7 @@ import {
  */
 export const SCENARIOS = {
   'moved-projection': MOVED_PROJECTION,
+  'slow-leader': SLOW_LEADER,
   'split-crashes': CRASH_AFTER_EACH_STEP,
   'split-readers': CRASH_BESIDE_READERS,
   'split-late-snapshots': CHILD_WITHOUT_SNAPSHOTS,

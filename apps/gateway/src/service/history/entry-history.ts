@@ -2,6 +2,7 @@ import { TidelineError, asLogTime, asOffset, partitionOf, type LogTime, type Off
 import type { CommandLog, LogTopic, Target } from '#command-log';
 import { batchLogTime, type LogRecord } from '#wire';
 import { BackwardScan, type RecordFilter } from './backward-scan.js';
+import { committedPage } from './committed-page.js';
 import { foldVersions, isWholeWrite, type EntryVersion } from './entry-versions.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import { LINEARIZABLE } from '../reads/consistency.js';
@@ -166,7 +167,7 @@ export class EntryHistory {
       throw new TidelineError('offset-out-of-range', `the partition ends at offset ${now.offset}`, {
         details: { lastOffset: now.offset },
       });
-    const { batches } = await log.fetch(lineage.targetOf(offset), offset, { maxBytes: 1, maxWaitMs: 0 });
+    const { batches } = await committedPage(log, lineage.targetOf(offset), offset, { maxBytes: 1 });
     return { end: asOffset(offset + 1), time: batchLogTime(batches) };
   }
 }
