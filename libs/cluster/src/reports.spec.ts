@@ -29,7 +29,7 @@ describe('a new host of a projection', () => {
   const group = asGroupId(1);
   const beat = (node: number, logStart: number, state: ViewCopy['state'] | null, snapshots: number[]) => {
     const copy = { group, state: state!, offset: asOffset(0), snapshotOffsets: snapshots.map(asOffset), bytes: 0 };
-    const log = { group, name: asNodeId(node), state: 'ready' as const, bytes: 0, leads: null, orphaned: false };
+    const log = { group, name: asNodeId(node), state: 'ready' as const, bytes: 0, leads: null, orphaned: null };
     const logs = [{ ...log, logStartOffset: asOffset(logStart), endOffset: asOffset(99) }];
     return [
       asNodeId(node),
