@@ -52,7 +52,7 @@ interface GetBatch {
  */
 export class JointGets {
   /** The gets that wait to be sent, by view, then by partition and consistency. */
-  private readonly batches = new Map<string, (GetBatch | undefined)[]>();
+  private batches = new Map<string, (GetBatch | undefined)[]>();
   private scheduled: GetBatch[] = [];
 
   constructor(private readonly reader: JointGetsReader) {}
@@ -70,7 +70,8 @@ export class JointGets {
     let ofView = this.batches.get(target.topic);
     if (ofView === undefined) this.batches.set(target.topic, (ofView = []));
     const at = target.partition * CONSISTENCIES.length + CONSISTENCIES.indexOf(consistency);
-    return (ofView[at] ??= { target, consistency, waiting: [] });
+    const batch = ofView[at];
+    return batch?.target.partitions === target.partitions ? batch : (ofView[at] = { target, consistency, waiting: [] });
   }
 
   private begin(batch: GetBatch): void {
@@ -81,7 +82,8 @@ export class JointGets {
   private readonly send = (): void => {
     const { scheduled } = this;
     this.scheduled = [];
-    this.batches.clear();
+    // After `clear`, V8 would keep the answered gets alive until a full collection.
+    this.batches = new Map();
     for (const batch of scheduled) {
       const { waiting } = batch;
       for (let first = 0; first < waiting.length; first += GET_KEYS_MAX) {
