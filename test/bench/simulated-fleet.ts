@@ -11,6 +11,7 @@ import { VALUE } from './workload.js';
 /** Replicas of a partition. */
 export const REPLICATION = 3;
 export const HEARTBEATS_PER_SECOND = 10;
+const PASS_MS = 100;
 
 /** Traffic of all nodes in a stretch of virtual time. */
 export interface Traffic {
@@ -114,7 +115,8 @@ export class SimulatedFleet {
         });
       });
     }
-    cluster.time.pass(seconds * 1000);
+    // A hundred nodes run more tasks in a few seconds than one call of `pass` allows.
+    for (let leftMs = seconds * 1000; leftMs > 0; leftMs -= PASS_MS) cluster.time.pass(Math.min(leftMs, PASS_MS));
     const after = counted();
     const traffic = {
       seconds,
