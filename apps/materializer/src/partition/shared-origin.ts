@@ -34,7 +34,7 @@ export const outdatedBy = (snapshot: MapView, ttlMs: number | null): string | nu
   return origin.ttlMs === ttlMs ? null : 'the retention of the topic has changed, so the topic is loaded again';
 };
 
-/** What a partition of a view knows about the shared topic that it is built from, beyond its entries. Snapshots keep it. */
+/** The state that a view's partition keeps about its shared topic, beside its entries. Snapshots include it. */
 export class SharedOrigin implements SharedRecords {
   /** Emits the last offset that may still be in the log, if the log has lost records that the view has applied. */
   readonly diverged = new Subject<Offset>();

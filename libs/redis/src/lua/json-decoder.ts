@@ -29,7 +29,7 @@ const SPACE = /[ \t\n\r]*/y;
 const PLAIN_CHARACTERS = /[^"\\\0]*/y;
 /** One UTF-16 unit that is no surrogate, or a pair of surrogates. */
 const UNICODE_ESCAPE = /\\u(?![dD][89a-fA-F])[\da-fA-F]{4}|\\u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}/y;
-/** What C's `strtod` reads, apart from hexadecimal fractions. */
+/** The numbers that C's `strtod` reads, apart from hexadecimal fractions. */
 const NUMBER = /[+-]?(?:0x[\da-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)/iy;
 const NUMBER_START = /[-+\d]|inf|nan/iy;
 /** The beginnings of numbers that JSON does not have. */

@@ -16,7 +16,7 @@ export type StopReason = 'time' | 'memory' | 'size';
 export class ScriptStopped extends Error {
   constructor(
     readonly reason: StopReason,
-    /** What the script did, such as `ran for more than 5000 ms`. */
+    /** The text that names the exceeded limit, such as `ran for more than 5000 ms`. */
     readonly excess: string,
   ) {
     super(`ERR the script ${excess} and was stopped; it has had no effect`);

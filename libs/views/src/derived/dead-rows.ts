@@ -26,7 +26,7 @@ const bytesOf = ({ key, value, error }: DeadRow): number =>
 /** The rows that a view leaves out because they cannot be computed. A row is listed until it changes or is deleted. */
 export class DeadRows {
   bytes = 0;
-  /** By the hex digits of the offset, the step's number and the key. */
+  /** A dead row's name is made of the hex digits of the offset, the step's number and the key. */
   private readonly letters = new Map<string, DeadRow>();
   private readonly order = new SortedTexts();
   private readonly halting = new Set<DeadRow>();

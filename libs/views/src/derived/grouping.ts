@@ -6,7 +6,7 @@ import type { AggregateCall, AggregateStep, WindowOptions } from './steps.js';
 import type { GroupFields } from './table.js';
 import { paneOf, shapeOf, startText, type WindowShape } from './windows.js';
 
-/** What one row, or one partial aggregate, gives to its groups. */
+/** The values that one row, or one partial aggregate, adds to its groups. */
 export interface Contribution {
   readonly fields: GroupFields;
   /** The start of the pane; null without windows. */
@@ -46,7 +46,7 @@ export const areSameFields = (one: GroupFields, other: GroupFields): boolean => 
   return true;
 };
 
-/** Of fields that have the same key, such as 1 and '1', a group shows those with the lowest JSON text, whichever came first. */
+/** Different fields can make one key, as 1 and '1' do. The group shows those with the lowest JSON text, whatever their order of arrival. */
 export const lowerFields = (one: GroupFields, other: GroupFields): GroupFields =>
   areSameFields(one, other) || JSON.stringify(one) < JSON.stringify(other) ? one : other;
 

@@ -35,7 +35,7 @@ export class SourceRows extends Operator implements FeedSource {
   readonly partitions: SourcePartition[] = [];
   /** The partial aggregates that this host needs; null: all. */
   selection: FeedSelection | null = null;
-  /** Of a scattered source, the entries of each key by partition. */
+  /** A scattered source may have a key in several partitions, so each key's entries are kept by partition. */
   private readonly candidates = new Map<string, Map<number, FeedChange>>();
 
   constructor(
