@@ -60,18 +60,8 @@ public class KafkaLoad {
     partitions = count;
     admin.describeCluster().nodes().get();
     long began = System.nanoTime();
-    awaitAnswer(admin.createTopics(List.of(new NewTopic(name, count, (short) 3))).all());
+    admin.createTopics(List.of(new NewTopic(name, count, (short) 3))).all().get();
     return "0 " + secondsSince(began);
-  }
-
-  /** Release 0.2.0 answers with a timeout after five seconds, and completes the change nevertheless. */
-  static void awaitAnswer(java.util.concurrent.Future<Void> answer) throws Exception {
-    try {
-      answer.get();
-    } catch (java.util.concurrent.ExecutionException failure) {
-      if (!(failure.getCause() instanceof org.apache.kafka.common.errors.TimeoutException)) throw failure;
-      System.err.println("the answer was a timeout, so the time is a lower bound");
-    }
   }
 
   /** Writes one record to each partition. */
@@ -84,7 +74,7 @@ public class KafkaLoad {
 
   static String delete(Admin admin) throws Exception {
     long began = System.nanoTime();
-    awaitAnswer(admin.deleteTopics(List.of(topic)).all());
+    admin.deleteTopics(List.of(topic)).all().get();
     return "0 " + secondsSince(began);
   }
 

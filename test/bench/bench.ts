@@ -1,5 +1,5 @@
 /** The systems that a benchmark can run in turn with Tideline, on the same work. */
-export const PEER_NAMES = ['etcd', 'nats', 'redis', 'kafka', 'kafka-unsynced', 'bare', 'open', '0.2.0'] as const;
+export const PEER_NAMES = ['etcd', 'nats', 'redis', 'kafka', 'kafka-unsynced', 'bare', 'open', '0.3.0'] as const;
 /** `open` is Tideline without users and TLS. `bare` is the least the runtime must do, by default the loop of peers/bare-node.ts. */
 export type PeerName = (typeof PEER_NAMES)[number];
 

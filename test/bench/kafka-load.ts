@@ -27,7 +27,7 @@ const startNodes = async (directory: string, release?: string): Promise<KafkaSer
 };
 
 const startPeer = async (directory: string, peer: PeerName): Promise<KafkaServers | null> => {
-  if (peer === '0.2.0') return releasedServers === undefined ? null : startNodes(directory, releasedServers);
+  if (peer === '0.3.0') return releasedServers === undefined ? null : startNodes(directory, releasedServers);
   if (!hasKafkaBroker) return null;
   const isSynced = peer === 'kafka';
   const extra: Record<string, number> = isSynced ? { 'log.flush.interval.messages': 1 } : {};
@@ -52,7 +52,7 @@ export const onKafkaServers = (
       throw error;
     });
   return {
-    peers: ['kafka', 'kafka-unsynced', '0.2.0'],
+    peers: ['kafka', 'kafka-unsynced', '0.3.0'],
     ours: async (settings, which) => orStop(await startNodes(settings.directory), which, settings),
     peer: async (settings, which, peer) => {
       const servers = await startPeer(settings.directory, peer);

@@ -22,13 +22,13 @@ export interface TidelineCluster {
 
 /** A release may take minutes to open a thousand partitions on a slow machine. */
 export const START_TIMEOUT_MS = 240_000;
-const RELEASE = process.env['TIDELINE_TEST_RELEASE_020'];
+const RELEASE = process.env['TIDELINE_TEST_RELEASE_030'];
 
 export const TIDELINE_DESCRIPTION = 'Tideline ×3, synced';
 
 export const describeTideline = (nodes: number): string => `Tideline ×${nodes}, synced`;
 
-/** The servers of release 0.2.0, the peer of that name. Undefined unless a built checkout of it is named. */
+/** The servers of release 0.3.0, the peer of that name. Undefined unless a built checkout of it is named. */
 export const releasedServers = RELEASE === undefined ? undefined : join(RELEASE, 'dist/image');
 
 export const startTideline = async (
@@ -80,7 +80,7 @@ export const startTideline = async (
   const pids = (): number[] => launcher.processes.map((process) => process.pid);
   return {
     launcher,
-    description: `${describeTideline(nodes)}${options.release === undefined ? '' : ', 0.2.0'}`,
+    description: `${describeTideline(nodes)}${options.release === undefined ? '' : ', 0.3.0'}`,
     addresses: launcher.gateways.map((process) => process.nativeAddress),
     leaderIndex,
     leaderHttpPort: async (topic) => launcher.gateways[await leaderIndex(topic)].basePort,

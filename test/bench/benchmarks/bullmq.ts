@@ -92,10 +92,10 @@ export const bullMq: Benchmark = {
   higherIsBetter: true,
   summary: `jobs of one BullMQ queue with ${WORKERS} workers, at the leader's Redis port; a Redis has one copy, and syncs each write too`,
   cases: [`${WORKERS} workers`],
-  peers: ['redis', '0.2.0'],
+  peers: ['redis', '0.3.0'],
   ours: ({ directory }) => startNodes(directory),
   peer: async ({ directory }, _case, peer) => {
-    if (peer === '0.2.0') return releasedServers === undefined ? null : startNodes(directory, releasedServers);
+    if (peer === '0.3.0') return releasedServers === undefined ? null : startNodes(directory, releasedServers);
     const redis = await startSyncedRedis(directory);
     if (redis === null) return null;
     return contender(redis.port, 'Redis ×1, synced', (work) => measuringCpu([redis.pid], work), redis.stop);

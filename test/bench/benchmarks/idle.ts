@@ -53,7 +53,7 @@ export const idle: Benchmark = {
     '64 partitions on 5 nodes',
     '1000 partitions on 1 node',
   ],
-  peers: ['0.2.0'],
+  peers: ['0.3.0'],
   ours: idleCluster,
   peer: async (settings, which) =>
     releasedServers === undefined ? null : idleCluster(settings, which, releasedServers),

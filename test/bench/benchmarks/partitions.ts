@@ -39,7 +39,7 @@ export const start: Benchmark = {
   higherIsBetter: false,
   summary: 'a restart of one node with empty partitions, until all of them are read',
   cases: ['1000 partitions', '500 partitions', '1 partition'],
-  peers: ['0.2.0'],
+  peers: ['0.3.0'],
   ours: restarted,
   peer: async (settings, which) => (releasedServers === undefined ? null : restarted(settings, which, releasedServers)),
 };
