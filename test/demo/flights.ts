@@ -268,8 +268,7 @@ export const runFlights = async (args: readonly string[]): Promise<number> => {
       views: copyViewsFile(new URL('flight-views.js', import.meta.url), dataDir),
       'log-level': 'warn',
     },
-    onUnexpectedExit: (process_, why) =>
-      console.error(`${process_.name} ended: ${why}; see ${launcher.logFile(process_)}`),
+    onUnexpectedExit: (process_, why) => console.error(`${process_.name} ended: ${why}; see ${process_.logFile}`),
   });
   const differences = new Differences();
   const interrupted = new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));

@@ -2,8 +2,6 @@
  * Runs the containers of the files in deploy/ as processes, with the image's command and the files' variables. Only what a container
  * engine provides is replaced: host names become ports of the loopback address, and mounts become folders.
  */
-import { spawn, type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
 import { get as getOverTls } from 'node:https';
@@ -14,7 +12,7 @@ import { parse, parseAllDocuments } from 'yaml';
 import { TidelineClient, type TidelineClientOptions } from '#client';
 import { loadOptions } from '#platform';
 import { reservePorts } from '../support/free-ports.js';
-import { untilTrue } from '../support/until-true.js';
+import { TestProcess } from '../support/test-process.js';
 
 type Variables = Record<string, string>;
 
@@ -46,11 +44,6 @@ const cleanUps: (() => unknown)[] = [];
 afterEach(async () => {
   for (const cleanUp of cleanUps.splice(0).reverse()) await cleanUp();
 }, 60_000);
-
-const stop = async (child: ChildProcess): Promise<number | null> => {
-  if (child.exitCode === null && child.kill('SIGTERM')) await once(child, 'exit');
-  return child.exitCode;
-};
 
 /** Asks as a kubelet does, which does not verify certificates. */
 const answers = (url: string): Promise<boolean> =>
@@ -89,8 +82,8 @@ const tryCluster = async (
     }
     for (const [name, value] of Object.entries(env))
       if (mounts.some((mount) => value.startsWith(mount))) env[name] = root + value;
-    const child = spawn(program, args, {
-      stdio: ['ignore', 'ignore', 'inherit'],
+    const child = new TestProcess([program, ...args], {
+      name: host,
       env: {
         ...env,
         PATH: process.env['PATH'],
@@ -100,23 +93,18 @@ const tryCluster = async (
         TIDELINE_JOIN: options.join.map((peer) => `127.0.0.1:${portOf(peer.host, peer.port)}`).join(),
       },
     });
-    cleanUps.push(() => stop(child));
+    cleanUps.push(() => child.stop());
     return child;
   });
-  for (const { host } of containers) {
+  for (const [i, { host }] of containers.entries())
     for (const { scheme, port, path } of probes)
-      await untilTrue(
-        `${path} of ${host}`,
-        () => answers(`${scheme.toLowerCase()}://127.0.0.1:${portOf(host, port)}${path}`),
-        90_000,
-      );
-  }
+      await children[i].until(() => answers(`${scheme.toLowerCase()}://127.0.0.1:${portOf(host, port)}${path}`));
   const addresses = containers.map(({ host }) => `127.0.0.1:${portOf(host, 7401)}`);
   const client = await TidelineClient.connect({ addresses, timeoutMs: 30_000, ...credentials });
   cleanUps.push(() => client.close());
   expect(client.cluster.nodes).toHaveLength(3);
   await client.set('default', 'k', '1');
-  expect(await stop(children[0])).toBe(0);
+  expect(await children[0].stop()).toBe(0);
   await client.set('default', 'k', '2');
   expect(await client.view('writes').get('k')).toBe(2);
 };

@@ -45,7 +45,7 @@ test('a node restarted on an older copy of its disk exits and is reported, and n
   second.start();
   third.start();
   await untilTrue('the third node to end', () => Promise.resolve(!third.running));
-  expect(readFileSync(launcher.logFile(third), 'utf8')).toContain('an older copy of itself');
+  expect(readFileSync(third.logFile, 'utf8')).toContain('an older copy of itself');
 
   first.start();
   await launcher.ready(undefined, [first, second]);

@@ -1,5 +1,4 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -9,6 +8,7 @@ import { nodeFileSystem, openDataDirectory } from '#storage';
 import { SERVERS } from '../../apps/cli/src/cluster-launcher.js';
 import { freeBasePort } from '../support/free-ports.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
+import { TestProcess } from '../support/test-process.js';
 
 const cleanups: (() => Promise<void> | void)[] = [];
 
@@ -17,23 +17,11 @@ afterEach(async () => {
 });
 
 /** Starts a standalone node that is expected to refuse; resolves with its exit code and its output. */
-const refusedStart = (args: readonly string[]): Promise<{ code: number | null; output: string }> =>
-  new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [join(SERVERS, 'apps', 'standalone', 'src', 'main.js'), ...args], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    cleanups.push(() => {
-      if (child.exitCode === null) child.kill('SIGKILL');
-    });
-    let output = '';
-    const collect = (chunk: Buffer): void => {
-      output += chunk.toString();
-    };
-    child.stdout.on('data', collect);
-    child.stderr.on('data', collect);
-    child.once('error', reject);
-    child.once('close', (code) => resolve({ code, output }));
-  });
+const refusedStart = async (args: readonly string[]): Promise<{ code: number | null; output: string }> => {
+  const node = new TestProcess([process.execPath, join(SERVERS, 'apps', 'standalone', 'src', 'main.js'), ...args]);
+  cleanups.push(async () => void (await node.stop('SIGKILL')));
+  return { code: await node.ended, output: node.output };
+};
 
 const tempDirectory = (): string => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-refusal-'));

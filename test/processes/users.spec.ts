@@ -166,7 +166,7 @@ test('no password, token or secret appears in logs, metrics or responses', async
       (await ask(nodes[0], path, ADMIN)).text(),
     ),
   );
-  const logs = nodes.map((node) => readFileSync(cluster.launcher.logFile(node), 'utf8'));
+  const logs = nodes.map((node) => readFileSync(node.logFile, 'utf8'));
   expect(logs[0]).toContain('refused');
   for (const text of [...logs, ...responses]) for (const secret of secrets) expect(text).not.toContain(secret.trim());
 });

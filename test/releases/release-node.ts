@@ -1,46 +1,24 @@
-import { spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
-import { reservePorts } from '../support/free-ports.js';
-import { untilTrue } from '../support/until-true.js';
+import { startNodeProcess, type NodeProcess } from '../support/test-process.js';
 
-export interface ReleaseNode {
-  readonly basePort: number;
+export interface ReleaseNode extends NodeProcess {
   /** Sends a request with an optional JSON body, and returns the parsed answer. @throws (rejects) unless the status is 2xx */
   ask(method: string, path: string, body?: object): Promise<Record<string, never>>;
-  stop(signal?: NodeJS.Signals): Promise<void>;
 }
 
 /** Starts a program that runs a node, on free ports, and resolves when the node is ready. */
 export const startReleaseNode = async (program: readonly string[]): Promise<ReleaseNode> => {
-  const ports = await reservePorts(1);
-  const { basePort } = ports;
-  const url = `http://127.0.0.1:${basePort}`;
-  const node = spawn('node', [...program, '--base-port', String(basePort)], { stdio: 'ignore' });
-  const ended = new Promise((resolve) => node.once('exit', resolve));
-  const stop = async (signal: NodeJS.Signals = 'SIGTERM'): Promise<void> => {
-    node.kill(signal);
-    await ended;
-    ports.release();
-  };
-  const isReady = (): Promise<boolean> =>
-    fetch(`${url}/readyz`).then(
-      ({ ok }) => ok,
-      () => false,
-    );
-  await untilTrue('the node to be ready', isReady, 60_000).catch(async (error: unknown) => {
-    await stop('SIGKILL');
-    throw error;
-  });
+  const node = await startNodeProcess(program);
   const ask: ReleaseNode['ask'] = async (method, path, body) => {
     const json = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
-    const response = await fetch(url + path, { method, ...json });
+    const response = await fetch(node.url + path, { method, ...json });
     const text = await response.text();
     if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${text}`);
     return (text === '' ? {} : JSON.parse(text)) as Record<string, never>;
   };
-  return { basePort, ask, stop };
+  return { ...node, ask };
 };
 
 const copyFiles = (from: string, to: string, convert: (name: string, bytes: Buffer) => [string, Buffer]): void => {

@@ -1,4 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process';
+import { channel } from 'node:diagnostics_channel';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
 import { get as getOverTls } from 'node:https';
@@ -45,7 +46,17 @@ const READY_POLL_MS = 50;
 const READY_POLL_SHARE = 1 / 20;
 const READY_POLL_MS_MAX = 500;
 const STOP_KILL_AFTER_MS = 10_000;
-const LOG_LINES_SHOWN = 10;
+const LOG_LINES_SHOWN = 20;
+
+/** The diagnostics channel on which each started process is published, so that a test runner can show the logs of a failed test. */
+export const STARTED_PROCESSES = 'tideline:process';
+
+export interface LoggingProcess {
+  readonly name: string;
+  readonly running: boolean;
+  /** Returns the end of the process's log. */
+  lastLines(): string;
+}
 
 /** The folder of the bundled servers, which start several times faster than unbundled. It is found from dist and from source. */
 export const SERVERS = ((): string => {
@@ -54,11 +65,13 @@ export const SERVERS = ((): string => {
   return join(folder, 'dist/image');
 })();
 
-export class LaunchedProcess {
+export class LaunchedProcess implements LoggingProcess {
   child: ChildProcess | null = null;
   /** The folder of the compiled apps for this process's next start. */
   dist = SERVERS;
   private stopping = false;
+  /** The end of the log when it was last read. The file may be deleted once the process has ended. */
+  private logEnd = '';
 
   constructor(
     readonly name: string,
@@ -89,11 +102,21 @@ export class LaunchedProcess {
     return this.child !== null && this.child.exitCode === null && this.child.signalCode === null;
   }
 
+  get logFile(): string {
+    return join(this.options.dataDir, `${this.name}.log`);
+  }
+
+  lastLines(): string {
+    if (existsSync(this.logFile))
+      this.logEnd = readFileSync(this.logFile, 'utf8').trimEnd().split('\n').slice(-LOG_LINES_SHOWN).join('\n');
+    return this.logEnd;
+  }
+
   start(): void {
-    const { output = 'file', dataDir } = this.options;
-    const sink = output === 'file' ? openSync(join(dataDir, `${this.name}.log`), 'a') : output;
+    const { output = 'file' } = this.options;
+    const sink = output === 'file' ? openSync(this.logFile, 'a') : output;
     this.stopping = false;
-    // Another folder has an earlier release, which refuses an option that it does not know.
+    // Releases before 0.3.0 refuse this option, which they do not know.
     const args = this.dist === SERVERS ? this.args : this.args.filter((arg) => !arg.startsWith('--memory-max='));
     const child = spawn(
       process.execPath,
@@ -108,7 +131,9 @@ export class LaunchedProcess {
     // The child has its own copy of the descriptor.
     if (typeof sink === 'number') closeSync(sink);
     this.child = child;
+    channel(STARTED_PROCESSES).publish(this);
     child.once('exit', (code, signal) => {
+      this.lastLines();
       if (!this.stopping) this.options.onUnexpectedExit?.(this, signal ? `signal ${signal}` : `exit code ${code}`);
     });
   }
@@ -161,7 +186,7 @@ export class ClusterLauncher {
   async ready(timeoutMs = 60_000, processes: readonly LaunchedProcess[] = this.processes): Promise<void> {
     const beganMs = performance.now();
     for (const process of processes) {
-      while (!(await isReady(process))) {
+      while (!(await isReadyAt(process.url))) {
         if (!process.running) throw this.notReady(process, 'ended before it was ready');
         const waitedMs = performance.now() - beganMs;
         if (waitedMs > timeoutMs) throw this.notReady(process, `was not ready after ${timeoutMs} ms`);
@@ -172,15 +197,7 @@ export class ClusterLauncher {
   }
 
   private notReady(process: LaunchedProcess, what: string): Error {
-    const file = this.logFile(process);
-    const said = existsSync(file)
-      ? readFileSync(file, 'utf8').trimEnd().split('\n').slice(-LOG_LINES_SHOWN).join('\n')
-      : '';
-    return new Error(`${process.name} ${what}; the end of ${file}:\n${said}`);
-  }
-
-  logFile(process: LaunchedProcess): string {
-    return join(this.options.dataDir, `${process.name}.log`);
+    return new Error(`${process.name} ${what}; the end of ${process.logFile}:\n${process.lastLines()}`);
   }
 
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
@@ -188,7 +205,8 @@ export class ClusterLauncher {
   }
 }
 
-const isReady = ({ url }: LaunchedProcess): Promise<boolean> =>
+/** Asks `/readyz` of a server on this machine. */
+export const isReadyAt = (url: string): Promise<boolean> =>
   new Promise((resolve) => {
     const get = url.startsWith('https') ? getOverTls : getPlain;
     // The name in the certificate does not matter, because the server is on this machine.

@@ -70,7 +70,7 @@ const main = async (): Promise<number> => {
     options,
     onUnexpectedExit: (process_, why) => {
       if (stopping) return;
-      console.error(`${process_.name} (pid ${process_.pid}) ended: ${why}; its log: ${launcher.logFile(process_)}`);
+      console.error(`${process_.name} (pid ${process_.pid}) ended: ${why}; its log: ${process_.logFile}`);
       if (launcher.processes.every((p) => !p.running)) failed?.();
     },
   });

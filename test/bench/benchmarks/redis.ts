@@ -1,9 +1,7 @@
-import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../../support/free-ports.js';
-import { RespClient } from '../../support/resp-client.js';
-import { untilTrue } from '../../support/until-true.js';
+import { startProcess } from '../../support/test-process.js';
 import type { Benchmark, Contender, Sample } from '../bench.js';
 import { findOnPath, measuringCpu, stopAll } from '../processes.js';
 import { runRedisBenchmark, type RedisLoad } from '../redis-benchmark.js';
@@ -71,17 +69,8 @@ export const startSyncedRedis = async (
   const dir = join(directory, 'redis');
   mkdirSync(dir, { recursive: true });
   const options = ['--port', port, '--dir', dir, '--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
-  const child = spawn(binary, options.map(String), { stdio: 'ignore' });
   // redis-benchmark would retry for ever while the server does not listen yet.
-  const isThere = (): Promise<boolean> =>
-    RespClient.connect(port).then(
-      (client) => {
-        client.close();
-        return true;
-      },
-      () => false,
-    );
-  await untilTrue('Redis', isThere);
+  const { child } = await startProcess([binary, ...options.map(String)], port);
   return { port, pid: child.pid!, stop: () => stopAll([child]) };
 };
 

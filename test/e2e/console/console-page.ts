@@ -1,4 +1,3 @@
-import { spawn, type ChildProcess } from 'node:child_process';
 import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
@@ -6,8 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect } from '@jest/globals';
 import { chromium, type Browser, type Page } from 'playwright-core';
-import { reservePorts } from '../../support/free-ports.js';
-import { untilTrue } from '../../support/until-true.js';
+import { startNodeProcess } from '../../support/test-process.js';
 
 const BROWSERS = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
 
@@ -70,27 +68,17 @@ export interface Console {
 /** Starts one node and one browser for all tests of a file. */
 export const startConsole = async (): Promise<Console> => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-console-'));
-  const ports = await reservePorts(1);
-  const url = `http://127.0.0.1:${ports.basePort}`;
-  const options = {
-    'data-dir': directory,
-    'base-port': String(ports.basePort),
-    'log-level': 'error',
-    topics: 'orders:4',
-  };
-  const args = [PROGRAM, ...Object.entries(options).flatMap(([name, value]) => [`--${name}`, value])];
+  const options = ['--data-dir', directory, '--log-level', 'error', '--topics', 'orders:4'];
   // The environment is empty, so that the tests' variables do not configure the node.
-  const node: ChildProcess = spawn(process.execPath, args, { env: {}, stdio: ['ignore', 'ignore', 'inherit'] });
-  const ended = new Promise((resolve) => node.once('exit', resolve));
+  const node = await startNodeProcess([PROGRAM, ...options], { env: {} });
+  const { url } = node;
   let browser: Browser | null = null;
   const stop = async (): Promise<void> => {
     // A route's handler that is still waiting for the node would fail when the browser closes.
     for (const page of browser?.contexts().flatMap((context) => context.pages()) ?? [])
       await page.unrouteAll({ behavior: 'ignoreErrors' });
     await browser?.close();
-    node.kill('SIGTERM');
-    await ended;
-    ports.release();
+    await node.stop();
     rmSync(directory, { recursive: true, force: true });
   };
   try {
@@ -99,8 +87,6 @@ export const startConsole = async (): Promise<Console> => {
       args: ['--no-sandbox', '--disable-gpu'],
       timeout: ACTION_TIMEOUT_MS,
     });
-    const isReady = async (): Promise<boolean> => (await fetch(`${url}/readyz`).catch(() => null))?.ok ?? false;
-    await untilTrue('the node to be ready', isReady, ACTION_TIMEOUT_MS);
     const complaints: string[] = [];
     const page = await browser.newPage();
     page.setDefaultTimeout(ACTION_TIMEOUT_MS);

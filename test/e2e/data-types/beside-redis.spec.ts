@@ -1,41 +1,26 @@
 import { deepStrictEqual } from 'node:assert/strict';
-import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, test } from '@jest/globals';
 import fc from 'fast-check';
 import { BUILT_IN_TYPES } from '#views';
 import type { Result } from '#wire';
 import { TypedEntry } from '../../../libs/views/src/testing/index.js';
 import { RespClient, type Reply } from '../../support/resp-client.js';
+import { startRealRedis, type RealRedis } from '../redis/support/real-redis.js';
 
 const hasRedisServer = spawnSync('redis-server', ['--version']).status === 0;
 if (!hasRedisServer) process.stderr.write('redis-server is not installed: data types are not compared with it\n');
 
-let directory: string;
-let server: ChildProcess;
+let server: RealRedis | undefined;
 let redis: RespClient;
 beforeAll(async () => {
   if (!hasRedisServer) return;
-  directory = mkdtempSync(join(tmpdir(), 'tideline-redis-'));
-  const path = join(directory, 'socket');
-  server = spawn('redis-server', ['--port', '0', '--unixsocket', path, '--save', '', '--dir', directory]);
-  await new Promise<void>((resolve, reject) => {
-    server.once('exit', () => reject(new Error('redis-server did not start')));
-    server.stdout!.on('data', (text: Buffer) => {
-      if (text.includes('ready to accept connections')) resolve();
-    });
-  });
-  redis = await RespClient.connect(path);
+  server = await startRealRedis();
+  redis = await RespClient.connect(server.socket);
 });
 afterAll(async () => {
-  if (!hasRedisServer) return;
-  redis.close();
-  const ended = new Promise((resolve) => server.once('exit', resolve));
-  server.kill();
-  await ended;
-  rmSync(directory, { recursive: true });
+  redis?.close();
+  await server?.stop();
 });
 
 /** Converts a result to its RESP2 reply. */

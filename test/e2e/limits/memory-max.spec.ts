@@ -117,7 +117,7 @@ describe.each([
     await untilTrue('the problem', async () => (await problems()).some(({ code }) => code === 'memory-full'));
     const { detail } = (await problems()).find(({ code }) => code === 'memory-full')!;
     expect(Number(/(\d+) %/.exec(detail)![1])).toBeGreaterThanOrEqual(200);
-    const logs = cluster.launcher.processes.map((process) => readFileSync(cluster.launcher.logFile(process), 'utf8'));
+    const logs = cluster.launcher.processes.map((process) => readFileSync(process.logFile, 'utf8'));
     expect(logs.join('')).toMatch(/writes that would grow them are refused/);
   });
 

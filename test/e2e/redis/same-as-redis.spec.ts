@@ -1,14 +1,10 @@
-import { spawn, type ChildProcess } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { untilTrue } from '../../support/until-true.js';
 import type { TestGateway } from '../support/test-gateway.js';
 import { luaScript } from './support/lua-scripts.js';
 import { hasProgram } from './support/redis-program.js';
 import { RawRedis, encodeCommand } from './support/raw-redis.js';
+import { startRealRedis, type RealRedis } from './support/real-redis.js';
 import { startRedisGateway } from './support/redis-gateway.js';
 
 /** Generators of command arguments. Most of the values are valid for their key. */
@@ -200,26 +196,14 @@ const commandsOf = (grammar: Grammar): fc.Arbitrary<string[][]> =>
 
 (hasProgram('redis-server') ? describe : describe.skip)('the replies equal those of a real Redis', () => {
   let gateway: TestGateway;
-  let peer: ChildProcess;
-  let directory: string;
-  let socket: string;
+  let peer: RealRedis;
   beforeAll(async () => {
+    peer = await startRealRedis();
     gateway = await startRedisGateway();
-    directory = mkdtempSync(join(tmpdir(), 'tideline-redis-'));
-    socket = join(directory, 'socket');
-    peer = spawn('redis-server', ['--port', '0', '--unixsocket', socket, '--save', '', '--dir', directory]);
-    await untilTrue('the Redis', async () => {
-      const connection = await RawRedis.connect(socket).catch(() => null);
-      connection?.close();
-      return connection !== null;
-    });
   });
   afterAll(async () => {
-    await gateway.stop();
-    const ended = new Promise((resolve) => peer.once('exit', resolve));
-    peer.kill();
-    await ended;
-    rmSync(directory, { recursive: true });
+    await gateway?.stop();
+    await peer?.stop();
   });
 
   test.each([
@@ -230,7 +214,7 @@ const commandsOf = (grammar: Grammar): fc.Arbitrary<string[][]> =>
     ['scripts', scripts, 2],
     ['sorted entries', sorting, 2],
   ])('for commands on %s (row %#)', async (_what, grammar, version) => {
-    const [tideline, redis] = await Promise.all([RawRedis.connect(gateway.respPort), RawRedis.connect(socket)]);
+    const [tideline, redis] = await Promise.all([RawRedis.connect(gateway.respPort), RawRedis.connect(peer.socket)]);
     for (const each of [tideline, redis]) await each.command('HELLO', version);
     await fc.assert(
       fc.asyncProperty(commandsOf(grammar), async (commands) => {
@@ -252,7 +236,7 @@ const commandsOf = (grammar: Grammar): fc.Arbitrary<string[][]> =>
   });
 
   test("for scripts that use Lua's libraries, with the texts of their errors", async () => {
-    const clients = await Promise.all([RawRedis.connect(gateway.respPort), RawRedis.connect(socket)]);
+    const clients = await Promise.all([RawRedis.connect(gateway.respPort), RawRedis.connect(peer.socket)]);
     const scripts = fc.sample(luaScript, 1000);
     const answers = async (client: RawRedis): Promise<string[]> => {
       await client.command('FLUSHALL');

@@ -1,10 +1,9 @@
-import { spawn, type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SERVERS, SERVER_NODE_FLAGS } from '../../../apps/cli/src/cluster-launcher.js';
+import { SERVERS, SERVER_NODE_FLAGS, isReadyAt } from '../../../apps/cli/src/cluster-launcher.js';
 import { reservePorts, type ReservedPorts } from '../../support/free-ports.js';
+import { TestProcess } from '../../support/test-process.js';
 import { untilTrue } from '../../support/until-true.js';
 
 export const MIB = 1024 * 1024;
@@ -15,8 +14,7 @@ const CAPPED = ['--max-old-space-size=512', `--import=data:text/javascript,proce
 
 /** A standalone process with the default options of a small container, and a limit on open files. It needs Linux's /proc. */
 export class CappedNode {
-  output = '';
-  private child!: ChildProcess;
+  private process!: TestProcess;
   private readonly scratch = mkdtempSync(join(tmpdir(), 'tideline-limits-'));
   readonly directory = join(this.scratch, 'data');
 
@@ -36,25 +34,29 @@ export class CappedNode {
     return { http, native: http + 1, nest: http + 2, redis: http + 3, grpc: http + 4, kafka: http + 5 };
   }
 
+  get output(): string {
+    return this.process.output;
+  }
+
   get isRunning(): boolean {
-    return this.child.exitCode === null && this.child.signalCode === null;
+    return this.process.running;
   }
 
   get openFiles(): number {
-    return readdirSync(`/proc/${this.child.pid}/fd`).length;
+    return readdirSync(`/proc/${this.process.child.pid}/fd`).length;
   }
 
   /** Returns the most resident memory since the last call. */
   takePeakBytes(): number {
-    const [, kib] = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${this.child.pid}/status`, 'latin1'))!;
-    writeFileSync(`/proc/${this.child.pid}/clear_refs`, '5');
+    const [, kib] = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${this.process.child.pid}/status`, 'latin1'))!;
+    writeFileSync(`/proc/${this.process.child.pid}/clear_refs`, '5');
     return Number(kib) * 1024;
   }
 
   /** Resolves with the number of live objects of each class, from a heap snapshot. */
   async liveObjects(): Promise<ReadonlyMap<string, number>> {
     const written = () => readdirSync(this.scratch).find((name) => name.endsWith('.heapsnapshot'));
-    this.child.kill('SIGUSR2');
+    this.process.child.kill('SIGUSR2');
     await untilTrue('a heap snapshot', async () => written() !== undefined, 120_000);
     // The process answers again when the file is complete.
     await this.rest('/livez');
@@ -80,17 +82,17 @@ export class CappedNode {
   }
 
   async restart(): Promise<void> {
-    await this.kill();
+    await this.process.stop('SIGKILL');
     await this.launch();
   }
 
   /** @throws (rejects) if the node has ended by itself */
   async stop(): Promise<void> {
     const hasEnded = !this.isRunning;
-    await this.kill();
+    await this.process.stop('SIGKILL');
     this.ports.release();
     rmSync(this.scratch, { recursive: true, force: true });
-    if (hasEnded) throw new Error(`the node has ended: ${this.output.slice(-2000)}`);
+    if (hasEnded) throw new Error(`the node has ended: ${this.process.lastLines()}`);
   }
 
   private async launch(): Promise<void> {
@@ -104,24 +106,8 @@ export class CappedNode {
       main,
       ...options,
     ];
-    this.child = spawn('sh', ['-c', `ulimit -n ${this.filesMax} && exec "$@"`, 'sh', ...command], {
-      cwd: this.scratch,
-    });
-    for (const stream of [this.child.stdout!, this.child.stderr!])
-      stream.on('data', (chunk: Buffer) => (this.output += chunk.toString()));
-    const isReady = async (): Promise<boolean> => {
-      if (!this.isRunning) throw new Error(`the node has ended: ${this.output}`);
-      return this.rest('/readyz').then(
-        ({ ok }) => ok,
-        () => false,
-      );
-    };
-    await untilTrue('the node', isReady, 120_000);
-  }
-
-  private async kill(): Promise<void> {
-    if (!this.isRunning) return;
-    this.child.kill('SIGKILL');
-    await once(this.child, 'exit');
+    const limited = ['sh', '-c', `ulimit -n ${this.filesMax} && exec "$@"`, 'sh', ...command];
+    this.process = new TestProcess(limited, { name: 'the node', cwd: this.scratch });
+    await this.process.until(() => isReadyAt(`http://127.0.0.1:${this.port.http}`));
   }
 }

@@ -1,4 +1,4 @@
-import { execFile, spawn, type ChildProcess } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { ClientProxyFactory, Transport } from '@nestjs/microservices';
 import { TidelineClient, isTidelineError } from '#client';
 import { firstValueFrom, take, toArray } from 'rxjs';
-import { reservePorts, type ReservedPorts } from '../../support/free-ports.js';
+import { startNodeProcess, type NodeProcess } from '../../support/test-process.js';
 import { untilTrue } from '../../support/until-true.js';
 
 /**
@@ -16,18 +16,15 @@ import { untilTrue } from '../../support/until-true.js';
  */
 describe('a program written against release 0.1.0', () => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-surface-'));
-  let ports: ReservedPorts;
-  let node: ChildProcess;
+  let node: NodeProcess;
   let client: TidelineClient;
 
   beforeAll(async () => {
-    ports = await reservePorts(1);
     writeFileSync(join(directory, 'tideline.yaml'), 'logLevel: warn\nsnapshotIntervalMs: 10m\n');
     // One option of each kind: a path, a port, a duration, a size, a choice, a list, a flag.
     const options = {
       config: join(directory, 'tideline.yaml'),
       'data-dir': join(directory, 'data'),
-      'base-port': String(ports.basePort),
       'election-timeout-ms': '800ms',
       'segment-bytes': '32MiB',
       durability: 'os',
@@ -39,29 +36,17 @@ describe('a program written against release 0.1.0', () => {
     };
     const argv = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]);
     const env = { ...process.env, TIDELINE_LOG_FORMAT: 'json' };
-    node = spawn('node', ['apps/cli/bin/tideline.cjs', 'start', ...argv], { stdio: 'ignore', env });
-    await untilTrue(
-      'the node to be ready',
-      () =>
-        fetch(`${url()}/readyz`).then(
-          ({ ok }) => ok,
-          () => false,
-        ),
-      60_000,
-    );
-    client = await TidelineClient.connect({ addresses: [`127.0.0.1:${ports.basePort + 1}`] });
+    node = await startNodeProcess(['apps/cli/bin/tideline.cjs', 'start', ...argv], { env });
+    client = await TidelineClient.connect({ addresses: [`127.0.0.1:${node.basePort + 1}`] });
   }, 90_000);
 
   afterAll(async () => {
     await client?.close();
-    const ended = new Promise((resolve) => node.once('exit', resolve));
-    node.kill('SIGTERM');
-    await ended;
-    ports.release();
+    await node?.stop();
     rmSync(directory, { recursive: true, force: true });
   }, 30_000);
 
-  const url = (): string => `http://127.0.0.1:${ports.basePort}`;
+  const url = (): string => `http://127.0.0.1:${node.basePort}`;
   const ask = async (
     method: string,
     path: string,
@@ -233,7 +218,7 @@ describe('a program written against release 0.1.0', () => {
   });
 
   test('uses the stock client of Nest', async () => {
-    const nest = ClientProxyFactory.create({ transport: Transport.TCP, options: { port: ports.basePort + 2 } });
+    const nest = ClientProxyFactory.create({ transport: Transport.TCP, options: { port: node.basePort + 2 } });
     const send = (cmd: string, payload: object): Promise<unknown> => firstValueFrom(nest.send({ cmd }, payload));
     expect(await send('set', { key: 'nest', value: 'Ada', ttl: '30s' })).toMatchObject({ partition: 0 });
     expect(await send('get', { key: 'nest' })).toMatchObject({ key: 'nest', value: 'Ada' });
@@ -260,7 +245,7 @@ describe('a program written against release 0.1.0', () => {
 
   test('uses the command line', async () => {
     const tideline = async (...args: string[]): Promise<string> => {
-      const address = ['--address', `127.0.0.1:${ports.basePort + 1}`];
+      const address = ['--address', `127.0.0.1:${node.basePort + 1}`];
       return (await promisify(execFile)('node', ['apps/cli/bin/tideline.cjs', ...address, ...args])).stdout;
     };
     await tideline('topic', 'create', 'shell', '--partitions', '1', '--retention', '7d,1GiB');

@@ -1,11 +1,10 @@
-import { execFile, spawn, type ChildProcess } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { reservePorts, type ReservedPorts } from '../../support/free-ports.js';
-import { untilTrue } from '../../support/until-true.js';
+import { startNodeProcess, type NodeProcess } from '../../support/test-process.js';
 import { unpack } from '../release-node.js';
 import { AFTER_THE_SNAPSHOT, ENTRIES, PASSWORD, USER } from './contents.js';
 
@@ -14,11 +13,10 @@ const STORED = 'test/releases/0.1.0/stored';
 /** The folder was left by a node that was killed, and lies elsewhere than where it was written. */
 describe('a data folder of release 0.1.0', () => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-0.1.0-'));
-  let ports: ReservedPorts;
-  let node: ChildProcess;
+  let node: NodeProcess;
   const authorization = `Basic ${Buffer.from(`${USER}:${PASSWORD}`).toString('base64')}`;
   const ask = (path: string, body?: object): Promise<Response> =>
-    fetch(`http://127.0.0.1:${ports.basePort}${path}`, {
+    fetch(`http://127.0.0.1:${node.basePort}${path}`, {
       method: body ? 'POST' : 'GET',
       headers: { authorization, ...(body && { 'content-type': 'application/json' }) },
       body: body && JSON.stringify(body),
@@ -32,25 +30,12 @@ describe('a data folder of release 0.1.0', () => {
 
   beforeAll(async () => {
     unpack(STORED, directory);
-    ports = await reservePorts(1);
-    const options = ['--data-dir', join(directory, 'folder'), '--base-port', String(ports.basePort)];
-    node = spawn('node', ['dist/test/releases/0.1.0/node.js', ...options, '--log-level', 'warn'], { stdio: 'ignore' });
-    await untilTrue(
-      'the node to be ready',
-      () =>
-        ask('/readyz').then(
-          ({ ok }) => ok,
-          () => false,
-        ),
-      60_000,
-    );
+    const options = ['--data-dir', join(directory, 'folder'), '--log-level', 'warn'];
+    node = await startNodeProcess(['dist/test/releases/0.1.0/node.js', ...options]);
   }, 90_000);
 
   afterAll(async () => {
-    const ended = new Promise((resolve) => node.once('exit', resolve));
-    node.kill('SIGTERM');
-    await ended;
-    ports.release();
+    await node?.stop();
     rmSync(directory, { recursive: true, force: true });
   }, 30_000);
 
@@ -90,13 +75,13 @@ describe('a data folder of release 0.1.0', () => {
   });
 
   test('knows its users', async () => {
-    expect((await fetch(`http://127.0.0.1:${ports.basePort}/v1/views/default/entries/text`)).status).toBe(401);
+    expect((await fetch(`http://127.0.0.1:${node.basePort}/v1/views/default/entries/text`)).status).toBe(401);
     expect(await answer('/v1/users')).toMatchObject({ users: [{ name: USER, allow: ['admin'] }] });
   });
 
   test('takes writes, and the export of that release', async () => {
     await answer('/v1/topics', { name: 'restored' });
-    const address = ['--address', `127.0.0.1:${ports.basePort + 1}`];
+    const address = ['--address', `127.0.0.1:${node.basePort + 1}`];
     const command = [...address, 'import', join(directory, 'default.view'), '--view', 'restored'];
     const env = { ...process.env, TIDELINE_USER: USER, TIDELINE_PASSWORD: PASSWORD };
     await promisify(execFile)('node', ['apps/cli/bin/tideline.cjs', ...command], { env });
