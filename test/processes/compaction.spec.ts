@@ -50,7 +50,6 @@ describe.each([
     });
     client = await TidelineClient.connect({ addresses: cluster.addresses });
     kafka = await RawKafka.connect(portOf('kafka'));
-    await untilTrue('the level', async () => (await client.describe()).level >= 5);
   }, 120_000);
   afterAll(async () => {
     await client.close();

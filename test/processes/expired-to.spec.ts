@@ -62,7 +62,6 @@ describe('expiredTo on three nodes', () => {
   beforeAll(async () => {
     writeFileSync(join(folder, 'password'), PASSWORD);
     cluster = await startRealCluster({ given: { 'admin-password-file': join(folder, 'password') } });
-    await untilTrue('the cluster to have its level', async () => (await ask('GET', '/cluster')).level >= 5);
     await create('left', { partitions: 2 });
     await create('carts', { partitions: 3, expiredTo: 'left', view: { archive: true } });
   }, 90_000);
@@ -161,8 +160,7 @@ describe('expiredTo on three nodes', () => {
 test('a split cluster delivers each entry once, although its materializer restarts', async () => {
   const cluster = await startRealCluster({ nodes: 1, split: true });
   try {
-    const { ask, create, append, arrived } = restOf(() => cluster);
-    await untilTrue('the cluster to have its level', async () => (await ask('GET', '/cluster')).level >= 5);
+    const { create, append, arrived } = restOf(() => cluster);
     await create('left');
     await create('carts', { expiredTo: 'left' });
     const [first, second] = [carts('a', 20, () => 1), carts('b', 20, () => 1)];

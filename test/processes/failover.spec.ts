@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { TidelineClient } from '#client';
-import { LEVEL_OF } from '#kernel';
 import { RespClient } from '../support/resp-client.js';
 import { RunningStopwatch } from '../support/running-stopwatch.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
@@ -155,10 +154,6 @@ describe('three nodes', () => {
     const leader = await cluster.leader('default');
     const other = cluster.launcher.gateways.find((node) => node !== leader)!;
     const redis = await RespClient.connect(Number(other.httpAddress.split(':')[1]) + REDIS_PORT_OFFSET);
-    await untilTrue('all nodes to be known to take it', async () => {
-      const { level } = (await (await fetch(`http://${other.httpAddress}/v1/cluster`)).json()) as { level: number };
-      return level >= LEVEL_OF.longTransactions;
-    });
     const keys = Array.from({ length: 20 }, (_, i) => `long-${i}`);
     const valueOf = (key: string): string => key.padEnd(1_000_000, '.');
     await redis.ask(['MULTI']);

@@ -20,6 +20,7 @@ import {
 import type { MetadataFollower, MetadataLeader, NodeRecord } from '#cluster';
 import type { RoutingCommandLog } from '#command-log';
 import {
+  FIRST_PROGRAM,
   THIS_PROGRAM,
   TidelineError,
   asOffset,
@@ -256,8 +257,9 @@ export class Machine {
     const environment: LogEnvironment = { clock, scheduler, rng: rng.fork(), fs: disk, transport };
     this.logs.clear();
     const place = { fs: disk, directory: DATA, rng };
+    const { level } = world.swarm.isUpgraded ? FIRST_PROGRAM : THIS_PROGRAM;
     const directory = this.isFounder
-      ? openMemberDirectory({ ...place, nodeId: id, firstVoters: world.firstVoters })
+      ? openMemberDirectory({ ...place, nodeId: id, firstVoters: world.firstVoters, level })
       : openDataDirectory(place);
     this.directory = directory;
     this.directoryId = directory.directoryId;
@@ -330,6 +332,8 @@ export class Machine {
     });
     this.views = views;
     log.beats.views = views;
+    if (!swarm.isUpgraded)
+      commandLog.changes.subscribe((description) => world.foundingLevel.described(id, description));
     this.gateway = new GatewayServices({
       ...log.ports,
       views: new RoutingViewQuery({

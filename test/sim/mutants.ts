@@ -443,6 +443,9 @@ export const MUTANTS = {
       replace: 'this.shares !== null',
     },
   ],
+  'founded-at-level-1': [
+    { file: 'libs/cluster/src/metadata-leader.js', find: '? directory.level : 0', replace: '? 0 : 0' },
+  ],
   'moves-leave-projections': [{ file: 'libs/cluster/src/moves.js', find: ' || isFetchingViews(node)', replace: '' }],
   'extents-miss-acknowledged-writes': [
     {

@@ -24,6 +24,8 @@ export interface Swarm {
   readonly consumers: number;
   /** Redis clients that send scripts. */
   readonly scripters: number;
+  /** Whether the cluster begins at level 1, as one that an earlier release has founded. */
+  readonly isUpgraded: boolean;
   /** Whether the hosts run a projection of `things`. */
   readonly hasProjection: boolean;
   /** Whether they run derived views of `things`. */
@@ -155,6 +157,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     thinkMs: between(rng, 20, 300),
     consumers: 0,
     scripters: 0,
+    isUpgraded: false,
     hasProjection: false,
     hasDerivedViews: false,
     hasSplits: false,
@@ -265,7 +268,8 @@ const withScripts = (swarm: Swarm, rng: Rng): Swarm => ({
 const withSplits = (swarm: Swarm, rng: Rng): Swarm => {
   const maySplit = swarm.copies !== 'all' && swarm.regions === 1 && swarm.snapshotEveryMs > 0;
   const hasSplits = maySplit && swarm.everyMs.clockJump === 0 && randomChance(rng, 0.8);
-  return { ...swarm, hasSplits, hasSplitReaders: hasSplits && randomChance(rng, 0.5) };
+  const hasSplitReaders = hasSplits && randomChance(rng, 0.5);
+  return { ...swarm, hasSplits, hasSplitReaders, isUpgraded: randomChance(rng, 0.25) };
 };
 
 /** Adds the faults and settings that a mutant needs to show. */
@@ -409,6 +413,8 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
     case 'accepted-misses-projection':
     case 'outcomes-not-in-snapshot':
       return { ...more('kill'), hasProjection: true, snapshotEveryMs: 1500, thinkMs: 30 };
+    case 'founded-at-level-1':
+      return { ...more('kill'), hasProjection: true, isUpgraded: false };
     case 'tombstone-not-kept':
     case 'tombstones-not-in-snapshot':
     case 'order-not-rebuilt':

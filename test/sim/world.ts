@@ -27,6 +27,7 @@ import { ExactlyOnceChecker } from './checkers/exactly-once.js';
 import { ProducerOrderChecker } from './checkers/producer-order.js';
 import { ExpiryChecker } from './checkers/expiry.js';
 import { ForwardedExpiriesChecker } from './checkers/forwarded-expiries.js';
+import { FoundingLevelChecker } from './checkers/founding-level.js';
 import { FreshReadsChecker, LAG_MS_MAX } from './checkers/fresh-reads.js';
 import { KeptAcknowledgementsChecker } from './checkers/kept-acknowledgements.js';
 import { KeptSuffixChecker } from './checkers/kept-suffix.js';
@@ -115,6 +116,7 @@ export class World {
   derivedViews: DerivedViewsChecker | null = null;
   readonly publishedRows = new PublishedRowsChecker(this);
   readonly sameOutcomes = new SameOutcomesChecker();
+  readonly foundingLevel = new FoundingLevelChecker();
   readonly durableReads = new DurableReadsChecker();
   readonly freshReads = new FreshReadsChecker();
   readonly monotonicReads = new MonotonicReadsChecker();
@@ -386,6 +388,7 @@ export class World {
       this.checkProjection(machine);
     }
     this.checkMonotonicReads();
+    this.foundingLevel.check();
     if (this.swarm.hasDerivedViews) (this.derivedViews ??= new DerivedViewsChecker(this, this.rng.fork())).sample();
     this.queue.after(SAMPLE_MS, 0, () => this.sample());
   }
@@ -393,6 +396,7 @@ export class World {
   private checkProjection({ id, views }: Machine): void {
     for (const hosted of views?.hosted.projected.serving(OFFSET_SUMS)?.partitions ?? []) {
       if (!hosted?.projection) continue;
+      if (!this.swarm.isUpgraded) this.foundingLevel.projected(id, hosted.projection);
       this.sameOutcomes.projected(id, this.references.get(this.things[hosted.partition].group)!, hosted.projection);
     }
   }

@@ -12,18 +12,24 @@ describe('new nodes', () => {
   let network: MemoryNetwork;
   let cleanups: (() => Promise<void>)[];
   let lastId: number;
+  let levels: Record<string, number>;
   beforeEach(() => {
     network = new MemoryNetwork({ clock: systemClock, scheduler: systemScheduler, rng: new SeededRng(7) });
     cleanups = [];
     lastId = 10;
+    levels = {};
   });
   afterEach(async () => {
     for (const close of cleanups) await close();
   });
 
   /** Starts machine `name` with an empty disk. Resolves when it is a node of a cluster and answers as one. */
-  const start = async (name: string, join: readonly string[]): Promise<Membership> => {
-    const transport = network.transport(name);
+  const start = async (name: string, join: readonly string[], program = THIS_PROGRAM): Promise<Membership> => {
+    const own = network.transport(name);
+    const transport: typeof own = Object.assign(Object.create(own), {
+      listen: (...[at, hello, ...rest]: Parameters<typeof own.listen>) =>
+        own.listen(at, { ...hello, program }, ...rest),
+    });
     const rng = new SeededRng(name.charCodeAt(0));
     const directory = openDataDirectory({ fs: new MemoryFileSystem(), directory: 'data', rng });
     const { directoryId } = directory;
@@ -33,7 +39,7 @@ describe('new nodes', () => {
       directory,
       join: join.map((each) => `${each}:7410`),
       listen,
-      newcomer: { directory: directoryId, addresses, region: '', zone: name, holds: ['log'], program: THIS_PROGRAM },
+      newcomer: { directory: directoryId, addresses, region: '', zone: name, holds: ['log'], program },
       transport,
       clock: systemClock,
       scheduler: systemScheduler,
@@ -41,6 +47,7 @@ describe('new nodes', () => {
       isShared: async () => false,
       say: () => undefined,
     });
+    levels[name] = directory.level;
     const membership = directory.membership!;
     const { nodeId, clusterId } = membership;
     const describeCluster = async () => ({
@@ -52,8 +59,10 @@ describe('new nodes', () => {
       level: THIS_PROGRAM.level,
       topics: [],
     });
-    const admit = async ({ directory: id }: Newcomer): Promise<Admission> =>
-      admissionOf(membership.founders.get(id) ?? asNodeId(++lastId), membership);
+    const admit = async ({ directory: id }: Newcomer): Promise<Admission> => ({
+      ...admissionOf(membership.founders.get(id) ?? asNodeId(++lastId), membership),
+      ...(membership.founders.has(id) && { level: directory.level }),
+    });
     const controller = { describe: describeCluster, join: admit };
     const hello = { nodeId, clusterId, service: 'log', software: 'spec', addresses, directory: directoryId };
     const node = { id: nodeId, controller, describe: describeCluster } as unknown as LogNode;
@@ -75,6 +84,15 @@ describe('new nodes', () => {
       expect([...founders.values()]).toEqual([1, 2, 3]);
     }
   });
+
+  test.each([THIS_PROGRAM, { version: '0.3.0', level: 5 }])(
+    'found their cluster at the level that all of them understand, if the last runs $version',
+    async (last) => {
+      const list = ['a', 'b', 'c'];
+      await Promise.all([start('a', list), start('b', list), start('c', list, last)]);
+      expect(levels).toMatchObject({ a: last.level, b: last.level });
+    },
+  );
 
   test('join the listed node that already has a cluster', async () => {
     const { clusterId } = await start('c', []);

@@ -1,9 +1,9 @@
 import { decideEntry, foundersOf, membershipOf, votersAmong, type Neighbour } from '#cluster';
 import { RemoteLogNodeDirectory, RoutingCommandLog } from '#command-log';
-import { NO_NODE, TidelineError, toTidelineError, type Clock, type Rng, type Scheduler } from '#kernel';
+import { FIRST_PROGRAM, NO_NODE, TidelineError, toTidelineError, type Clock, type Rng, type Scheduler } from '#kernel';
 import type { ConnectionHandler, Hello, Transport } from '#net';
 import type { DataDirectory, Membership } from '#storage';
-import type { Newcomer } from '#wire';
+import type { Admission, Newcomer } from '#wire';
 
 /** Time between two rounds of asking all addresses. */
 const ROUND_MS = 100;
@@ -39,7 +39,7 @@ const NOT_READY: ConnectionHandler = {
 export const enterCluster = async (options: EnterClusterOptions): Promise<void> => {
   const { directory, join, listen, newcomer, transport, say } = options;
   if (join.length === 0) {
-    directory.enter(founded([directory.directoryId], options));
+    directory.enter(founded([directory.directoryId], options), newcomer.program.level);
     return;
   }
   const hello: Hello = {
@@ -59,7 +59,7 @@ export const enterCluster = async (options: EnterClusterOptions): Promise<void> 
       const entry = decideEntry(directory.directoryId, neighbours);
       let problem = '';
       if (entry.kind === 'found') {
-        directory.enter(founded(entry.founders, options));
+        directory.enter(founded(entry.founders, options), Math.min(...neighbours.map(({ level }) => level)));
         return;
       }
       if (entry.kind === 'wait') {
@@ -67,7 +67,8 @@ export const enterCluster = async (options: EnterClusterOptions): Promise<void> 
         problem = `waiting to join a cluster: ${entry.reason}${why ? `: ${why.message}${hintFor(why)}` : ''}`;
       } else {
         try {
-          directory.enter(await admitted(entry.address, options, hello));
+          const admission = await admitted(entry.address, options, hello);
+          directory.enter(membershipOf(admission), admission.level);
           return;
         } catch (thrown) {
           const error = toTidelineError(thrown);
@@ -103,6 +104,8 @@ const hintFor = ({ message }: TidelineError): string =>
     : '';
 
 interface Greeted extends Neighbour {
+  /** The highest level that both this node and the neighbour understand. */
+  readonly level: number;
   /** Why the address did not answer. */
   readonly error: TidelineError | null;
 }
@@ -113,20 +116,21 @@ const greet = async (address: string, options: EnterClusterOptions, hello: Hello
   try {
     const connection = await transport.connect(address, hello, null, { timeoutMs: CONNECT_TIMEOUT_MS });
     const { directory = '', clusterId } = connection.remote;
+    const { level } = connection;
     connection.close();
-    return { address, hello: { directory, clusterId }, isShared, error: null };
+    return { address, hello: { directory, clusterId }, isShared, level, error: null };
   } catch (thrown) {
-    return { address, hello: null, isShared, error: toTidelineError(thrown) };
+    return { address, hello: null, isShared, level: FIRST_PROGRAM.level, error: toTidelineError(thrown) };
   }
 };
 
 /** Requests admission through the member at `address`, which forwards the request to the leader of group 0 or names that leader. */
-const admitted = async (address: string, options: EnterClusterOptions, hello: Hello): Promise<Membership> => {
+const admitted = async (address: string, options: EnterClusterOptions, hello: Hello): Promise<Admission> => {
   const { transport, clock, rng, scheduler, newcomer } = options;
   const directory = new RemoteLogNodeDirectory({ transport, hello, seeds: [address] });
   const log = new RoutingCommandLog({ directory, clock, rng, scheduler });
   try {
-    return membershipOf(await log.controller.join(newcomer));
+    return await log.controller.join(newcomer);
   } finally {
     await log.close();
   }

@@ -302,7 +302,8 @@ export class LocalLogNode implements LogNode, LocalNode {
       metadataOffset: metadata?.offset ?? NO_OFFSET,
       nextGroup: metadata?.nextGroup ?? asGroupId(1),
       nodes: this.options.nodes(),
-      level: metadata?.members.level ?? FIRST_PROGRAM.level,
+      // A node that has not read its metadata yet knows the level from its last run.
+      level: metadata?.topics.size ? metadata.members.level : (follower?.parts.directory.level ?? FIRST_PROGRAM.level),
       topics: metadata ? [...metadata.topics.values()].map((topic) => this.describeTopic(topic, metadata)) : [],
     });
   }

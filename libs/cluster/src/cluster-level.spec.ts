@@ -13,7 +13,10 @@ class MixedCluster {
   readonly outdated: NodeId[] = [];
   private readonly nodes: ReadonlyMap<NodeId, MetadataNode>;
 
-  constructor(readonly programs: Program[]) {
+  constructor(
+    readonly programs: Program[],
+    foundedAt = FIRST_PROGRAM.level,
+  ) {
     this.cluster = new ReplicaCluster({ groups: [0], nodes: programs.length });
     const run = (machine: ClusterMachine, i: number): MetadataNode =>
       new MetadataNode(this.cluster, machine, {
@@ -21,6 +24,7 @@ class MixedCluster {
         onOutdated: () => this.outdated.push(machine.id),
       });
     this.nodes = new Map(this.cluster.machines.map((machine, i) => [machine.id, run(machine, i)]));
+    for (const { follower } of this.nodes.values()) follower.parts.directory.noteLevel(foundedAt);
   }
 
   get leading(): MetadataNode {
@@ -72,6 +76,24 @@ describe('the feature level of a cluster', () => {
     leader.ensureTopics([{ name: 'orders' }]);
     mixed.cluster.time.runUntil(() => metadata.topics.size > 0);
     expect(mixed.levels).toEqual([THIS_PROGRAM.level]);
+  });
+
+  test("is the founders' level before the first topic, although no node has sent a beat", async () => {
+    mixed = new MixedCluster([THIS_PROGRAM, THIS_PROGRAM, THIS_PROGRAM], THIS_PROGRAM.level);
+    const { leader, metadata, follower } = mixed.leading;
+    leader.ensureTopics([{ name: 'orders' }]);
+    mixed.cluster.time.runUntil(() => metadata.topics.size > 0);
+    expect(metadata.members.level).toBe(THIS_PROGRAM.level);
+    const founder = { ...beatOf(1), directory: follower.parts.directory.directoryId };
+    expect(await leader.join(founder)).toMatchObject({ level: THIS_PROGRAM.level });
+  });
+
+  test('is not raised by what a directory has noted once a node is recorded', async () => {
+    mixed = new MixedCluster([THIS_PROGRAM, THIS_PROGRAM, FIRST_PROGRAM]);
+    await mixed.beatFor(3);
+    mixed.leading.follower.parts.directory.noteLevel(THIS_PROGRAM.level);
+    await mixed.beatFor(3);
+    expect(mixed.levels).toEqual([1, 1, 1]);
   });
 
   test('rejects nodes whose version does not support it, and names the version to start', async () => {

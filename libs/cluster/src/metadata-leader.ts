@@ -441,7 +441,7 @@ export class MetadataLeader implements SplitLeader {
     const { directory, holds, program } = newcomer;
     const membership = this.parts.directory.membership!;
     const founder = membership.founders.get(directory);
-    if (founder !== undefined) return admissionOf(founder, membership);
+    if (founder !== undefined) return { ...admissionOf(founder, membership), level: this.parts.directory.level };
     const { members } = this.metadata;
     await this.commit(() => {
       const outdated = outdatedProgram(program, members);
@@ -471,10 +471,14 @@ export class MetadataLeader implements SplitLeader {
     return decideMembers(this.membersNow, { newcomers, wallMs: this.parts.clock.wallMs() }).map(recordOfNode);
   }
 
-  /** Raises the cluster's level. This command runs first, so that a cluster of one node has its level before its first topic. */
+  /**
+   * Raises the cluster's level. This command runs first, so the level on which the founders have agreed is the first record, and whoever
+   * knows a topic knows the level. That agreement holds only until a node is recorded, which may be one of an earlier release.
+   */
   private levelCommand(): Command | null {
-    const { node, program } = this.parts;
-    const level = decideLevel(this.membersNow, { id: node.nodeId, program });
+    const { node, program, directory } = this.parts;
+    const founded = this.metadata.members.nodes.size === 0 ? directory.level : 0;
+    const level = Math.max(founded, decideLevel(this.membersNow, { id: node.nodeId, program }));
     if (level <= this.metadata.members.level) return null;
     return { decide: () => [recordOf(LEVEL_KEY, { level })], done: () => undefined };
   }

@@ -60,6 +60,12 @@ const differOnlyInOffsets = (one: unknown, other: unknown): boolean => {
   );
 };
 
+/** Returns the description with the parts of another that come from the metadata. The level always goes with the topics. */
+const withMetadataOf = (
+  description: ClusterDescription,
+  { metadataOffset, nextGroup, topics, level }: ClusterDescription,
+): ClusterDescription => ({ ...description, metadataOffset, nextGroup, topics, level });
+
 export const spansRegions = ({ nodes }: ClusterDescription): boolean =>
   nodes.some(({ region }) => region !== nodes[0].region);
 
@@ -225,13 +231,13 @@ export class ClusterMap {
     this.learn(otherDescription);
   }
 
-  /** Applies a description. Its topics are ignored if the describing node is behind in the metadata. */
+  /** Applies a description. Its topics and its level are ignored if the describing node is behind in the metadata. */
   private learn(received: ClusterDescription): void {
     if (this.closed) return;
     this.learnLeaders(received);
-    const { metadataOffset, nextGroup, topics } =
-      received.metadataOffset < this.known.metadataOffset ? this.known : received;
-    const description = { ...received, metadataOffset, nextGroup, topics };
+    const description =
+      received.metadataOffset < this.known.metadataOffset ? withMetadataOf(received, this.known) : received;
+    const { topics } = description;
     this.known = description;
     const logTopics = topics.map((topic) => logTopicOf(description.clusterId, topic));
     this.described = new Map(
@@ -244,8 +250,7 @@ export class ClusterMap {
 
   /** Takes the topics from the leader of the metadata. The nodes stay as this process sees them. */
   learnTopics(description: ClusterDescription): void {
-    const { metadataOffset, nextGroup, topics } = description;
-    this.learn(this.known === NO_CLUSTER ? description : { ...this.known, metadataOffset, nextGroup, topics });
+    this.learn(this.known === NO_CLUSTER ? description : withMetadataOf(this.known, description));
   }
 
   private others(): LogNode[] {

@@ -554,3 +554,14 @@ describe('topics', () => {
     expect(valuesIn(cluster.log('orders').batches)).toEqual(['new']);
   });
 });
+
+test('the level stays with the topics when the describing node has restarted and knows neither', async () => {
+  const { time, log, one } = setUp({ local: 0 });
+  await time.until(log.topic('orders'));
+  const known = { ...(await time.until(one.describe())), metadataOffset: asOffset(50) };
+  one.describe = async () => known;
+  await time.until(log.refresh());
+  one.describe = async () => ({ ...known, metadataOffset: NO_OFFSET, level: 1, topics: [] });
+  await time.until(log.refresh());
+  expect(log.describe()).toMatchObject({ level: THIS_PROGRAM.level, topics: [{ name: 'orders' }] });
+});

@@ -65,6 +65,8 @@ export const LEVEL_OF = {
   nodeLimits: 5,
   /** 0.3.0: the calls of a backup, and clusters that continue another one under a new id. */
   backups: 5,
+  /** 0.4.0: the admission of a founder has the level at which the cluster was founded. */
+  foundingLevel: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

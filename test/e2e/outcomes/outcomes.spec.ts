@@ -114,7 +114,6 @@ test('on one node, every reader gets the accepted writes, also of long transacti
 test('on three nodes, a node that was killed knows the outcomes from its snapshot and from the log', async () => {
   const started = await start({ nodes: 3 });
   const { launcher, client, writes } = started;
-  await untilLevel(client);
   const { leader } = (await client.describeTopic(TOPIC)).partitions[0];
   const [killed, other] = [launcher.gateways[leader - 1], launcher.gateways[leader % 3]];
   await writes.write(killed, ROUNDS);
@@ -130,7 +129,6 @@ test('on three nodes, a node that was killed knows the outcomes from its snapsho
 test('in a split cluster, the gateway gets the outcomes from a materializer', async () => {
   const started = await start({ split: true });
   const [gateway] = started.launcher.gateways;
-  await untilLevel(started.client);
   await started.writes.write(gateway, ROUNDS);
   await expectAgreement(started, gateway);
 });

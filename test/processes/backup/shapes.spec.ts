@@ -38,8 +38,6 @@ const append = (port: number, topic: string, records: object[]): Promise<unknown
   rest(port, 'POST', `/topics/${topic}/records`, { records });
 const entriesOf = async (port: number, view: string): Promise<Json[]> =>
   (await rest(port, 'GET', `/views/${view}/entries?values=true`)).entries;
-const untilLevel = (port: number): Promise<void> =>
-  untilTrue('the level', async () => (await rest(port, 'GET', '/cluster')).level >= 5);
 
 /** Waits until a topic with a short retention has lost its first segments in these directories. */
 const untilTrimmed = async (port: number, topic: string, dataDirs: readonly string[]): Promise<void> => {
@@ -71,7 +69,6 @@ test('compacted topics, compressed batches, a split topic with trimmed logs, and
   writeFileSync(views, `import { table } from 'tideline/views';\nexport const doubled = ${doubled};`);
   const [dataDir, root, restored] = range(3).map(newPath);
   const { basePort: port } = await start(dataDir, { views, topics: 'default,changes,prices' });
-  await untilLevel(port);
   await rest(port, 'PATCH', '/topics/prices', { compact: true, retention: { ms: 1000 } });
   await rest(port, 'POST', '/topics', { name: 'stock', retention: { ms: 1000 } });
   for (const topic of ['prices', 'stock'])
@@ -154,7 +151,6 @@ test('a backup through a far region is restored in another one, and its topics k
 
 /** Writes entries that only snapshots have, and one that only the archive has. */
 const fillTrimmed = async (port: number, logDirs: readonly string[]): Promise<Json[]> => {
-  await untilLevel(port);
   await rest(port, 'POST', '/topics', {
     name: 'carts',
     partitions: 2,

@@ -120,7 +120,6 @@ export const appendOrders = (port: number, from: number, count: number): Promise
 
 /** Writes through several doors: orders with a dead letter, a rejected write, Redis types in two databases, and a group's offsets. */
 export const fillShop = async (port: number): Promise<void> => {
-  await untilTrue('the level to rise', async () => (await rest(port, 'GET', '/cluster')).level >= 5);
   await appendOrders(port, 0, 60);
   await rest(port, 'POST', '/topics/orders/records', {
     records: [{ ...order(1), value: { customer: 'c1', cents: 'free' } }],

@@ -58,13 +58,6 @@ const answerOf = async <T>(what: string, call: () => Promise<T>): Promise<T> => 
   return answers[0];
 };
 
-const untilLevel = (port: number): Promise<void> =>
-  untilTrue(
-    'the level',
-    async () => (await answerOf('a status', () => rest(port, 'GET', '/cluster'))).level >= 5,
-    WAIT_MS,
-  );
-
 /** Checks that the projection and the derived views at a node agree with the entries, and returns the entries' values. */
 const agreedValues = async (port: number): Promise<number[]> => {
   const read = (view: string, key: string) =>
@@ -86,7 +79,6 @@ test('outcomes, views, expiries, Redis, a backup and a trim are right across spl
   const victim = await cluster.leader('orders');
   const { basePort: port } = processes.find((process) => process !== victim)!;
   const client = await connect(...processes.map(({ basePort }) => basePort));
-  await untilLevel(port);
   await client.createTopic('gone', { view: { kind: 'none' } });
   await client.createTopic('brief', { view: { archive: true }, expiredTo: 'gone' });
   const redis = new Redis(port + 3, '127.0.0.1');
@@ -178,7 +170,6 @@ test('a topic with replicas in another region is refused with a remedy that work
   const hasFarCopies = async (): Promise<boolean> =>
     (await client.describeTopic('default')).partitions.every(({ learners }) => learners.length > 0);
   await untilTrue('a far replica', hasFarCopies, WAIT_MS);
-  await untilLevel(home);
   await Promise.all(KEYS.map((key) => client.set('default', key, json(1))));
   const grow = () => client.alterTopic('default', { partitions: 2 });
   await expect(grow()).rejects.toThrow('first run tideline topic alter default --regions eu');

@@ -3,8 +3,6 @@ import { Redis } from 'ioredis';
 import { TidelineClient } from '#client';
 import { during, keysOf, placeOf } from '../../e2e/repartition/split-node.js';
 import { startRealCluster } from '../../support/real-cluster.js';
-import { untilTrue } from '../../support/until-true.js';
-import { rest } from '../backup/shop.js';
 
 /** The loop lasts for several slices, so that a node learns of the split between the two writes. */
 const TWO_WRITES = `
@@ -21,7 +19,6 @@ test('a script whose key moves while it runs takes effect once and whole, whiche
   const cluster = await startRealCluster({ topics: 'cache', given: { 'resp-databases': 'cache', durability: 'os' } });
   cleanups.push(cluster.stop);
   const ports = cluster.launcher.processes.map(({ basePort }) => basePort);
-  await untilTrue('the level', async () => (await rest(ports[0], 'GET', '/cluster')).level >= 5, 60_000);
   const client = await TidelineClient.connect({ addresses: [`127.0.0.1:${ports[0] + 1}`], timeoutMs: 120_000 });
   cleanups.push(() => client.close());
   const moving = keysOf(100).filter((key) => placeOf(key, 4) === 3);

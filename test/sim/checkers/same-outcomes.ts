@@ -52,7 +52,7 @@ export class SameOutcomesChecker {
     const { offset, map } = projection;
     const { mayBeOld, changeOffset, wrongFrom } = map.rule;
     if (offset > fold.offset || wrongFrom !== null) return;
-    // The founders of a cluster may apply their first records before its level has risen.
+    // An upgraded cluster may apply its first records before its level has risen.
     const oldThrough = changeOffset > 0 ? changeOffset : mayBeOld ? Infinity : 0;
     const events = [
       ...oldEventOffsets.filter((at) => at <= oldThrough),

@@ -100,8 +100,8 @@ export interface DataDirectory {
   readonly directoryId: string;
   /** Null until the node has founded or joined a cluster. */
   readonly membership: Membership | null;
-  /** Records the membership durably. It may be called only once. */
-  enter(membership: Membership): void;
+  /** Records the membership durably, and for a founder the level of its new cluster. It may be called only once. */
+  enter(membership: Membership, level?: number): void;
   /** Durably replaces the membership by one in a cluster that continues this directory's logs. */
   succeed(membership: Membership): void;
   /** The folder of this node's copy of that name. */
@@ -116,6 +116,8 @@ export interface DataDirectory {
   readonly createdUpTo: Offset;
   /** Raises `createdUpTo` durably. */
   noteCreated(upTo: Offset): void;
+  /** The cluster's level, as last recorded here. */
+  readonly level: number;
   /** Records the cluster's level durably. A program of a lower level then no longer opens the directory. */
   noteLevel(level: number): void;
   /** Nodes whose messages this node ignores, because it is about to continue without them. */
@@ -211,9 +213,9 @@ const openLocked = (
     get membership() {
       return meta.membership;
     },
-    enter: (membership) => {
+    enter: (membership, level = meta.level) => {
       assert(meta.membership === null, 'a directory belongs to one node for good');
-      write({ ...meta, membership });
+      write({ ...atLevel(meta, level), membership });
     },
     succeed: (membership) => write({ ...meta, membership, isolatedFrom: [] }),
     groupDirectory: (group, name = nodeId()) => `${directory}/${groupDirectoryName(group, name)}`,
@@ -224,8 +226,11 @@ const openLocked = (
     noteCreated: (upTo) => {
       if (upTo > meta.createdUpTo) write({ ...meta, createdUpTo: upTo });
     },
+    get level() {
+      return meta.level;
+    },
     noteLevel: (level) => {
-      if (level > meta.level) write({ ...meta, level, version: Math.max(meta.version, LEVEL_VERSION) });
+      if (level > meta.level) write(atLevel(meta, level));
     },
     get isolatedFrom() {
       return meta.isolatedFrom;
@@ -251,6 +256,9 @@ const openLocked = (
     },
   };
 };
+
+const atLevel = (meta: NodeMeta, level: number): NodeMeta =>
+  level > meta.level ? { ...meta, level, version: Math.max(meta.version, LEVEL_VERSION) } : meta;
 
 /** Creates a folder and its missing parents, durably. */
 export const createPath = (fs: FileSystem, directory: string): void => {

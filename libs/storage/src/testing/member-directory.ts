@@ -6,19 +6,22 @@ import type { FileSystem } from '../disk/file-system.js';
 export const openMemberDirectory = ({
   nodeId,
   firstVoters = [nodeId],
+  level,
   ...place
 }: {
   readonly fs: FileSystem;
   readonly directory: string;
   readonly nodeId: number;
   readonly firstVoters?: readonly number[];
+  /** The level at which the cluster was founded. Default: that of the first release. */
+  readonly level?: number;
   readonly rng?: Rng;
 }): DataDirectory => {
   const directory = openDataDirectory(place);
   if (directory.membership === null) {
     const id = asNodeId(nodeId);
     const founders = new Map<string, NodeId>([[directory.directoryId, id]]);
-    directory.enter({ nodeId: id, clusterId: 'test', firstVoters: firstVoters.map(asNodeId), founders });
+    directory.enter({ nodeId: id, clusterId: 'test', firstVoters: firstVoters.map(asNodeId), founders }, level);
   }
   return directory;
 };

@@ -228,13 +228,16 @@ const newcomer = message({
 });
 export type Newcomer = Decoded<typeof newcomer>;
 
-const admission = message({
+const membership = message({
   node: nodeId,
   clusterId: text,
   /** The first voters of group 0. */
   firstVoters: list(nodeId),
   founders: list(message({ directory: text, node: nodeId })),
 });
+
+/** Only a founder gets `level`. Any other node learns the level from the metadata. */
+const admission = joined(membership, optionalField(LEVEL_OF.foundingLevel, 'level', varint));
 export type Admission = Decoded<typeof admission>;
 
 const userChange = message({
