@@ -142,8 +142,8 @@ export class MetadataLeader implements SplitLeader {
   private next(): void {
     while (this.canDecide()) {
       this.splitter?.resume();
-      const command = this.levelCommand() ?? this.upkeepCommand() ?? this.queue.shift() ?? this.wantedCommand();
-      if (command === null) return;
+      const command = this.levelCommand() ?? this.upkeepCommand() ?? this.wantedCommand() ?? this.queue.shift();
+      if (command === undefined) return;
       this.execute(command);
     }
   }
