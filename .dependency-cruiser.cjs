@@ -16,6 +16,7 @@ const table = {
   'command-log': ['kernel', 'wire', 'net'],
   'kafka-log': ['kernel', 'wire', 'kafka', 'net', 'command-log'],
   views: ['kernel', 'wire'],
+  'view-reads': ['kernel', 'wire', 'views', 'command-log'],
   catalog: ['kernel', 'sqlite'],
   backup: ['kernel', 'wire', 'net', 'storage', 'replica', 'cluster', 'command-log', 'catalog'],
   client: ['kernel', 'wire', 'net', 'views'],

@@ -183,3 +183,28 @@ test('--watch builds a changed view again, and publishes its differences', async
   },
   280_000,
 );
+
+test('a separate gateway follows views whose topic and partitions have changed while its materializers restarted', async () => {
+  const textOf = (topic: string, more: string): string => `
+    import { Apply, View, table } from 'tideline/views';
+    @View({ topic: '${topic}', name: 'last', version: 1 })
+    export class Last { @Apply() any(_, { value }) { return value; } }
+    export const copy = table('orders').view({ name: 'copy', ${more} });`;
+  const { launcher, shop, views } = await start({ split: true, text: textOf('default', 'version: 1') });
+  const [gateway] = launcher.gateways;
+  for (let i = 0; i < 9; i++) await shop.order();
+  for (let i = 0; i < 30; i++) await shop.client.view('default').set('old', 1);
+  expect(await read(gateway, 'last/entries/old')).toBe(1);
+  expect(await read(gateway, 'copy/entries/o1')).toEqual({ cents: 1 });
+
+  writeFileSync(views, textOf('orders', 'version: 2, partitioned: true'));
+  for (const host of launcher.processes.filter(({ app }) => app === 'materializer')) {
+    await host.stop();
+    host.start();
+  }
+  await launcher.ready();
+  for (const view of ['last', 'copy']) {
+    for (let i = 1; i <= 9; i++) expect(await read(gateway, `${view}/entries/o${i}`)).toEqual({ cents: 1 });
+    expect(await read(gateway, `${view}/entries`)).toHaveProperty('entries.length', 9);
+  }
+}, 180_000);

@@ -211,7 +211,7 @@ export const MUTANTS = {
   ],
   'expiry-on-local-clock': [
     {
-      file: 'apps/gateway/src/service/reads/read-points.js',
+      file: 'libs/view-reads/src/read-points.js',
       find: 'return barrier;',
       replace: 'return { ...barrier, time: this.parts.time.clock.wallMs() };',
     },
@@ -263,19 +263,19 @@ export const MUTANTS = {
   ],
   'reads-without-offset': [
     {
-      file: 'apps/gateway/src/service/reads/read-points.js',
+      file: 'libs/view-reads/src/read-points.js',
       find: 'offset: seen,\n            time: null',
       replace: 'offset: 0,\n            time: null',
     },
   ],
   'age-of-barriers-from-their-answers': [
     {
-      file: 'apps/gateway/src/service/reads/read-points.js',
+      file: 'libs/view-reads/src/read-points.js',
       find: 'if (!cached || cached.askedMs < askedMs)',
       replace: 'const answeredMs = this.parts.time.clock.monotonicMs(); if (true)',
     },
     {
-      file: 'apps/gateway/src/service/reads/read-points.js',
+      file: 'libs/view-reads/src/read-points.js',
       find: 'barrier,\n            askedMs',
       replace: 'barrier,\n            askedMs: answeredMs',
     },

@@ -67,6 +67,8 @@ export const LEVEL_OF = {
   backups: 5,
   /** 0.4.0: the admission of a founder has the level at which the cluster was founded. */
   foundingLevel: 6,
+  /** 0.4.0: reads of projections and derived views state the placement by which they were routed. */
+  placedReads: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

@@ -12,6 +12,7 @@ import {
   type Scheduler,
 } from '#kernel';
 import { FirstAnswer, ask, readChunks, type Connection, type ReconnectingPeer, type Transport } from '#net';
+import { ViewDescriptions } from '#view-reads';
 import type {
   ArchivePage,
   ArchiveRequest,
@@ -129,8 +130,7 @@ interface Answer<Value> {
 export class RoutingViewQuery implements ViewQuery {
   readonly fullHosts: FullHosts;
   private readonly hosts: ViewHosts;
-  /** Topics of projections, as hosts have described them. */
-  private readonly projected = new Map<string, string>();
+  private readonly descriptions = ViewDescriptions.of(this);
   private readonly shown = new ShownOffsets((view) => this.options.local?.views.isShared?.(view) === true);
   private readonly firstAnswer: FirstAnswer;
   private closed = false;
@@ -222,9 +222,7 @@ export class RoutingViewQuery implements ViewQuery {
 
   async projections(): ReturnType<ViewQuery['projections']> {
     const answers = await this.askAll('projections', (places) => ({ places }));
-    const projections = mergeProjections(answers.map(({ answer }) => answer));
-    for (const { view, topic } of projections) this.projected.set(view, topic);
-    return projections;
+    return mergeProjections(answers.map(({ answer }) => answer));
   }
 
   async archive(request: ArchiveRequest): Promise<ArchivePage> {
@@ -437,12 +435,12 @@ export class RoutingViewQuery implements ViewQuery {
 
   /** A map view has the name of its topic. */
   private knownTopicOf(view: string): string {
-    return this.projected.get(view) ?? view;
+    return this.descriptions.get(view)?.topic ?? view;
   }
 
   private async topicOf(view: string): Promise<string> {
-    if (!this.hosts.knows(view) && !this.projected.has(view) && this.hosts.places().length > 0)
-      await this.projections();
+    if (!this.hosts.knows(view) && this.descriptions.get(view) === undefined && this.hosts.places().length > 0)
+      await this.descriptions.refresh();
     return this.knownTopicOf(view);
   }
 }

@@ -12,6 +12,8 @@ interface Reading {
 export class ShownOffsets {
   /** The largest offset shown, by view, then partition. */
   private readonly offsets = new Map<string, Offset[]>();
+  /** The placement that the offsets of a projection or derived view belong to. */
+  private readonly placements = new Map<string, string>();
   /** The first group of each existing topic, by name. It distinguishes topics that reuse a name. */
   private topics: ReadonlyMap<string, GroupId> = new Map();
 
@@ -28,7 +30,8 @@ export class ShownOffsets {
     for (const view of this.offsets.keys()) if (ended.includes(view) || !now.has(view)) this.offsets.delete(view);
   }
 
-  note({ view, partition }: Reading, { offset }: Position): void {
+  note({ view, partition, at }: Reading, { offset }: Position): void {
+    if (at?.placement !== undefined && at.placement !== this.placements.get(view)) return;
     const shown = this.offsets.get(view);
     if (shown === undefined) this.offsets.set(view, Object.assign([], { [partition]: offset }));
     else if (!(shown[partition] >= offset)) shown[partition] = offset;
@@ -38,6 +41,11 @@ export class ShownOffsets {
   atLeast<Request extends Reading>(request: Request): Request {
     const { at, view, partition } = request;
     if (at === undefined) return request;
+    // The offsets of the view's former topic say nothing about its new one.
+    if (at.placement !== undefined && at.placement !== this.placements.get(view)) {
+      this.placements.set(view, at.placement);
+      this.offsets.delete(view);
+    }
     const offset = this.offsets.get(view)?.[partition] ?? NO_OFFSET;
     return offset <= at.offset || this.isShared(view) ? request : { ...request, at: { ...at, offset } };
   }

@@ -10,10 +10,10 @@ import {
   type PartitionOfTopic,
   type StoredGroup,
 } from '#groups';
+import type { Consistency } from '#view-reads';
 import { SYSTEM_USER } from '../access/user.js';
 import type { EntryCommand } from '../service/records/commands.js';
 import type { SystemServices } from '../service/gateway-services.js';
-import type { Consistency } from '../service/reads/consistency.js';
 
 /** How long an empty group and its offsets are kept. */
 export const EMPTY_GROUP_TTL_MS = 7 * 24 * 3_600_000;

@@ -1,12 +1,12 @@
 import { Type } from 'typebox';
 import { TidelineError } from '#kernel';
+import { cursorOf } from '#view-reads';
 import type { Entry } from '#views';
 import { reject, text, wholeNumber } from '../json/request-schema.js';
 import { acks, consistencyAsked, consistencyParameters, scanOf, scanParameters, tagOf } from '../json/requests.js';
 import { recordsOf } from '../json/records-body.js';
 import type { EntryCommand } from '../service/records/commands.js';
 import { writeCondition } from '../service/records/entry-precondition.js';
-import { cursorOf } from '../service/reads/merged-pages.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { checkTtlMs, opOfJson } from '../service/records/record-json.js';
 import { checkIdempotencyKey, type WriteAcks, type WriteOptions } from '../service/writes/write-path.js';

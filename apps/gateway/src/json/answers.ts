@@ -1,8 +1,8 @@
+import { cursorOf } from '#view-reads';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ApplyResult, ArchivePage, ParkedEvent } from '#views';
 import type { HistoryPage } from '../service/history/entry-history.js';
 import { recordToJson, resultToJson } from '#wire';
-import { cursorOf } from '../service/reads/merged-pages.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import type { EntryRead, ScanRead } from '../service/reads/read-path.js';
 import {

@@ -10,13 +10,12 @@ import {
   asOffset,
   type LogTime,
 } from '#kernel';
+import { consistencyOf, type Consistency, type ScanRequest } from '#view-reads';
 import type { Moment } from '../service/history/entry-history.js';
 import type { EntryCommand } from '../service/records/commands.js';
 import { entityTag, writeCondition } from '../service/records/entry-precondition.js';
 import type { GatewayLimits } from '../service/gateway-options.js';
 import { parseConditions } from '../service/records/member-conditions.js';
-import { consistencyOf, type Consistency } from '../service/reads/consistency.js';
-import type { ScanRequest } from '../service/reads/read-path.js';
 import type { RecordQuery } from '../service/records/record-filter.js';
 import { bytesOfBase64, checkKey, checkTtlMs, recordOfJson } from '../service/records/record-json.js';
 import { parsePosition, parseStart, type StreamPosition } from '../service/streams/stream-position.js';

@@ -8,6 +8,7 @@ import {
   type ConnectionHandler,
   type StreamProducer,
 } from '#net';
+import { cursorOf, consistencyOf, type Consistency, type ScanRequest } from '#view-reads';
 import {
   backupServiceV1,
   gatewayLoginV1,
@@ -20,10 +21,7 @@ import {
 import { Observable, takeUntil } from 'rxjs';
 import type { Access } from '../access/access.js';
 import { backupSourceFor } from '../service/backup-source.js';
-import { cursorOf } from '../service/reads/merged-pages.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { consistencyOf, type Consistency } from '../service/reads/consistency.js';
-import type { ScanRequest } from '../service/reads/read-path.js';
 import type { User } from '../access/user.js';
 import { ReleasedClients } from './released-clients.js';
 

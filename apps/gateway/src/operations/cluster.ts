@@ -2,12 +2,12 @@ import { Type } from 'typebox';
 import type { Cluster, Recovery } from '#api';
 import { isCutOff, type ClusterAdmin, type ClusterDescription } from '#command-log';
 import { FIRST_PROGRAM, TidelineError, asNodeId, isReservedName, toTidelineError } from '#kernel';
+import { checkPartition } from '#view-reads';
 import type { ClusterStatus } from '#wire';
 import type { User } from '../access/user.js';
 import { array, integer, json, object, ref, string } from '../json/answer-schemas.js';
 import { parameters, text as textParameter, wholeNumber } from '../json/request-schema.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { checkPartition } from '../service/topic-directory.js';
 import { operation, type Answer } from './operation.js';
 
 const NODE_ID_MAX = 2 ** 31 - 1;

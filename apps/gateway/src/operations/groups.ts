@@ -1,12 +1,12 @@
 import { Type } from 'typebox';
 import type { GroupList } from '#api';
+import { partitionsOf } from '#view-reads';
 import type { User } from '../access/user.js';
 import type { TopicPartition } from '../groups/group-offsets.js';
 import { array, done, json, object, ref } from '../json/answer-schemas.js';
 import { parameters, wholeNumber } from '../json/request-schema.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { parseStart, type StreamStart } from '../service/streams/stream-position.js';
-import { partitionsOf } from '../service/topic-directory.js';
 import { operation } from './operation.js';
 
 /** Operations that describe, reset and delete consumer groups. */

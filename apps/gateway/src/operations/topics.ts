@@ -10,12 +10,12 @@ import {
   keptKeysNotice,
   unknownTopic,
 } from '#kernel';
+import { partitionsOf } from '#view-reads';
 import type { User } from '../access/user.js';
 import { array, done, integers, json, object, ref } from '../json/answer-schemas.js';
 import { parameters, reject, wholeNumber } from '../json/request-schema.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { parseStart } from '../service/streams/stream-position.js';
-import { partitionsOf } from '../service/topic-directory.js';
 import { operation } from './operation.js';
 
 const orNone = (minimum: number, maximum: number, description: string) =>

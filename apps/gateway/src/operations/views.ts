@@ -79,7 +79,7 @@ export const viewOperations = (services: GatewayServices) => {
         const named = (await list(user)).filter((each) => each.view === name);
         // A derived view is described even if its first source is missing, because the description gives the reason.
         if (named.length === 1 && 'derived' in named[0]) return { json: named[0] };
-        const { topic } = await topics.readable(name);
+        const { topic } = await topics.current(name);
         const found = named.find(({ kind }) => (kind === 'map') === (topic.name === name));
         if (found) return { json: found };
         throw new TidelineError('not-ready', `no host of view ${name} has answered`);

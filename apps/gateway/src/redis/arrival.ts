@@ -10,10 +10,10 @@ import {
 import { checkSharedRecord, type LogTopic } from '#command-log';
 import { hasLongResult, type ApplyResult } from '#views';
 import type { Reply } from '#redis';
+import { LINEARIZABLE, type Consistency } from '#view-reads';
 import { LONG_RESULTS_MAX } from '../service/writes/awaited-results.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { readOnePage, readAtOnePosition } from '../service/reads/long-reads.js';
-import { LINEARIZABLE, type Consistency } from '../service/reads/consistency.js';
 import type { User } from '../access/user.js';
 import type { AppendedTogether } from '../service/writes/write-path.js';
 import type { EntryPlan, KeyCall, PlannedRecord } from './commands/command.js';

@@ -69,24 +69,25 @@ export const watchDatabase = async <Item>(
 ): Promise<void> => {
   const { topics, time } = server.services;
   const { database } = watcher;
-  let watched = 0;
-  const follow = ({ name: view, partitions }: LogTopic): Promise<unknown> =>
-    Promise.all(
-      Array.from({ length: Math.max(0, partitions - watched) }, () => watched++).map(
-        (partition) =>
-          new Promise<void>((begun) => {
-            const items = restartingWatch(() => watcher.watch({ view, partition }), time.scheduler);
-            watches.add(
-              items.subscribe((item) => {
-                begun();
-                watcher.take(item);
-              }),
-            );
-          }),
-      ),
-    );
+  const watched: Subscription[] = [];
+  const watch = (view: string): Promise<void> =>
+    new Promise((begun) => {
+      const partition = watched.length;
+      const items = restartingWatch(() => watcher.watch({ view, partition }), time.scheduler);
+      const subscription = items.subscribe((item) => {
+        begun();
+        watcher.take(item);
+      });
+      subscription.add(() => begun());
+      watched.push(subscription);
+      watches.add(subscription);
+    });
+  const follow = ({ name: view, partitions }: LogTopic): Promise<unknown> => {
+    for (const surplus of watched.splice(partitions)) surplus.unsubscribe();
+    return Promise.all(Array.from({ length: partitions - watched.length }, () => watch(view)));
+  };
   if (!seemsUnused(server, database)) await follow(await server.database({ database, user: SYSTEM_USER }));
-  // The database may be created later, and may gain partitions.
+  // The database may be created later, and its count of partitions may change.
   const changes = topics.changes.subscribe(() => {
     const known = topics.knownView(server.settings.databases[database]);
     if (known !== null) void follow({ ...known.topic, name: known.view });

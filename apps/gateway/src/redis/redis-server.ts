@@ -3,6 +3,7 @@ import { partitionOf } from '#kernel';
 import type { LogTopic } from '#command-log';
 import type { Address } from '#platform';
 import type { Reply } from '#redis';
+import type { ReadableView } from '#view-reads';
 import type { Access } from '../access/access.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { Arrival } from './arrival.js';
@@ -18,7 +19,6 @@ import { Scripts, type ScriptParts } from './scripts/scripts.js';
 import { Sentinel } from './sentinel.js';
 import { Tracking } from './tracking/tracking.js';
 import { Subscriptions } from './subscriptions.js';
-import type { ReadableView } from '../service/topic-directory.js';
 
 /** A projection or a derived view is read under its own name, and refuses writes under it. */
 const databaseOf = ({ view, topic }: ReadableView): LogTopic =>

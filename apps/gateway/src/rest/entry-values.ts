@@ -1,11 +1,11 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { TidelineError } from '#kernel';
+import { LINEARIZABLE } from '#view-reads';
 import type { EntryCondition } from '#wire';
 import { reject } from '../json/request-schema.js';
 import type { Taken } from '../operations/operation.js';
 import { checkCondition, entityTag, headerCondition, matchesNoneOf } from '../service/records/entry-precondition.js';
 import type { GatewayServices } from '../service/gateway-services.js';
-import { LINEARIZABLE } from '../service/reads/consistency.js';
 import type { EntryRead } from '../service/reads/read-path.js';
 import { causeOf, httpDate, isoTime } from '../service/records/record-json.js';
 import { leaderHeaders } from './route-schema.js';

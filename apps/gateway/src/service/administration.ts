@@ -2,9 +2,10 @@ import type { Action } from '#access';
 import type { ClusterAdmin, Target } from '#command-log';
 import { LEVEL_OF, TidelineError, assertLevel, type NodeId } from '#kernel';
 import type { MetricsHistory, NodeHistory } from '#platform';
+import { checkPartition } from '#view-reads';
 import { ownerOfPartials, type PartitionHealth, type ViewQuery, type ViewUpkeep } from '#views';
 import type { ActiveProducer } from '#wire';
-import { checkPartition, type TopicDirectory } from './topic-directory.js';
+import { type TopicDirectory } from './topic-directory.js';
 import { SYSTEM_USER, type User } from '../access/user.js';
 
 /** Requests of operators to the cluster and to the hosts of views. */
@@ -66,7 +67,7 @@ export class Administration {
   async upkeep(user: User, view: string, action: Action = 'admin'): Promise<ViewUpkeep> {
     user.allowAll(action, view);
     const { topics, views } = this.parts;
-    if ((await topics.readable(view)).topic.derived)
+    if ((await topics.current(view)).topic.derived)
       throw new TidelineError(
         'bad-request',
         `view ${view} is derived: it has no snapshots, and is built from its sources`,

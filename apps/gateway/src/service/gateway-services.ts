@@ -1,13 +1,14 @@
 import { TidelineError, systemRng, type NodeId, type Rng } from '#kernel';
 import { ChannelHub, NO_SESSIONS, type ChannelCalls, type LogPorts } from '#command-log';
 import { parseJson, type MetricsHistory } from '#platform';
+import type { Consistency } from '#view-reads';
 import { isReadCommand, type ViewQuery } from '#views';
 import { decodeOp } from '#wire';
 import type { JsonCheck } from '#wire';
 import { Administration } from './administration.js';
 import type { BackupSourceParts } from './backup-source.js';
 import { ClusterLevel } from './cluster-level.js';
-import { SplitReads } from './reads/split-reads.js';
+import { FollowingReads } from './reads/following-reads.js';
 import { checkCommand, rejectionOf } from './records/commands.js';
 import { EntryHistory } from './history/entry-history.js';
 import { DEFAULT_LIMITS, SYSTEM_TIME, type GatewayLimits, type GatewayTime } from './gateway-options.js';
@@ -20,7 +21,6 @@ import { ArrivingRequests } from './memory/arriving-requests.js';
 import { RequestMemory } from './memory/request-memory.js';
 import { OpenStreams } from './streams/open-streams.js';
 import { ProducerAppends } from './writes/producer-appends.js';
-import type { Consistency } from './reads/consistency.js';
 import { ReadPath, type ReadPathParts } from './reads/read-path.js';
 import { CompactedReads } from './records/compacted-reads.js';
 import { OutcomeLog } from './records/outcome-log.js';
@@ -123,7 +123,7 @@ export class GatewayServices {
     this.time = time ?? SYSTEM_TIME;
     this.rng = rng;
     this.channels = ports.channels ?? new ChannelHub({ ...this.time, assertLeads: () => undefined });
-    this.topics = new TopicDirectory(ports, () => views.projections());
+    this.topics = new TopicDirectory(ports, { views, time: this.time });
     const level = new ClusterLevel(cluster);
     this.level = level;
     this.ownNode = ports.localNode?.id ?? null;
@@ -148,7 +148,7 @@ export class GatewayServices {
     };
     this.producer = new GatewayProducer({ ...parts, cluster });
     this.writes = new WritePath({ ...parts, producer: this.producer });
-    this.reads = new SplitReads({ ...parts, readSeconds });
+    this.reads = new FollowingReads({ ...parts, readSeconds });
     this.producers = new ProducerAppends({ ...parts, cluster, producer: this.producer });
     this.recordsEnd = new RecordsEnd(parts);
     const recordParts = { ...parts, recordsEnd: this.recordsEnd };
@@ -158,11 +158,7 @@ export class GatewayServices {
       ...parts,
       // Consumer groups go on committing, so that they can drain what fills the memory.
       growth: new GrowthLimit(),
-      topics: new TopicDirectory(
-        ports,
-        () => Promise.resolve([]),
-        () => false,
-      ),
+      topics: new TopicDirectory(ports, { views: { projections: async () => [] }, time: this.time }, () => false),
     };
     this.system = {
       topics: systemParts.topics,

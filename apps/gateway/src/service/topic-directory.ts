@@ -9,9 +9,6 @@ import {
   asGroupId,
   asPartitionId,
   assertLevel,
-  isReservedName,
-  isTidelineError,
-  partitionOf,
   sameButForCase,
   topicNameProblem,
   topicSettingsOf,
@@ -34,8 +31,8 @@ import {
   type Target,
   type TopicDescription,
 } from '#command-log';
-import { ownerOfPartials, type ProjectionDescription } from '#views';
-import { EMPTY, map, type Observable } from 'rxjs';
+import { ViewDirectory, type ViewDirectoryParts } from '#view-reads';
+import { EMPTY, map, merge, type Observable } from 'rxjs';
 import type { User } from '../access/user.js';
 
 /** The longest wait for a partition's extent, which is unavailable while the partition has no leader. */
@@ -53,23 +50,6 @@ interface TopicChanges {
   readonly unordered?: boolean | undefined;
   /** Whether `partitions` is only validated, and nothing is changed. */
   readonly isTrial?: boolean;
-}
-
-/** A view's topic. For a derived view it is that of the first source, with the view's own number of partitions. */
-export interface ViewTopic extends LogTopic {
-  /** `hasOneSource` is true if the view reads a single partition of a single source. */
-  readonly derived?: { readonly hasOneSource: boolean };
-}
-
-/** One list of dead letters: those of a projection's partition, or the rows that a partition of a derived view leaves out. */
-export interface DeadLetterPlace extends ReadableView {
-  readonly partition: number;
-}
-
-/** A view that can be read, and the topic it is built from. */
-export interface ReadableView {
-  readonly view: string;
-  readonly topic: ViewTopic;
 }
 
 /** A topic's description with the extent of each log. The offsets are null if the partition did not answer in time. */
@@ -101,23 +81,17 @@ const plainTopic = ({ name, partitions, view }: LogTopic): TopicDescription => (
   view,
 });
 
-/**
- * A cache of topics and views by name, filled from the log and from the hosts of projections.
- * An unknown name is looked up again each time, because it may have been created meanwhile.
- */
-export class TopicDirectory {
+/** The views and topics of the gateway: it caches them by name, describes them, and creates, alters and deletes topics. */
+export class TopicDirectory extends ViewDirectory {
   private topics = new Map<string, LogTopic>();
   private readonly stopListening: () => void;
-  /** The projections and derived views by name. */
-  private projections = new Map<string, ProjectionDescription>();
-  private projectionsRequest: Promise<void> | null = null;
 
   constructor(
     private readonly ports: LogPorts,
-    private readonly fetchProjections: () => Promise<readonly ProjectionDescription[]>,
-    /** Selects the topics that are treated as nonexistent. */
-    private readonly isHidden: (name: string) => boolean = isReservedName,
+    parts: Omit<ViewDirectoryParts, 'log'>,
+    isHidden?: (name: string) => boolean,
   ) {
+    super({ ...parts, log: ports.log }, isHidden);
     const subscription = ports.log.topicChanges.subscribe((topics) => {
       this.topics = new Map(topics.map((topic) => [topic.name, topic]));
     });
@@ -189,10 +163,11 @@ export class TopicDirectory {
 
   /** A topic's map view would take the place of the projection. @throws (rejects) TidelineError `bad-request` */
   private async assertNoProjection(name: string): Promise<void> {
-    await this.refreshProjections();
-    const taken = this.projections.has(name) ? name : sameButForCase(name, this.projections.keys());
+    await this.descriptions.refresh();
+    const { names } = this.descriptions;
+    const taken = names.includes(name) ? name : sameButForCase(name, names);
     if (taken === undefined) return;
-    const message = `${taken} is a view of topic ${this.projections.get(taken)!.topic}: a topic needs another name`;
+    const message = `${taken} is a view of topic ${this.descriptions.get(taken)!.topic}: a topic needs another name`;
     throw new TidelineError('bad-request', message, { details: { view: taken } });
   }
 
@@ -251,9 +226,9 @@ export class TopicDirectory {
     return this.ports.cluster?.changes.pipe(map(({ nodes }) => nodes)) ?? EMPTY;
   }
 
-  /** Emits the topics after each change, when `known` has them. */
-  get changes(): Observable<readonly LogTopic[]> {
-    return this.ports.log.topicChanges;
+  /** Emits now, and whenever `known` or `knownView` may give another answer. */
+  get changes(): Observable<unknown> {
+    return merge(this.ports.log.topicChanges, this.descriptions.changes);
   }
 
   /** The id of the topic whose first partition is described with this group. */
@@ -279,8 +254,7 @@ export class TopicDirectory {
     await Promise.allSettled(unled.map((target) => this.ports.log.barrier(target, { timeoutMs, isUntimed: true })));
   }
 
-  /** Returns the cached topic, or null if the name is unknown. */
-  known(name: string): LogTopic | null {
+  override known(name: string): LogTopic | null {
     return this.isHidden(name) ? null : (this.topics.get(name) ?? null);
   }
 
@@ -290,148 +264,7 @@ export class TopicDirectory {
     return undefined;
   }
 
-  /** @throws (rejects) TidelineError `unknown-topic` */
-  async topic(name: string): Promise<LogTopic> {
-    try {
-      return await this.find(name);
-    } catch (error) {
-      const projection = isTidelineError(error, 'unknown-topic') ? await this.projection(name) : null;
-      if (projection === null) throw error;
-      const message = `${name} is a view and has no log: it is computed from topic ${projection.topic.name}`;
-      throw new TidelineError('unknown-topic', message, { details: { topic: projection.topic.name } });
-    }
-  }
-
-  private async find(name: string): Promise<LogTopic> {
-    if (this.isHidden(name)) throw new TidelineError('unknown-topic', `topic ${name} belongs to the system`);
-    return this.topics.get(name) ?? (await this.ports.log.topic(name));
-  }
-
-  /** The topic whose map view has this name. @throws (rejects) TidelineError `unknown-view` */
-  async view(name: string): Promise<LogTopic> {
-    let topic: LogTopic;
-    try {
-      topic = await this.find(name);
-    } catch (error) {
-      if (isTidelineError(error, 'unknown-topic')) {
-        const projection = await this.projection(name);
-        if (projection) {
-          const message = `view ${name} takes no writes: it is computed from topic ${projection.topic.name}`;
-          throw new TidelineError('method-not-allowed', message, { details: { topic: projection.topic.name } });
-        }
-        throw new TidelineError('unknown-view', `no view is named ${name}`, { details: { view: name } });
-      }
-      throw error;
-    }
-    if (topic.view.kind === 'none') {
-      throw new TidelineError('unknown-view', `topic ${name} has no view`, { details: { view: name } });
-    }
-    return topic;
-  }
-
-  /** Returns a map view or a projection from the cache, or null if the cache does not have it. */
-  knownView(name: string): ReadableView | null {
-    const topic = this.known(name);
-    if (topic !== null && topic.view.kind !== 'none') return { view: name, topic };
-    const of = this.projections.get(name);
-    const source = of === undefined ? null : this.known(of.topic);
-    return source === null ? null : readableOf(of!, source);
-  }
-
-  /** A map view or a projection. @throws (rejects) TidelineError `unknown-view` */
-  async readable(name: string): Promise<ReadableView> {
-    const known = this.knownView(name) ?? (await this.projection(name));
-    if (known !== null) return known;
-    const topic = await this.view(name);
-    return { view: topic.name, topic };
-  }
-
-  private async projection(name: string): Promise<ReadableView | null> {
-    if (this.isHidden(name)) return null;
-    if (!this.projections.has(name)) await this.refreshProjections();
-    const of = this.projections.get(name);
-    return of === undefined ? null : readableOf(of, await this.firstTopicOf(of));
-  }
-
-  private async firstTopicOf({ view, topic, derived, rejection }: ProjectionDescription): Promise<LogTopic> {
-    try {
-      return await this.find(topic);
-    } catch (error) {
-      if (derived === undefined || !isTidelineError(error, 'unknown-topic')) throw error;
-      throw new TidelineError('not-ready', `view ${view} is not hosted: ${rejection || error.message}`, {
-        cause: error,
-      });
-    }
-  }
-
-  /** Returns the view's lists of dead letters, whose numbers clients see as partitions. A derived view's events come before its rows. */
-  async deadLetterPlaces(name: string): Promise<DeadLetterPlace[]> {
-    const own = await this.readable(name);
-    if (own.topic.derived) await this.refreshProjections();
-    const events = this.projections.get(name)?.derived?.sources.filter(({ kind }) => kind === 'events') ?? [];
-    const hidden = await Promise.all(events.map(async ({ view, topic }) => ({ view, topic: await this.find(topic) })));
-    return [...hidden, own].flatMap((each) => partitionsOf(each.topic).map((partition) => ({ ...each, partition })));
-  }
-
-  /** Concurrent callers share one request. If it fails, the cached projections stay. */
-  private refreshProjections(): Promise<void> {
-    this.projectionsRequest ??= this.fetchProjections()
-      .then(
-        (list) => {
-          this.projections = new Map(
-            list.filter(({ view }) => ownerOfPartials(view) === null).map((each) => [each.view, each]),
-          );
-        },
-        () => undefined,
-      )
-      .finally(() => {
-        this.projectionsRequest = null;
-      });
-    return this.projectionsRequest;
-  }
-
   close(): void {
     this.stopListening();
   }
 }
-
-const readableOf = ({ view, derived }: ProjectionDescription, topic: LogTopic): ReadableView => {
-  if (derived === undefined) return { view, topic };
-  const { name, id, partitions } = topic;
-  const hasOneSource = partitions === 1 && derived.sources.length === 1 && topic.shared === undefined;
-  return {
-    view,
-    topic: {
-      name,
-      id,
-      view: topic.view,
-      partitions: derived.isPartitioned ? partitions : 1,
-      derived: { hasOneSource },
-    },
-  };
-};
-
-/** @throws TidelineError `unknown-partition` · `not-ready` */
-export const checkPartition = ({ name, partitions, nextPartitions = 0 }: LogTopic, partition: number): void => {
-  if (Number.isInteger(partition) && partition >= 0 && partition < partitions) return;
-  // Another gateway may have learned of the new count first.
-  if (partition >= partitions && partition < nextPartitions)
-    throw new TidelineError('not-ready', `topic ${name} is gaining partition ${partition}`);
-  throw new TidelineError(
-    'unknown-partition',
-    `topic ${name} has partitions 0 to ${partitions - 1}, not ${partition}`,
-    { details: { topic: name, partition, partitions } },
-  );
-};
-
-export const partitionsOf = ({ partitions }: LogTopic): number[] => [...Array(partitions).keys()];
-
-/** The partition that all of the keys are in; there is one at least. @throws TidelineError `cross-partition` */
-export const partitionOfKeys = (keyed: readonly { readonly key: Uint8Array }[], partitions: number): number => {
-  const partition = partitionOf(keyed[0].key, partitions);
-  if (partitions === 1 || keyed.every(({ key }) => partitionOf(key, partitions) === partition)) return partition;
-  throw new TidelineError(
-    'cross-partition',
-    'the keys are in different partitions; a topic of one partition has them all in one',
-  );
-};

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LogTopic } from '#command-log';
 import { TidelineError, repartitioned } from '#kernel';
+import { assertPlacement, placementOf } from '#view-reads';
 import { firstTopicOf, topicOfSource, type DerivedPlan, type Projection, type ReadPoint } from '#views';
 import { REPLACED } from '../partition/hosted-partition.js';
 import { assertCount } from '../reads/readable.js';
@@ -29,6 +30,8 @@ export class DerivedVersions {
   older: RunningView | null = null;
   /** The number of the view's partitions on all hosts. */
   partitions = 1;
+  /** The id of the first source's topic. */
+  private topicId = '';
 
   constructor(
     readonly name: string,
@@ -52,8 +55,8 @@ export class DerivedVersions {
   place(topics: readonly LogTopic[], rejection: string): void {
     const [plan, olderPlan] = this.plans;
     this.rejection = rejection || rejectionOf(plan, topics) || this.targetRejectionOf(plan, topics);
-    const wanted = this.rejection === '' ? this.placementOf(plan, topics) : null;
-    if (wanted !== null) this.partitions = wanted.layout.partitions;
+    const wanted = this.rejection === '' ? this.layOut(plan, topics) : null;
+    if (wanted !== null) [this.partitions, this.topicId] = [wanted.layout.partitions, wanted.topics[0].id];
     if (wanted === null || wanted.layout.owned.length === 0) return this.close();
     const id = placementIdOf(wanted);
     if (id === (this.newest?.id ?? this.halt?.id)) return;
@@ -62,18 +65,18 @@ export class DerivedVersions {
       isLive &&
       placement.layout.partitions === this.partitions &&
       placement.topics.every(({ id: topicId }) => topics.some((topic) => topic.id === topicId)) &&
-      isDeepStrictEqual(placement.layout.sources, this.placementOf(placement.plan, topics).layout.sources);
+      isDeepStrictEqual(placement.layout.sources, this.layOut(placement.plan, topics).layout.sources);
     const before = this.running;
     const hasOlder = before.length === 0 && olderPlan !== undefined && rejectionOf(olderPlan, topics) === '';
     this.older = hasOlder
-      ? new RunningView(this.placementOf(olderPlan, topics), this.host)
+      ? new RunningView(this.layOut(olderPlan, topics), this.host)
       : (before.find(canServe) ?? null);
     this.halt = null;
     this.newest = new RunningView(wanted, this.host);
     for (const each of before) if (each !== this.older) each.close(REPLACED);
   }
 
-  private placementOf(plan: DerivedPlan, known: readonly LogTopic[]): Placement {
+  private layOut(plan: DerivedPlan, known: readonly LogTopic[]): Placement {
     const topics = plan.sources.map((source) => known.find(({ name }) => name === topicOfSource(source))!);
     const partitions = plan.isPartitioned ? topics[0].partitions : 1;
     const owned = [...Array(partitions).keys()].filter((partition) =>
@@ -155,7 +158,11 @@ export class DerivedVersions {
       };
       const attempt = (): void => {
         const { partitions = this.partitions } = at;
-        if (partitions < this.partitions && this.rejection === '') throw repartitioned(this.partitions);
+        if (this.rejection === '') {
+          assertPlacement(this.name, at, placementOf(this.topicId, true));
+          if (partitions < this.partitions || (partitions > this.partitions && at.placement !== undefined))
+            throw repartitioned(this.partitions);
+        }
         const view = this.viewOf(partition);
         assertCount(this.name, partitions, this.partitions);
         const answer = (): void => {

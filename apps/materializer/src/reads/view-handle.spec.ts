@@ -7,7 +7,7 @@ import { ViewHandle } from './view-handle.js';
 
 const handleOf = (watched: readonly Observable<unknown>[]) => {
   const views = { watch: ({ partition }: { partition: number }) => watched[partition] };
-  const log = { topic: () => Promise.resolve({ partitions: watched.length }) };
+  const log = { topics: [{ name: 'orders', partitions: watched.length, view: { kind: 'map' } }], topicChanges: NEVER };
   return new ViewHandle('orders', 'orders', views as unknown as ViewQuery, log as unknown as CommandLog);
 };
 

@@ -1,8 +1,19 @@
 import { Inject } from '@nestjs/common';
-import { TidelineError, newCountIn, partitionOf, type LogTime, type Offset } from '#kernel';
-import { QuietBarriers, type CommandLog, type LogTopic } from '#command-log';
+import { TidelineError, systemClock, systemScheduler, type LogTime, type Offset } from '#kernel';
+import type { CommandLog } from '#command-log';
 import { ItemStream } from '#net';
-import type { Entry, ReadPoint, ViewQuery, WatchEvent } from '#views';
+import {
+  KeyPlaces,
+  LINEARIZABLE,
+  ReadPoints,
+  ViewDirectory,
+  ViewScans,
+  cursorOf,
+  type Consistency,
+  type ReadableView,
+  type ScanRequest,
+} from '#view-reads';
+import type { Entry, ViewQuery, WatchEvent } from '#views';
 import { defer, endWith, map, merge, mergeMap, takeWhile, type Observable } from 'rxjs';
 
 /** A state as it is served. */
@@ -47,14 +58,10 @@ export interface RangeOptions extends PageOptions {
   readonly order?: 'asc' | 'desc';
 }
 
-/** An entry of a sorted index has a place, by which its page is ordered and continued. */
-type PageEntry = Entry & { readonly place?: Buffer };
-
-type ViewLayout = Pick<LogTopic, 'partitions' | 'shared'>;
-
 const TIMEOUT_MS = 5_000;
 const PAGE_LIMIT = 100;
-const PAGE_BYTES_MAX = 8 * 1024 * 1024;
+const PARTITION_PAGE_BYTES_MAX = 8 * 1024 * 1024;
+const STALE: Consistency = { kind: 'stale' };
 
 /** Injection token of the handle of a view that is registered with `MaterializerModule.forRoot({ views })`. */
 export const viewHandleToken = (name: string): string => `tideline view ${name}`;
@@ -64,22 +71,25 @@ export const InjectView = (name: string): PropertyDecorator & ParameterDecorator
 
 /** A view of JSON states for code in a process that hosts views: a projection, or a map view whose values are JSON. Keys are text. */
 export class ViewHandle<State = unknown> {
-  private readonly barriers: QuietBarriers;
+  private readonly directory: ViewDirectory;
+  private readonly points: ReadPoints;
+  private readonly places: KeyPlaces;
+  private readonly scans: ViewScans;
 
+  /** `_topic` and `_derived` are ignored, because both may change while the process runs. The view's hosts describe them. */
   constructor(
     readonly name: string,
-    private readonly topic: string,
+    _topic: string,
     private readonly views: ViewQuery,
-    private readonly log: CommandLog,
-    /** Given for a derived view, whose `topic` is that of its first source. */
-    private readonly derived?: { readonly isPartitioned: boolean },
+    log: CommandLog,
+    _derived?: { readonly isPartitioned: boolean },
   ) {
-    this.barriers = new QuietBarriers({ log, views });
-  }
-
-  private async layout(): Promise<ViewLayout> {
-    if (this.derived === undefined) return this.log.topic(this.topic);
-    return { partitions: this.derived.isPartitioned ? (await this.log.topic(this.topic)).partitions : 1 };
+    const time = { clock: systemClock, scheduler: systemScheduler };
+    const parts = { log, views, time, limits: { readTimeoutMs: Infinity } };
+    this.directory = new ViewDirectory(parts);
+    this.points = new ReadPoints(parts);
+    this.places = new KeyPlaces(parts, this.points);
+    this.scans = new ViewScans(views, this.points, this.places);
   }
 
   async get(key: string, options: ReadOptions = {}): Promise<State | null> {
@@ -88,57 +98,41 @@ export class ViewHandle<State = unknown> {
 
   async entry(key: string, options: ReadOptions = {}): Promise<ViewStateEntry<State> | null> {
     const bytes = Buffer.from(key);
-    const { timeoutMs = TIMEOUT_MS } = options;
-    const { entry } = await this.byLayout(async (layout) => {
-      const partition = await this.placeOf(bytes, layout, options);
-      return this.views.get({
-        view: this.name,
-        partition,
-        key: bytes,
-        at: await this.at(partition, layout, options),
-        timeoutMs,
-      });
+    const { entry } = await this.read(options, async (readable, consistency, deadlineMs) => {
+      const partition = await this.places.of(readable, bytes, consistency, deadlineMs);
+      const at = await this.points.pointFor(readable.topic, partition, consistency, deadlineMs);
+      const timeoutMs = this.points.remainingMs(deadlineMs);
+      return this.views.get({ view: this.name, partition, key: bytes, at, timeoutMs });
     });
     return entry === null ? null : stateOf<State>(entry);
   }
 
-  /** Runs a read, and runs it again if the topic has been split meanwhile. */
-  private async byLayout<T>(read: (layout: ViewLayout) => Promise<T>): Promise<T> {
-    const layout = await this.layout();
-    try {
-      return await read(layout);
-    } catch (error) {
-      const count = newCountIn(error) ?? 0;
-      if (count <= layout.partitions) throw error;
-      await this.log.untilPartitions?.(this.topic, count);
-      return this.byLayout(read);
-    }
-  }
-
-  private async placeOf(key: Buffer, layout: ViewLayout, options: ReadOptions): Promise<number> {
-    const { partitions, shared } = layout;
-    if (shared?.hasKeysInAnyPartition !== true) return partitionOf(key, partitions);
-    const points = await Promise.all(
-      Array.from({ length: partitions }, (_, partition) => this.at(partition, layout, options)),
+  private read<T>(
+    { stale = false, timeoutMs = TIMEOUT_MS }: ReadOptions,
+    run: (readable: ReadableView, consistency: Consistency, deadlineMs: number) => Promise<T>,
+  ): Promise<T> {
+    const { directory, name } = this;
+    const deadlineMs = systemClock.monotonicMs() + timeoutMs;
+    return directory.following(name, timeoutMs, async () =>
+      run(await directory.readable(name), stale ? STALE : LINEARIZABLE, deadlineMs),
     );
-    return (await this.views.keyPlaces!({ view: this.name, points, timeoutMs: options.timeoutMs ?? TIMEOUT_MS }))(key);
   }
 
   /** States by a declared index, ascending by key. */
   lookup(index: string, value: string | number | boolean, options: PageOptions = {}): Promise<StatePage<State>> {
-    return this.page(options, (asked) => this.views.lookup({ ...asked, index, value: String(value) }));
+    return this.page({ index: { name: index, value: String(value) } }, options);
   }
 
   /** States in the order of a sorted index. */
   range(index: string, options: RangeOptions = {}): Promise<StatePage<State>> {
     const { from, to, order } = options;
     const range = { index, from: from?.toString() ?? null, to: to?.toString() ?? null, descending: order === 'desc' };
-    return this.page(options, (asked) => this.views.range({ ...asked, ...range }), range.descending);
+    return this.page({ range }, options);
   }
 
   /** Returns the states whose keys have this prefix, ascending by key. */
   scan(prefix: string, options: PageOptions = {}): Promise<StatePage<State>> {
-    return this.page(options, (asked) => this.views.scan({ ...asked, prefix: Buffer.from(prefix) }));
+    return this.page({ prefix: Buffer.from(prefix) }, options);
   }
 
   /**
@@ -152,8 +146,8 @@ export class ViewHandle<State = unknown> {
         map(({ events, release }) => ({ parts: [events.map((event) => changeOf<State>(event, partition))], release })),
         endWith(null),
       );
-    const batches = defer(() => this.layout()).pipe(
-      mergeMap(({ partitions }) =>
+    const batches = defer(() => this.directory.current(this.name)).pipe(
+      mergeMap(({ topic: { partitions } }) =>
         merge(...Array.from({ length: partitions }, (_, partition) => watched(partition, partitions))),
       ),
       // The stream ends when any partition's watch ends, since the view would be incomplete.
@@ -163,64 +157,20 @@ export class ViewHandle<State = unknown> {
   }
 
   private async page(
+    selection: Partial<Pick<ScanRequest, 'prefix' | 'index' | 'range'>>,
     options: PageOptions,
-    ask: (request: {
-      view: string;
-      partition: number;
-      after: Buffer | null;
-      limit: number;
-      bytesMax: number;
-      values: boolean;
-      at: ReadPoint;
-      timeoutMs: number;
-    }) => Promise<{ readonly entries: readonly PageEntry[]; readonly more: boolean }>,
-    descending = false,
   ): Promise<StatePage<State>> {
-    const { limit = PAGE_LIMIT, cursor = null, timeoutMs = TIMEOUT_MS } = options;
-    const pages = await this.byLayout((layout) =>
-      Promise.all(
-        Array.from({ length: layout.partitions }, async (_, partition) =>
-          ask({
-            view: this.name,
-            partition,
-            after: cursor === null ? null : Buffer.from(cursor, 'base64url'),
-            limit,
-            bytesMax: PAGE_BYTES_MAX,
-            values: true,
-            at: await this.at(partition, layout, options),
-            timeoutMs,
-          }),
-        ),
-      ),
-    );
-    const cursorOf = ({ place, key }: PageEntry): Buffer => place ?? key;
-    const compare = (a: Buffer, b: Buffer): number => (descending ? Buffer.compare(b, a) : Buffer.compare(a, b));
-    // The merged page must end at the earliest last entry of the partitions that have more.
-    const known = pages.reduce<Buffer | null>((least, { entries, more }) => {
-      const last = more ? cursorOf(entries[entries.length - 1]) : null;
-      return last === null || (least !== null && compare(least, last) <= 0) ? least : last;
-    }, null);
-    const all = pages
-      .flatMap(({ entries }) => entries)
-      .filter((entry) => known === null || compare(cursorOf(entry), known) <= 0)
-      .sort((a, b) => compare(cursorOf(a), cursorOf(b)));
-    const entries = all.slice(0, limit);
-    const more = known !== null || all.length > limit;
+    const { limit = PAGE_LIMIT, cursor = null } = options;
+    const after = cursor === null ? null : Buffer.from(cursor, 'base64url');
+    const request = { prefix: Buffer.alloc(0), ...selection, after, limit, values: true, partition: null };
+    const { entries, more } = await this.read(options, (readable, consistency, deadlineMs) => {
+      const bytesMax = readable.topic.partitions * PARTITION_PAGE_BYTES_MAX;
+      return this.scans.scan(readable, { ...request, bytesMax }, consistency, deadlineMs);
+    });
     return {
       entries: entries.map((entry) => stateOf<State>(entry)),
       cursor: more ? cursorOf(entries[entries.length - 1]).toString('base64url') : null,
     };
-  }
-
-  private async at(
-    partition: number,
-    { partitions }: ViewLayout,
-    { stale = false, timeoutMs = TIMEOUT_MS }: ReadOptions,
-  ): Promise<ReadPoint> {
-    if (stale) return { offset: 0 as Offset, time: null, partitions };
-    if (this.derived !== undefined) return { offset: 0 as Offset, time: null, maxLagMs: 0, partitions };
-    const topic = await this.log.topic(this.topic);
-    return { ...(await this.barriers.pointOf(topic, partition, () => timeoutMs)), partitions };
   }
 }
 

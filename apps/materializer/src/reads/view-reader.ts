@@ -12,6 +12,7 @@ import {
   type Scheduler,
   type TurnBudget,
 } from '#kernel';
+import { assertPlacement, placementOf } from '#view-reads';
 import {
   isReservedKey,
   unknownIndex,
@@ -143,6 +144,8 @@ export class ViewReader implements ViewQuery {
     return new Promise((resolve, reject) => {
       let untilMs: number | null = null;
       const attempt = (): void => {
+        if (request.at?.placement !== undefined)
+          assertPlacement(request.view, request.at, placementOf(views.named(request.view).topicId, false));
         if (
           views.isInheriting(request.view, request.partition) &&
           clock.monotonicMs() < (untilMs ??= clock.monotonicMs() + request.timeoutMs)
@@ -248,7 +251,8 @@ export class ViewReader implements ViewQuery {
   }
 
   async scan(request: RequestOf<'scan'>): ReturnType<ViewQuery['scan']> {
-    if (!this.hosted.isInheriting(request.view, request.partition)) await this.prepareScan(request);
+    // The read below reports why a partition cannot be prepared, after it has checked that the request belongs here.
+    await this.prepareScan(request).catch(() => undefined);
     return this.readAt(request, (hosted) => {
       const { view, projection, position } = hosted;
       const { entries, more } = (projection ?? view).scan({ ...request, time: timeAt(view, request.at) });

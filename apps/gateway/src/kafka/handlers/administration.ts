@@ -9,7 +9,7 @@ import {
   listPartitionReassignments,
 } from '#kafka';
 import type { Target } from '#command-log';
-import { checkPartition } from '../../service/topic-directory.js';
+import { checkPartition } from '#view-reads';
 import { KafkaError, errorNumberOf, rejectionOf, type Rejection } from '../errors.js';
 import { handler, type AnyHandler, type KafkaCall } from './handler.js';
 

@@ -1,6 +1,6 @@
 import { TidelineError, toTidelineError, type LogTime, type Offset } from '#kernel';
 import { produce, readBatches, type KafkaBatch, type RequestOf } from '#kafka';
-import { checkPartition } from '../../service/topic-directory.js';
+import { checkPartition } from '#view-reads';
 import { compresses, usesAppendTime } from '../config-table.js';
 import { KafkaError, KafkaRefusal, NO_TRANSACTIONS, errorNumberOf } from '../errors.js';
 import { producedBatch } from '../produced-batch.js';

@@ -1,7 +1,7 @@
 import { LIFETIME_MS_MAX } from '#kernel';
 import { TTL_MS_MAX, result } from '#wire';
 import type { Reply } from '#redis';
-import { LINEARIZABLE } from '../../service/reads/consistency.js';
+import { LINEARIZABLE } from '#view-reads';
 import { RedisError, syntaxError } from '../errors.js';
 import { integerOf, wordOf } from './arguments.js';
 import {

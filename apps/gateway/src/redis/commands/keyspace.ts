@@ -4,7 +4,7 @@ import type { HashScanPage } from '#views';
 import { CLEAR, encodeOp, result } from '#wire';
 import { checkHasKeys } from '../../service/writes/allowed-records.js';
 import type { Reply } from '#redis';
-import type { Consistency } from '../../service/reads/consistency.js';
+import type { Consistency } from '#view-reads';
 import { isUnused, seemsUnused } from '../databases.js';
 import { RedisError, crossSlot, syntaxError } from '../errors.js';
 import type { RedisSession } from '../redis-session.js';

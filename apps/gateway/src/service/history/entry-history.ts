@@ -1,12 +1,11 @@
 import { TidelineError, asLogTime, asOffset, partitionOf, type LogTime, type Offset } from '#kernel';
 import type { CommandLog, LogTopic, Target } from '#command-log';
+import { LINEARIZABLE, isScattered } from '#view-reads';
 import { batchLogTime, type LogRecord } from '#wire';
 import { BackwardScan, type RecordFilter } from './backward-scan.js';
 import { committedPage } from './committed-page.js';
 import { foldVersions, isWholeWrite, type EntryVersion } from './entry-versions.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
-import { LINEARIZABLE } from '../reads/consistency.js';
-import { isScattered } from '../reads/key-places.js';
 import type { EntryRead, ReadPath } from '../reads/read-path.js';
 import type { OutcomeLog } from '../records/outcome-log.js';
 import type { TopicDirectory } from '../topic-directory.js';

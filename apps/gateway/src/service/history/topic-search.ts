@@ -1,5 +1,6 @@
 import { ConcurrencyLimit, asOffset, partitionsOfKey, type LogTime, type Offset } from '#kernel';
 import type { CommandLog, LogTopic } from '#command-log';
+import { isScattered, checkPartition, partitionsOf } from '#view-reads';
 import { BackwardScan } from './backward-scan.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { OutcomeLog } from '../records/outcome-log.js';
@@ -7,8 +8,7 @@ import { allowReading, filterOf, type RecordQuery } from '../records/record-filt
 import { checkReached } from '../records/record-reader.js';
 import type { StreamPosition } from '../streams/stream-position.js';
 import type { TailedRecord } from '../streams/tail-stream.js';
-import { isScattered } from '../reads/key-places.js';
-import { checkPartition, partitionsOf, type TopicDirectory } from '../topic-directory.js';
+import { type TopicDirectory } from '../topic-directory.js';
 import type { User } from '../../access/user.js';
 
 export interface SearchRequest extends RecordQuery {

@@ -1,9 +1,9 @@
 import { COMMANDS_MAX, TidelineError } from '#kernel';
+import type { Consistency } from '#view-reads';
 import { answerBytesOf, type ApplyResult, type KeyCommand } from '#views';
 import { resultBytes } from '#wire';
 import { answeredOf } from '../records/commands.js';
 import type { RequestMemory } from '../memory/request-memory.js';
-import type { Consistency } from './consistency.js';
 import type { CommandsRead, ReadPath } from './read-path.js';
 import type { User } from '../../access/user.js';
 

@@ -9,9 +9,9 @@ import {
   systemScheduler,
   type TopicReads,
 } from '#kernel';
+import { LINEARIZABLE, consistencyOf } from '#view-reads';
 import type { Entry } from '#views';
 import { readAllFound } from '#wire';
-import { LINEARIZABLE, consistencyOf } from './consistency.js';
 import { ReadPath } from './read-path.js';
 import { ClusterLevel } from '../cluster-level.js';
 import { SYSTEM_USER } from '../../access/user.js';

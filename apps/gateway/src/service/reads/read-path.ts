@@ -12,6 +12,19 @@ import {
 } from '#kernel';
 import type { CommandLog, LogTopic, PartitionLeader } from '#command-log';
 import {
+  LINEARIZABLE,
+  type Consistency,
+  KeyPlaces,
+  isScattered,
+  withoutOffset,
+  ReadPoints,
+  checkPartition,
+  partitionOfKeys,
+  type ViewTopic,
+  ViewScans,
+  type ScanRequest,
+} from '#view-reads';
+import {
   otherKeysOf,
   ownerOfPartials,
   type ApplyResult,
@@ -28,27 +41,16 @@ import {
   type ReadPoint,
   type ViewQuery,
   type ViewStats,
-  SortedRange,
 } from '#views';
 import { COPY_ENTRY, writeNotAnswered } from '#wire';
 import { defer, filter, map, type Observable } from 'rxjs';
 import type { ClusterLevel } from '../cluster-level.js';
 import { checkCommandCount } from '../records/commands.js';
-import { LINEARIZABLE, type Consistency } from './consistency.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import { budgetedReads, type BudgetedReads } from '../memory/budgeted-reads.js';
 import { RequestMemory } from '../memory/request-memory.js';
-import { KeyPlaces, currentPage, isScattered, withoutOffset } from './key-places.js';
-import { cursorOf, mergePages, pageOfPartition } from './merged-pages.js';
 import { withPartials } from './hidden-projections.js';
-import { ReadPoints } from './read-points.js';
-import {
-  checkPartition,
-  partitionOfKeys,
-  partitionsOf,
-  type TopicDirectory,
-  type ViewTopic,
-} from '../topic-directory.js';
+import { type TopicDirectory } from '../topic-directory.js';
 import type { User } from '../../access/user.js';
 
 export interface ChangedKey {
@@ -95,21 +97,6 @@ export interface CopiedEntries {
   readonly position: Position;
 }
 
-export interface ScanRequest {
-  readonly prefix: Buffer;
-  /** Selects the entries that a projection's index has under a value, in place of `prefix`. */
-  readonly index?: { readonly name: string; readonly value: string } | null;
-  /** Selects and orders the entries by a sorted index, in place of `prefix`. The entries then have a `place`. */
-  readonly range?: (SortedRange & { readonly index: string }) | null;
-  /** `cursorOf` the last entry of the previous page, null for none. */
-  readonly after: Buffer | null;
-  readonly limit: number;
-  readonly values: boolean;
-  /** Null scans all partitions, merged in key order. */
-  readonly partition: number | null;
-  readonly bytesMax: number;
-}
-
 export interface ScanRead {
   readonly entries: readonly Entry[];
   /** There may be more after the last entry. */
@@ -141,14 +128,16 @@ export interface ReadPathParts {
 
 /** Reads of views at a stated consistency. */
 export class ReadPath {
-  private readonly points: ReadPoints;
+  protected readonly points: ReadPoints;
   private readonly views: BudgetedReads;
+  private readonly scans: ViewScans;
   readonly places: KeyPlaces;
 
   constructor(protected readonly parts: ReadPathParts) {
     this.points = new ReadPoints(parts);
     this.views = budgetedReads(parts.views, parts.memory ?? new RequestMemory(parts));
     this.places = new KeyPlaces(parts, this.points);
+    this.scans = new ViewScans(this.views, this.points, this.places);
   }
 
   async get(user: User, viewName: string, key: Buffer, wanted: Consistency, timeoutMs?: number): Promise<EntryRead> {
@@ -156,11 +145,11 @@ export class ReadPath {
     const { topics } = this.parts;
     const beganMs = this.parts.time.clock.monotonicMs();
     const deadlineMs = this.points.deadlineMs(timeoutMs);
-    const { view, topic } = topics.knownView(viewName) ?? (await topics.readable(viewName));
+    const readable = topics.knownView(viewName) ?? (await topics.readable(viewName));
+    const { view, topic } = readable;
     const consistency = withoutOffset(topic, wanted);
-    const partition = isScattered(topic)
-      ? (await this.places.in(view, topic, consistency, deadlineMs))(key)
-      : partitionOf(key, topic.partitions);
+    const place = this.places.of(readable, key, consistency, deadlineMs);
+    const partition = typeof place === 'number' ? place : await place;
     const at =
       this.points.pointNow(topic, partition, consistency) ??
       (await this.points.pointFor(topic, partition, consistency, deadlineMs));
@@ -194,9 +183,7 @@ export class ReadPath {
     const deadlineMs = this.points.deadlineMs(timeoutMs);
     const { view, topic } = await this.parts.topics.readable(viewName);
     const consistency = withoutOffset(topic, wanted);
-    const partition = isScattered(topic)
-      ? (await this.places.in(view, topic, consistency, deadlineMs))(key)
-      : partitionOf(key, topic.partitions);
+    const partition = await this.places.of({ view, topic }, key, consistency, deadlineMs);
     const at = await this.points.pointFor(topic, partition, consistency, deadlineMs);
     const asked = { view, partition, key, at, timeoutMs: this.points.remainingMs(deadlineMs) };
     const found = await this.views.getOrRemoved(asked);
@@ -370,7 +357,7 @@ export class ReadPath {
   async archive(user: User, request: ArchiveRequest): Promise<ArchivePage> {
     if (request.key === null) user.allowAll('read', request.view);
     else user.allow('read', request.view, request.key);
-    const { view } = await this.parts.topics.readable(request.view);
+    const { view } = await this.parts.topics.current(request.view);
     return this.views.archive({ ...request, view });
   }
 
@@ -383,61 +370,20 @@ export class ReadPath {
   ): Promise<ScanRead> {
     user.allowAll('read', viewName, request.index || request.range ? undefined : request.prefix);
     const deadlineMs = this.points.deadlineMs(timeoutMs);
-    const { view, topic } = await this.parts.topics.readable(viewName);
-    if (request.partition !== null) checkPartition(topic, request.partition);
-    const partitions = request.partition === null ? partitionsOf(topic) : [request.partition];
-    if (typeof consistency.after === 'number' && consistency.after > 0 && partitions.length > 1) {
-      const message = 'minOffset of several partitions is a position such as 0:12,1:7';
-      throw new TidelineError('bad-request', message, { details: { parameter: 'minOffset' } });
-    }
-    const page = partitions.length === 1 ? request.limit : pageOfPartition(request.limit, partitions.length);
-    const bytesMax = Math.max(1, Math.floor(request.bytesMax / partitions.length));
-    const placeOf = isScattered(topic) ? await this.places.in(view, topic, consistency, deadlineMs) : null;
-    const pageOf = (asked: Parameters<ReadPath['pageOf']>[1]): ReturnType<ViewQuery['scan']> =>
-      currentPage(
-        (after) => this.pageOf(request, { ...asked, after }, deadlineMs),
-        asked.after,
-        (key) => placeOf === null || placeOf(key) === asked.partition,
-      );
-    const pages = await Promise.all(
-      partitions.map(async (partition) => {
-        const at = await this.points.pointOfAll(topic, partition, consistency, deadlineMs);
-        const asked = { view, partition, at, limit: page, bytesMax, after: request.after };
-        const leader = this.leaderFor(topic, partition, at);
-        return { ...(await pageOf(asked)), asked, partition, ...leader };
-      }),
-    );
-    let merged = mergePages(pages, request.limit, request.range?.descending);
-    // Rarely, so many of the next keys are in one partition that its page runs out before the merged page is full.
-    while (merged.more && merged.entries.length < request.limit) {
-      const last = merged.entries.at(-1);
-      const ended = pages.find(({ more, entries }) => more && (entries.length === 0 || entries.at(-1) === last));
-      // A page that ended at its byte limit is not continued.
-      if (last === undefined || ended === undefined || ended.entries.length < ended.asked.limit) break;
-      const bytesLeft = bytesMax - ended.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-      if (bytesLeft <= 0) break;
-      const asked = { ...ended.asked, limit: page, after: cursorOf(last), bytesMax: bytesLeft };
-      const { entries, more } = await pageOf(asked);
-      Object.assign(ended, {
-        entries: [...ended.entries, ...entries],
-        more,
-        asked: { ...ended.asked, limit: ended.entries.length + page },
-      });
-      merged = mergePages(pages, request.limit, request.range?.descending);
-    }
-    return {
-      ...merged,
-      readPositions: pages.map(({ partition, position, asked: { at }, term, node, consistency: given }) => {
-        return {
-          partition,
-          position,
-          time: at.time ?? position.logTime,
-          term,
-          node,
-          ...(given && { consistency: given }),
-        };
-      }),
-    };
+    const readable = await this.parts.topics.readable(viewName);
+    const { reached, ...page } = await this.scans.scan(readable, request, consistency, deadlineMs);
+    const readPositions = reached.map(({ partition, at, position }) => {
+      const { term, node, consistency: given } = this.leaderFor(readable.topic, partition, at);
+      return {
+        partition,
+        position,
+        time: at.time ?? position.logTime,
+        term,
+        node,
+        ...(given && { consistency: given }),
+      };
+    });
+    return { ...page, readPositions };
   }
 
   /** Returns a page of one partition's keys. The server keeps no state between pages. */
@@ -458,18 +404,6 @@ export class ReadPath {
     return placeOf === null
       ? page
       : { ...page, keys: page.keys.filter(({ key }) => placeOf(key) === request.partition) };
-  }
-
-  private pageOf(
-    { index, range, prefix, values }: ScanRequest,
-    asked: Omit<Parameters<ViewQuery['scan']>[0], 'prefix' | 'values' | 'timeoutMs'>,
-    deadlineMs: number,
-  ): ReturnType<ViewQuery['scan']> {
-    const request = { ...asked, values, timeoutMs: this.points.remainingMs(deadlineMs) };
-    if (range) return this.views.range({ ...request, ...range });
-    return index
-      ? this.views.lookup({ ...request, index: index.name, value: index.value })
-      : this.views.scan({ ...request, prefix });
   }
 
   async results(

@@ -1,5 +1,6 @@
-import type { CommandLog, LogTopic, Target } from '#command-log';
-import { ancestryOf, newCountIn, partitionOf } from '#kernel';
+import type { LogTopic, Target } from '#command-log';
+import { ancestryOf, partitionOf } from '#kernel';
+import type { ViewDirectory } from '#view-reads';
 import type { ViewQuery } from '#views';
 import { askMap, type Patience } from './map-calls.js';
 
@@ -12,14 +13,30 @@ const heirOf = (topic: LogTopic, own: number, { key, offset }: Asked['commands']
   return ancestryOf(topic, partition).some(({ parent, fence }) => parent === own && offset < fence) ? partition : own;
 };
 
+type Parts = Parameters<typeof askMap>[0] & {
+  readonly topics: ViewDirectory;
+  readonly views: Pick<ViewQuery, 'effects'>;
+};
+type Request = Pick<Asked, 'commands' | 'bytesMax'> & { readonly patience: Patience };
+
 /** Asks the views that have the commands' keys for their effects. Returns those of the first commands, or null if the hosts are too old. */
-export const effectsOf = async (
-  parts: Parameters<typeof askMap>[0] & { readonly log: CommandLog; readonly views: Pick<ViewQuery, 'effects'> },
+export const effectsOf = (
+  parts: Parts,
   topic: LogTopic,
   target: Required<Target>,
-  request: Pick<Asked, 'commands' | 'bytesMax'> & { readonly patience: Patience },
+  request: Request,
+): Promise<Effects | null> =>
+  parts.topics.following(topic.name, request.patience.waitMs + parts.limits.readTimeoutMs, () =>
+    effectsBy(parts, parts.topics.known(topic.name) ?? topic, target, request),
+  );
+
+const effectsBy = async (
+  parts: Parts,
+  topic: LogTopic,
+  target: Required<Target>,
+  request: Request,
 ): Promise<Effects | null> => {
-  const { log, views } = parts;
+  const { views } = parts;
   const { commands, patience } = request;
   const heirs = commands.map((command) => heirOf(topic, target.partition, command));
   const partitions = [...new Set(heirs)];
@@ -33,17 +50,10 @@ export const effectsOf = async (
     return (await askMap(parts, { ...target, partition }, patience, (map) => views.effects({ ...map, ...asked })))
       ?.effects;
   };
-  try {
-    const answers = await Promise.all(partitions.map(ask));
-    if (answers.includes(undefined)) return null;
-    const left = new Map(partitions.map((partition, i) => [partition, answers[i]!.values()]));
-    const effects = heirs.map((partition) => left.get(partition)!.next());
-    const end = effects.findIndex(({ done }) => done);
-    return effects.slice(0, end < 0 ? undefined : end).map(({ value }) => value ?? null);
-  } catch (error) {
-    const count = newCountIn(error) ?? 0;
-    if (count <= topic.partitions) throw error;
-    await log.untilPartitions?.(topic.name, count);
-    return effectsOf(parts, await log.topic(topic.name), target, request);
-  }
+  const answers = await Promise.all(partitions.map(ask));
+  if (answers.includes(undefined)) return null;
+  const left = new Map(partitions.map((partition, i) => [partition, answers[i]!.values()]));
+  const effects = heirs.map((partition) => left.get(partition)!.next());
+  const end = effects.findIndex(({ done }) => done);
+  return effects.slice(0, end < 0 ? undefined : end).map(({ value }) => value ?? null);
 };

@@ -8,6 +8,7 @@ import {
   type Offset,
 } from '#kernel';
 import type { CommandLog, FetchResult, LogPage, LogTopic, ReadOptions, TailChunk, Target } from '#command-log';
+import type { ViewDirectory } from '#view-reads';
 import { READER_HOLD_MS, type ViewQuery } from '#views';
 import { batchesWithEffects, commandsOf, decodeFrom } from '#wire';
 import { Observable, catchError, concat, defer, tap } from 'rxjs';
@@ -56,6 +57,7 @@ export class CompactedReads {
   constructor(
     private readonly parts: {
       readonly log: CommandLog;
+      readonly topics: ViewDirectory;
       readonly outcomeLog: OutcomeLog;
       readonly recordsEnd: RecordsEnd;
       readonly views: Pick<ViewQuery, 'compacted' | 'effects'>;

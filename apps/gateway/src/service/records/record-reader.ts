@@ -1,13 +1,14 @@
 import { TidelineError, asLogTime, asOffset, isTidelineError, type LogTime, type Offset } from '#kernel';
 import { batchIsControl, batchLastOffset, decodeRecords, forEachBatch, type LogRecord } from '#wire';
 import type { Barrier, CommandLog, FetchResult, LogExtent, LogTopic, TailChunk, Target } from '#command-log';
+import { checkPartition } from '#view-reads';
 import { Observable, defer, ignoreElements, map, merge, retry, switchMap, takeUntil } from 'rxjs';
 import { heldIn } from '../memory/held-chunks.js';
 import { SMALL_BYTES_MAX, type RequestMemory } from '../memory/request-memory.js';
 import { batchesFrom } from './batches-from.js';
 import type { GatewayTime } from '../gateway-options.js';
 import type { StreamStart } from '../streams/stream-position.js';
-import { checkPartition, type TopicDirectory } from '../topic-directory.js';
+import { type TopicDirectory } from '../topic-directory.js';
 import type { CompactedReads, FormOptions, PageRequest, ShownPage } from './compacted-reads.js';
 import type { RecordsEnd } from './records-end.js';
 import type { User } from '../../access/user.js';

@@ -1,9 +1,10 @@
 import { asOffset, birthOf, type Offset } from '#kernel';
 import { TopicMap, type CommandLog, type LogExtent, type LogTopic, type Target } from '#command-log';
+import { checkPartition } from '#view-reads';
 import type { User } from '../../access/user.js';
 import type { OutcomeLog } from './outcome-log.js';
 import { BackwardScan, type RecordFilter } from '../history/backward-scan.js';
-import { checkPartition, type TopicDirectory } from '../topic-directory.js';
+import { type TopicDirectory } from '../topic-directory.js';
 
 const ANY_RECORD: RecordFilter = { bytes: null, wants: () => true };
 

@@ -2,13 +2,14 @@ import { TailLineage } from '#client';
 import { TidelineError, ancestryOf, asOffset, type Offset } from '#kernel';
 import { BATCH_HEADER_BYTES, batchIsControl, batchLastOffset, batchLength, decodeRecords, type LogRecord } from '#wire';
 import type { LogTopic, TailChunk } from '#command-log';
+import { checkPartition, partitionsOf } from '#view-reads';
 import { catchError, tap, type Observable } from 'rxjs';
 import type { User } from '../../access/user.js';
 import { ReaderStream, type StreamParts } from './reader-stream.js';
 import { allowReading, filterOf, type RecordQuery } from '../records/record-filter.js';
 import { newLogStart, type RecordReader } from '../records/record-reader.js';
 import type { StreamPosition, StreamStart } from './stream-position.js';
-import { checkPartition, partitionsOf, type TopicDirectory } from '../topic-directory.js';
+import { type TopicDirectory } from '../topic-directory.js';
 
 export interface TailRequest extends RecordQuery {
   readonly topic: string;

@@ -1,11 +1,12 @@
 import { NO_OFFSET, TidelineError, type Offset } from '#kernel';
+import { checkPartition, partitionsOf } from '#view-reads';
 import type { ViewQuery, WatchChunk, WatchEvent } from '#views';
 import { tap } from 'rxjs';
 import type { User } from '../../access/user.js';
 import { heldIn } from '../memory/held-chunks.js';
 import { ReaderStream, type StreamParts } from './reader-stream.js';
 import { formatPosition, type StreamPosition } from './stream-position.js';
-import { checkPartition, partitionsOf, type TopicDirectory } from '../topic-directory.js';
+import { type TopicDirectory } from '../topic-directory.js';
 
 export interface WatchRequest {
   readonly view: string;
@@ -60,7 +61,7 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
 
   private async subscribe(): Promise<void> {
     const { view, partition, prefix, current = true, after } = this.request;
-    const { view: name, topic } = await this.parts.topics.readable(view);
+    const { view: name, topic } = await this.parts.topics.current(view);
     for (const named of after?.keys() ?? []) checkPartition(topic, named);
     if (partition !== null) checkPartition(topic, partition);
     this.partitions = partition === null ? partitionsOf(topic) : [partition];

@@ -1,8 +1,8 @@
 import { appendIdempotently, placeTogether, type IdempotentWrite, type RequestPart } from '#client';
 import { NO_SESSIONS, type AppendResult, type Target } from '#command-log';
 import { TidelineError, toTidelineError } from '#kernel';
+import { partitionOfKeys } from '#view-reads';
 import { encodeIdempotentBatch, keysOfRecord, type RecordInput } from '#wire';
-import { partitionOfKeys } from '../topic-directory.js';
 import { LongTransactions } from './long-transactions.js';
 import { appendRepeated, appendRepeatedBatch } from './repeated-append.js';
 import type { ProducedRecords, WriteAcks, WriteOptions, WritePathParts } from './write-path.js';

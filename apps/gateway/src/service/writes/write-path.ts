@@ -38,6 +38,7 @@ import {
   type ProducerSessions,
   type Target,
 } from '#command-log';
+import { KeyPlaces, isScattered, checkPartition, partitionOfKeys, partitionsOf } from '#view-reads';
 import { encodeReplay, type ApplyResult, type ViewQuery } from '#views';
 import {
   allowRecord,
@@ -56,8 +57,7 @@ import type { GrowthLimit } from './growth-limit.js';
 import { checkKey, checkRecordBytes, checkRecordKey } from '../records/record-json.js';
 import { RecordAppends, allProduced, type ProducedPart } from './record-appends.js';
 import { appendRepeatedBatch } from './repeated-append.js';
-import { KeyPlaces, isScattered } from '../reads/key-places.js';
-import { checkPartition, partitionOfKeys, partitionsOf, type TopicDirectory } from '../topic-directory.js';
+import { type TopicDirectory } from '../topic-directory.js';
 import { recordsOfTransaction, type Transaction, type TransactionAnswer } from './transaction.js';
 import type { User } from '../../access/user.js';
 

@@ -1,10 +1,11 @@
 import type { LogTopic } from '#command-log';
-import { TidelineError } from '#kernel';
-import type { Entry, ViewQuery } from '#views';
-import { partitionsOf } from '../topic-directory.js';
+import { TidelineError, partitionOf } from '#kernel';
+import type { Entry } from '#views';
+import { partitionsOf } from './partitions.js';
 import { LINEARIZABLE, type Consistency } from './consistency.js';
-import { ReadPoints } from './read-points.js';
+import { ReadPoints, type ReadPointsParts } from './read-points.js';
 import { cursorOf } from './merged-pages.js';
+import type { ReadableView } from './view-directory.js';
 
 /** Gives the partition with a key's latest record, or its usual one. */
 export type PlaceOf = (key: Buffer) => number;
@@ -19,7 +20,7 @@ export const withoutOffset = (topic: LogTopic, consistency: Consistency): Consis
 /** Finds the keys of scattered topics, for every read and write. */
 export class KeyPlaces {
   constructor(
-    private readonly parts: ConstructorParameters<typeof ReadPoints>[0] & { readonly views: ViewQuery },
+    private readonly parts: ReadPointsParts,
     private readonly points: ReadPoints = new ReadPoints(parts),
   ) {}
 
@@ -35,6 +36,17 @@ export class KeyPlaces {
       partitionsOf(topic).map((partition) => this.points.pointFor(topic, partition, wanted, deadlineMs)),
     );
     return this.parts.views.keyPlaces!({ view, points, timeoutMs: this.points.remainingMs(deadlineMs) });
+  }
+
+  /** Returns the partition in which to read a key. It is synchronous unless the topic is scattered. */
+  of(
+    { view, topic }: ReadableView,
+    key: Buffer,
+    consistency: Consistency,
+    deadlineMs: number,
+  ): number | Promise<number> {
+    if (!isScattered(topic)) return partitionOf(key, topic.partitions);
+    return this.in(view, topic, consistency, deadlineMs).then((placeOf) => placeOf(key));
   }
 
   /** A write to another partition would leave the key's old value for Kafka's other consumers. @throws (rejects) `cross-partition` */

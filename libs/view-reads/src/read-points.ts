@@ -1,9 +1,15 @@
-import { NO_OFFSET, TidelineError, formatDurationMs, isTidelineError, recentSplits } from '#kernel';
+import { NO_OFFSET, TidelineError, formatDurationMs, isTidelineError, recentSplits, type Clock } from '#kernel';
 import { QuietBarriers, TopicMap, type Barrier, type CommandLog, type LogTopic } from '#command-log';
 import type { ReadPoint, ViewQuery } from '#views';
 import { maxLagMsOf, type Consistency } from './consistency.js';
-import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
-import type { ViewTopic } from '../topic-directory.js';
+import type { ViewTopic } from './view-directory.js';
+
+export interface ReadPointsParts {
+  readonly log: CommandLog;
+  readonly views: ViewQuery;
+  readonly limits: { readonly readTimeoutMs: number };
+  readonly time: { readonly clock: Clock };
+}
 
 interface CachedBarrier {
   readonly barrier: ReadPoint;
@@ -16,28 +22,29 @@ interface CachedBarrier {
 /** A barrier that took this long is renewed before it is needed. */
 const SLOW_BARRIER_MS = 10;
 
+const placed = ({ placement }: ViewTopic, point: ReadPoint): ReadPoint =>
+  placement === undefined ? point : { ...point, placement };
+
 /** Finds the point that a view must have reached before it answers a read of a stated consistency. */
 export class ReadPoints {
   /** The newest barrier of each partition, by the topic's id, since a later topic of its name has other offsets. */
   private readonly barriers: TopicMap<CachedBarrier[]>;
   private readonly quiet: QuietBarriers;
 
-  constructor(
-    private readonly parts: {
-      readonly log: CommandLog;
-      readonly limits: GatewayLimits;
-      readonly views: ViewQuery;
-      readonly time: GatewayTime;
-    },
-  ) {
+  constructor(private readonly parts: ReadPointsParts) {
     this.barriers = new TopicMap(parts.log);
     this.quiet = new QuietBarriers(parts);
   }
 
+  /** Returns the time that a request with this timeout may take. */
+  limitMs(timeoutMs: number | undefined): number {
+    const { readTimeoutMs } = this.parts.limits;
+    return Math.min(timeoutMs || readTimeoutMs, readTimeoutMs);
+  }
+
   /** Returns the deadline of the whole request on the monotonic clock. */
   deadlineMs(timeoutMs: number | undefined): number {
-    const { readTimeoutMs } = this.parts.limits;
-    return this.parts.time.clock.monotonicMs() + Math.min(timeoutMs || readTimeoutMs, readTimeoutMs);
+    return this.parts.time.clock.monotonicMs() + this.limitMs(timeoutMs);
   }
 
   remainingMs(deadlineMs: number): number {
@@ -54,7 +61,7 @@ export class ReadPoints {
     const now = this.pointNow(topic, partition, consistency);
     if (now !== null) return now;
     try {
-      return await this.barrier(topic, partition, deadlineMs);
+      return placed(topic, await this.barrier(topic, partition, deadlineMs));
     } catch (error) {
       const cached = this.barriers.get(topic.id)?.[partition];
       if (maxLagMsOf(topic, consistency) === null || !isTidelineError(error, 'no-leader') || !cached) throw error;
@@ -76,6 +83,11 @@ export class ReadPoints {
 
   /** Returns null if the read needs a new barrier. */
   pointNow(topic: ViewTopic, partition: number, consistency: Consistency): ReadPoint | null {
+    const point = this.knownPoint(topic, partition, consistency);
+    return point === null ? null : placed(topic, point);
+  }
+
+  private knownPoint(topic: ViewTopic, partition: number, consistency: Consistency): ReadPoint | null {
     const { after = NO_OFFSET } = consistency;
     const kind = consistency.kind === 'default' ? (topic.reads?.consistency ?? 'linearizable') : consistency.kind;
     const seen = typeof after === 'number' ? after : (after.get(partition) ?? NO_OFFSET);

@@ -1,6 +1,8 @@
 import { TidelineError, type Offset, type TopicReads } from '#kernel';
 import type { LogTopic } from '#command-log';
-import type { StreamPosition } from '../streams/stream-position.js';
+
+/** An offset for each partition. */
+type Offsets = ReadonlyMap<number, Offset>;
 
 /**
  * How fresh a read is:
@@ -13,7 +15,7 @@ import type { StreamPosition } from '../streams/stream-position.js';
  *
  * At every consistency the view has reached `after`, the highest offset that the caller has written or seen.
  */
-export type Consistency = { readonly after?: StreamPosition | Offset } & (
+export type Consistency = { readonly after?: Offsets | Offset } & (
   | { readonly kind: 'linearizable' | 'session' | 'stale' | 'default' }
   | { readonly kind: 'bounded'; readonly maxLagMs: number }
 );
@@ -30,7 +32,7 @@ export interface ConsistencyFields {
   /** Undefined selects the topic's default. */
   readonly consistency?: TopicReads['consistency'] | undefined;
   /** An offset (for a view of one partition), or a position; null when not given. */
-  readonly minOffset: StreamPosition | Offset | null;
+  readonly minOffset: Offsets | Offset | null;
   readonly maxLagMs: number | null;
 }
 
