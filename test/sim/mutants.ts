@@ -454,6 +454,9 @@ export const MUTANTS = {
       replace: 'false',
     },
   ],
+  'lagging-replicas-end-pages': [
+    { file: 'libs/command-log/src/routing-command-log.js', find: '!options.isCommitted ||', replace: 'true ||' },
+  ],
   'clears-miss-children': [
     { file: 'apps/gateway/src/service/writes/write-path.js', find: 'cleared = topic.partitions;', replace: 'return;' },
   ],
@@ -507,6 +510,7 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'shares-of-another-count': 'split-late-host',
   'clears-miss-children': 'split-clear',
   'extents-miss-acknowledged-writes': 'slow-leader',
+  'lagging-replicas-end-pages': 'slow-leader',
   'moves-leave-projections': 'moved-projection',
   'markers-before-parts': 'split-stale-producer',
 };

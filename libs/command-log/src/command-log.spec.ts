@@ -17,6 +17,9 @@ const runConformance = (name: string, create: () => { log: RoutingCommandLog; cl
       log,
       sessions: log,
       trim: async ({ topic, partition }, offset) => cluster.log(topic, partition).trimBefore(offset),
+      lag: (offsets) => {
+        for (const node of cluster.nodes.slice(1)) node.lagBehind(offsets);
+      },
       expireSessions: async ({ topic, partition }) => cluster.log(topic, partition).expireSessions(),
       close: () => log.close(),
     };

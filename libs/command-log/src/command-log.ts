@@ -96,6 +96,8 @@ export interface ReadOptions {
   readonly isForReader?: boolean;
   /** True if a fetch asks the leader first, because its caller takes the answer's end for the end of the partition. */
   readonly prefersLeader?: boolean;
+  /** True if the offset is known to be committed. A fetch then passes over replicas that lack it, and rejects with `not-ready` if all do. */
+  readonly isCommitted?: boolean;
 }
 
 /** Errors of every call that names a partition: `unknown-topic` · `unknown-partition` · `shutting-down`. */

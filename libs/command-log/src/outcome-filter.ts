@@ -107,7 +107,8 @@ class OutcomeFilter {
   private async followsContinued(batches: Buffer): Promise<boolean> {
     const { log, target } = this.options;
     try {
-      const before = await log.fetch(target, asOffset(batchFirstOffset(batches) - 1), { maxBytes: 1, maxWaitMs: 0 });
+      const options = { maxBytes: 1, maxWaitMs: 0, isCommitted: true };
+      const before = await log.fetch(target, asOffset(batchFirstOffset(batches) - 1), options);
       return before.batches.length === 0 || batchIsContinued(before.batches);
     } catch (error) {
       if (isTidelineError(error, 'offset-out-of-range')) return true;

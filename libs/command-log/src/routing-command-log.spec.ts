@@ -565,3 +565,11 @@ test('the level stays with the topics when the describing node has restarted and
   await time.until(log.refresh());
   expect(log.describe()).toMatchObject({ level: THIS_PROGRAM.level, topics: [{ name: 'orders' }] });
 });
+
+test('a fetch of a committed offset that no replica gives fails at its deadline', async () => {
+  const { time, log, cluster } = setUp({ local: 2 });
+  const { firstOffset } = await time.until(log.append(TARGET, batchOf('a')));
+  for (const node of cluster.nodes) node.lagBehind(1);
+  const fetching = log.fetch(TARGET, firstOffset, { maxBytes: 1024, maxWaitMs: 0, isCommitted: true });
+  expect(await time.until(errorOf(fetching))).toMatchObject({ code: 'not-ready' });
+});

@@ -411,12 +411,15 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
     const deadline = this.clock.monotonicMs() + options.maxWaitMs + this.timeoutMs;
     const refusedBy = new Set<LogNode>();
     let rejection: TidelineError | null = null;
+    let asksLeader = options.prefersLeader === true;
     for (let attempt = 0; ; attempt++) {
       const partition = this.map.has(target) ? this.map.partition(target) : null;
       // Each replica trims its own log, so an offset is gone only when all replicas have trimmed it.
       const replicas = (partition ? this.map.replicasOf(partition) : []).filter((replica) => !refusedBy.has(replica));
-      const leader = options.prefersLeader && attempt === 0 && partition ? this.map.leaderOf(target).node : null;
-      const node = replicas.find(({ id }) => id === leader) ?? replicas.at(attempt % replicas.length) ?? null;
+      const { node: leader } = this.map.leaderOf(target);
+      const node: LogNode | null =
+        replicas.find(({ id }) => asksLeader && id === leader) ?? replicas.at(attempt % replicas.length) ?? null;
+      asksLeader = false;
       let error: TidelineError;
       if (node === null || partition === null) {
         error = new TidelineError('not-ready', `no replica of ${target.topic}/${target.partition} can be reached`);
@@ -427,16 +430,20 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
             ...options,
             maxBytes: this.unpacker.storedBytesFor(group, options.maxBytes),
           });
-          return this.unpacker.unpack(
-            group,
-            await this.calls.within(options.maxWaitMs + FETCH_SLACK_MS, stored),
-            options.maxBytes,
+          const page = await this.calls.within(options.maxWaitMs + FETCH_SLACK_MS, stored);
+          if (!options.isCommitted || page.commitOffset >= from)
+            return this.unpacker.unpack(group, page, options.maxBytes);
+          asksLeader = node.id !== leader;
+          error = new TidelineError(
+            'not-ready',
+            `no replica of ${target.topic}/${target.partition} gives offset ${from} yet`,
           );
         } catch (thrown) {
           error = toTidelineError(thrown);
         }
         const start = options.isForReader ? startAfterControl(error, from) : null;
-        if (start !== null) return this.fetch(target, start, options);
+        // The log may end before its start, if all of it is trimmed.
+        if (start !== null) return this.fetch(target, start, { ...options, isCommitted: false });
         if (error.code === 'offset-out-of-range') {
           refusedBy.add(node);
           rejection = error;

@@ -104,10 +104,10 @@ export class RecordTimes {
     for (let next: Offset = asOffset(from); next < end;) {
       if (time.clock.monotonicMs() > deadlineMs)
         throw new TidelineError('timeout', 'the log is still being searched: ask again');
-      // A replica may lag behind the end that the leader named, so the fetch may wait.
       const { batches, nextOffset } = await records.fetch(user, target, next, {
         maxBytes: PAGE_BYTES,
-        maxWaitMs: 1_000,
+        maxWaitMs: 0,
+        isCommitted: true,
       });
       forEachBatch(batches, (at) => {
         for (cursor.reset(batches, at); cursor.next();) if (cursor.offset >= from && cursor.offset < end) visit(cursor);

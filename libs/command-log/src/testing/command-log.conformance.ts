@@ -17,6 +17,8 @@ export interface CommandLogHarness {
   readonly log: CommandLog;
   /** Removes the records below the offset, if the adapter supports it. */
   trim?(target: Target, offset: Offset): Promise<void>;
+  /** Makes the replicas that do not lead lag by this many offsets, if the adapter has any. */
+  lag?(offsets: number): void;
   close(): Promise<void>;
 }
 
@@ -284,6 +286,17 @@ export const commandLogConformance = (name: string, create: () => Promise<Comman
       const reader = read(nowhere, asOffset(1));
       await reader.until(() => false);
       expect(reader.error).toMatchObject({ code: 'unknown-topic' });
+    });
+
+    test('a fetch of a committed offset gets it, although replicas lag', async () => {
+      await log.append(TARGET, batchOf(['a']));
+      const { firstOffset } = await log.append(TARGET, batchOf(['b']));
+      harness.lag?.(1);
+      // The replica that is asked first is drawn by lot.
+      for (let i = 0; i < 5; i++) {
+        const { batches } = await log.fetch(TARGET, firstOffset, { maxBytes: 1_024, maxWaitMs: 0, isCommitted: true });
+        expect(valuesOf(batches)).toEqual(['b']);
+      }
     });
 
     test('an offset below the log start is out of range', async () => {

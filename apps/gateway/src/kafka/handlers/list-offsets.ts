@@ -51,7 +51,8 @@ const find = async (
   const place = time === MAX_TIMESTAMP ? end - 1 : await records.offsetAtTime(user, target, asLogTime(time));
   const offset = asOffset(Math.max(place, await records.earliest(user, target)));
   if (offset >= end) return NONE;
-  const page = await records.read(user, target, { kind: 'offset', offset }, { limit: 1, maxBytes: 1, waitMs: 0 });
+  const one = { limit: 1, maxBytes: 1, waitMs: 0, committedBelow: end };
+  const page = await records.read(user, target, { kind: 'offset', offset }, one);
   const [record] = page.records;
   return record === undefined ? NONE : { offset: record.offset, timestamp: record.logTime };
 };

@@ -14,7 +14,6 @@ import {
 import type { Target } from '#command-log';
 import type { OutcomeLog, RawOption } from '../records/outcome-log.js';
 import { newLogStart } from '../records/record-reader.js';
-import { committedPage } from './committed-page.js';
 
 const CLEAR_OP = encodeOp(CLEAR, []);
 
@@ -78,8 +77,10 @@ export class BackwardScan {
       let batches: Buffer;
       let next: Offset;
       try {
-        const page = await committedPage(this.log, this.target, from, {
+        const page = await this.log.fetch(this.target, from, {
           maxBytes: FETCH_BYTES,
+          maxWaitMs: 0,
+          isCommitted: true,
           raw: filter.raw,
           form: filter.form,
         });

@@ -3,7 +3,6 @@ import type { CommandLog, LogTopic, Target } from '#command-log';
 import { LINEARIZABLE, isScattered } from '#view-reads';
 import { batchLogTime, type LogRecord } from '#wire';
 import { BackwardScan, type RecordFilter } from './backward-scan.js';
-import { committedPage } from './committed-page.js';
 import { foldVersions, isWholeWrite, type EntryVersion } from './entry-versions.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { EntryRead, ReadPath } from '../reads/read-path.js';
@@ -166,7 +165,11 @@ export class EntryHistory {
       throw new TidelineError('offset-out-of-range', `the partition ends at offset ${now.offset}`, {
         details: { lastOffset: now.offset },
       });
-    const { batches } = await committedPage(log, lineage.targetOf(offset), offset, { maxBytes: 1 });
+    const { batches } = await log.fetch(lineage.targetOf(offset), offset, {
+      maxBytes: 1,
+      maxWaitMs: 0,
+      isCommitted: true,
+    });
     return { end: asOffset(offset + 1), time: batchLogTime(batches) };
   }
 }

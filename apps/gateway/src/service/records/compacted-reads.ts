@@ -32,7 +32,7 @@ export interface FormOptions extends RawOption {
   readonly effects?: boolean;
 }
 
-export interface PageRequest extends FormOptions, Pick<ReadOptions, 'prefersLeader'> {
+export interface PageRequest extends FormOptions, Pick<ReadOptions, 'prefersLeader' | 'isCommitted'> {
   readonly maxBytes: number;
   readonly maxWaitMs: number;
 }

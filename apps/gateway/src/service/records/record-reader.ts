@@ -1,4 +1,4 @@
-import { TidelineError, asLogTime, asOffset, isTidelineError, type LogTime, type Offset } from '#kernel';
+import { NO_OFFSET, TidelineError, asLogTime, asOffset, isTidelineError, type LogTime, type Offset } from '#kernel';
 import { batchIsControl, batchLastOffset, decodeRecords, forEachBatch, type LogRecord } from '#wire';
 import type { Barrier, CommandLog, FetchResult, LogExtent, LogTopic, TailChunk, Target } from '#command-log';
 import { checkPartition } from '#view-reads';
@@ -25,6 +25,8 @@ export interface PageOptions extends FormOptions {
   readonly limit: number;
   readonly maxBytes: number;
   readonly waitMs: number;
+  /** The offsets below this one are known to be committed, so a replica that lags does not end the page before it. */
+  readonly committedBelow?: Offset;
 }
 
 /** Whether a batch has a record at or after `from`. */
@@ -197,6 +199,7 @@ export class RecordReader {
     const deadline = clock.monotonicMs() + options.waitMs;
     let from = await this.startOffset(target, start);
     const fromStart = start.kind === 'earliest' || (start.kind === 'offset' && start.offset === 0);
+    const { committedBelow = 0 } = options;
     for (;;) {
       const maxWaitMs = Math.max(0, Math.round(deadline - clock.monotonicMs()));
       let fetched: FetchResult;
@@ -206,6 +209,7 @@ export class RecordReader {
           maxWaitMs,
           raw: options.raw,
           effects: options.effects,
+          isCommitted: from < committedBelow,
         });
       } catch (error) {
         const moved = fromStart ? newLogStart(error, from) : null;
@@ -215,7 +219,8 @@ export class RecordReader {
       }
       const page = pageOf(fetched, from, options.limit);
       // A page of only control batches is skipped while the log has more, or while there is time to wait.
-      const goOn = page.nextOffset <= page.commitOffset ? page.nextOffset > from : clock.monotonicMs() < deadline;
+      const hasMore = page.nextOffset <= page.commitOffset || page.nextOffset < committedBelow;
+      const goOn = hasMore ? page.nextOffset > from : clock.monotonicMs() < deadline;
       if (page.records.length > 0 || !goOn) return page;
       from = page.nextOffset;
     }
@@ -229,13 +234,15 @@ export class RecordReader {
     { waitMs, ...options }: PageOptions,
   ): Promise<RecordPage> {
     let from = start;
+    let committedBelow = NO_OFFSET;
     if (waitMs > 0) {
       const first = await this.read(user, target, start, { ...options, limit: 1, maxBytes: 1, waitMs });
       if (first.records.length === 0) return first;
       from = { kind: 'offset', offset: first.records[0].offset };
+      committedBelow = asOffset(from.offset + 1);
     }
     await reserve(options.maxBytes);
-    return this.read(user, target, from, { ...options, waitMs: 0 });
+    return this.read(user, target, from, { ...options, waitMs: 0, committedBelow });
   }
 }
 
