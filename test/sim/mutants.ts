@@ -422,7 +422,7 @@ export const MUTANTS = {
     },
   ],
   'shares-keep-expired-entries': [
-    { file: 'apps/materializer/src/split/partition-split.js', find: 'await this.removeExpired();', replace: '' },
+    { file: 'apps/materializer/src/partition/partition-split.js', find: 'await this.removeExpired();', replace: '' },
   ],
   'tails-open-children-early': [
     { file: 'libs/client/src/tail-lineage.js', find: '(next.get(birth.parent) ?? 0) <= birth.fence', replace: 'false' },
@@ -438,7 +438,7 @@ export const MUTANTS = {
       replace: '',
     },
     {
-      file: 'apps/materializer/src/split/partition-split.js',
+      file: 'apps/materializer/src/partition/partition-split.js',
       find: 'this.shares?.plan.to === fence.to',
       replace: 'this.shares !== null',
     },

@@ -23,6 +23,11 @@ export class TurnBudget {
     this.schedule();
   }
 
+  /** Resolves in the turn in which `run` would run a step, with the time that is left then. */
+  next(): Promise<MsLeft> {
+    return new Promise((resolve) => this.run(resolve));
+  }
+
   /** Starts a full budget now, for work that must not wait in the queue. */
   begin(): MsLeft {
     const { clock } = this.time;

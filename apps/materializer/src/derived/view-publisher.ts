@@ -7,7 +7,6 @@ import {
   pause,
   retryDelayMs,
   toTidelineError,
-  type MsLeft,
   type Offset,
 } from '#kernel';
 import { TopicDifferences, type Entry, type Projection, type ReadPoint, type Work } from '#views';
@@ -102,7 +101,7 @@ export class ViewPublisher implements Publisher {
 /** Does the work within the host's turn budget, unless the subscription ends first. */
 const inTurns = async (work: Work, { share }: RunningViewHost, subscription: Subscription): Promise<void> => {
   for (;;) {
-    const left = await new Promise<MsLeft>((resolve) => void share.run(resolve));
+    const left = await share.next();
     do if (subscription.closed || work.next().done === true) return;
     while (left() > 0);
   }

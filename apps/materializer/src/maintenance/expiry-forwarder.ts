@@ -1,5 +1,5 @@
 import type { LogTopic } from '#command-log';
-import { pause, retryDelayMs, toTidelineError, type MsLeft } from '#kernel';
+import { pause, retryDelayMs, toTidelineError } from '#kernel';
 import { comparePlaces, expiryRecordOf, type Removal, type RemovalOutbox, type RemovalRound } from '#views';
 import type { RecordInput } from '#wire';
 import { audit, repeat, startWith, type Subscription } from 'rxjs';
@@ -101,20 +101,14 @@ export class ExpiryForwarder {
     partition.resumeWithRoom();
   }
 
-  private turn(): Promise<MsLeft> {
-    return new Promise((resolve) => {
-      this.host.share.run(resolve);
-    });
-  }
-
   /** Returns null if the forwarder was stopped. */
   private async collect(): Promise<RemovalRound | null> {
     let steps: Generator<void, RemovalRound> | undefined;
-    let left = await this.turn();
+    let left = await this.host.share.next();
     while (!this.isStopped) {
       const step = (steps ??= this.outbox.collect(this.topic!.partitions)).next();
       if (step.done === true) return step.value;
-      if (left() <= 0) left = await this.turn();
+      if (left() <= 0) left = await this.host.share.next();
     }
     return null;
   }
@@ -144,7 +138,7 @@ export class ExpiryForwarder {
       while (from < removals.length && comparePlaces(removals[from], bookmark) <= 0) from++;
       if (from === removals.length) return writer.rest();
       if (writer.isOwnTurn()) {
-        await this.turn();
+        await this.host.share.next();
         if (this.isStopped) return;
         const records = this.recordsOf(removals, from);
         const isAppended = await writer.append(records, removals[from + records.length - 1]);

@@ -18,9 +18,9 @@ import { ARCHIVE_QUEUE_BYTES_MAX, ArchiveWriter } from '../archive/archive-write
 import { RecentChanges } from '../reads/recent-changes.js';
 import type { SnapshotSource } from '../snapshots/snapshot-store.js';
 import type { HostEvent } from '../host-events.js';
-import { PartitionSplit } from '../split/partition-split.js';
 import { Backlog, applyLog, type LogReader } from './log-pipeline.js';
 import type { MemoryLimit } from './memory-limit.js';
+import { PartitionSplit } from './partition-split.js';
 import { PositionWaiters } from './position-waiters.js';
 import { after } from './scheduled.js';
 import { SharedOrigin } from './shared-origin.js';

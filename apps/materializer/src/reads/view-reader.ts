@@ -7,7 +7,6 @@ import {
   repartitioned,
   repeatWithin,
   type Clock,
-  type MsLeft,
   type Offset,
   type Scheduler,
   type TurnBudget,
@@ -275,20 +274,7 @@ export class ViewReader implements ViewQuery {
       return rows.prepareScan(SCAN_STEP_KEYS);
     };
     if (prepare()) return;
-    while (await this.inTurnBudget((left) => repeatWithin(left, () => !prepare())));
-  }
-
-  /** Runs the step in a turn that has time for it, and returns its result. */
-  private inTurnBudget<T>(step: (left: MsLeft) => T): Promise<T> {
-    return new Promise((resolve, reject) => {
-      this.reading.share.run((left) => {
-        try {
-          resolve(step(left));
-        } catch (error) {
-          reject(error as Error);
-        }
-      });
-    });
+    while (repeatWithin(await this.reading.share.next(), () => !prepare()));
   }
 
   results(request: RequestOf<'results'>): ReturnType<ViewQuery['results']> {
@@ -311,7 +297,7 @@ export class ViewReader implements ViewQuery {
       throw new TidelineError('not-ready', `view ${topic}, partition ${partition} is being rebuilt for compaction`);
     const isPrepared = (): boolean => view.compacted.prepare(request, this.reading.clock.monotonicMs());
     // Another reader may begin a new order between two turns, so the page is made in the turn of the last step.
-    while (!isPrepared()) await this.inTurnBudget((left) => repeatWithin(left, () => !isPrepared()));
+    while (!isPrepared()) repeatWithin(await this.reading.share.next(), () => !isPrepared());
     return { ...view.compacted.page(request), position: { offset: view.offset, logTime: view.logTime } };
   }
 

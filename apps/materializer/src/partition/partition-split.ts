@@ -1,4 +1,4 @@
-import { childrenOf, pause, repeatWithin, type MsLeft } from '#kernel';
+import { childrenOf, pause, repeatWithin } from '#kernel';
 import {
   ViewShares,
   ViewState,
@@ -9,7 +9,7 @@ import {
   type SharePlace,
 } from '#views';
 import type { SplitCounts } from '#wire';
-import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 
 /** Expiry heap items examined between two clock checks. */
 const EXPIRE_STEP = 200;
@@ -72,14 +72,10 @@ export class PartitionSplit {
 
   private async copy(shares: ViewShares): Promise<void> {
     while (shares.percent < 100) {
-      const left = await this.turn();
+      const left = await this.host.share.next();
       if (this.hosted.isClosed || this.shares !== shares) return;
       repeatWithin(left, () => shares.copySlot());
     }
-  }
-
-  private turn(): Promise<MsLeft> {
-    return new Promise((resolve) => void this.host.share.run(resolve));
   }
 
   /** Returns the shares of a view that has met its fence, at least those that are wanted. Returns null if it is closed meanwhile. */
@@ -106,7 +102,7 @@ export class PartitionSplit {
     const isDue = (until: number): boolean => (view.nextExpiry() ?? Infinity) <= until;
     while (!hosted.isClosed && (isDue(view.logTime) || view.archiveQueueBytes > 0)) {
       if (archiver === null && isDue(view.removals.removableUntil)) {
-        repeatWithin(await this.turn(), () => {
+        repeatWithin(await this.host.share.next(), () => {
           view.expire({ until: view.logTime, max: EXPIRE_STEP });
           return isDue(view.removals.removableUntil);
         });
