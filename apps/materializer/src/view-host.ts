@@ -48,7 +48,7 @@ import { ViewMemoryMax } from './view-memory-max.js';
 import { HostedViews } from './hosted-views.js';
 import { Expiry } from './maintenance/expiry.js';
 import { OutcomeUpkeep } from './maintenance/outcome-upkeep.js';
-import type { ExpiryTarget } from './maintenance/expiry-forwarder.js';
+import { ExpiryForwarding, type ExpiryTarget } from './maintenance/expiry-forwarder.js';
 import { hostsBefore } from './partition/bookmarked-writer.js';
 import { DigestCheck } from './maintenance/digest-check.js';
 import { REPLACED, type HostedPartition, type PartitionHost } from './partition/hosted-partition.js';
@@ -132,6 +132,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   private nodes: readonly NodeDescription[] = [];
   /** Partitions whose snapshots are being removed, by `keyOf`. */
   private readonly discarding = new Set<string>();
+  private readonly forwardings = new WeakMap<PartitionStart, ExpiryForwarding>();
   private closed = false;
 
   constructor(private readonly options: ViewHostOptions) {
@@ -353,7 +354,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
         if (start === null) this.openPartition(view, partition);
         else {
           start.isMovingHere = place === 'coming';
-          start.forwardTo(this.expiryTargetOf(view, partition));
+          this.forwardings.get(start)!.forwardTo(this.expiryTargetOf(view, partition));
         }
       }
     }
@@ -444,7 +445,9 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
         : null;
     const start = new PartitionStart({ host: parts, hosted, source, sources, store, copy });
     start.isMovingHere = this.placeOf(source) === 'coming';
-    start.forwardTo(this.expiryTargetOf(hosted, partition));
+    const forwarding = new ExpiryForwarding(start, parts);
+    forwarding.forwardTo(this.expiryTargetOf(hosted, partition));
+    this.forwardings.set(start, forwarding);
     hosted.starts.set(partition, start);
     // The retries of a thousand views would cost more than opening their logs does.
     const group = this.described.get(source.topicId)?.partitions[partition]?.group;

@@ -5,6 +5,7 @@ import type { RecordInput } from '#wire';
 import { audit, repeat, startWith, type Subscription } from 'rxjs';
 import { BookmarkedWriter, type WriterIdentity } from '../partition/bookmarked-writer.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import type { PartitionStart } from '../partition/partition-start.js';
 import { after } from '../partition/scheduled.js';
 
 /** Time in which removals gather for a round. */
@@ -31,7 +32,7 @@ export interface ExpiryTarget extends WriterIdentity {
  * received, which moves atomically with the append. A host keeps an entry until that bookmark has passed it, whichever host moved it. So
  * every snapshot has the entries that have not arrived, and a host that replays the log skips those that have.
  */
-export class ExpiryForwarder {
+class ExpiryForwarder {
   private readonly outbox: RemovalOutbox;
   private readonly subscription: Subscription;
   /** The writers by target partition. */
@@ -171,5 +172,36 @@ export class ExpiryForwarder {
       if (bytes >= BATCH_BYTES) break;
     }
     return records;
+  }
+}
+
+/** Gives each view of a partition the forwarder to the topic that `expiredTo` names at the time. */
+export class ExpiryForwarding {
+  private target: ExpiryTarget | null = null;
+  private readonly forwarders = new WeakMap<HostedPartition, ExpiryForwarder>();
+
+  constructor(
+    private readonly start: PartitionStart,
+    private readonly host: PartitionHost,
+  ) {
+    start.opened.subscribe((partition) => this.forward(partition));
+  }
+
+  /** A view that has applied records beyond `target.since` is rebuilt, to find all its removals. */
+  forwardTo(target: ExpiryTarget | null): void {
+    if (target?.topic === this.target?.topic && target?.since === this.target?.since) return;
+    this.target = target;
+    const { partitions } = this.start;
+    const isLate = target !== null && partitions.some(({ view }) => view.logTime >= target.since);
+    for (const partition of partitions) {
+      this.forwarders.get(partition)?.stop();
+      if (isLate) partition.lacksRemovals = true;
+      else this.forward(partition);
+    }
+    if (isLate) void this.start.open();
+  }
+
+  private forward(partition: HostedPartition): void {
+    if (this.target !== null) this.forwarders.set(partition, new ExpiryForwarder(partition, this.target, this.host));
   }
 }

@@ -18,9 +18,8 @@ import {
   type SnapshotRestored,
 } from '#views';
 import type { SharedTopic } from '#command-log';
-import { first } from 'rxjs';
+import { Subject, first } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
-import { ExpiryForwarder, type ExpiryTarget } from '../maintenance/expiry-forwarder.js';
 import { awaitsShare } from '../split/host-splits.js';
 import { REPLACED, HostedPartition, type PartitionHost } from './hosted-partition.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -141,8 +140,8 @@ export class PartitionStart {
   private crossing: HostedPartition | null = null;
   /** True while a view that was made at a fence has its indexes built. */
   private isTakingShare = false;
-  private expiryTarget: ExpiryTarget | null = null;
-  private readonly forwarders = new WeakMap<HostedPartition, ExpiryForwarder>();
+  /** Emits each view that is about to apply its first batch. */
+  readonly opened = new Subject<HostedPartition>();
 
   constructor(private readonly options: PartitionStartOptions) {}
 
@@ -166,6 +165,11 @@ export class PartitionStart {
     this.options.hosted.partitions[this.source.partition] = partition;
   }
 
+  /** The served view and the one that is being built, as far as they apply the log. */
+  get partitions(): HostedPartition[] {
+    return [...new Set([this.served, this.build?.partition ?? null])].filter((each) => each !== null);
+  }
+
   /** Builds the view, and retries until that succeeds. Never rejects. */
   async open(wanted: Wanted = {}): Promise<void> {
     const { sources, store, hosted } = this.options;
@@ -183,26 +187,6 @@ export class PartitionStart {
         if (!build.cancelled) void this.open(wanted);
       });
     }
-  }
-
-  /** Sets where the view's removed entries go. A view that has applied records beyond `target.since` is rebuilt, to find them all. */
-  forwardTo(target: ExpiryTarget | null): void {
-    const isSame = target?.topic === this.expiryTarget?.topic && target?.since === this.expiryTarget?.since;
-    if (isSame) return;
-    this.expiryTarget = target;
-    const open = [...new Set([this.served, this.build?.partition ?? null])].filter((each) => each !== null);
-    const isLate = target !== null && open.some(({ view }) => view.logTime >= target.since);
-    for (const partition of open) {
-      this.forwarders.get(partition)?.stop();
-      if (isLate) partition.lacksRemovals = true;
-      else this.forward(partition);
-    }
-    if (isLate) void this.open();
-  }
-
-  private forward(partition: HostedPartition): void {
-    const { expiryTarget: target, options } = this;
-    if (target !== null) this.forwarders.set(partition, new ExpiryForwarder(partition, target, options.host));
   }
 
   private begin(): Build {
@@ -258,8 +242,8 @@ export class PartitionStart {
     partition.trimmed.subscribe(() => this.trimmed(partition));
     partition.diverged.pipe(first()).subscribe((offset) => void this.diverged(partition, offset));
     if (projection === null) partition.subscriptions.add(host.log.topicChanges.subscribe(() => void this.convert()));
-    this.forward(partition);
     partition.origin?.diverged.subscribe((offset) => void this.rebuildFrom(partition, offset));
+    this.opened.next(partition);
     partition.open();
     if (build.cancelled) return;
     if (hosted.shared !== null) void this.askEnd(build, partition);
