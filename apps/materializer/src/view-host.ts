@@ -43,6 +43,7 @@ import { Subject, Subscription } from 'rxjs';
 import { ArchiveCopy } from './archive/archive-copy.js';
 import { ArchiveReader } from './archive/archive-reader.js';
 import { DerivedViews, type DerivedViewsOptions } from './derived/derived-views.js';
+import { convertWhenCompacted } from './maintenance/conversion.js';
 import { HostUpkeep } from './maintenance/host-upkeep.js';
 import { ViewMemoryMax } from './view-memory-max.js';
 import { HostedViews } from './hosted-views.js';
@@ -445,6 +446,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
         : null;
     const start = new PartitionStart({ host: parts, hosted, source, sources, store, copy });
     start.isMovingHere = this.placeOf(source) === 'coming';
+    if (hosted.definition === null) convertWhenCompacted(start, parts);
     const forwarding = new ExpiryForwarding(start, parts);
     forwarding.forwardTo(this.expiryTargetOf(hosted, partition));
     this.forwardings.set(start, forwarding);

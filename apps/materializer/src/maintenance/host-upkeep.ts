@@ -1,5 +1,5 @@
 import type { Archive } from '#catalog';
-import { TidelineError } from '#kernel';
+import { TidelineError, type Offset } from '#kernel';
 import type { PartitionHealth, SnapshotInfo, SnapshotRestored, ViewUpkeep } from '#views';
 import {
   SNAPSHOT_PIECE_BYTES_MAX,
@@ -16,6 +16,7 @@ import type { HostedViews } from '../hosted-views.js';
 import { isSamePart, marksOf } from './digest-check.js';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
+import type { PartitionStart } from '../partition/partition-start.js';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { SnapshotRounds } from './snapshot-rounds.js';
 import { archiveNameOf, infoOf, type SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -86,7 +87,7 @@ export class HostUpkeep implements ViewUpkeep {
     const view = this.options.views.named(request.view);
     const restored: SnapshotRestored[] = [];
     for (const partition of partitionsOf(view, request.partition)) {
-      restored.push(await view.starts.get(partition)!.restore(request.offset));
+      restored.push(await restore(view.starts.get(partition)!, request.offset));
     }
     return restored;
   }
@@ -190,4 +191,14 @@ const archivedEntriesOf = async (
     })),
     cursor: page.cursor ?? null,
   };
+};
+
+/** Rebuilds a view from the snapshot at this offset, or from the best one. @throws (rejects) TidelineError `not-found` · `not-ready` */
+const restore = async (start: PartitionStart, offset: Offset | null): Promise<SnapshotRestored> => {
+  const { sources, source } = start;
+  if (start.served === null) throw new TidelineError('not-ready', `${sources.name} is being restored`);
+  const found = await start.replace((request) => sources.snapshot(offset === null ? {} : { offset }, request));
+  if (found !== null) return { partition: source.partition, source: found.name, offset: found.view.offset };
+  const which = offset === null ? 'no good snapshot' : `no good snapshot at offset ${offset}`;
+  throw new TidelineError('not-found', `there is ${which} of ${sources.name} that its log goes on from`);
 };

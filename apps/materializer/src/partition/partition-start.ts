@@ -15,7 +15,6 @@ import {
   type PartitionHealth,
   type PartitionProgress,
   type ProjectionDefinition,
-  type SnapshotRestored,
 } from '#views';
 import type { SharedTopic } from '#command-log';
 import { Subject, first } from 'rxjs';
@@ -142,11 +141,17 @@ export class PartitionStart {
   private isTakingShare = false;
   /** Emits each view that is about to apply its first batch. */
   readonly opened = new Subject<HostedPartition>();
+  /** Emits when a build has ended or was given up, for those who must not cancel another one. */
+  readonly settled = new Subject<void>();
 
   constructor(private readonly options: PartitionStartOptions) {}
 
   get source(): SnapshotSource {
     return this.options.source;
+  }
+
+  get sources(): StartSources {
+    return this.options.sources;
   }
 
   get copy(): ArchiveCopy | null {
@@ -187,6 +192,32 @@ export class PartitionStart {
         if (!build.cancelled) void this.open(wanted);
       });
     }
+  }
+
+  /**
+   * Builds a view from the start that `find` gives, while the present one serves. It resolves with that start once the view is being built
+   * from it, and with null if there is none. @throws (rejects) TidelineError `not-ready` if another build has cancelled this one
+   */
+  async replace(find: (request: StartRequest) => Promise<Start | null>): Promise<Start | null> {
+    const build = this.begin();
+    const giveUp = (error: unknown): null => {
+      if (build.cancelled) return null;
+      this.abandon();
+      this.report(error);
+      return null;
+    };
+    const start = await find(build).catch((error: unknown) => {
+      giveUp(error);
+      throw error;
+    });
+    if (build.cancelled) throw new TidelineError('not-ready', `${this.sources.name} is being restored from elsewhere`);
+    if (start === null) this.abandon();
+    else this.prepare(build, start).catch(giveUp);
+    return start;
+  }
+
+  get isBuilding(): boolean {
+    return this.build !== null;
   }
 
   private begin(): Build {
@@ -241,7 +272,6 @@ export class PartitionStart {
     partition.applied.subscribe(() => this.applied(partition));
     partition.trimmed.subscribe(() => this.trimmed(partition));
     partition.diverged.pipe(first()).subscribe((offset) => void this.diverged(partition, offset));
-    if (projection === null) partition.subscriptions.add(host.log.topicChanges.subscribe(() => void this.convert()));
     partition.origin?.diverged.subscribe((offset) => void this.rebuildFrom(partition, offset));
     this.opened.next(partition);
     partition.open();
@@ -307,20 +337,7 @@ export class PartitionStart {
     }
     if (!build.hasCaughtUp) return;
     this.build = null;
-    void this.convert();
-  }
-
-  /** Rebuilds the view of a topic that has become compacted, so that its older entries get their details and its deletions tombstones. */
-  private async convert(): Promise<void> {
-    const { served, options } = this;
-    if (this.build !== null || this.closed || served?.view.compacted.needsRebuild !== true) return;
-    const build = this.begin();
-    const start = await options.sources.converted(build);
-    if (build.cancelled) return;
-    if (start !== null) return this.prepare(build, start);
-    this.abandon();
-    served.view.compacted.convertAsItIs();
-    options.host.events.next({ type: 'converted-without-log', view: this.source.view, partition: served.partition });
+    this.settled.next();
   }
 
   /** Withdraws a view at once, and rebuilds it without the snapshots after `offset`, because its shared log has lost those records. */
@@ -355,27 +372,6 @@ export class PartitionStart {
     this.served = null;
     served.close(new TidelineError('not-ready', `${this.options.sources.name}: ${reason}`));
     void this.open();
-  }
-
-  /** Rebuilds the view from the snapshot at this offset, or from the best one, for an operator. Rejects `not-found` | `not-ready`. */
-  async restore(offset: Offset | null): Promise<SnapshotRestored> {
-    const { sources, source } = this.options;
-    const { name } = sources;
-    if (this.served === null) throw new TidelineError('not-ready', `${name} is being restored`);
-    const build = this.begin();
-    const start = await sources.snapshot(offset === null ? {} : { offset }, build);
-    if (build.cancelled) throw new TidelineError('not-ready', `${name} is being restored from elsewhere`);
-    if (start === null) {
-      this.abandon();
-      const which = offset === null ? 'no good snapshot' : `no good snapshot at offset ${offset}`;
-      throw new TidelineError('not-found', `there is ${which} of ${name} that its log goes on from`);
-    }
-    this.prepare(build, start).catch((error: unknown) => {
-      if (build.cancelled) return;
-      this.abandon();
-      this.report(error);
-    });
-    return { partition: source.partition, source: start.name, offset: start.view.offset };
   }
 
   private report(error: unknown): void {
