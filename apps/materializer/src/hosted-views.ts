@@ -9,6 +9,7 @@ import type { HostedView } from './partition/hosted-view.js';
 import type { PartitionStart } from './partition/partition-start.js';
 import type { ProjectionVersions } from './projections/projection-versions.js';
 import { partitionStatsOf, statsOf, type PartitionStats } from './reads/view-stats.js';
+import { isInheriting } from './split/host-splits.js';
 
 /** The views of a host by name, with their lag and health. */
 export class HostedViews extends Map<string, HostedView> {
@@ -54,12 +55,10 @@ export class HostedViews extends Map<string, HostedView> {
     throw new TidelineError('not-ready', problem ?? `view ${name}, partition ${partition} is being restored`);
   }
 
-  /** Whether a split is about to give this host the partition, so that a read should wait for it. */
+  /** See `isInheriting` of split/host-splits.ts. */
   isInheriting(name: string, partition: number): boolean {
     const view = this.get(name) ?? this.projected.serving(name);
-    if (view === null) return false;
-    if (partition >= view.partitions.length) return partition < (view.layout.nextPartitions ?? 0);
-    return view.starts.get(partition)?.isInheriting === true;
+    return view !== null && isInheriting(view, partition);
   }
 
   /** Until all partitions of a shared topic have been loaded once, it is not known where its keys are, and none of them answers. */

@@ -66,7 +66,7 @@ import { SnapshotRounds } from './maintenance/snapshot-rounds.js';
 import { archiveNameOf, type SnapshotSource, type SnapshotStore } from './snapshots/snapshot-store.js';
 import type { HostEvent } from './host-events.js';
 import { viewReportOf } from './reads/view-stats.js';
-import { awaitsChildren, prepareShares, splitObstaclesOf } from './split/host-splits.js';
+import { awaitsChildren, crossFences, prepareShares, splitObstaclesOf } from './split/host-splits.js';
 import { Inheritance } from './split/inheritance.js';
 
 /**
@@ -447,6 +447,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     const start = new PartitionStart({ host: parts, hosted, source, sources, store, copy });
     start.isMovingHere = this.placeOf(source) === 'coming';
     if (hosted.definition === null) convertWhenCompacted(start, parts);
+    crossFences(start, hosted, parts);
     const forwarding = new ExpiryForwarding(start, parts);
     forwarding.forwardTo(this.expiryTargetOf(hosted, partition));
     this.forwardings.set(start, forwarding);

@@ -1,13 +1,4 @@
-import {
-  TidelineError,
-  asLogTime,
-  asOffset,
-  childrenOf,
-  toTidelineError,
-  type Clock,
-  type Offset,
-  type Scheduler,
-} from '#kernel';
+import { TidelineError, asLogTime, asOffset, toTidelineError, type Clock, type Offset, type Scheduler } from '#kernel';
 import {
   Projection,
   ViewState,
@@ -19,7 +10,6 @@ import {
 import type { SharedTopic } from '#command-log';
 import { Subject, first } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
-import { awaitsShare } from '../split/host-splits.js';
 import { REPLACED, HostedPartition, type PartitionHost } from './hosted-partition.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { HostedView } from './hosted-view.js';
@@ -59,6 +49,8 @@ const READY_LAG_RECORDS_MAX = 1000;
 /** A view that is being built, until it is served and has caught up with the log. */
 class Build implements StartRequest {
   cancelled = false;
+  /** Null until a start has been found. */
+  start: Start | null = null;
   /** Null until the view begins to apply the log. */
   partition: HostedPartition | null = null;
   isEndKnown = false;
@@ -135,10 +127,6 @@ export class PartitionStart {
   private closed = false;
   /** True while the partition is moving to this host. Other hosts answer meanwhile, so its lag does not affect readiness. */
   isMovingHere = false;
-  /** The partition that is being replaced by its share. */
-  private crossing: HostedPartition | null = null;
-  /** True while a view that was made at a fence has its indexes built. */
-  private isTakingShare = false;
   /** Emits each view that is about to apply its first batch. */
   readonly opened = new Subject<HostedPartition>();
   /** Emits when a build has ended or was given up, for those who must not cancel another one. */
@@ -220,6 +208,16 @@ export class PartitionStart {
     return this.build !== null;
   }
 
+  /** The start of the view that is being built, once it has been found. */
+  get buildStart(): Start | null {
+    return this.build?.start ?? null;
+  }
+
+  /** Whether the view is open, and no other is being built to replace it. */
+  isNewest(partition: HostedPartition): boolean {
+    return !partition.isClosed && (this.build === null || this.build.partition === partition);
+  }
+
   private begin(): Build {
     this.abandon();
     this.build = new Build(this.options.host.clock);
@@ -233,9 +231,8 @@ export class PartitionStart {
     build.cancelled = true;
     this.build = null;
     if (build.partition !== this.served) build.partition?.close(REPLACED);
-    // The served view may have waited at a fence for this build.
-    const { served } = this;
-    if (served?.view.fence && !this.closed) this.scheduler.defer(() => void this.cross(served));
+    // A build that begins in this turn comes first.
+    this.scheduler.defer(() => this.closed || this.settled.next());
   }
 
   /** Starts the archive copy and builds the indexes, before the view applies records. */
@@ -248,7 +245,7 @@ export class PartitionStart {
       if (build.cancelled) return;
       copy.begin(archivedUntil, { offset: view.offset, logTime: view.logTime });
     }
-    this.isTakingShare = start.isShare === true;
+    build.start = start;
     const projection = hosted.definition && new Projection(hosted.definition, view, source.partition);
     for (const _ of projection?.buildIndexes() ?? []) {
       await new Promise<void>((resolve) => {
@@ -265,8 +262,6 @@ export class PartitionStart {
     const target = { topic: hosted.topic, id: hosted.topicId, partition: source.partition };
     const partition = new HostedPartition(host, target, source, view, projection, copy, hosted.shared);
     this.problem = null;
-    this.isTakingShare = false;
-    hosted.shares.delete(source.partition);
     if (isShare) partition.snapshotOffset = asOffset(0);
     build.feeding(name, partition);
     partition.applied.subscribe(() => this.applied(partition));
@@ -294,30 +289,6 @@ export class PartitionStart {
   private applied(partition: HostedPartition): void {
     const { build } = this;
     if (build !== null && (build.partition === partition || partition === this.served)) this.serveIfReady(build);
-    if (partition.view.fence !== null) void this.cross(partition);
-  }
-
-  /** Whether the partition will be served in a moment, with its share of its parent's view. */
-  get isInheriting(): boolean {
-    return this.served === null && (this.isTakingShare || this.options.sources.inheritance?.isImminent === true);
-  }
-
-  /** Replaces a view that has met a fence by its share, and leaves the other shares to the children. */
-  private async cross(partition: HostedPartition): Promise<void> {
-    const { host, hosted, source, sources } = this.options;
-    // A view that is being built will replace this one, and passes the fence itself.
-    const isNewest = (): boolean => !partition.isClosed && (this.build === null || this.build.partition === partition);
-    if (this.crossing === partition || !isNewest()) return;
-    this.crossing = partition;
-    const fence = partition.view.fence!;
-    // The periodic description could take a second to tell of the children.
-    host.log.untilPartitions?.(hosted.topic, fence.to).catch(() => undefined);
-    const heirs = (): number[] => childrenOf(source.partition, fence).filter((child) => awaitsShare(hosted, child));
-    const shares = await partition.split.finish([source.partition, ...heirs()], hosted.settings);
-    if (this.crossing === partition) this.crossing = null;
-    if (shares === null || !isNewest()) return;
-    for (const child of heirs()) if (shares.has(child)) hosted.shares.set(child, shares.get(child)!);
-    await this.prepare(this.begin(), sources.ofShare(shares.get(source.partition)!));
   }
 
   private serveIfReady(build: Build): void {

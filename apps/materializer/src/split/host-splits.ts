@@ -1,10 +1,11 @@
 import { childrenOf } from '#kernel';
 import { firstTopicOf } from '#views';
 import type { SplitObstacle } from '#wire';
-import { HostedViews } from '../hosted-views.js';
-import { HostedPartition } from '../partition/hosted-partition.js';
+import type { HostedViews } from '../hosted-views.js';
+import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
-import { SnapshotStore } from '../snapshots/snapshot-store.js';
+import type { PartitionStart } from '../partition/partition-start.js';
+import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 
 /* The rules by which the views of one host follow the splits of their topics. */
 
@@ -20,8 +21,42 @@ export const prepareShares = (view: HostedView): void => {
 };
 
 /** Whether a child still waits for its share from this host's parent: it is not published yet, or is here and has no view. */
-export const awaitsShare = ({ partitions, starts }: HostedView, child: number): boolean =>
+const awaitsShare = ({ partitions, starts }: HostedView, child: number): boolean =>
   child >= partitions.length || starts.get(child)?.served === null;
+
+/** Whether a split is about to give this host the partition, with its share of its parent's view, so that a read should wait for it. */
+export const isInheriting = ({ partitions, layout, starts }: HostedView, partition: number): boolean => {
+  if (partition >= partitions.length) return partition < (layout.nextPartitions ?? 0);
+  const start = starts.get(partition);
+  if (start?.served !== null) return false;
+  return start.buildStart?.isShare === true || start.sources.inheritance?.isImminent === true;
+};
+
+/** Replaces each view of the partition that meets a fence by its share, and leaves the other shares to the children. */
+export const crossFences = (start: PartitionStart, view: HostedView, { log }: PartitionHost): void => {
+  const own = start.source.partition;
+  let crossing: HostedPartition | null = null;
+  const cross = async (partition: HostedPartition): Promise<void> => {
+    const { fence } = partition.view;
+    // A view that is being built will replace this one, and passes the fence itself.
+    if (fence === null || crossing === partition || !start.isNewest(partition)) return;
+    crossing = partition;
+    // The periodic description could take a second to tell of the children.
+    log.untilPartitions?.(view.topic, fence.to).catch(() => undefined);
+    const heirs = (): number[] => childrenOf(own, fence).filter((child) => awaitsShare(view, child));
+    const shares = await partition.split.finish([own, ...heirs()], view.settings);
+    if (crossing === partition) crossing = null;
+    if (shares === null || !start.isNewest(partition)) return;
+    for (const child of heirs()) if (shares.has(child)) view.shares.set(child, shares.get(child)!);
+    await start.replace(async () => start.sources.ofShare(shares.get(own)!)).catch(() => undefined);
+  };
+  start.opened.subscribe((partition) => {
+    view.shares.delete(own);
+    partition.applied.subscribe(() => partition.view.fence !== null && void cross(partition));
+  });
+  // The served view may have waited at a fence for a build that was given up.
+  start.settled.subscribe(() => start.served !== null && void cross(start.served));
+};
 
 /**
  * Whether a snapshot of the partition must wait for those of its children on this host. Until they have one, they can be built only from a
