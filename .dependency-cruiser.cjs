@@ -70,6 +70,13 @@ module.exports = {
   forbidden: [
     ...libRules,
     ...layerRules,
+    {
+      name: 'layers-apps-materializer-partition',
+      comment: 'a partition does not know why it is rebuilt: splits, maintenance and derived views subscribe to it',
+      severity: 'error',
+      from: { path: '^apps/materializer/src/partition/', pathNot: '\\.spec\\.ts$' },
+      to: { path: '^apps/materializer/src/(split|maintenance|derived)/', dependencyTypesNot: ['type-only'] },
+    },
     ...roots.map((app) => ({
       name: `apps-${app}`,
       comment: `apps/${app} imports libraries only`,

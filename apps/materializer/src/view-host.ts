@@ -48,6 +48,7 @@ import { HostUpkeep } from './maintenance/host-upkeep.js';
 import { ViewMemoryMax } from './view-memory-max.js';
 import { HostedViews } from './hosted-views.js';
 import { Expiry } from './maintenance/expiry.js';
+import { followLogChanges } from './maintenance/log-changes.js';
 import { OutcomeUpkeep } from './maintenance/outcome-upkeep.js';
 import { ExpiryForwarding, type ExpiryTarget } from './maintenance/expiry-forwarder.js';
 import { hostsBefore } from './partition/bookmarked-writer.js';
@@ -447,6 +448,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     const start = new PartitionStart({ host: parts, hosted, source, sources, store, copy });
     start.isMovingHere = this.placeOf(source) === 'coming';
     if (hosted.definition === null) convertWhenCompacted(start, parts);
+    followLogChanges(start);
     crossFences(start, hosted, parts);
     const forwarding = new ExpiryForwarding(start, parts);
     forwarding.forwardTo(this.expiryTargetOf(hosted, partition));
@@ -455,7 +457,8 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     // The retries of a thousand views would cost more than opening their logs does.
     const group = this.described.get(source.topicId)?.partitions[partition]?.group;
     void (
-      (group === undefined ? null : this.options.localNode?.opening?.(group))?.then(() => start.open()) ?? start.open()
+      (group === undefined ? null : this.options.localNode?.opening?.(group))?.then(() => start.rebuild()) ??
+      start.rebuild()
     );
   }
 

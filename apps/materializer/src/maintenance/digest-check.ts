@@ -95,7 +95,7 @@ export class DigestCheck {
   private checkSlot(hosted: HostedPartition, start: PartitionStart, slot: number): boolean {
     if (hosted.view.matchesDigest(slot)) return true;
     this.reportMismatch(hosted, { offset: hosted.view.offset, hosts: 1, verdict: 'memory' });
-    start.withdraw('its memory was damaged');
+    void start.rebuild({ fault: { partition: hosted, reason: 'its memory was damaged' } });
     return false;
   }
 
@@ -151,11 +151,15 @@ export class DigestCheck {
       if (comparison.differences === 1) this.reportMismatch(hosted, { offset, hosts, verdict: 'majority' });
     } else if (digests.some(hasMajority)) {
       this.reportMismatch(hosted, { offset, hosts, verdict: 'minority' });
-      await this.options.store.rejectAfter(hosted.source, comparison.agreedOffset, 'most hosts have another digest');
-      if (start.served === hosted) start.withdraw('most hosts have another digest');
+      const fault = {
+        partition: hosted,
+        reason: 'most hosts have another digest',
+        goodThrough: comparison.agreedOffset,
+      };
+      void start.rebuild({ fault });
     } else if (comparison.differences === UNDECIDED_COMPARISONS) {
       this.reportMismatch(hosted, { offset, hosts, verdict: 'undecided' });
-      void start.open({ notAfter: comparison.agreedOffset });
+      void start.rebuild({ wanted: { notAfter: comparison.agreedOffset } });
     }
   }
 

@@ -198,7 +198,7 @@ export class ExpiryForwarding {
       if (isLate) partition.lacksRemovals = true;
       else this.forward(partition);
     }
-    if (isLate) void this.start.open();
+    if (isLate) void this.start.rebuild();
   }
 
   private forward(partition: HostedPartition): void {

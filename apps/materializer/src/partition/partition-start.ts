@@ -1,15 +1,9 @@
-import { TidelineError, asLogTime, asOffset, toTidelineError, type Clock, type Offset, type Scheduler } from '#kernel';
-import {
-  Projection,
-  ViewState,
-  type MapViewOptions,
-  type PartitionHealth,
-  type PartitionProgress,
-  type ProjectionDefinition,
-} from '#views';
+import { TidelineError, asLogTime, asOffset, pause, toTidelineError, type Offset, type Scheduler } from '#kernel';
+import { Projection, ViewState, type MapViewOptions, type PartitionHealth, type ProjectionDefinition } from '#views';
 import type { SharedTopic } from '#command-log';
-import { Subject, first } from 'rxjs';
+import { Subject } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
+import { Build } from './build.js';
 import { REPLACED, HostedPartition, type PartitionHost } from './hosted-partition.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { HostedView } from './hosted-view.js';
@@ -17,6 +11,7 @@ import { StartSources, type Start, type StartRequest, type Wanted } from './star
 
 /** Delay after a start has failed for lack of a source. A host with a snapshot may appear meanwhile. */
 const RETRY_MS = 2_000;
+const END_RETRY_MS = 200;
 
 export interface PartitionedView {
   /** Null: a topic's map view. */
@@ -43,83 +38,15 @@ export interface PartitionStartOptions {
   readonly copy: ArchiveCopy | null;
 }
 
-/** Up to this lag a partition is ready, and a read waits for it instead of going to another host. */
-const READY_LAG_RECORDS_MAX = 1000;
-
-/** A view that is being built, until it is served and has caught up with the log. */
-class Build implements StartRequest {
-  cancelled = false;
-  /** Null until a start has been found. */
-  start: Start | null = null;
-  /** Null until the view begins to apply the log. */
-  partition: HostedPartition | null = null;
-  isEndKnown = false;
-  private phase: PartitionProgress['phase'] = 'snapshot';
-  private source = '';
-  private startedMs = 0;
-  private part = 0;
-  private from = asOffset(0);
-  private target = asOffset(0);
-
-  constructor(private readonly clock: Clock) {}
-
-  reading(name: string, offset: Offset): void {
-    this.begin('snapshot', name, offset);
-  }
-
-  read(part: number): void {
-    this.part = part;
-  }
-
-  logEnds(offset: Offset): void {
-    this.target = offset;
-    this.isEndKnown = true;
-  }
-
-  feeding(name: string, partition: HostedPartition): void {
-    this.begin('log', name, partition.view.offset);
-    this.partition = partition;
-  }
-
-  private begin(phase: PartitionProgress['phase'], source: string, offset: Offset): void {
-    this.phase = phase;
-    this.source = source;
-    this.from = offset;
-    this.part = 0;
-    this.startedMs = this.clock.monotonicMs();
-  }
-
-  /** Whether the view has reached the first known end of the log. */
-  get hasCaughtUp(): boolean {
-    const { partition } = this;
-    if (partition === null) return false;
-    if (this.isEndKnown) return partition.view.offset >= this.target;
-    if (this.target === 0) this.target = partition.backlog.commitOffset;
-    return this.target > 0 && partition.view.offset >= this.target;
-  }
-
-  get isNearEnd(): boolean {
-    const { partition } = this;
-    if (partition === null) return false;
-    const end = Math.max(this.target, partition.backlog.commitOffset);
-    return end > 0 && end - partition.view.offset <= READY_LAG_RECORDS_MAX;
-  }
-
-  /** Null: nothing is being read yet. */
-  get progress(): PartitionProgress | null {
-    const { phase, source, target, from } = this;
-    if (source === '') return null;
-    const offset = this.partition?.view.offset ?? from;
-    const part = phase === 'snapshot' ? this.part : (offset - from) / Math.max(1, target - from);
-    const elapsedSeconds = (this.clock.monotonicMs() - this.startedMs) / 1000;
-    const etaSeconds = part > 0 ? Math.ceil(Math.max(0, (elapsedSeconds / part) * (1 - part))) : null;
-    return { phase, source, percent: Math.min(100, Math.floor(part * 100)), offset, target, etaSeconds };
-  }
+export interface Rebuild {
+  readonly wanted?: Wanted;
+  /** A view that is known to be wrong. It stops serving at once, and its snapshots after `goodThrough` are not used again. */
+  readonly fault?: { readonly partition: HostedPartition; readonly reason: string; readonly goodThrough?: Offset };
 }
 
 /**
- * Builds the view of a partition at the start, and rebuilds it when it is damaged, its log was trimmed, or an operator asks. A usable view
- * keeps serving until the new one has applied as much. Only one build runs at a time; a new one cancels it.
+ * Builds and rebuilds the view of a partition. A usable view keeps serving until the new one has applied as much. Only one build runs at a
+ * time; a new one cancels it. The reasons for a rebuild are elsewhere: see the README of this app.
  */
 export class PartitionStart {
   private build: Build | null = null;
@@ -163,8 +90,21 @@ export class PartitionStart {
     return [...new Set([this.served, this.build?.partition ?? null])].filter((each) => each !== null);
   }
 
-  /** Builds the view, and retries until that succeeds. Never rejects. */
-  async open(wanted: Wanted = {}): Promise<void> {
+  /** Builds the view, for the first time or again, and retries until that succeeds. Never rejects. */
+  async rebuild({ wanted = {}, fault }: Rebuild = {}): Promise<void> {
+    if (this.closed) return;
+    if (fault !== undefined) {
+      const { partition, reason, goodThrough } = fault;
+      if (partition === this.served) this.served = null;
+      partition.close(new TidelineError('not-ready', `${this.sources.name}: ${reason}`));
+      this.abandon();
+      if (goodThrough !== undefined)
+        await this.options.store?.rejectAfter(this.source, goodThrough, reason).catch((error) => this.report(error));
+    }
+    await this.open(wanted);
+  }
+
+  private async open(wanted: Wanted): Promise<void> {
     const { sources, store, hosted } = this.options;
     const build = this.begin();
     try {
@@ -265,9 +205,6 @@ export class PartitionStart {
     if (isShare) partition.snapshotOffset = asOffset(0);
     build.feeding(name, partition);
     partition.applied.subscribe(() => this.applied(partition));
-    partition.trimmed.subscribe(() => this.trimmed(partition));
-    partition.diverged.pipe(first()).subscribe((offset) => void this.diverged(partition, offset));
-    partition.origin?.diverged.subscribe((offset) => void this.rebuildFrom(partition, offset));
     this.opened.next(partition);
     partition.open();
     if (build.cancelled) return;
@@ -281,6 +218,7 @@ export class PartitionStart {
     while (!build.cancelled && !build.isEndKnown) {
       const end = await log.barrier(target).catch(() => null);
       if (end !== null) build.logEnds(end.offset);
+      else await pause(this.scheduler, END_RETRY_MS);
     }
     if (!build.cancelled) this.serveIfReady(build);
   }
@@ -309,40 +247,6 @@ export class PartitionStart {
     if (!build.hasCaughtUp) return;
     this.build = null;
     this.settled.next();
-  }
-
-  /** Withdraws a view at once, and rebuilds it without the snapshots after `offset`, because its shared log has lost those records. */
-  private async rebuildFrom(partition: HostedPartition, offset: Offset): Promise<void> {
-    const reason = `Kafka has lost the records after offset ${offset}`;
-    if (partition === this.served) this.served = null;
-    partition.close(new TidelineError('not-ready', `${this.options.sources.name}: ${reason}`));
-    this.abandon();
-    await this.options.store?.rejectAfter(this.source, offset, reason);
-    await this.open();
-  }
-
-  /** Rebuilds the view from a later snapshot, because the log no longer has its next offset. */
-  private trimmed(partition: HostedPartition): void {
-    const { build } = this;
-    if (this.closed || (build !== null && build.partition !== partition)) return;
-    void this.open({ after: partition.view.offset });
-  }
-
-  /** Rebuilds a projection whose states and snapshots after `offset` differ from those of the other hosts. */
-  private async diverged(partition: HostedPartition, offset: Offset): Promise<void> {
-    const reason = 'other hosts left out rejected writes only from a later offset on';
-    await this.options.store?.rejectAfter(this.source, offset, reason);
-    if (partition === this.served) this.withdraw(reason);
-    else if (partition === this.build?.partition) void this.open();
-  }
-
-  /** Stops serving a damaged view, and rebuilds it. */
-  withdraw(reason: string): void {
-    const { served } = this;
-    if (served === null || this.closed) return;
-    this.served = null;
-    served.close(new TidelineError('not-ready', `${this.options.sources.name}: ${reason}`));
-    void this.open();
   }
 
   private report(error: unknown): void {
