@@ -3,3 +3,4 @@ export { salvageDirectory, type Survey, type SurveyedPartition } from './foundin
 export { takeBackup, type BackupResult } from './taking/backup.js';
 export { SourceConnection, type BackupSource } from './taking/source.js';
 export { isBackup, verifyBackup, type BackupReport } from './verify.js';
+export type { UnsavedPartition } from './format/manifest-v2.js';

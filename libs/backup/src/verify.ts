@@ -9,20 +9,22 @@ import {
   filesOf,
   listRunFolders,
   listRuns,
-  readManifest,
   type BackupFile,
 } from './format/manifest-v1.js';
+import { readManifest, unsavedIn, type UnsavedPartition } from './format/manifest-v2.js';
 import { reachOf } from './founding/restore-plan.js';
 
 export interface BackupReport {
   readonly directory: string;
   readonly clusterId: string | null;
-  /** The runs, oldest first. Each restores any time from `from` to `time`, in ms since 1970. */
+  /** The runs, oldest first. Each restores every log that it has saved to any time from `from` to `time`, in ms since 1970. */
   readonly runs: readonly {
     readonly run: string;
     readonly from: number;
     readonly time: number;
     readonly ok: boolean;
+    /** The partitions that the run could not save. */
+    readonly unsaved: readonly UnsavedPartition[];
   }[];
   readonly files: number;
   readonly bytes: number;
@@ -76,7 +78,7 @@ export const verifyBackup = async (
     const { time, logs } = manifest;
     ({ clusterId } = manifest);
     const ok = logs.flatMap(filesOf).every(({ path }) => !damaged.has(path));
-    return { run, from: Math.max(...logs.map((log) => reachOf(log, time))), time, ok };
+    return { run, from: Math.max(...logs.map((log) => reachOf(log, time))), time, ok, unsaved: unsavedIn(logs) };
   });
   return { directory: root, clusterId, runs, files: files.size, bytes, problems, ok: problems.length === 0 };
 };

@@ -133,7 +133,7 @@ describe('a backup', () => {
     expect(await verifyBackup({ fs, root: copy })).toMatchObject({ ok: true });
   });
 
-  test('makes another pass when a log is trimmed under it, and gives up if that goes on', async () => {
+  test('makes another pass when a log is trimmed under it, and leaves the log out if that goes on', async () => {
     const trimming =
       (times: number) =>
       (source: BackupSource): BackupSource => ({
@@ -144,9 +144,9 @@ describe('a backup', () => {
             : source.readLog(request),
       });
     expect((await backUp(newPath(), { change: trimming(2) })).bytes).toBeGreaterThan(first.bytes - 1000);
-    await expect(backUp(newPath(), { change: trimming(Infinity) })).rejects.toThrow(
-      /changed under the backup.*the offset is trimmed/,
-    );
+    expect((await backUp(newPath(), { change: trimming(Infinity) })).unsaved).toEqual([
+      { name: 'orders/0', savedAt: null, reason: expect.stringContaining('the offset is trimmed') },
+    ]);
   });
 
   test('copies a log anew that no longer has the last batch of the earlier run', async () => {
@@ -185,8 +185,10 @@ describe('a restore', () => {
 
   test('until a time has the entries, topics and offsets from before a mistake', async () => {
     const dataDir = newPath();
-    const { notes } = await restore(dataDir, { until: beforeMistake });
-    expect(notes).toEqual([expect.stringMatching(/^drafts\/0 is restored as of .*deleted before the next backup$/)]);
+    const { deviations } = await restore(dataDir, { until: beforeMistake });
+    expect(deviations).toEqual([
+      { name: 'drafts/0', time: first.time, reason: 'it was deleted before the next backup' },
+    ]);
     const earlier = await startOn(dataDir);
     expect([await valueOf(earlier, 'default', 'price'), await valueOf(earlier, 'drafts', 'letter')]).toEqual([
       '6',
@@ -229,7 +231,7 @@ describe('a restore', () => {
 
   test('refuses a backup of a later version', async () => {
     const copy = copyOfBackup();
-    rewrite(manifestOf(copy), '"format":1', '"format":2');
+    rewrite(manifestOf(copy), '"format":1', '"format":3');
     await expect(restore(newPath(), { from: copy })).rejects.toMatchObject({ code: 'unsupported-version' });
   });
 

@@ -118,11 +118,15 @@ test('compacted topics, compressed batches, a split topic with trimmed logs, and
     'restore',
     root,
     '--data-dir',
-    earlier,
+    newPath(),
     '--until',
     String(Date.parse(first.time) - 5000),
   ]);
-  expect(tooEarly).toMatchObject({ code: 1, stderr: expect.stringMatching(/was trimmed: the earliest time is/) });
+  expect(tooEarly).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('EXCEPT 2 partitions'),
+    stderr: expect.stringMatching(/prices\/0: restored as of .* the backup has no earlier state of it/),
+  });
   await askTideline(['restore', root, '--data-dir', earlier, '--until', first.time]);
   const { basePort: past } = await start(earlier, { views });
   expect([(await rest(past, 'GET', '/topics/stock')).partitions.length, await entriesOf(past, 'stock')]).toEqual([

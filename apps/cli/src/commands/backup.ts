@@ -1,12 +1,13 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Option, type Command } from 'commander';
-import type { Survey, SurveyedPartition } from '#backup';
-import { GROUPS_TOPIC, systemClock, systemRng, systemScheduler } from '#kernel';
+import type { RestoreResult, Survey, SurveyedPartition } from '#backup';
+import { GROUPS_TOPIC, parseByteSize, systemClock, systemRng, systemScheduler } from '#kernel';
 import { confirmClusterId } from '../confirmation.js';
 import { credentials } from '../credentials.js';
-import { UsageError } from '../exit-code.js';
+import { ExitCode, UsageError } from '../exit-code.js';
 import { countText, printObject, printRows, sizeText, timeText } from '../output.js';
+import { isGroupsPartition, keptText, partitionLines, stateText } from '../partition-notes.js';
 import { startProgress } from '../progress.js';
 import { durationOption, formatOf, timeOption } from '../session.js';
 
@@ -44,7 +45,9 @@ const nextSteps = (dataDir: string): string =>
 export const registerBackupCommands = (program: Command): void => {
   program
     .command('backup')
-    .description('back the running cluster up to a folder; a further run adds only what is new; requires admin')
+    .description(
+      'back the running cluster up to a folder; a further run adds only what is new; requires admin. Exits with 4 if a partition could not be saved',
+    )
     .argument('<folder>')
     .action((folder: string, _options: unknown, command: Command) => backUp(command, resolve(folder)));
 
@@ -82,11 +85,24 @@ const backUp = async (command: Command, root: string): Promise<void> => {
   });
   const options = { ...time, fs: nodeFileSystem, root, source: connection.source, progress: startProgress };
   const result = await takeBackup(options).finally(() => connection.close());
-  const { run, clusterId, partitions, bytes, newBytes, externalTopics } = result;
+  const { run, clusterId, partitions, bytes, newBytes, externalTopics, unsaved } = result;
   if (externalTopics.length > 0) note(`topics of an external Kafka are not backed up: ${externalTopics.join(', ')}`);
-  if (format === 'json') return printObject(format, { ...result, time: timeText(result.time) });
+  for (const line of partitionLines(
+    unsaved,
+    ({ reason, savedAt }) => `not saved, because ${reason}; ${keptText(savedAt)}`,
+  ))
+    note(line);
+  if (unsaved.length > 0) process.exitCode = ExitCode.Incomplete;
+  if (format === 'json') {
+    const listed = unsaved.map((each) => ({ ...each, savedAt: each.savedAt && timeText(each.savedAt) }));
+    return printObject(format, { ...result, time: timeText(result.time), unsaved: listed });
+  }
   const contents = `${countText(partitions, 'partition')}, ${sizeText(bytes)}, of which ${sizeText(newBytes)} are new`;
   console.log(`${join(root, run)} has cluster ${clusterId} as of ${timeText(result.time)}: ${contents}`);
+  if (unsaved.length > 0)
+    console.log(
+      `INCOMPLETE: ${countText(unsaved.length, 'partition')} not saved; tideline cluster status says what to do`,
+    );
 };
 
 const restore = async (
@@ -96,19 +112,49 @@ const restore = async (
 ): Promise<void> => {
   const format = formatOf(command);
   const until = options.until === undefined ? null : timeOption('--until', options.until);
-  const [{ restoreBackup }, { makeJoinSecret }] = await Promise.all([import('#backup'), import('#platform')]);
+  const [{ restoreBackup }, { makeJoinSecret, machineMemory, viewBytesMaxOf }] = await Promise.all([
+    import('#backup'),
+    import('#platform'),
+  ]);
   const site = await siteOf(options);
   const { hasJoinSecret, ...result } = await restoreBackup({ ...site, root, until, progress: startProgress });
   const secretFile = join(site.dataDir, 'join-secret');
   if (hasJoinSecret && !existsSync(secretFile)) makeJoinSecret(secretFile);
-  const { clusterId, node, time, topics, notes } = result;
-  for (const text of notes) note(text);
+  const { clusterId, node, time, topics, notes, deviations, bytes, viewSourceBytes } = result;
+  for (const text of [...notes, ...deviationNotes(result)]) note(text);
+  const viewBytesMax = parseByteSize(process.env['TIDELINE_MEMORY_MAX'] ?? '') ?? viewBytesMaxOf(machineMemory());
+  if (viewSourceBytes > viewBytesMax)
+    note(
+      `the views may not fit into --memory-max, which is ${sizeText(viewBytesMax)} here: they are built from ${sizeText(viewSourceBytes)}, and this node holds all of them until others join`,
+    );
   if (until !== null && until > time) note(`the backup ends at ${timeText(time)}, before the time of --until`);
-  if (format === 'json') return printObject(format, { ...result, time: timeText(time) });
+  if (format === 'json') {
+    const listed = deviations.map((each) => ({ ...each, time: each.time && timeText(each.time) }));
+    return printObject(format, { ...result, time: timeText(time), deviations: listed });
+  }
+  const except = deviations.length === 0 ? '' : `, EXCEPT ${countText(deviations.length, 'partition')}`;
   console.log(
-    `${site.dataDir} has ${countText(topics, 'topic')} as of ${timeText(time)}, as node ${node} of the new cluster ${clusterId}`,
+    `${site.dataDir} has ${countText(topics, 'topic')} as of ${timeText(time)}${except}, as node ${node} of the new cluster ${clusterId}`,
+  );
+  console.log(
+    `it holds the whole cluster: ${sizeText(bytes)} on disk, and in memory the views of ${sizeText(viewSourceBytes)} of snapshots and logs`,
   );
   console.log(nextSteps(site.dataDir));
+};
+
+/** Names the partitions that are restored to another time than the rest, and what does not fit together because of that. */
+const deviationNotes = ({ time: wanted, deviations }: Pick<RestoreResult, 'time' | 'deviations'>): string[] => {
+  const lines = partitionLines(deviations, ({ time, reason }) => `restored ${stateText(time)}, because ${reason}`);
+  const isLater = ({ time }: { readonly time: number | null }): boolean => time !== null && time > wanted;
+  const topics = deviations.filter(({ name }) => !isGroupsPartition(name));
+  const groups = deviations.find(({ name }) => isGroupsPartition(name));
+  if (!topics.every(isLater))
+    lines.push('what consumers and expiredTo wrote to those partitions since then may not be written again');
+  if (topics.some(isLater)) lines.push('consumers may repeat writes that the later partitions have already');
+  if (groups?.time === null) lines.push('consumer groups start as new ones do');
+  else if (groups)
+    lines.push(isLater(groups) ? 'consumer groups may skip records' : 'consumer groups repeat the records since then');
+  return lines;
 };
 
 const salvage = async (command: Command, options: DirectoryOptions & { yes?: boolean }): Promise<void> => {

@@ -3,6 +3,7 @@ import type { DirectoryReport } from '#storage';
 import type { Command } from 'commander';
 import { ExitCode } from '../exit-code.js';
 import { countText, sizeText, timeText } from '../output.js';
+import { keptText, partitionLines } from '../partition-notes.js';
 import { startProgress } from '../progress.js';
 import { formatOf } from '../session.js';
 
@@ -20,6 +21,7 @@ export const registerVerifyCommand = (program: Command): void => {
       if (formatOf(command) === 'json') console.log(JSON.stringify(report, null, 2));
       else for (const line of 'runs' in report ? backupLines(report) : reportLines(report)) console.log(line);
       if (!report.ok) process.exitCode = ExitCode.Failed;
+      else if ('runs' in report && !isComplete(report)) process.exitCode = ExitCode.Incomplete;
     });
 };
 
@@ -41,12 +43,19 @@ const reportLines = (report: DirectoryReport): string[] => {
   return lines;
 };
 
+/** Whether the last run has saved every partition. */
+const isComplete = ({ runs }: Pick<BackupReport, 'runs'>): boolean => (runs.at(-1)?.unsaved.length ?? 0) === 0;
+
 const backupLines = ({ directory, clusterId, runs, files, bytes, problems, ok }: BackupReport): string[] => [
   `${directory}: a backup of cluster ${clusterId ?? '?'}, ${countText(files, 'file')}, ${sizeText(bytes)}`,
-  ...runs.map(({ run, from, time, ok: isWhole }) => {
+  ...runs.flatMap(({ run, from, time, ok: isWhole, unsaved }) => {
     const times = from === 0 ? `any time up to ${timeText(time)}` : `${timeText(from)} … ${timeText(time)}`;
-    return `  run ${run}: ${isWhole ? `restores ${times}` : `as of ${timeText(time)}, needs a damaged file`}`;
+    return [
+      `  run ${run}: ${isWhole ? `restores ${times}` : `as of ${timeText(time)}, needs a damaged file`}`,
+      ...partitionLines(unsaved, ({ savedAt }) => `not saved; ${keptText(savedAt)}`).map((line) => `    ${line}`),
+    ];
   }),
   ...problems,
   ok ? 'no damage found' : 'DAMAGED: copy those files again, or back up to a new folder',
+  ...(isComplete({ runs }) ? [] : ['INCOMPLETE: the last run lacks partitions; back up again when they are available']),
 ];

@@ -5,7 +5,7 @@
  *     000001/data/GROUP-N.base       the Raft snapshot that stands for a log's trimmed part (checkpoint-v1.ts of libs/replica)
  *     000001/data/GROUP-N.snapshot   a snapshot of a view as its host wrote it, followed by the table that the catalog keeps of it
  *     000001/data/GROUP-N.archive    archived entries (archive-file-v1.ts)
- *     000001/manifest.json           {"format": 1, "crc32": …, "manifest": Manifest}
+ *     000001/manifest.json           {"format": 1, "crc32": …, "manifest": ManifestV1}
  *     000002/…
  *     partial/                       the run in progress, which is renamed to its number when its manifest is durable
  *
@@ -14,10 +14,10 @@
  * topic, so neither has a format here.
  */
 import { crc32 } from 'node:zlib';
-import { THIS_PROGRAM, TidelineError, otherVersion, type GroupId, type LogTime, type Offset } from '#kernel';
+import { NO_OFFSET, THIS_PROGRAM, TidelineError, otherVersion, type GroupId, type LogTime, type Offset } from '#kernel';
 import type { FileSystem } from '#storage';
 
-const FORMAT = 1;
+export const FORMAT_1 = 1;
 export const MANIFEST_FILE = 'manifest.json';
 export const PARTIAL_FOLDER = 'partial';
 const RUN_FOLDER = /^\d{6,}$/;
@@ -76,7 +76,7 @@ export interface BackedUpLog {
   readonly archive: readonly ArchiveFile[];
 }
 
-export interface Manifest {
+export interface ManifestV1 {
   /** The version of the program that wrote it. */
   readonly program: string;
   /** The level that a program needs to read the logs and snapshots. */
@@ -95,6 +95,10 @@ export const filesOf = ({ base, batches, snapshots, archive }: BackedUpLog): Bac
   ...archive,
 ];
 
+/** The offset up to which the files have the log. */
+export const endOffsetOf = ({ base, batches }: BackedUpLog): Offset =>
+  batches.at(-1)?.lastOffset ?? base?.offset ?? NO_OFFSET;
+
 export const bytesOf = (files: readonly Pick<BackupFile, 'bytes'>[]): number =>
   files.reduce((sum, { bytes }) => sum + bytes, 0);
 
@@ -103,8 +107,8 @@ export const runFolderOf = (run: number): string => String(run).padStart(6, '0')
 export const damagedBackup = (path: string, what: string): TidelineError =>
   new TidelineError('storage-damaged', `the backup is damaged: ${path} ${what}`, { details: { file: path } });
 
-export const encodeManifest = (manifest: Manifest): Buffer =>
-  Buffer.from(`${JSON.stringify({ format: FORMAT, crc32: crc32(JSON.stringify(manifest)), manifest })}\n`);
+export const encodeManifestAs = (format: number, manifest: ManifestV1): Buffer =>
+  Buffer.from(`${JSON.stringify({ format, crc32: crc32(JSON.stringify(manifest)), manifest })}\n`);
 
 /** The names of the runs' folders, oldest first. */
 export const listRunFolders = (fs: FileSystem, root: string): string[] =>
@@ -117,12 +121,15 @@ export const listRunFolders = (fs: FileSystem, root: string): string[] =>
 export const listRuns = (fs: FileSystem, root: string): string[] =>
   listRunFolders(fs, root).filter((name) => fs.existsSync(`${root}/${name}/${MANIFEST_FILE}`));
 
-/** @throws TidelineError `storage-damaged` | `unsupported-version` */
-export const readManifest = (fs: FileSystem, root: string, run: string): Manifest => {
+/** Reads what the formats up to `formatMax` have in common. @throws TidelineError `storage-damaged` | `unsupported-version` */
+export const readManifestUpTo = (
+  formatMax: number,
+  { fs, root, run }: { readonly fs: FileSystem; readonly root: string; readonly run: string },
+): ManifestV1 => {
   const path = `${root}/${run}/${MANIFEST_FILE}`;
   const { format, crc32: expected, manifest } = readJson(fs, path);
   if (typeof format !== 'number') throw damagedBackup(path, 'is no manifest');
-  if (format !== FORMAT) throw otherVersion(`the backup ${root}`, format, FORMAT);
+  if (format < FORMAT_1 || format > formatMax) throw otherVersion(`the backup ${root}`, format, formatMax);
   if (manifest === undefined || crc32(JSON.stringify(manifest)) !== expected)
     throw damagedBackup(path, 'fails its checksum');
   if (manifest.level > THIS_PROGRAM.level)
@@ -136,7 +143,7 @@ export const readManifest = (fs: FileSystem, root: string, run: string): Manifes
   return manifest;
 };
 
-const readJson = (fs: FileSystem, path: string): { format?: unknown; crc32?: unknown; manifest?: Manifest } => {
+const readJson = (fs: FileSystem, path: string): { format?: unknown; crc32?: unknown; manifest?: ManifestV1 } => {
   const file = fs.openSync(path, { readOnly: true });
   try {
     return (JSON.parse(file.readSync(file.sizeSync(), 0).toString()) as object | null) ?? {};

@@ -3,7 +3,6 @@ import { ClusterMetadata, type TopicEntry } from '#cluster';
 import { topicIdOf } from '#command-log';
 import {
   GROUPS_TOPIC,
-  META_GROUP,
   NO_TERM,
   TidelineError,
   asNodeId,
@@ -31,13 +30,12 @@ import {
   filesOf,
   listRunFolders,
   listRuns,
-  readManifest,
   type BackedUpLog,
-  type Manifest,
   type SnapshotFile,
 } from '../format/manifest-v1.js';
+import { readManifest, type Manifest } from '../format/manifest-v2.js';
 import { foundCluster, levelOf, markUnfinished, unfinishedCommand, withLog, type Site } from './found-cluster.js';
-import { RestorePlan, timeText } from './restore-plan.js';
+import { RestorePlan, completedBy, timeText, type Deviation, type PlannedLog } from './restore-plan.js';
 import { archiveNameOf, hostNameOf, snapshotFileOf, topicFolderOf } from './snapshot-folders.js';
 import { isUnpublishedFence } from './split-logs.js';
 
@@ -64,15 +62,18 @@ export interface RestoreResult {
   readonly time: number;
   readonly topics: number;
   readonly bytes: number;
+  /** Bytes of the snapshots and logs that the topics' views are built from. */
+  readonly viewSourceBytes: number;
   readonly hasJoinSecret: boolean;
+  /** The partitions whose states are not those of `time`. */
+  readonly deviations: readonly (Deviation & { readonly name: string })[];
   readonly notes: readonly string[];
 }
 
-interface PlannedPartition {
+interface PlannedPartition extends PlannedLog {
   readonly topic: TopicEntry;
   readonly topicId: string;
   readonly partition: PartitionId;
-  readonly files: BackedUpLog;
 }
 
 /**
@@ -133,9 +134,15 @@ const runsAround = ({ fs, root }: BackupFolder, until: number | null): [Manifest
   while (until !== null && until < covering.time && runs.length > 0) {
     const before = readManifest(fs, root, runs.pop()!);
     if (before.time < until) return [covering, before];
-    covering = before;
+    covering = completedBy(before, covering);
   }
   return [covering, null];
+};
+
+const viewSourceBytesOf = ({ topic, files: { snapshots, batches } }: PlannedPartition): number => {
+  const snapshotEnd = snapshots.find(({ view }) => view === topic.name)?.offset ?? 0;
+  const replayed = topic.view.kind === 'map' ? batches.filter(({ lastOffset }) => lastOffset > snapshotEnd) : [];
+  return bytesOf([...snapshots, ...replayed]);
 };
 
 class Restore {
@@ -143,6 +150,7 @@ class Restore {
   private readonly partitions: readonly PlannedPartition[];
   /** The earliest log time of all records that are left out. */
   private firstDropped = Infinity;
+  private readonly notes: string[] = [];
 
   private constructor(
     private readonly options: RestoreOptions,
@@ -153,11 +161,11 @@ class Restore {
   ) {
     this.node = asNodeId(lastNode + 1);
     this.partitions = [...metadata.topics.values()].flatMap((topic) =>
-      topic.partitions.map((group, partition) => ({
+      plan.logsOf(topic).map((log, partition) => ({
+        ...log,
         topic,
         topicId: topicIdOf(manifest.clusterId, topic.partitions[0]),
         partition: asPartitionId(partition),
-        files: plan.filesOf(group, `${topic.name}/${partition}`),
       })),
     );
   }
@@ -169,7 +177,7 @@ class Restore {
     const metadata = new ClusterMetadata();
     let lastNode = 0;
     let startTime = Infinity;
-    for (const file of plan.filesOf(META_GROUP, 'the metadata').batches) {
+    for (const file of plan.metadata.batches) {
       await checkFile(options, file);
       for await (const batches of itemsOf(options, file)) {
         for (const batch of batches) {
@@ -184,26 +192,41 @@ class Restore {
       const message = `the backup does not reach back to ${timeText(plan.until)}: its cluster began at ${timeText(startTime)}`;
       throw new TidelineError('bad-option', message);
     }
+    const restore = new Restore(
+      options,
+      covering,
+      plan,
+      metadata,
+      Math.max(lastNode, ...metadata.members.nodes.keys()),
+    );
     for (const { name, growth } of metadata.topics.values())
-      if (growth !== undefined) plan.notes.push(`the split of ${name} was in progress, and is cancelled`);
+      if (growth !== undefined) restore.notes.push(`the split of ${name} was in progress, and is cancelled`);
     const newest = listRunFolders(options.fs, options.root).at(-1)!;
     if (!listRuns(options.fs, options.root).includes(newest))
-      plan.notes.push(`run ${newest} is left out, because it was not copied to its end`);
-    return new Restore(options, covering, plan, metadata, Math.max(lastNode, ...metadata.members.nodes.keys()));
-  }
-
-  private get metadataFiles(): BackedUpLog {
-    return this.plan.filesOf(META_GROUP, 'the metadata');
+      restore.notes.push(`run ${newest} is left out, because it was not copied to its end`);
+    return restore;
   }
 
   get logs(): BackedUpLog[] {
-    return [this.metadataFiles, ...this.partitions.map(({ files }) => files)];
+    return [this.plan.metadata, ...this.partitions.map(({ files }) => files)];
   }
 
   get result(): Omit<RestoreResult, 'clusterId' | 'bytes'> {
-    const { node, plan, metadata, manifest } = this;
+    const { node, plan, metadata, manifest, partitions, notes } = this;
     const topics = [...metadata.topics.keys()].filter((name) => name !== GROUPS_TOPIC).length;
-    return { node, time: plan.until, topics, hasJoinSecret: manifest.hasJoinSecret, notes: plan.notes };
+    const deviations = partitions.flatMap(({ files: { name }, deviation }) =>
+      deviation ? [{ name, ...deviation }] : [],
+    );
+    const viewSourceBytes = partitions.reduce((sum, partition) => sum + viewSourceBytesOf(partition), 0);
+    return {
+      node,
+      time: plan.until,
+      topics,
+      viewSourceBytes,
+      hasJoinSecret: manifest.hasJoinSecret,
+      deviations,
+      notes,
+    };
   }
 
   /** A database that the old cluster has used holds its later entries under the same names. */
@@ -219,13 +242,13 @@ class Restore {
     const { options, node, metadata, plan } = this;
     // A directory gets its node.meta before its first log.
     openDataDirectory({ ...options, directory: options.dataDir, isLockedByFounder: true }).close();
-    await this.writeLog({ files: this.metadataFiles }, plan.until, onWritten);
+    await this.writeLog({ files: plan.metadata }, plan.until, onWritten);
     this.firstDropped = Infinity;
     const isGroups = ({ topic }: PlannedPartition): boolean => topic.name === GROUPS_TOPIC;
     const others = this.partitions.filter((partition) => !isGroups(partition));
-    await forEachAtOnce(others, LOGS_AT_ONCE, (partition) => this.writeLog(partition, plan.until, onWritten));
-    for (const { files } of this.partitions.filter(isGroups))
-      await this.writeLog({ files }, this.groupsUntil(files), onWritten);
+    await forEachAtOnce(others, LOGS_AT_ONCE, (partition) => this.writeLog(partition, partition.until, onWritten));
+    for (const groups of this.partitions.filter(isGroups))
+      await this.writeLog(groups, this.groupsUntil(groups), onWritten);
     for (const partition of this.partitions) {
       for (const file of partition.files.snapshots) await this.writeSnapshot(partition, file, catalog);
       await this.writeArchive(partition, catalog);
@@ -233,7 +256,8 @@ class Restore {
     }
     const copies = new Map(this.partitions.map(({ files }) => [files.group, node]));
     const offset = this.logs.reduce((most, { batches }) => Math.max(most, batches.at(-1)?.lastOffset ?? 0), 0);
-    const latest = { logTime: plan.until, offset };
+    const logTime = this.partitions.reduce((most, { until }) => Math.max(most, until), plan.until);
+    const latest = { logTime, offset };
     return foundCluster(options, { clusterId: this.manifest.clusterId, node, metadata, copies, latest });
   }
 
@@ -241,10 +265,10 @@ class Restore {
    * A consumer commits after it has written its effects, but the commit may have the earlier log time. So the groups go back to before any
    * write that is left out. The end of a run needs no such care: the backup has read the groups first.
    */
-  private groupsUntil(files: BackedUpLog): number {
+  private groupsUntil(groups: PlannedLog): number {
     const { plan } = this;
-    if (plan.isWholeRun) return plan.until;
-    return Math.max(plan.reachOf(files), Math.min(plan.until, this.firstDropped - SKEW_MS_MAX));
+    if (groups.deviation !== null || plan.isAtEndOfRun(groups.files)) return groups.until;
+    return Math.max(plan.reachOf(groups), Math.min(plan.until, this.firstDropped - SKEW_MS_MAX));
   }
 
   private writeLog(
@@ -314,7 +338,7 @@ class Restore {
       for await (const items of itemsOf(this.options, file)) {
         const entries = items.map((item) => ({ ...decodeArchived(Buffer.from(item)), view, partition }));
         await archive.write(entries, (refused) =>
-          this.plan.notes.push(
+          this.notes.push(
             `the database refuses ${refused.length} archived entries of ${files.name}: ${refused[0].reason}`,
           ),
         );

@@ -1,7 +1,7 @@
-import { TidelineError, asLogTime, asOffset, isTidelineError, readU32, type LogTime, type Offset } from '#kernel';
+import { TidelineError, asLogTime, asOffset, readU32, type LogTime, type Offset } from '#kernel';
 import { batchFirstOffset, batchLastOffset, forEachBatch, type OfferedSnapshot } from '#wire';
 import { encodeArchived } from '../format/archive-file-v1.js';
-import type { BackedUpLog, LogFile, SnapshotFile } from '../format/manifest-v1.js';
+import { endOffsetOf, type BackedUpLog, type LogFile, type SnapshotFile } from '../format/manifest-v1.js';
 import type { RunFolder } from './run-folder.js';
 import type { BackupSource } from './source.js';
 
@@ -29,8 +29,7 @@ export class LogCopy {
 
   /** The offset up to which the files have the log. */
   get endOffset(): Offset {
-    const { batches, base } = this.files;
-    return batches.at(-1)?.lastOffset ?? base?.offset ?? asOffset(0);
+    return endOffsetOf(this.files);
   }
 
   /** Follows the log's start: files that end before it are left to earlier runs. */
@@ -56,6 +55,11 @@ export class LogCopy {
   private async isStillLogged({ lastOffset: from, lastHeaderCrc }: LogFile): Promise<boolean> {
     const { batches } = await this.source.readLog({ group: this.files.group, from, maxBytes: 1 });
     return batches.length > 0 && readU32(batches, HEADER_CRC_AT) === lastHeaderCrc;
+  }
+
+  /** Drops the snapshots and archives of an earlier run, which a whole log does not need. */
+  dropSnapshots(): void {
+    this.files = { ...this.files, snapshots: [], archive: [] };
   }
 
   /** Returns the snapshots that the files lack, and drops the files of views that are gone. */
@@ -141,8 +145,3 @@ export class LogCopy {
     }
   }
 }
-
-/** Whether the cluster has deleted or split what a step was to copy. */
-export const isOvertaken = (error: unknown): error is TidelineError =>
-  isTidelineError(error) &&
-  ['offset-out-of-range', 'not-found', 'unknown-topic', 'unknown-view', 'repartitioned'].includes(error.code);

@@ -4,13 +4,12 @@ import { removeTree, writePieces, type BackupFolder } from '../format/backup-fil
 import {
   MANIFEST_FILE,
   PARTIAL_FOLDER,
-  encodeManifest,
   filesOf,
   listRunFolders,
   runFolderOf,
   type BackupFile,
-  type Manifest,
 } from '../format/manifest-v1.js';
+import { encodeManifest, type Manifest } from '../format/manifest-v2.js';
 
 /** The folder of the run in progress. It is locked, and becomes a part of the backup by one rename. */
 export class RunFolder {

@@ -1,0 +1,47 @@
+/**
+ * A backup's manifest, format 2: format 1 (manifest-v1.ts), in which some logs have `savedAt`. Such a log could not be read during the run,
+ * and has the files of an earlier run, or none.
+ *
+ * Only an incomplete run has this format, so that a program of format 1 refuses it, and goes on reading complete runs.
+ */
+import type { GroupId, LogTime } from '#kernel';
+import type { FileSystem } from '#storage';
+import { FORMAT_1, encodeManifestAs, readManifestUpTo, type BackedUpLog, type ManifestV1 } from './manifest-v1.js';
+
+const FORMAT_2 = 2;
+
+export interface SavedLog extends BackedUpLog {
+  /** The time of the run that saved these files, if that is not the manifest's run; 0 if no run has saved the log. */
+  readonly savedAt?: LogTime;
+}
+
+export interface Manifest extends ManifestV1 {
+  readonly logs: readonly SavedLog[];
+}
+
+/** A partition that a run could not save. */
+export interface UnsavedPartition {
+  /** Topic and partition, such as orders/0. */
+  readonly name: string;
+  /** The log time of the state that the backup has instead; null if it has none. */
+  readonly savedAt: LogTime | null;
+}
+
+export const emptyLog = (group: GroupId, name: string): BackedUpLog => ({
+  group,
+  name,
+  base: null,
+  batches: [],
+  snapshots: [],
+  archive: [],
+});
+
+export const unsavedIn = (logs: readonly SavedLog[]): UnsavedPartition[] =>
+  logs.flatMap(({ name, savedAt }) => (savedAt === undefined ? [] : [{ name, savedAt: savedAt > 0 ? savedAt : null }]));
+
+export const encodeManifest = (manifest: Manifest): Buffer =>
+  encodeManifestAs(unsavedIn(manifest.logs).length === 0 ? FORMAT_1 : FORMAT_2, manifest);
+
+/** Reads a manifest of either format. @throws TidelineError `storage-damaged` | `unsupported-version` */
+export const readManifest = (fs: FileSystem, root: string, run: string): Manifest =>
+  readManifestUpTo(FORMAT_2, { fs, root, run });

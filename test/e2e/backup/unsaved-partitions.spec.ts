@@ -1,0 +1,276 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { restoreBackup, verifyBackup, type BackupResult, type BackupSource, type RestoreResult } from '#backup';
+import { openCatalog } from '#catalog';
+import { GROUPS_TOPIC, TidelineError, partitionOf, type GroupId } from '#kernel';
+import { untilTrue } from '../../support/until-true.js';
+import { callRest, keysOf } from '../repartition/split-node.js';
+import { backUpNode, fs, offlineSite } from './test-backups.js';
+
+const folder = mkdtempSync(join(tmpdir(), 'tideline-backup-'));
+const KEYS = keysOf(8);
+let names = 0;
+const newPath = (): string => join(folder, `path-${++names}`);
+
+let node: TestNode;
+const started: TestNode[] = [];
+
+const write = (topic: string, value: string, { client } = node): Promise<unknown> =>
+  Promise.all(KEYS.map((key) => client.set(topic, key, value)));
+
+/** Returns for each of two partitions the values of its keys, without repeats. */
+const valuesOf = async ({ client }: TestNode, topic: string): Promise<string[]> => {
+  const values = await Promise.all(KEYS.map(async (key) => String((await client.get(topic, key))?.value ?? 'none')));
+  const of = (partition: number): string[] =>
+    values.filter((_, i) => partitionOf(Buffer.from(KEYS[i]), 2) === partition);
+  return [0, 1].map((partition) => [...new Set(of(partition))].join());
+};
+
+const create = async (name: string, settings: object = {}): Promise<void> => {
+  expect(await callRest(node, 'POST', '/topics', { name, ...settings })).toMatchObject({ status: 200 });
+  await write(name, 'first');
+};
+
+const groupOf = async (topic: string, partition = 0): Promise<GroupId> =>
+  (await node.client.describeTopic(topic)).partitions[partition].group;
+
+const split = async (topic: string): Promise<void> => {
+  expect(await callRest(node, 'PATCH', `/topics/${topic}`, { partitions: 2 })).toMatchObject({ status: 200 });
+  await untilTrue('the split', async () => (await node.client.describeTopic(topic)).partitions.length === 2);
+};
+
+/** Lets the retention of a topic remove all that its partitions have now. */
+const trim = async (topic: string): Promise<void> => {
+  const { client } = node;
+  const { partitions } = await client.describeTopic(topic);
+  const extents = () => Promise.all(partitions.map(({ partition }) => client.extent(topic, partition)));
+  const before = await extents();
+  await callRest(node, 'PATCH', `/topics/${topic}`, { retention: { ms: 1000 } });
+  await untilTrue(
+    `${topic} to be trimmed`,
+    async () => {
+      await client.append(
+        topic,
+        KEYS.map((key) => ({ key: `absent-${key}`, value: null })),
+      );
+      await node.advance('2s');
+      return (await extents()).every(({ firstOffset }, i) => firstOffset > before[i].lastOffset);
+    },
+    60_000,
+  );
+  await callRest(node, 'PATCH', `/topics/${topic}`, { retention: { ms: null } });
+};
+
+/** Backs up while the partition has no leader. */
+const backUpWithout = (root: string, down: GroupId): Promise<BackupResult> => {
+  const failing =
+    <Request extends { group: GroupId }, Answer>(call: (request: Request) => Promise<Answer>) =>
+    (request: Request): Promise<Answer> =>
+      request.group === down ? Promise.reject(new TidelineError('no-leader', 'it is away')) : call(request);
+  const change = (source: BackupSource): BackupSource => ({
+    ...source,
+    logEnd: failing(source.logEnd),
+    logBase: failing(source.logBase),
+    readLog: failing(source.readLog),
+  });
+  return backUpNode(node, root, { change });
+};
+
+const restore = async (root: string, until: number | null = null): Promise<[TestNode, RestoreResult['deviations']]> => {
+  const dataDir = newPath();
+  const url = `sqlite:${join(dataDir, 'catalog.sqlite')}`;
+  const site = { ...offlineSite(dataDir, node.clock), openCatalog: () => openCatalog(url) };
+  const { deviations } = await restoreBackup({ ...site, root, until });
+  started.push(await startTestNode({ options: { 'data-dir': dataDir, 'catalog-url': url } }));
+  return [started.at(-1)!, deviations];
+};
+
+const formatOf = (root: string, { run }: BackupResult): number =>
+  JSON.parse(readFileSync(join(root, run, 'manifest.json'), 'utf8')).format;
+
+beforeAll(async () => {
+  node = await startTestNode({ options: { 'snapshot-interval-ms': '1000' } });
+}, 60_000);
+
+afterEach(() => Promise.all(started.splice(0).map((each) => each.stop())));
+
+afterAll(async () => {
+  await node.stop();
+  rmSync(folder, { recursive: true });
+});
+
+describe('a backup during which a partition has no leader', () => {
+  test('keeps the state of the last run that saved it, and the next complete run heals that', async () => {
+    const root = newPath();
+    await create('orders', { partitions: 2 });
+    const first = await backUpNode(node, root);
+    await write('orders', 'second');
+    const lost = await node.client.extent('orders', 1);
+    await backUpWithout(root, await groupOf('orders', 1));
+    const third = await backUpWithout(root, await groupOf('orders', 1));
+    const unsaved = { name: 'orders/1', savedAt: first.time };
+    expect(third.unsaved).toEqual([{ ...unsaved, reason: 'no leader answers (it is away)' }]);
+    const [partial, deviations] = await restore(root);
+    expect(deviations).toEqual([
+      { name: 'orders/1', time: first.time, reason: 'it could not be read during the backup' },
+    ]);
+    expect(await valuesOf(partial, 'orders')).toEqual(['second', 'first']);
+    expect((await partial.client.extent('orders', 1)).lastOffset).toBeGreaterThan(lost.lastOffset + 1e6);
+
+    await node.advance('2s');
+    await write('orders', 'fourth');
+    const fourth = await backUpNode(node, root);
+    expect([first, third, fourth].map((run) => formatOf(root, run))).toEqual([1, 2, 1]);
+    const { ok, runs } = await verifyBackup({ fs, root });
+    expect([ok, runs.map((run) => run.unsaved)]).toEqual([true, [[], [unsaved], [unsaved], []]]);
+    for (const [until, value] of [
+      [null, 'fourth'],
+      [third.time, 'second'],
+    ] as const) {
+      const [healed, none] = await restore(root, until);
+      expect([await valuesOf(healed, 'orders'), none]).toEqual([[value, value], []]);
+    }
+  }, 60_000);
+
+  test('restores it empty if no run has saved it, above the offsets that groups have committed', async () => {
+    const root = newPath();
+    await create('scratch', { partitions: 2 });
+    await callRest(node, 'PUT', '/groups/sweeping/offsets', { topic: 'scratch', to: 'latest' });
+    const { lastOffset } = await node.client.extent('scratch', 0);
+    expect((await backUpWithout(root, await groupOf('scratch'))).unsaved).toMatchObject([{ savedAt: null }]);
+    const [partial, deviations] = await restore(root);
+    expect(deviations).toMatchObject([{ name: 'scratch/0', time: null }]);
+    expect(await valuesOf(partial, 'scratch')).toEqual(['none', 'first']);
+    expect((await partial.client.extent('scratch', 0)).lastOffset).toBeGreaterThan(lastOffset + 1e6);
+  }, 60_000);
+
+  test("has the groups' earlier offsets if that partition is theirs", async () => {
+    const root = newPath();
+    await create('payments');
+    const offsetsOf = async (of: TestNode): Promise<unknown> =>
+      JSON.stringify(await callRest(of, 'GET', '/groups/billing')).match(/"offset":\d+/g);
+    await callRest(node, 'PUT', '/groups/billing/offsets', { topic: 'payments', to: 'earliest' });
+    const earlier = await offsetsOf(node);
+    const { run } = await backUpNode(node, root);
+    await callRest(node, 'PUT', '/groups/billing/offsets', { topic: 'payments', to: 'latest' });
+    expect(await offsetsOf(node)).not.toEqual(earlier);
+    await write('payments', 'second');
+    const { logs } = JSON.parse(readFileSync(join(root, run, 'manifest.json'), 'utf8')).manifest;
+    await backUpWithout(root, logs.find(({ name }: { name: string }) => name === `${GROUPS_TOPIC}/0`).group);
+    const [partial, deviations] = await restore(root);
+    expect(deviations).toMatchObject([{ name: `${GROUPS_TOPIC}/0` }]);
+    expect([await valuesOf(partial, 'payments'), await offsetsOf(partial)]).toEqual([['second', 'second'], earlier]);
+  }, 60_000);
+
+  test('lets the target of expiredTo get no entry twice from a source that goes back', async () => {
+    const root = newPath();
+    await callRest(node, 'POST', '/topics', { name: 'abandoned', view: { kind: 'none' } });
+    await callRest(node, 'POST', '/topics', { name: 'carts', expiredTo: 'abandoned' });
+    await node.client.set('carts', 'early', 'tea', { ttlMs: 60_000 });
+    await backUpNode(node, root);
+    await node.advance('2m');
+    await backUpWithout(root, await groupOf('carts'));
+    const [partial] = await restore(root);
+    await partial.client.set('carts', 'late', 'rice', { ttlMs: 1 });
+    await partial.advance('1d');
+    const keys: string[] = [];
+    for (let from = 0; keys.at(-1) !== 'late';) {
+      const { records, nextOffset } = await partial.client.fetch('abandoned', { partition: 0, from });
+      expect(nextOffset).toBeGreaterThan(from);
+      keys.push(...records.map(({ key }) => String(key)));
+      from = nextOffset;
+    }
+    expect(keys).toEqual(['early', 'late']);
+  }, 60_000);
+
+  test('fails, and says why, if that partition is the metadata', async () => {
+    await expect(backUpWithout(newPath(), 0 as GroupId)).rejects.toThrow(
+      /nothing is saved, because the cluster's metadata/,
+    );
+  });
+});
+
+describe('a topic that is split after one run, and has no leader of a partition at the next', () => {
+  test.each([
+    ['its parent', 0, { isTrimmed: false }, ['first', 'second'], ['0']],
+    ['its child', 1, { isTrimmed: false }, ['second', 'first'], ['1']],
+    ['its trimmed parent', 0, { isTrimmed: true }, ['first', 'second'], ['0']],
+    ['the child of a trimmed parent', 1, { isTrimmed: true }, ['first', 'first'], ['0', '1']],
+  ])(
+    'is restored without %s, and takes writes',
+    async (_name, down, { isTrimmed }, values, unsaved) => {
+      const [root, topic] = [newPath(), `grown-${names}`];
+      await create(topic);
+      if (isTrimmed) await trim(topic);
+      await backUpNode(node, root);
+      await split(topic);
+      await write(topic, 'second');
+      if (isTrimmed) await trim(topic);
+      const run = await backUpWithout(root, await groupOf(topic, down));
+      expect(run.unsaved.map(({ name }) => name.split('/')[1])).toEqual(unsaved);
+      const [partial] = await restore(root);
+      expect(await valuesOf(partial, topic)).toEqual(values);
+      await write(topic, 'new', partial);
+      expect(await valuesOf(partial, topic)).toEqual(['new', 'new']);
+      await node.client.deleteTopic(topic);
+    },
+    120_000,
+  );
+});
+
+describe('a topic that is trimmed between two runs', () => {
+  const root = newPath();
+  let first: BackupResult;
+  let beforeMistake: number;
+
+  beforeAll(async () => {
+    await create('prices');
+    await write('default', 'first');
+    first = await backUpNode(node, root);
+    for (const topic of ['prices', 'default']) await write(topic, 'second');
+    await node.advance('5s');
+    beforeMistake = node.clock.wallMs();
+    await node.advance('5s');
+    await write('default', 'mistake');
+    await trim('prices');
+  }, 120_000);
+
+  test('keeps its earlier state while no host gives its snapshot', async () => {
+    const offerSnapshots = () => Promise.reject(new TidelineError('not-ready', 'the host is away'));
+    const { unsaved } = await backUpNode(node, root, { change: (source) => ({ ...source, offerSnapshots }) });
+    expect(unsaved).toEqual([
+      { name: 'prices/0', savedAt: first.time, reason: 'no host gives a snapshot of its views (the host is away)' },
+    ]);
+    const [partial] = await restore(root);
+    expect([await valuesOf(partial, 'prices'), await valuesOf(partial, 'default')]).toEqual([
+      ['first', 'first'],
+      ['mistake', 'mistake'],
+    ]);
+  }, 60_000);
+
+  test('does not keep the other topics from being restored to a time in between', async () => {
+    await backUpNode(node, root);
+    const [earlier, deviations] = await restore(root, beforeMistake);
+    expect(deviations).toEqual([
+      { name: 'prices/0', time: first.time, reason: 'its log was trimmed before the next backup' },
+    ]);
+    expect([await valuesOf(earlier, 'prices'), await valuesOf(earlier, 'default')]).toEqual([
+      ['first', 'first'],
+      ['second', 'second'],
+    ]);
+  }, 60_000);
+
+  test('is restored to its earliest state by a backup that begins after the trimming', async () => {
+    const late = newPath();
+    await backUpNode(node, late);
+    const [earlier, deviations] = await restore(late, beforeMistake);
+    expect(deviations).toMatchObject([{ name: 'prices/0', reason: 'the backup has no earlier state of it' }]);
+    expect([await valuesOf(earlier, 'prices'), await valuesOf(earlier, 'default')]).toEqual([
+      ['second', 'second'],
+      ['second', 'second'],
+    ]);
+  }, 60_000);
+});
