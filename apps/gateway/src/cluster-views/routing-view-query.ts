@@ -261,7 +261,12 @@ export class RoutingViewQuery implements ViewQuery {
   };
 
   readonly backups: ViewBackups = {
-    offerSnapshots: (request) => this.ask('offerSnapshots', request, partOfBackup(request, SNAPSHOT_TIMEOUT_MS)),
+    offerSnapshots: async (request) => {
+      const part = partOfBackup(request, SNAPSHOT_TIMEOUT_MS);
+      // The long timeout is for writing a snapshot. The backup decides how long it waits for a host.
+      if (this.nextHost(part, request.topic, new Set()) === null) throw unreachable(part);
+      return this.ask('offerSnapshots', request, part);
+    },
     readSnapshot: (request) => this.ask('readSnapshot', request, partOfBackup(request, ARCHIVE_TIMEOUT_MS)),
     readArchive: (request) => this.ask('readArchive', request, partOfBackup(request, ARCHIVE_TIMEOUT_MS)),
   };
