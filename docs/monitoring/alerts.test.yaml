@@ -159,3 +159,38 @@ tests:
         exp_alerts:
           - exp_labels: { job: t, instance: a, view: orders, severity: warning }
             exp_annotations: { summary: The archive of view orders on a lacks entries that other nodes have }
+
+  - name: a backup is old a good day after the newest one that any node knows
+    interval: 5m
+    input_series:
+      - {
+          series: 'tideline_backup_last_success_timestamp_seconds{job="t", instance="a"}',
+          values: '1x11 3600x348 108000x12',
+        }
+      - { series: 'tideline_backup_last_success_timestamp_seconds{job="t", instance="b"}', values: '0x372' }
+    alert_rule_test:
+      - { alertname: TidelineBackupOld, eval_time: 27h, exp_alerts: [] }
+      - alertname: TidelineBackupOld
+        eval_time: 28h
+        exp_alerts:
+          - exp_labels: { job: t, severity: warning }
+            exp_annotations:
+              summary: The last complete backup is 1d 3h 0m 0s old
+              description: 'The output of `tideline backup` says why it fails, or which partitions it cannot save.'
+      - { alertname: TidelineBackupOld, eval_time: 31h, exp_alerts: [] }
+      - { alertname: TidelineNoBackup, eval_time: 28h, exp_alerts: [] }
+
+  - name: a new cluster has a day for its first backup
+    interval: 5m
+    input_series:
+      - { series: 'tideline_backup_last_success_timestamp_seconds{job="t", instance="a"}', values: '0x340' }
+    alert_rule_test:
+      - { alertname: TidelineNoBackup, eval_time: 25h, exp_alerts: [] }
+      - { alertname: TidelineBackupOld, eval_time: 27h, exp_alerts: [] }
+      - alertname: TidelineNoBackup
+        eval_time: 27h
+        exp_alerts:
+          - exp_labels: { job: t, severity: warning }
+            exp_annotations:
+              summary: The cluster has no complete backup
+              description: 'Run `tideline backup`. A restored cluster needs a new folder.'

@@ -92,3 +92,20 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The archive of view {{ $labels.view }} on {{ $labels.instance }} lacks entries that other nodes have'
+
+      # The times suit a daily backup. An incomplete backup does not count.
+      - alert: TidelineBackupOld
+        expr: time() - (max by (job) (tideline_backup_last_success_timestamp_seconds) > 0) > 26 * 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The last complete backup is {{ $value | humanizeDuration }} old'
+          description: 'The output of `tideline backup` says why it fails, or which partitions it cannot save.'
+
+      - alert: TidelineNoBackup
+        expr: max by (job) (tideline_backup_last_success_timestamp_seconds) == 0
+        for: 26h
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has no complete backup
+          description: 'Run `tideline backup`. A restored cluster needs a new folder.'

@@ -1,5 +1,5 @@
 import { Inject, type BeforeApplicationShutdown, type OnApplicationShutdown, type OnModuleInit } from '@nestjs/common';
-import { META_GROUP, NO_NODE, type GroupId, type Offset } from '#kernel';
+import { LEVEL_OF, META_GROUP, NO_NODE, type GroupId, type Offset } from '#kernel';
 import { HealthRegistry, Metrics, MetricsHistory } from '#platform';
 import type { Group } from '#replica';
 import { LogProcess } from './log-process.js';
@@ -114,6 +114,10 @@ export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeAp
         }
       }),
       metrics.collect('tideline_raft_frames_dropped_total', (series) => series.set({}, log.network.framesDropped)),
+      metrics.collect('tideline_backup_last_success_timestamp_seconds', (series) => {
+        const { members, lastBackupAt } = log.follower?.metadata ?? {};
+        if ((members?.level ?? 0) >= LEVEL_OF.lastBackup) series.set({}, (lastBackupAt ?? 0) / 1000);
+      }),
       metrics.collect('tideline_cluster_problems', (series) => {
         for (const { code } of log.local.leader?.problems ?? []) series.set({ code }, 1);
       }),

@@ -47,6 +47,8 @@ export interface Cluster {
       readonly ends: readonly { readonly node: number; readonly offset: number; readonly bytes?: number }[];
     }[];
   }[];
+  /** The time of the last complete backup; null if there is none, absent if it is not known. */
+  readonly lastBackupAt?: string | null;
   /** The topics that gain partitions; absent if there is none. */
   readonly splits?: readonly {
     readonly topic: string;

@@ -105,6 +105,7 @@ export const clusterStatus = ({
     topics,
     moves: movesOf(metadata, beats),
     ...(splits.length > 0 && { splits }),
+    ...(members.level >= LEVEL_OF.lastBackup && { lastBackupAt: metadata.lastBackupAt ?? 0 }),
     problems: [
       ...nodes.filter(({ id }) => refused.has(id)).map(({ id }) => outdatedProblem(id)),
       ...nodes

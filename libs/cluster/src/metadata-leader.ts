@@ -6,6 +6,7 @@ import {
   asOffset,
   type ConfiguredTopicChanges,
   type GroupId,
+  type LogTime,
   type NodeId,
   type Offset,
 } from '#kernel';
@@ -22,6 +23,7 @@ import {
 } from '#wire';
 import { clusterStatus } from './cluster-status.js';
 import type { MetadataParts } from './hosted-copies.js';
+import { decideLastBackup } from './last-backup.js';
 import {
   LOG_NODES_MAX,
   admissionOf,
@@ -399,6 +401,10 @@ export class MetadataLeader implements SplitLeader {
       };
       return [recordOfCluster(settings)];
     });
+  }
+
+  recordBackup({ time }: { readonly time: LogTime }): Promise<void> {
+    return this.commit(() => decideLastBackup(this.metadata, time));
   }
 
   /** Resolves when the nodes are gone; upkeep revives the partitions that have lost their majority with them. Errors: `node-up`. */

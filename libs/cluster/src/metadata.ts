@@ -13,12 +13,14 @@ import { batchLastOffset, batchLogTime, decodeRecords, forEachBatch, type Cluste
 import { RecentEvents } from './events.js';
 import { keptCopies } from './places.js';
 import {
+  BACKUP_KEY,
   CLUSTER_DEFAULTS,
   CLUSTER_KEY,
   LEVEL_KEY,
   TOPIC_KEY_PREFIX,
   groupOfPlaceKey,
   groupsOf,
+  parseBackupTime,
   parseClusterRecord,
   parseLevel,
   parseNodeRecord,
@@ -66,6 +68,8 @@ export class ClusterMetadata {
 
   /** Offset of the last record that marked a node as lost with its region. */
   lostAt = NO_OFFSET;
+  /** The log time of the last complete backup; null if none is recorded. */
+  lastBackupAt: number | null = null;
 
   /** The last offset that has been applied. */
   get offset(): Offset {
@@ -144,6 +148,7 @@ export class ClusterMetadata {
     if (member !== null) this.recent.noteMember(member, logTime);
     if (member !== null && 'leaving' in member && member.leaving === 'lost') this.lostAt = offset;
     this.users.applyRecord(key, value, offset);
+    if (key === BACKUP_KEY) this.lastBackupAt = value && parseBackupTime(value.toString());
     const group = groupOfPlaceKey(key);
     if (group !== null) return this.applyPlace(group, value, position);
     if (!key.startsWith(TOPIC_KEY_PREFIX)) return false;

@@ -26,6 +26,7 @@ import { isDeepStrictEqual } from 'node:util';
  *
  *     topic/<name>    TopicEntry       node/<id>   NodeRecord       level        {"level": 2}: what all nodes understand; without it 1
  *     place/<group>   Place            cluster     ClusterRecord    user/<name>  see libs/access
+ *     backup          {"time": …}: the log time of the last complete backup
  *
  * Records with other keys, and values that do not parse, are ignored. Unknown fields of an object are dropped.
  */
@@ -302,6 +303,7 @@ export const CLUSTER_DEFAULTS: ClusterRecord = {
 };
 export const CLUSTER_KEY = 'cluster';
 export const LEVEL_KEY = 'level';
+export const BACKUP_KEY = 'backup';
 
 export const parseClusterRecord = (json: string): ClusterRecord | null => {
   const { replaceAfterMs, moveRateBytes, home } = { ...CLUSTER_DEFAULTS, ...parseObject(json) };
@@ -312,6 +314,12 @@ export const parseClusterRecord = (json: string): ClusterRecord | null => {
 /** The home is left out while there is none: programs before level 3 do not know it. */
 export const recordOfCluster = ({ home, ...settings }: ClusterRecord): RecordInput =>
   recordOf(CLUSTER_KEY, home === null ? settings : { ...settings, home });
+
+/** Returns null for a value that is no time. */
+export const parseBackupTime = (json: string): number | null => {
+  const { time } = parseObject(json) ?? {};
+  return isCount(time) ? time : null;
+};
 
 /** Returns 0 for a value that is no level. */
 export const parseLevel = (json: string): number => {

@@ -1,7 +1,7 @@
 import { LEVEL_OF, additionOfCopy, nodeOfCopy, type GroupId, type NodeId } from '#kernel';
 import type { RecordInput } from '#wire';
 import type { ClusterMetadata } from './metadata.js';
-import { LEVEL_KEY, nodeKey, placeKey, recordOf, type Place } from './records.js';
+import { BACKUP_KEY, LEVEL_KEY, nodeKey, placeKey, recordOf, type Place } from './records.js';
 import { recordOfTopic } from './topics.js';
 
 /** The node that continues a cluster's logs alone, after a restore or a salvage. */
@@ -19,10 +19,12 @@ export interface Successor {
  * are, so moves bring the partitions to their numbers of copies, and to their regions, as nodes join. A split that is not published is cancelled. Pure.
  */
 export const successionRecords = (
-  { members, places, topics }: ClusterMetadata,
+  { members, places, topics, lastBackupAt }: ClusterMetadata,
   { node, copies, configured, wallMs }: Successor,
 ): RecordInput[] => [
   recordOf(LEVEL_KEY, { level: Math.max(members.level, LEVEL_OF.backups) }),
+  // The new cluster has no backup yet.
+  ...(lastBackupAt === null ? [] : [{ key: Buffer.from(BACKUP_KEY), value: null }]),
   ...members.withConfigured(configured.map(nodeOfCopy)).flatMap((record) => {
     if (record.id !== node && record.state === 'gone') return [];
     const state = record.id === node ? 'up' : 'gone';

@@ -69,6 +69,8 @@ export const LEVEL_OF = {
   foundingLevel: 6,
   /** 0.4.0: reads of projections and derived views state the placement by which they were routed. */
   placedReads: 6,
+  /** 0.4.0: the record of the last complete backup, and its time in the cluster's status. */
+  lastBackup: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

@@ -57,6 +57,10 @@ export const METRICS = {
     'problems that `tideline cluster status` reports, by code; exported by the metadata leader',
     ['code'],
   ),
+  tideline_backup_last_success_timestamp_seconds: gauge(
+    "time of the cluster's last complete backup, or 0 if there is none; exported by every log node",
+    [],
+  ),
   tideline_storage_sync_seconds: histogram('duration of a synced write to the log', PARTITION, SYNC_SECONDS),
   tideline_storage_bytes_written_total: counter('bytes written to the log', PARTITION),
   tideline_storage_segments: gauge('log segment files on disk', PARTITION),

@@ -159,6 +159,14 @@ describe('a backup', () => {
     expect(newBytes).toBe(bytes);
   });
 
+  test('succeeds although the cluster does not record it', async () => {
+    const recordBackup = () => Promise.reject(new TidelineError('unsupported-version', 'no such method'));
+    expect(await backUp(newPath(), { change: (source) => ({ ...source, recordBackup }) })).toMatchObject({
+      unsaved: [],
+      recordingProblem: 'that needs all nodes to run 0.4.0 or later',
+    });
+  });
+
   test('refuses a folder with other files, and one that another backup is writing to', async () => {
     await expect(backUp(folder)).rejects.toThrow(/and no backup: name an empty or a new folder/);
     const busy = newPath();

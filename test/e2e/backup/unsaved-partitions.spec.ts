@@ -151,7 +151,7 @@ describe('a backup during which a partition has no leader', () => {
     const root = newPath();
     await create('payments');
     const offsetsOf = async (of: TestNode): Promise<unknown> =>
-      JSON.stringify(await callRest(of, 'GET', '/groups/billing')).match(/"offset":\d+/g);
+      (await callRest(of, 'GET', '/groups/billing')).body.partitions[0].committedOffset;
     await callRest(node, 'PUT', '/groups/billing/offsets', { topic: 'payments', to: 'earliest' });
     const earlier = await offsetsOf(node);
     const { run } = await backUpNode(node, root);
@@ -186,6 +186,16 @@ describe('a backup during which a partition has no leader', () => {
     expect(keys).toEqual(['early', 'late']);
   }, 60_000);
 
+  test('is not recorded as the last backup, and a restored cluster has none', async () => {
+    const root = newPath();
+    const lastBackupOf = async (of: TestNode): Promise<unknown> =>
+      (await callRest(of, 'GET', '/cluster')).body.lastBackupAt;
+    const { time } = await backUpNode(node, root);
+    await backUpWithout(root, await groupOf('default'));
+    expect(await lastBackupOf(node)).toBe(new Date(time).toISOString());
+    expect(await lastBackupOf((await restore(root))[0])).toBeNull();
+  }, 60_000);
+
   test('fails, and says why, if that partition is the metadata', async () => {
     await expect(backUpWithout(newPath(), 0 as GroupId)).rejects.toThrow(
       /nothing is saved, because the cluster's metadata/,
@@ -193,33 +203,41 @@ describe('a backup during which a partition has no leader', () => {
   });
 });
 
-describe('a topic that is split after one run, and has no leader of a partition at the next', () => {
-  test.each([
-    ['its parent', 0, { isTrimmed: false }, ['first', 'second'], ['0']],
-    ['its child', 1, { isTrimmed: false }, ['second', 'first'], ['1']],
-    ['its trimmed parent', 0, { isTrimmed: true }, ['first', 'second'], ['0']],
-    ['the child of a trimmed parent', 1, { isTrimmed: true }, ['first', 'first'], ['0', '1']],
-  ])(
-    'is restored without %s, and takes writes',
-    async (_name, down, { isTrimmed }, values, unsaved) => {
-      const [root, topic] = [newPath(), `grown-${names}`];
+describe.each([
+  ['whole', ['second', 'first'], ['1']],
+  ['trimmed', ['first', 'first'], ['0', '1']],
+])(
+  'a %s topic that is split after one run, and lacks a leader at the next',
+  (topic, withoutChild, unsavedWithChild) => {
+    const roots = [newPath(), newPath()];
+
+    beforeAll(async () => {
       await create(topic);
-      if (isTrimmed) await trim(topic);
-      await backUpNode(node, root);
+      if (topic === 'trimmed') await trim(topic);
+      for (const root of roots) await backUpNode(node, root);
       await split(topic);
       await write(topic, 'second');
-      if (isTrimmed) await trim(topic);
-      const run = await backUpWithout(root, await groupOf(topic, down));
-      expect(run.unsaved.map(({ name }) => name.split('/')[1])).toEqual(unsaved);
-      const [partial] = await restore(root);
-      expect(await valuesOf(partial, topic)).toEqual(values);
-      await write(topic, 'new', partial);
-      expect(await valuesOf(partial, topic)).toEqual(['new', 'new']);
-      await node.client.deleteTopic(topic);
-    },
-    120_000,
-  );
-});
+      if (topic === 'trimmed') await trim(topic);
+    }, 120_000);
+    afterAll(() => node.client.deleteTopic(topic));
+
+    test.each([
+      ['parent', 0, ['first', 'second'], ['0']],
+      ['child', 1, withoutChild, unsavedWithChild],
+    ])(
+      'is restored without its %s, and takes writes',
+      async (_name, down, values, unsaved) => {
+        const run = await backUpWithout(roots[down], await groupOf(topic, down));
+        expect(run.unsaved.map(({ name }) => name.split('/')[1])).toEqual(unsaved);
+        const [partial] = await restore(roots[down]);
+        expect(await valuesOf(partial, topic)).toEqual(values);
+        await write(topic, 'new', partial);
+        expect(await valuesOf(partial, topic)).toEqual(['new', 'new']);
+      },
+      60_000,
+    );
+  },
+);
 
 describe('a topic that is trimmed between two runs', () => {
   const root = newPath();

@@ -85,13 +85,15 @@ const backUp = async (command: Command, root: string): Promise<void> => {
   });
   const options = { ...time, fs: nodeFileSystem, root, source: connection.source, progress: startProgress };
   const result = await takeBackup(options).finally(() => connection.close());
-  const { run, clusterId, partitions, bytes, newBytes, externalTopics, unsaved } = result;
+  const { run, clusterId, partitions, bytes, newBytes, externalTopics, unsaved, recordingProblem } = result;
   if (externalTopics.length > 0) note(`topics of an external Kafka are not backed up: ${externalTopics.join(', ')}`);
   for (const line of partitionLines(
     unsaved,
     ({ reason, savedAt }) => `not saved, because ${reason}; ${keptText(savedAt)}`,
   ))
     note(line);
+  if (recordingProblem !== null)
+    note(`the backup is complete, but the cluster's status and metrics do not show it: ${recordingProblem}`);
   if (unsaved.length > 0) process.exitCode = ExitCode.Incomplete;
   if (format === 'json') {
     const listed = unsaved.map((each) => ({ ...each, savedAt: each.savedAt && timeText(each.savedAt) }));

@@ -23,6 +23,9 @@ const agoText = (since: string): string => {
   return minutes < 120 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
 };
 
+const backupText = (at: string | null): string =>
+  `last complete backup: ${at === null ? 'none' : `${at}, ${agoText(at)} ago`}`;
+
 const rowOf = ({ id, region, zone, state, since, leads, copies, ...node }: NodeStatus): object => ({
   node: id,
   version: node.version ?? '0.1.0',
@@ -100,6 +103,7 @@ export const registerClusterCommands = (program: Command): void => {
         status.nodes.map((node) => ({ ...rowOf(node) })),
       );
       if (status.regions?.length) printRows(format, regionRows(status));
+      if (status.lastBackupAt !== undefined) console.log(backupText(status.lastBackupAt));
       for (const split of status.splits ?? []) console.log(splitText(split));
       for (const { detail } of status.problems) console.log(detail);
     });

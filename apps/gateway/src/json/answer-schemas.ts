@@ -282,6 +282,10 @@ export const components = {
     ),
     moves: array(object({ topic: string, ...integers('partition', 'percent'), ...all(orNull(integer), 'from', 'to') })),
     splits: Type.Optional(array(object({ ...all(string, 'topic', 'waitsFor'), ...integers('from', 'to', 'percent') }))),
+    lastBackupAt: Type.Optional({
+      ...orNull(time),
+      description: 'Time of the last complete backup; null if there is none, absent if it is not known',
+    }),
     problems: array(object(all(string, 'code', 'detail'))),
     events: {
       ...array(object({ at: time, ...all(string, 'code', 'detail') })),

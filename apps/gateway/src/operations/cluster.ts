@@ -206,11 +206,12 @@ const statusWithoutLeader = (description: ClusterDescription): ClusterStatus => 
 
 /** Versions come from the node's own description, because an older leader of group 0 does not collect them. */
 const statusToJson = (
-  { nodes, topics, events, home, ...status }: ClusterStatus,
+  { nodes, topics, events, home, lastBackupAt, ...status }: ClusterStatus,
   { level, nodes: described }: ClusterDescription,
 ): Cluster => ({
   ...status,
   home: home === '' ? null : home,
+  ...(lastBackupAt !== undefined && { lastBackupAt: lastBackupAt === 0 ? null : new Date(lastBackupAt).toISOString() }),
   level,
   nodes: nodes.map(({ since, ...node }) => ({
     ...node,

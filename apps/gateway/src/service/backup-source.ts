@@ -21,13 +21,18 @@ export const backupSourceFor = (user: User, parts: BackupSourceParts): ServiceCl
       throw new TidelineError('method-not-allowed', 'the log behind this gateway is not a Tideline cluster');
     const description = cluster.describe();
     assertLevel(description, LEVEL_OF.backups, 'backups');
-    return { description, logs, views: views.backups };
+    return { cluster, description, logs, views: views.backups };
   };
   return {
     describeSource: async () => {
       const { clusterId, topics } = allowed().description;
       const externalTopics = topics.filter(({ sharedId }) => sharedId !== undefined).map(({ name }) => name);
       return { clusterId, hasJoinSecret: parts.joinSecret() !== null, externalTopics };
+    },
+    recordBackup: async (request) => {
+      const { cluster, description } = allowed();
+      assertLevel(description, LEVEL_OF.lastBackup, 'the time of the last backup');
+      await cluster.controller.recordBackup(request);
     },
     ...forwarded(logBackupServiceV1, async (callOn) => callOn(allowed().logs)),
     ...forwarded(viewBackupServiceV1, async (callOn) => callOn(allowed().views)),

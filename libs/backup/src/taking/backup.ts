@@ -1,4 +1,4 @@
-import { TidelineError, VERSION, type LogTime } from '#kernel';
+import { TidelineError, VERSION, isTidelineError, type LogTime } from '#kernel';
 import { checkSize, type BackupFolder } from '../format/backup-files.js';
 import { PARTIAL_FOLDER, bytesOf, filesOf, listRunFolders, listRuns } from '../format/manifest-v1.js';
 import { readManifest, type Manifest } from '../format/manifest-v2.js';
@@ -19,6 +19,8 @@ export interface BackupResult {
   readonly externalTopics: readonly string[];
   /** The partitions that this run could not save. The run is complete if there are none. */
   readonly unsaved: CopiedCluster['unsaved'];
+  /** Why the cluster has not recorded a complete run as its last backup; otherwise null. */
+  readonly recordingProblem: string | null;
 }
 
 /**
@@ -33,14 +35,35 @@ export const takeBackup = async (options: BackupOptions): Promise<BackupResult> 
     const copies = new ClusterCopy(options, run, clusterId, lastManifestOf(options, clusterId));
     const { time, level, logs, unsaved } = await copies.complete();
     run.commit({ program: VERSION, level, clusterId, hasJoinSecret, time, logs });
+    const recordingProblem = unsaved.length === 0 ? await record(options, time) : null;
     const files = logs.flatMap(filesOf);
     const newBytes = bytesOf(files.filter((file) => run.folderOf(file) === run.staged));
     const partitions = logs.length - 1;
-    return { run: run.name, clusterId, time, partitions, bytes: bytesOf(files), newBytes, externalTopics, unsaved };
+    return {
+      run: run.name,
+      clusterId,
+      time,
+      partitions,
+      bytes: bytesOf(files),
+      newBytes,
+      externalTopics,
+      unsaved,
+      recordingProblem,
+    };
   } finally {
     run.close();
   }
 };
+
+/** The backup is good even if the cluster does not record it. Resolves with the reason then. */
+const record = ({ source }: BackupOptions, time: LogTime): Promise<string | null> =>
+  source.recordBackup({ time }).then(
+    () => null,
+    (error: unknown) => {
+      if (!isTidelineError(error)) throw error;
+      return error.code === 'unsupported-version' ? 'that needs all nodes to run 0.4.0 or later' : error.message;
+    },
+  );
 
 const assertOnlyBackup = ({ fs, root }: BackupFolder): void => {
   if (!fs.existsSync(root) || listRunFolders(fs, root).length > 0) return;

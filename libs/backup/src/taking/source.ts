@@ -33,7 +33,7 @@ export interface SourceOptions {
   readonly patienceMs: number;
 }
 
-/** Connects to one node at a time, and to the next when that one is lost. The calls change nothing, so all may be repeated. */
+/** Connects to one node at a time, and to the next when that one is lost. All calls may be repeated. */
 export class SourceConnection {
   readonly source = serviceClient(backupServiceV1, (call, request) => this.repeat(call, request)) as BackupSource;
   private connecting: Promise<Connection> | null = null;

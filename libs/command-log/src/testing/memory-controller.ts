@@ -101,6 +101,10 @@ export class MemoryController implements ControllerCalls {
     };
   }
 
+  async recordBackup(): Promise<void> {
+    throw new TidelineError('unsupported-version', 'this cluster records no backups');
+  }
+
   /** Records the wish. No copy moves. */
   async changeNode({ node, wish }: Parameters<ControllerCalls['changeNode']>[0]): Promise<void> {
     const { wishes } = this.leading();

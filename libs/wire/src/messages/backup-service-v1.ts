@@ -77,6 +77,8 @@ export const backupServiceV1 = {
       externalTopics: list(text),
     }),
   ),
+  /** Tells the cluster that a complete backup of this log time is durable. Below the level `lastBackup` it gives `unsupported-version`. */
+  recordBackup: requestCall(0x0a22, message({ time: logTime }), nothing),
   ...logBackupServiceV1,
   ...viewBackupServiceV1,
 } as const;

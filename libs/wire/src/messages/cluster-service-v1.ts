@@ -206,7 +206,11 @@ const clusterFigures = message({
   regions: since(LEVEL_OF.regions, list(regionStatus), []),
 });
 
-const clusterStatus = joined(clusterFigures, optionalField(LEVEL_OF.splits, 'splits', list(splitStatus)));
+/** `lastBackupAt` is the log time of the last complete backup: 0 if there is none, and absent if that is not known. */
+const clusterStatus = joined(
+  joined(clusterFigures, optionalField(LEVEL_OF.splits, 'splits', list(splitStatus))),
+  optionalField(LEVEL_OF.lastBackup, 'lastBackupAt', u64),
+);
 export type ClusterStatus = Decoded<typeof clusterStatus>;
 
 /** A setting that is null keeps its value. */
@@ -287,4 +291,6 @@ export const clusterServiceV1 = {
   deleteTopic: requestCall(0x0507, message({ group: groupId }), nothing),
   /** Succeeds also if the user has this record already. */
   changeUser: requestCall(0x0520, userChange, nothing),
+  /** Records the log time of a complete backup, unless a later one is recorded. */
+  recordBackup: requestCall(0x0530, message({ time: logTime }), nothing),
 } as const;
