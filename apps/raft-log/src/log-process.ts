@@ -36,7 +36,7 @@ import {
   type Rng,
   type Scheduler,
 } from '#kernel';
-import { ask, type Hello, type Listener, type Transport } from '#net';
+import { ask, servedCalls, type Hello, type Listener, type Transport } from '#net';
 import { formatAddress, type TidelineOptions } from '#platform';
 import { ReplicaNode, SCRUB_PACE, TcpPeerNetwork, type DamageState, type Group, type ReplicaLimits } from '#replica';
 import {
@@ -47,11 +47,12 @@ import {
   type Membership,
   type PartitionLogOptions,
 } from '#storage';
-import { logServiceV1, type Beat, type BeatAnswer, type LogCopy } from '#wire';
+import { logServiceV1, meetingServiceV1, type Beat, type BeatAnswer, type LogCopy } from '#wire';
 import { ClockWatch } from './clock-watch.js';
 import { KnownNodes } from './known-nodes.js';
 import { LocalLogNode } from './local-log-node.js';
 import { LogDisk } from './log-disk.js';
+import { OtherClusters } from './other-clusters.js';
 import { RegionRecovery } from './region-recovery.js';
 
 const SOFTWARE = 'tideline';
@@ -105,6 +106,8 @@ export interface LogProcessOptions {
   readonly addresses: Readonly<Record<string, string>>;
   readonly holds: Beat['holds'];
   readonly say: (message: string) => void;
+  /** Default: `say`. */
+  readonly sayError?: (message: string) => void;
   /** Called when the node's state cannot be trusted any more. The process must end. */
   readonly onFatal: (error: Error) => void;
   /** Called when the cluster rejects this node. The process must end. */
@@ -137,6 +140,7 @@ export class LogProcess implements LogCopies, LogNodes {
   readonly directory: DataDirectory;
   private readonly disk: LogDisk;
   readonly clocks: ClockWatch;
+  readonly otherClusters: OtherClusters;
   readonly node: ReplicaNode;
   readonly local: LocalLogNode;
   readonly commandLog: RoutingCommandLog;
@@ -261,6 +265,12 @@ export class LogProcess implements LogCopies, LogNodes {
     });
     this.recovery = new RegionRecovery(this);
     this.local.recoveryService.provide(this.recovery);
+    this.otherClusters = new OtherClusters(this, {
+      ...environment,
+      join: options.join.map(formatAddress),
+      address: addresses['log'],
+      sayError: parts.sayError ?? parts.say,
+    });
     const viewMemory = new ViewMemory(options.memory, parts.say);
     this.beats = new Beats({
       controller: this.commandLog.controller,
@@ -278,6 +288,7 @@ export class LogProcess implements LogCopies, LogNodes {
       room: (viewBytes) => ({ disk: fs.roomSync(options.dataDir), memory: viewMemory.room(viewBytes) }),
       logs: this,
       clocks: this.clocks,
+      otherClusters: this.otherClusters,
       onRefused: parts.onRefused,
     });
     this.beats.onAnswer((answer) => this.handleBeatAnswer(answer));
@@ -289,7 +300,11 @@ export class LogProcess implements LogCopies, LogNodes {
     this.logListener = await this.environment.transport.listen(
       { host: options.bind, port: options.logPort },
       { ...this.hello, service: 'log' },
-      serveLogNode(this.local, this.environment.clock),
+      serveLogNode(
+        this.local,
+        this.environment.clock,
+        servedCalls(meetingServiceV1, { meet: (caller) => this.otherClusters.meet(caller) }),
+      ),
       {
         connectionsMax: options.connectionsMax,
       },
@@ -532,6 +547,7 @@ export class LogProcess implements LogCopies, LogNodes {
     this.closed = true;
     this.cancelGreeting();
     this.cancelRefreshPause?.();
+    this.otherClusters.close();
     this.beats.close();
     this.local.leader?.close();
     await this.commandLog.close();

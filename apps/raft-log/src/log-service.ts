@@ -78,9 +78,14 @@ export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeAp
       ok: true,
       detail: log.clocks.difference ?? 'log time agrees with the clock',
     }));
+    this.health.register('cluster', () => {
+      const { preferred, problems } = log.otherClusters;
+      return { ok: preferred === null, detail: problems[0] ?? '--join names no other cluster' };
+    });
     this.report();
     log.local.metricsHistory = this.history;
     await log.start();
+    log.otherClusters.start();
   }
 
   private groups(): readonly NamedGroup[] {

@@ -47,6 +47,7 @@ export class RaftLogModule {
               holds: partsOf(options),
               scale: { limits: { nodeBytesMax: Math.min(REPLICA_LIMITS.nodeBytesMax, machineMemory() * CACHE_SHARE) } },
               say,
+              sayError: (message) => logger.error(message),
               onFatal: fatal,
               onRefused: exitRejected,
               onSync: (id, elapsedMs) => {

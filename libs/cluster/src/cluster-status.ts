@@ -107,6 +107,9 @@ export const clusterStatus = ({
     ...(splits.length > 0 && { splits }),
     ...(members.level >= LEVEL_OF.lastBackup && { lastBackupAt: metadata.lastBackupAt ?? 0 }),
     problems: [
+      ...[...beats].flatMap(([id, { otherClusters = [] }]) =>
+        otherClusters.map((found) => ({ code: 'other-cluster', detail: `node ${id}: ${found}` })),
+      ),
       ...nodes.filter(({ id }) => refused.has(id)).map(({ id }) => outdatedProblem(id)),
       ...nodes
         .filter(({ id, state }) => state === 'away' && !refused.has(id))

@@ -34,6 +34,7 @@ export interface BeatsOptions {
   readonly room: (viewBytes: number) => Pick<Beat, 'disk' | 'memory'>;
   readonly logs?: LogCopies;
   readonly clocks?: ClockReport;
+  readonly otherClusters?: { readonly problems: readonly string[] };
   /** Called when the cluster no longer accepts this node. */
   readonly onRefused?: (error: TidelineError) => void;
 }
@@ -92,8 +93,10 @@ export class Beats {
     const metadataOffset = logs?.metadataOffset ?? NO_OFFSET;
     const splitObstacles = this.views?.splitObstacles?.() ?? [];
     const { viewBytesMax } = this.views ?? {};
+    const otherClusters = this.options.otherClusters?.problems ?? [];
     return {
       ...identity,
+      ...(otherClusters.length > 0 && { otherClusters }),
       ...room(viewBytes),
       ...(viewBytesMax !== undefined && { viewBytesMax }),
       ...(splitObstacles.length > 0 && { splitObstacles }),

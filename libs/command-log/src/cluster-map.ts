@@ -77,7 +77,7 @@ export const isCutOff = ({ node: own, nodes }: ClusterDescription): boolean => {
 };
 
 /** A cluster that continues another one, after a restore or a salvage, has the id `ORIGIN.SUFFIX`. */
-const originOf = (clusterId: string): string => clusterId.split('.', 1)[0];
+export const originOf = (clusterId: string): string => clusterId.split('.', 1)[0];
 
 export const successorIdOf = (clusterId: string, rng: Rng): string =>
   `${originOf(clusterId)}.${rng.nextU32().toString(16).padStart(8, '0')}`;

@@ -3,7 +3,7 @@ export * from './beats.js';
 export * from './channels.js';
 export * from './scripts.js';
 export * from './cluster-admin.js';
-export { isCutOff, logTopicOf, successorIdOf, topicIdOf, wasDeleted, spansRegions } from './cluster-map.js';
+export { isCutOff, logTopicOf, originOf, successorIdOf, topicIdOf, wasDeleted, spansRegions } from './cluster-map.js';
 export * from './command-log.js';
 export * from './group-relay.js';
 export * from './groups.js';

@@ -1,5 +1,5 @@
 import { systemClock, type Clock } from '#kernel';
-import { sendChunks, serveCalls, servedCalls, type ConnectionHandler } from '#net';
+import { sendChunks, serveCalls, servedCalls, type ConnectionHandler, type ServedCall } from '#net';
 import {
   channelServiceV1,
   clusterServiceV1,
@@ -16,9 +16,14 @@ import type { LogNode } from './log-node.js';
 export const TAIL_READ_AHEAD_BYTES = 256 * 1024;
 
 /** Serves a log node to RemoteLogNodes (service `log`, methods in libs/wire log-service-v1.ts and cluster-service-v1.ts). */
-export const serveLogNode = (node: LogNode, clock: Clock = systemClock): ConnectionHandler => {
+export const serveLogNode = (
+  node: LogNode,
+  clock: Clock = systemClock,
+  more: readonly ServedCall[] = [],
+): ConnectionHandler => {
   const pieces = new AppendedPieces(clock);
   return serveCalls('log', [
+    ...more,
     ...servedCalls(clusterServiceV1, node.controller),
     ...servedCalls(channelServiceV1, node.channels),
     ...servedCalls(groupServiceV1, node.groups),

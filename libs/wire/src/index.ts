@@ -52,6 +52,7 @@ export {
   type ProjectionMessage,
 } from './messages/projection-service-v1.js';
 export * from './messages/feed-service-v1.js';
+export * from './messages/meeting-service-v1.js';
 export * from './messages/memory-service-v1.js';
 export {
   viewServiceV1,

@@ -122,7 +122,10 @@ const nodeLimits = joined(
 
 const beat = joined(
   joined(nodeReport, nodeLimits),
-  optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
+  joined(
+    optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
+    optionalField(LEVEL_OF.otherClusters, 'otherClusters', list(text)),
+  ),
 );
 export type Beat = Decoded<typeof beat>;
 
