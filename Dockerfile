@@ -1,6 +1,7 @@
 # One image for all four apps; the command says which, and a standalone node needs none:
 #   docker run -p 127.0.0.1:7400:7400 -e TIDELINE_BIND=0.0.0.0 -e TIDELINE_INSECURE=true tideline
 #   docker run tideline dist/apps/gateway/src/main.js --join log-1
+#   docker exec CONTAINER tideline cluster status
 # Options come as flags or as TIDELINE_* variables; see docs/operations.md.
 #
 # A node listens on 127.0.0.1 of its container, where no published port leads, until TIDELINE_BIND says otherwise. Then it wants users and TLS,
@@ -27,7 +28,8 @@ COPY --from=build /app/node_modules node_modules
 COPY --from=build /app/dist/image dist
 COPY apps/cli/bin apps/cli/bin
 COPY LICENSE ./
-RUN install -d -o node -g node /var/lib/tideline
+RUN install -d -o node -g node /var/lib/tideline \
+ && ln -s /app/apps/cli/bin/tideline.cjs /usr/local/bin/tideline
 USER node
 VOLUME /var/lib/tideline
 EXPOSE 7400 7401 7402 7403 7404 7405 7410 7411 7420

@@ -6,9 +6,9 @@
 # The log nodes found the cluster together at their first start. Containers reach each other over the compose network, where nothing asks for credentials (TIDELINE_INSECURE);
 # only the gateway is published, and only to this machine. For Kafka clients on the Compose network, set KAFKA_ADVERTISED=gateway:7405.
 
-x-tideline: &tideline
-  build: .
+x-tideline: &tideline # Only log-1 builds the image, because several builds of one tag collide.
   image: tideline
+  pull_policy: never
   restart: unless-stopped
   # Longer than TIDELINE_SHUTDOWN_TIMEOUT_MS, so that a stop is a clean one.
   stop_grace_period: 15s
@@ -45,6 +45,7 @@ x-materializer-environment: &materializer-environment
 services:
   log-1:
     <<: *log
+    build: .
     hostname: log-1
     environment: { <<: *log-environment, TIDELINE_ADVERTISE_HOST: log-1 }
     volumes: ['log-1:/var/lib/tideline']

@@ -7,9 +7,13 @@
 # belong on the Compose network.
 name: tideline
 
-x-node: &node
-  build: ..
+# Only node-1 builds the image, because several builds of one tag collide.
+x-image: &image
   image: tideline
+  pull_policy: never
+
+x-node: &node
+  <<: *image
   restart: unless-stopped
   # Longer than TIDELINE_SHUTDOWN_TIMEOUT_MS, so that a stop is a clean one.
   stop_grace_period: 15s
@@ -25,6 +29,7 @@ x-environment: &environment
 services:
   node-1:
     <<: *node
+    build: ..
     hostname: node-1
     environment: { <<: *environment, TIDELINE_ADVERTISE_HOST: node-1 }
     volumes: ['node-1:/var/lib/tideline', '${VIEWS:-.}:/views:ro']
@@ -43,6 +48,16 @@ services:
     environment: { <<: *environment, TIDELINE_ADVERTISE_HOST: node-3 }
     volumes: ['node-3:/var/lib/tideline', '${VIEWS:-.}:/views:ro']
     ports: ['127.0.0.1:7600-7604:7400-7404']
+
+  # The command line, which `up` does not start. It has the volume of node-1, the one node that a restore writes (docs/backup.md).
+  cli:
+    <<: *image
+    profiles: [cli]
+    entrypoint: [tideline]
+    init: true
+    environment:
+      TIDELINE_ADDRESS: node-1:7401,node-2:7401,node-3:7401
+    volumes: ['node-1:/var/lib/tideline', '${BACKUPS:-../backups}:/backups']
 
 volumes:
   node-1:

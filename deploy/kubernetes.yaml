@@ -74,6 +74,8 @@ spec:
             - { name: DOMAIN, value: 'tideline-nodes.$(NAMESPACE).svc.cluster.local' }
             - { name: TIDELINE_BIND, value: 0.0.0.0 }
             - { name: TIDELINE_ADVERTISE_HOST, value: '$(POD).$(DOMAIN)' }
+            # The names of the Service that clients in other namespaces use.
+            - { name: TIDELINE_ALLOWED_HOSTS, value: 'tideline.$(NAMESPACE),tideline.$(NAMESPACE).svc' }
             - { name: TIDELINE_JOIN, value: 'tideline-0.$(DOMAIN),tideline-1.$(DOMAIN),tideline-2.$(DOMAIN)' }
             # The root of a volume may have other files, such as lost+found.
             - { name: TIDELINE_DATA_DIR, value: /var/lib/tideline/data }
