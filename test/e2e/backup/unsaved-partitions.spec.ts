@@ -5,13 +5,19 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { restoreBackup, verifyBackup, type BackupResult, type BackupSource, type RestoreResult } from '#backup';
 import { openCatalog } from '#catalog';
-import { GROUPS_TOPIC, TidelineError, partitionOf, type GroupId } from '#kernel';
+import { GROUPS_TOPIC, META_GROUP, TidelineError, asOffset, partitionOf, type GroupId } from '#kernel';
+import { table } from '#views';
+import { batchLastOffset, forEachBatch } from '#wire';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest, keysOf } from '../repartition/split-node.js';
 import { backUpNode, fs, offlineSite } from './test-backups.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tideline-backup-'));
 const KEYS = keysOf(8);
+const PUBLISHING = {
+  topics: ['stock:2', 'mirror:2'],
+  views: [table('stock').view({ name: 'mirrored', version: 1, publishTo: 'mirror' })],
+};
 let names = 0;
 const newPath = (): string => join(folder, `path-${++names}`);
 
@@ -84,7 +90,7 @@ const restore = async (root: string, until: number | null = null): Promise<[Test
   const url = `sqlite:${join(dataDir, 'catalog.sqlite')}`;
   const site = { ...offlineSite(dataDir, node.clock), openCatalog: () => openCatalog(url) };
   const { deviations } = await restoreBackup({ ...site, root, until });
-  started.push(await startTestNode({ options: { 'data-dir': dataDir, 'catalog-url': url } }));
+  started.push(await startTestNode({ ...PUBLISHING, options: { 'data-dir': dataDir, 'catalog-url': url } }));
   return [started.at(-1)!, deviations];
 };
 
@@ -92,7 +98,7 @@ const formatOf = (root: string, { run }: BackupResult): number =>
   JSON.parse(readFileSync(join(root, run, 'manifest.json'), 'utf8')).format;
 
 beforeAll(async () => {
-  node = await startTestNode({ options: { 'snapshot-interval-ms': '1000' } });
+  node = await startTestNode({ ...PUBLISHING, options: { 'snapshot-interval-ms': '1000' } });
 }, 60_000);
 
 afterEach(() => Promise.all(started.splice(0).map((each) => each.stop())));
@@ -186,6 +192,26 @@ describe('a backup during which a partition has no leader', () => {
     expect(keys).toEqual(['early', 'late']);
   }, 60_000);
 
+  test.each([
+    ['stock', ['1', '2']],
+    ['mirror', ['2', '2']],
+  ])(
+    'lets publishTo bring its topic in line with the sources, if the partition is one of %s',
+    async (topic, values) => {
+      const root = newPath();
+      const untilMirrored = (of: TestNode, wanted: string[]): Promise<void> =>
+        untilTrue('the changes', async () => (await valuesOf(of, 'mirror')).join() === wanted.join());
+      await write('stock', '1');
+      await untilMirrored(node, ['1', '1']);
+      await backUpNode(node, root);
+      await write('stock', '2');
+      await untilMirrored(node, ['2', '2']);
+      await backUpWithout(root, await groupOf(topic));
+      await untilMirrored((await restore(root))[0], values);
+    },
+    60_000,
+  );
+
   test('is not recorded as the last backup, and a restored cluster has none', async () => {
     const root = newPath();
     const lastBackupOf = async (of: TestNode): Promise<unknown> =>
@@ -197,7 +223,7 @@ describe('a backup during which a partition has no leader', () => {
   }, 60_000);
 
   test('fails, and says why, if that partition is the metadata', async () => {
-    await expect(backUpWithout(newPath(), 0 as GroupId)).rejects.toThrow(
+    await expect(backUpWithout(newPath(), META_GROUP)).rejects.toThrow(
       /nothing is saved, because the cluster's metadata/,
     );
   });
@@ -238,6 +264,36 @@ describe.each([
     );
   },
 );
+
+test('a topic whose split does not get past its fences keeps its state from before the split', async () => {
+  const root = newPath();
+  await create('stuck');
+  await backUpNode(node, root);
+  await split('stuck');
+  await write('default', 'meanwhile');
+  // The metadata seem to end with the last record that begins the fences of a split.
+  const change = (source: BackupSource): BackupSource => ({
+    ...source,
+    logEnd: async (request) => {
+      const end = await source.logEnd(request);
+      if (request.group !== META_GROUP) return end;
+      const { batches } = await source.readLog({ ...request, from: asOffset(1), maxBytes: 1 << 20 });
+      let offset = end.offset;
+      forEachBatch(batches, (at, length) => {
+        if (batches.subarray(at, at + length).includes('"isFencing":true')) offset = batchLastOffset(batches, at);
+      });
+      return { ...end, offset };
+    },
+  });
+  expect((await backUpNode(node, root, { change })).unsaved).toMatchObject([
+    { name: 'stuck/0', reason: expect.stringContaining('its topic is being split') },
+  ]);
+  const [partial] = await restore(root);
+  expect([await valuesOf(partial, 'stuck'), await valuesOf(partial, 'default')]).toEqual([
+    ['first', 'first'],
+    ['meanwhile', 'meanwhile'],
+  ]);
+}, 60_000);
 
 describe('a topic that is trimmed between two runs', () => {
   const root = newPath();

@@ -182,6 +182,12 @@ test('a split cluster is restored into one node that the other programs replace,
   const [root, restored] = range(2).map(newPath);
   const entries = await fillTrimmed(cluster.launcher.gateways[0].basePort, [logDir]);
   await backUp(cluster.launcher.gateways[0].basePort, root);
+  // The run that is restored lacks the hosts of the views, and so has the trimmed topic from the run before.
+  for (const host of cluster.launcher.processes) if (host.app === 'materializer') await host.stop('SIGKILL');
+  expect(await runTideline(['backup', root, '--timeout', '1s', '-a', cluster.addresses[0]])).toMatchObject({
+    code: 4,
+    stderr: expect.stringContaining('carts/1: not saved, because no host gives a snapshot of its views'),
+  });
   await cluster.launcher.stop('SIGKILL');
 
   const { node } = await askTideline<Json>(['restore', root, '--data-dir', restored]);
