@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { LogTopic } from '#command-log';
+import { writeAssignment, writeSubscription } from '#kafka';
 import { VirtualTime } from '../../../../libs/kernel/src/testing/index.js';
 import { HeldChildren } from './held-children.js';
 
@@ -30,4 +31,29 @@ test('a group that is two splits behind gets a grandchild only after the child, 
   expect(await heldAt(150)).toEqual(['orders/2', 'orders/3']);
   expect(await heldAt(150, 200)).toEqual(['orders/2']);
   expect(await heldAt(200, 200)).toEqual([]);
+});
+
+test('a leader whose assignment lacks the children of a new split is asked for another one, once', async () => {
+  const member = {
+    protocols: [{ name: 'range', metadata: writeSubscription(['orders']) }],
+    assignment: writeAssignment([{ topic: 'orders', partitions: [0, 1] }]),
+  };
+  const record = { protocolType: 'consumer', protocol: 'range', members: [member] };
+  const committed = [0, 1].map((partition) => ({ topic: 'orders', partition, offset: 300, metadata: '' }));
+  let rebalances = 0;
+  const children = new HeldChildren({
+    time: { clock: new VirtualTime(), scheduler: { after: () => () => undefined } },
+    topics: { known: () => topic },
+    offsets: { of: async () => committed },
+    coordinator: {
+      live: async () => ({ state: 'stable', record }),
+      sync: async () => member,
+      rebalance: async () => rebalances++,
+    },
+  } as unknown as ConstructorParameters<typeof HeldChildren>[0]);
+  for (let round = 0; round < 3; round++) {
+    await children.sync('workers', { assignments: [{ memberId: 'a', assignment: member.assignment }] } as never);
+    await children['check']('workers');
+    expect(rebalances).toBe(1);
+  }
 });

@@ -17,7 +17,7 @@ const FENCES_MAX = 10_000;
 /** The coordinator's state for a group that reads a split topic. */
 interface Holding {
   readonly sinceMs: number;
-  /** The number of partitions of split topics that the group was last allowed. */
+  /** The number of partitions of split topics that the group has been offered. */
   allowed: number;
   /** The number of partitions that those topics had at that time. */
   total: number;
@@ -55,7 +55,10 @@ export class HeldChildren {
     if (topics.length === 0) return coordinator.sync(group, request);
     const committed = await offsets.of(group);
     const held = await this.heldOf(group, topics, committed);
-    Object.assign(this.holdingOf(group), countsOf(topics, held));
+    const holding = this.holdingOf(group);
+    const { allowed, total } = countsOf(topics, held);
+    // Only `check` raises the count: a stable group ignores these assignments, and the leader may have made them before a split.
+    Object.assign(holding, { allowed: Math.min(allowed, holding.allowed), total });
     const keeps = (topic: string, partition: number): boolean => !held.has(`${topic}/${partition}`);
     const assignments = request.assignments.map((each) => ({
       ...each,
