@@ -4,6 +4,9 @@ import type { EntryMirror } from '../memory/slot-index.js';
 import { EntryDraft, StoredEntry } from '../memory/stored-entry.js';
 import { ViewState, type ViewStateOptions } from '../state/view-state.js';
 
+/** Bytes scanned for dead entries per byte that a share loses. At least a quarter of a scanned chunk is dead. */
+const RECLAIM_SCANNED_PER_REMOVED = 4;
+
 /** Returns the partition of an entry after the split, or null for an entry that no share gets a copy of. */
 export type SharePlace = (entry: StoredEntry) => number | null;
 
@@ -55,7 +58,7 @@ export class ViewShares implements EntryMirror {
 
   get bytes(): number {
     let sum = 0;
-    for (const { totals } of this.shares.values()) sum += totals.sizes.bytes;
+    for (const { totals, idleBytes } of this.shares.values()) sum += totals.sizes.bytes + idleBytes;
     return sum;
   }
 
@@ -102,7 +105,9 @@ export class ViewShares implements EntryMirror {
     const share = this.shareOf(entry);
     const slot = share?.slots[slotOf(hash)];
     const bucket = slot?.find(hash, entry.chunk, entry.keyStart, entry.keyEnd) ?? -1;
-    if (bucket >= 0) slot!.remove(bucket, true);
+    if (bucket < 0) return share;
+    slot!.remove(bucket, true);
+    slot!.reclaim(RECLAIM_SCANNED_PER_REMOVED * (entry.end - entry.start));
     return share;
   }
 
