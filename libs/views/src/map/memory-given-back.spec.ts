@@ -172,13 +172,14 @@ describe('the memory of removed entries', () => {
     const whole = snapshotOf(view);
     const blocks = view.freeze()[Symbol.iterator]();
     const first = Buffer.from(blocks.next().value as Buffer);
+    // The snapshot has not written this slot yet, and a write makes it capture the slot's chunks.
+    const slot = view['state'].slots[15 * STAYS_EVERY]!;
+    const regions = slot['chunks'].filter(({ length }) => length > 0).map(({ region }) => region);
+    feed.fill(keysOfSlot(slot.number, 1), 10);
+    expect(regions.map((region) => slot.moveOutOfRegion(region, Infinity))).toContain(-1);
     feed.fill(keys.filter(stays), 6999);
     reclaimAll(view);
     scribble(view['state'].arena, before);
-    // The snapshot has not written this slot yet.
-    const slot = view['state'].slots[15 * STAYS_EVERY]!;
-    const regions = slot['chunks'].filter(({ length }) => length > 0).map(({ region }) => region);
-    expect(regions.map((region) => slot.moveOutOfRegion(region, Infinity))).toContain(-1);
     const written = Buffer.concat([first, restOf(blocks)]);
     expect(contents(restoreMapView([written]))).toEqual(contents(restoreMapView([whole])));
     expect(regionBytes(view)).toBeGreaterThan(KEPT_BYTES);

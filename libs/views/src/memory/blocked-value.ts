@@ -10,6 +10,8 @@ export interface Block {
 /** About how much memory a block takes besides its bytes. */
 const BLOCK_OVERHEAD_BYTES = 256;
 
+export const memoryBytesOf = ({ bytes }: Block): number => bytes.length + BLOCK_OVERHEAD_BYTES;
+
 /**
  * A large value in blocks, so that a change copies only the blocks that it affects. The value is immutable, so snapshots, copies and
  * results share it for free. Each process chooses its own blocks: the value's bytes, digest and counted size do not depend on them.

@@ -1,5 +1,5 @@
 import { varintSize, writeVarint } from '#kernel';
-import type { BlockedValue } from './blocked-value.js';
+import type { Block, BlockedValue } from './blocked-value.js';
 import { ENTRY_ALIGNMENT, EntryFlag, StoredEntry } from './stored-entry.js';
 
 const NO_BYTES = Buffer.alloc(0);
@@ -28,13 +28,15 @@ export interface CapturedChunk {
 export class CapturedBlockedEntry {
   private readonly before: Buffer;
   private readonly after: Buffer;
+  /** The parts of the value. The value itself is not held, because that would keep its index in memory too. */
+  private readonly head: Buffer;
+  readonly blocks: readonly Block[];
+  /** Bytes of the entry in the snapshot. */
+  readonly length: number;
   /** Bytes of the entry in the arena. */
   readonly storedBytes: number;
 
-  constructor(
-    { chunk, start, keyEnd, valueEnd, unpaddedEnd, flags, end }: StoredEntry,
-    private readonly value: BlockedValue,
-  ) {
+  constructor({ chunk, start, keyEnd, valueEnd, unpaddedEnd, flags, end }: StoredEntry, value: BlockedValue) {
     const keyBytes = keyEnd - start;
     this.before = Buffer.allocUnsafe(keyBytes + varintSize(value.length));
     chunk.copy(this.before, 0, start, keyEnd);
@@ -44,17 +46,16 @@ export class CapturedBlockedEntry {
     const unpadded = this.before.length + value.length + rest.length;
     this.after = Buffer.alloc(rest.length + (-unpadded & (ENTRY_ALIGNMENT - 1)));
     rest.copy(this.after);
+    this.head = value.head;
+    this.blocks = value.blocks;
+    this.length = this.before.length + value.length + this.after.length;
     this.storedBytes = end - start;
-  }
-
-  get length(): number {
-    return this.before.length + this.value.length + this.after.length;
   }
 
   *parts(): Generator<Buffer, void, undefined> {
     yield this.before;
-    yield this.value.head;
-    for (const { bytes } of this.value.blocks) yield bytes;
+    yield this.head;
+    for (const { bytes } of this.blocks) yield bytes;
     yield this.after;
   }
 }

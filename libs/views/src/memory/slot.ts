@@ -1,7 +1,9 @@
 import { WORD_COPY_BYTES_MAX, assert, copyWords, hashKey } from '#kernel';
 import { NO_CHUNK, type ArenaChunk } from './arena.js';
 import type { BlockedEntries } from './blocked-entries.js';
+import type { Block } from './blocked-value.js';
 import { bucketOfLocation, emptyBucket } from './bucket-table.js';
+import { CapturedMemory } from './captured-memory.js';
 import { ExpiryHeap } from './expiry-heap.js';
 import { CapturedBlockedEntry, EntryStarts, FrozenSlot, type CapturedEntries } from './frozen-slot.js';
 import { POSITION_BITS, POSITION_MASK, SlotIndex, type SlotContext } from './slot-index.js';
@@ -14,8 +16,8 @@ import { type StoredEntry, copyBytes, digestLaneB, ENTRY_ALIGNMENT, type EntryDr
  * An entry is overwritten in place by one of the same size. Any other overwrite, and a removal, leaves dead bytes. A wholly dead chunk is
  * freed at once, and `reclaim` moves the live entries out of a partly dead one.
  *
- * A snapshot (`freeze`) captures the chunks and the starts of their live entries just before the slot changes. Until it is written, nothing
- * is overwritten in place and no chunk is freed. Readers get copies (`ViewState.entryOf`), except of entries larger than
+ * A snapshot (`freeze`) captures the chunks and the starts of their live entries just before the slot changes. Until it is written, those
+ * chunks are neither overwritten nor freed. Readers get copies (`ViewState.entryOf`), except of entries larger than
  * SHARED_ENTRY_BYTES_MAX, whose bytes never change because each has a region of its own.
  */
 const CHUNK_BYTES_MIN = 512;
@@ -24,6 +26,7 @@ export const CHUNK_BYTES_MAX = 1020 * 1024;
 /** An entry larger than this gets a chunk of its own, and is never overwritten in place. */
 export const SHARED_ENTRY_BYTES_MAX = 32 * 1024;
 const CHUNKS_MAX = 2 ** 14;
+const NO_BLOCKS: readonly Block[] = [];
 
 export class Slot extends SlotIndex {
   private readonly chunks: ArenaChunk[] = [NO_CHUNK];
@@ -32,14 +35,14 @@ export class Slot extends SlotIndex {
   private headNumber = 0;
   /** Snapshots that have not copied this slot yet; null: none. */
   private uncaptured: FrozenSlot[] | null = null;
-  /** Number of snapshots still being written. The chunks that they hold must not change. */
+  /** Number of snapshots that have not written this slot yet. */
   private frozen = 0;
+  /** The memory that those snapshots have captured; null: none. */
+  private captured: CapturedMemory | null = null;
   /** Number of the chunk whose live entries are being moved out; 0: none. */
   private reclaimingChunk = 0;
   /** Bytes of that chunk scanned so far. */
   private reclaimedTo = 0;
-  /** Chunks to be freed once no snapshot is being written. */
-  private chunksToFree: ArenaChunk[] = [];
   /** Whether the expiry heap may have become too large since it was last tidied. */
   private expiriesChanged = false;
   /** Bytes of entries in the index. */
@@ -81,10 +84,11 @@ export class Slot extends SlotIndex {
     this.noteChange();
   }
 
-  /** Memory taken by chunks, index and heap, without the part of the newest chunk that was never written to. */
+  /** Memory taken by chunks, index and heap, and kept for snapshots, without the part of the newest chunk that was never written to. */
   get bytes(): number {
     const { length, used } = this.head;
-    return this.chunkBytes - (length - used) + this.indexChunk.length + this.expiries.bytes;
+    const keptBytes = this.captured?.keptBytes ?? 0;
+    return this.chunkBytes - (length - used) + this.indexChunk.length + this.expiries.bytes + keptBytes;
   }
 
   /** Every method that may change a size calls this first. */
@@ -132,14 +136,18 @@ export class Slot extends SlotIndex {
       const old = this.load(to);
       oldExpiry = old.expiresAt;
       oldLocation = this.index[this.indexStart + 2 * to + 1];
-      this.removeFromTotals(draft.hash, oldLocation, old, old.expiresAt > draft.logTime);
+      this.removeFromTotals(draft.hash, oldLocation, old, old.expiresAt > draft.logTime, draft.blocks?.blocks);
       oldSize = old.end - old.start;
     } else {
       this.makeRoom();
       to = emptyBucket(this.index, this.indexStart, this.buckets, draft.hash);
       this.count++;
     }
-    const inPlace = oldSize === size && this.frozen === 0 && size <= SHARED_ENTRY_BYTES_MAX && !draft.isInArena;
+    const inPlace =
+      oldSize === size &&
+      size <= SHARED_ENTRY_BYTES_MAX &&
+      !draft.isInArena &&
+      !this.isCaptured(this.chunks[oldLocation >>> POSITION_BITS]);
     const location = inPlace ? oldLocation : this.allocate(size);
     const ofHead = !inPlace && size <= SHARED_ENTRY_BYTES_MAX;
     const chunk = ofHead ? this.head : this.chunks[location >>> POSITION_BITS];
@@ -258,7 +266,7 @@ export class Slot extends SlotIndex {
       const chunk = this.chunks[number];
       if (chunk === NO_CHUNK || chunk.region !== region) continue;
       const isHead = number === this.headNumber;
-      const moved = this.frozen > 0 ? null : arena.allocateElsewhere(isHead ? chunk.length : chunk.used, region);
+      const moved = this.isCaptured(chunk) ? null : arena.allocateElsewhere(isHead ? chunk.length : chunk.used, region);
       if (moved === null) return -1;
       moved.used = chunk.used;
       moved.dead = chunk.dead;
@@ -297,6 +305,7 @@ export class Slot extends SlotIndex {
     const waiting = this.uncaptured ?? [];
     this.uncaptured = null;
     const captured = this.capture();
+    (this.captured ??= new CapturedMemory()).add(this.chunks, captured.blocked);
     for (const frozen of waiting) frozen.take(captured);
   }
 
@@ -361,8 +370,12 @@ export class Slot extends SlotIndex {
     this.freeChunk(chunk);
   }
 
+  private isCaptured(chunk: ArenaChunk): boolean {
+    return this.captured !== null && this.captured.has(chunk);
+  }
+
   private freeChunk(chunk: ArenaChunk): void {
-    if (this.frozen > 0) this.chunksToFree.push(chunk);
+    if (this.isCaptured(chunk)) this.captured!.keep(chunk);
     else this.arena.free(chunk);
   }
 
@@ -372,8 +385,9 @@ export class Slot extends SlotIndex {
     const waiting = this.uncaptured?.filter((other) => other !== frozen) ?? [];
     this.uncaptured = waiting.length > 0 ? waiting : null;
     if (this.frozen > 0) return;
-    for (const chunk of this.chunksToFree) this.arena.free(chunk);
-    this.chunksToFree = [];
+    this.noteChange();
+    this.captured?.release(this.arena);
+    this.captured = null;
   }
 
   /* ---- loading a snapshot ---- */
@@ -442,8 +456,16 @@ export class Slot extends SlotIndex {
     this.digestB = (this.digestB + digestLaneB(hash, offset, laneA)) | 0;
   }
 
-  private removeFromTotals(hash: number, location: number, entry: StoredEntry, alive: boolean): void {
+  /** `nextBlocks` are the blocks of the value that replaces the entry's. */
+  private removeFromTotals(
+    hash: number,
+    location: number,
+    entry: StoredEntry,
+    alive: boolean,
+    nextBlocks: readonly Block[] = NO_BLOCKS,
+  ): void {
     if (entry.isInBlocks) {
+      this.captured?.replaceBlocks(this.blocked.valueOf(entry).blocks, nextBlocks);
       this.blockedNumbers.delete(entry.blockedNumber);
       this.blocked.remove(entry.blockedNumber, alive);
     } else this.removeFromDigest(hash, location, entry, alive);
