@@ -149,3 +149,15 @@ test('a snapshot is kept for ten minutes after its last read, even if newer ones
   await snapshot('plain');
   await expect(time.until(read(0))).rejects.toMatchObject({ code: 'not-found' });
 });
+
+test('the newest own snapshot is taken, even if an older one is much smaller and only a few large records follow it', async () => {
+  const { time, log, host, append, snapshot } = await start();
+  await append('small');
+  await snapshot('plain');
+  const records = Array.from({ length: 100 }, (_, n) => ({ key: Buffer.from(`k${n}`), value: Buffer.alloc(10_000) }));
+  await time.until(log.append({ topic: 'plain', partition: 0 }, encodeBatch(records, { createTime: 1 })));
+  await time.advance(100);
+  const [newest] = await snapshot('plain');
+  const restored = await time.until(host.upkeep.restoreSnapshots({ view: 'plain', partition: null, offset: null }));
+  expect(restored.map(({ offset }) => offset)).toEqual([newest.offset]);
+});

@@ -17,14 +17,11 @@ import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.j
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { Inheritance } from '../split/inheritance.js';
 import { outdatedBy } from './shared-origin.js';
+import { fastestFirst, type ChosenSnapshot } from './snapshot-choice.js';
 
 const LOG_END_RETRY_MS = 200;
 /** How long a start waits for connections to the other hosts, to learn of their snapshots. */
 const PEERS_WAIT_MS = 1_000;
-/** Rough figures for the choice between snapshots: bytes read here, bytes fetched, and records replayed in a millisecond. */
-const READ_BYTES_PER_MS = 300_000;
-const FETCH_BYTES_PER_MS = 80_000;
-const REPLAY_RECORDS_PER_MS = 300;
 
 /** Constraints on the snapshot that a view is built from. */
 export interface Wanted {
@@ -63,11 +60,8 @@ export interface StartRequest {
 }
 
 /** A snapshot here or on another host. */
-interface Candidate {
+interface Candidate extends ChosenSnapshot {
   readonly name: string;
-  readonly offset: Offset;
-  /** Rough time until the view is at the end of the log. */
-  readonly costMs: number;
   readonly own: SnapshotEntry | null;
   open(): SnapshotBytes;
 }
@@ -219,24 +213,24 @@ export class StartSources {
     const others = shared === null ? peers : null;
     await others?.tried(PEERS_WAIT_MS);
     const theirs = (await others?.snapshots(source)) ?? [];
-    const newest = Math.max(0, ...own.map(({ offset }) => offset), ...theirs.map(({ info }) => info.offset));
-    const replayMs = (offset: Offset): number => (newest - offset) / REPLAY_RECORDS_PER_MS;
-    return [
+    return fastestFirst([
       ...own.map((entry): Candidate => ({
         name: `snapshot at offset ${entry.offset} on this host`,
         offset: entry.offset,
-        costMs: entry.bytes / READ_BYTES_PER_MS + replayMs(entry.offset),
+        host: null,
+        bytes: entry.bytes,
         own: entry,
         open: () => store.open(entry),
       })),
       ...theirs.map(({ info, open }): Candidate => ({
         name: `snapshot at offset ${info.offset} on ${info.host}`,
         offset: info.offset,
-        costMs: info.bytes / FETCH_BYTES_PER_MS + replayMs(info.offset),
+        host: info.host,
+        bytes: info.bytes,
         own: null,
         open,
       })),
-    ].sort((a, b) => a.costMs - b.costMs);
+    ]);
   }
 
   /** Returns null if the request was cancelled, or if the snapshot is unusable, which is reported. */
