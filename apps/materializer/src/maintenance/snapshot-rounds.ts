@@ -5,7 +5,6 @@ import {
   segmentAgeMsOf,
   toTidelineError,
   pause,
-  type Clock,
   type LogTime,
   type Retention,
   type Scheduler,
@@ -16,6 +15,7 @@ import type { HostedPartition } from '../partition/hosted-partition.js';
 import { SnapshotPace } from '../snapshots/snapshot-pace.js';
 import type { SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { HostEvent } from '../host-events.js';
+import { delayMsMaxOf, delayedAmong, type SnapshotDelayOptions } from './snapshot-delay.js';
 
 /** Longest pause of a view while its archive queue drains. After that, the snapshot is skipped. */
 const DRAIN_MS_MAX = 2000;
@@ -34,15 +34,12 @@ const RETENTION_POLL_MS = 5_000;
 /** With the retention `state`, results are kept for as long as a retry is recognised. */
 const STATE_RESULTS_MS = 3_600_000;
 
-export interface SnapshotRoundsOptions {
+export interface SnapshotRoundsOptions extends SnapshotDelayOptions {
   readonly store: SnapshotStore;
   readonly intervalMs: number;
   /** Bytes of applied log that make a snapshot due before the interval, unless the view is large (LOG_BYTES_PER_VIEW_BYTE). */
   readonly logBytes: number;
-  readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** The retention of the topic with this id; null while it is not known. */
-  readonly retentionOf: (topicId: string) => Retention | null;
   /** Whether a parent's snapshot must wait for those of its children. */
   readonly isHeld?: (hosted: HostedPartition) => boolean;
   readonly events: Subject<HostEvent>;
@@ -54,6 +51,8 @@ export interface SnapshotRoundsOptions {
  *
  * A log is trimmed only up to the older snapshots, and these still hold overwritten and deleted data. So if a topic has a retention limit,
  * its partitions are written until all kept snapshots include the last record, even if no record follows.
+ *
+ * Neither the interval nor the retention has a large view written soon after its last snapshot while it changes little (snapshot-delay.ts).
  */
 export class SnapshotRounds {
   /** Resolves when all snapshots requested so far are written. */
@@ -65,8 +64,9 @@ export class SnapshotRounds {
   private untilMs = Number.POSITIVE_INFINITY;
   private cancelNext: (() => void) | null = null;
   private cancelRetentionCheck: () => void = () => undefined;
-  /** Monotonic time at which a snapshot or a time record was last requested for a partition's retention. */
+  /** Monotonic times at which a snapshot, and a time record, were last requested for a partition's retention. */
   private readonly retentionRequestedAtMs = new WeakMap<HostedPartition, number>();
+  private readonly timeRecordRequestedAtMs = new WeakMap<HostedPartition, number>();
   /** The offset from which a partition's snapshots lack the results that were last evicted for its retention. */
   private readonly resultsEvictedBefore = new WeakMap<HostedPartition, number>();
   private closed = false;
@@ -79,7 +79,8 @@ export class SnapshotRounds {
   private scheduleRetentionCheck(): void {
     if (this.closed) return;
     this.cancelRetentionCheck = this.options.scheduler.after(RETENTION_POLL_MS, () => {
-      for (const hosted of this.partitions) this.checkRetention(hosted);
+      const delayed = delayedAmong(this.partitions, this.options);
+      for (const hosted of this.partitions) this.checkRetention(hosted, delayed.has(hosted));
       this.requestFirstSnapshots();
       this.scheduleRetentionCheck();
     });
@@ -90,7 +91,7 @@ export class SnapshotRounds {
     for (const hosted of this.partitions) if (hosted.view.isSplit && hosted.snapshotOffset === 0) this.request(hosted);
   }
 
-  private checkRetention(hosted: HostedPartition): void {
+  private checkRetention(hosted: HostedPartition, isDelayed: boolean): void {
     const { store, clock, intervalMs, retentionOf } = this.options;
     const { source, backlog, view } = hosted;
     const retention = retentionOf(source.topicId);
@@ -98,14 +99,19 @@ export class SnapshotRounds {
     if (retention === null || ageMs === null || hosted.haltedError !== null) return;
     this.evictResults(hosted, retention, ageMs);
     const cleanFrom = Math.max(backlog.recordsOffset, this.resultsEvictedBefore.get(hosted) ?? 0);
-    if (store.allSnapshotsInclude(source, asOffset(cleanFrom))) return;
+    if (isDelayed || store.allSnapshotsInclude(source, asOffset(cleanFrom))) return;
     const nowMs = clock.monotonicMs();
-    const lastMs = this.retentionRequestedAtMs.get(hosted);
-    if (lastMs !== undefined && nowMs - lastMs < Math.min(intervalMs, ageMs)) return;
-    this.retentionRequestedAtMs.set(hosted, nowMs);
-    if (view.offset > hosted.snapshotOffset) this.request(hosted);
-    // There is only one snapshot per offset, so a time record must advance the offset first.
-    else if (backlog.commitOffset === view.offset) hosted.askForTimeRecord();
+    const pauseMs = Math.min(intervalMs, ageMs, delayMsMaxOf(store.kept));
+    const isRecent = (atMs: number = -Infinity): boolean => nowMs - atMs < pauseMs;
+    if (isRecent(this.retentionRequestedAtMs.get(hosted))) return;
+    if (view.offset > hosted.snapshotOffset) {
+      this.retentionRequestedAtMs.set(hosted, nowMs);
+      this.request(hosted);
+    } else if (backlog.commitOffset === view.offset && !isRecent(this.timeRecordRequestedAtMs.get(hosted))) {
+      // There is only one snapshot per offset, so a time record must advance the offset first.
+      this.timeRecordRequestedAtMs.set(hosted, nowMs);
+      hosted.askForTimeRecord();
+    }
   }
 
   /** The result of a command such as GETDEL holds a deleted value. Old results go together, once in `ageMs`, since that takes snapshots. */
@@ -122,13 +128,10 @@ export class SnapshotRounds {
     const { scheduler, intervalMs } = this.options;
     if (this.closed) return;
     this.cancelNext = scheduler.after(intervalMs, () => {
-      void this.all().then(() => this.schedule());
+      const delayed = delayedAmong(this.partitions, this.options);
+      for (const hosted of this.partitions) if (!delayed.has(hosted)) this.request(hosted);
+      void this.queue.then(() => this.schedule());
     });
-  }
-
-  private all(): Promise<void> {
-    for (const hosted of this.partitions) this.request(hosted);
-    return this.queue;
   }
 
   /** Takes snapshots of the partition until it is closed, by log size and at the interval. */
@@ -245,7 +248,8 @@ export class SnapshotRounds {
   async finish(withinMs: number): Promise<void> {
     this.untilMs = this.options.clock.monotonicMs() + withinMs;
     await this.queue;
-    await this.all();
+    for (const hosted of this.partitions) this.request(hosted);
+    await this.queue;
   }
 
   close(): void {

@@ -34,6 +34,8 @@ export interface SnapshotSource {
 export const archiveNameOf = ({ topicId, view }: Pick<SnapshotSource, 'topicId' | 'view'>): string =>
   `${topicId}/${view}`;
 
+type KnownSnapshot = Pick<SnapshotEntry, 'offset' | 'createdAt'>;
+
 export interface SnapshotStoreOptions {
   readonly fileSystem: FileSystem;
   readonly catalog: SnapshotCatalog;
@@ -57,8 +59,8 @@ export interface SnapshotStoreOptions {
 export class SnapshotStore {
   /** For each path, when a piece of the file was last read, or the file was written for a reader. */
   private readonly lastReadMs = new Map<string, number>();
-  /** Offsets of the good snapshots that the catalog named last, newest first, by folder. */
-  private readonly known = new Map<string, readonly Offset[]>();
+  /** The good snapshots that the catalog named last, newest first, by folder. */
+  private readonly known = new Map<string, readonly KnownSnapshot[]>();
   /** The paths are kept because every beat looks up every partition. */
   private readonly folders = new WeakMap<SnapshotSource, string>();
 
@@ -68,9 +70,18 @@ export class SnapshotStore {
     return this.options.host;
   }
 
+  get kept(): number {
+    return this.options.kept;
+  }
+
   /** Returns the cached offsets of the good snapshots, newest first. It is empty until the catalog has been read. */
   offsets(source: SnapshotSource): readonly Offset[] {
-    return this.known.get(this.folder(source)) ?? [];
+    return this.known.get(this.folder(source))?.map(({ offset }) => offset) ?? [];
+  }
+
+  /** Returns the newest of those snapshots, or null if there is none. */
+  newest(source: SnapshotSource): KnownSnapshot | null {
+    return this.known.get(this.folder(source))?.[0] ?? null;
   }
 
   /**
@@ -92,7 +103,7 @@ export class SnapshotStore {
     const good = entries.filter((entry) => entry.verified && isOfFolder(entry, folder));
     this.known.set(
       folder,
-      good.map(({ offset }) => offset),
+      good.map(({ offset, createdAt }) => ({ offset, createdAt })),
     );
   }
 
@@ -184,7 +195,7 @@ export class SnapshotStore {
     const good = this.known.get(folder) ?? [];
     this.known.set(
       folder,
-      good.filter((offset) => offset !== entry.offset),
+      good.filter(({ offset }) => offset !== entry.offset),
     );
     await this.options.catalog.mark(entry, false).catch(() => false);
   }

@@ -368,7 +368,7 @@ export const OPTION_TABLE = {
     VIEW,
     kind.durationMs({ min: 1000, max: 7 * DAY_MS }),
     5 * MINUTE_MS,
-    'interval between snapshots of a view partition, if it has changed',
+    'interval between snapshots of a view partition, if it has changed; a large view that changes little waits longer, see docs/operations.md',
   ),
   'snapshot-log-bytes': view(
     VIEW,
