@@ -23,8 +23,10 @@ export interface DerivedRead {
 export class DerivedVersions {
   /** Why the view is not hosted; empty if it is. */
   rejection = 'the topics are not known yet';
-  /** Set when the view was dropped for its size. It stays dropped until its code or its placement changes. */
-  halt: { readonly id: string; readonly reason: string } | null = null;
+  /** Set when the view was dropped. It stays dropped until it is resumed, or its code or its placement changes. */
+  halt: { readonly id: string; readonly placement: Placement; readonly reason: string } | null = null;
+  /** Whether the view was ever built again after a halt. */
+  wasResumed = false;
   newest: RunningView | null = null;
   /** Serves until `newest` is live. */
   older: RunningView | null = null;
@@ -125,8 +127,16 @@ export class DerivedVersions {
   drop(view: RunningView, reason: string): void {
     if (view === this.older) return this.promote();
     this.newest = null;
-    this.halt = { id: view.id, reason };
+    this.halt = { id: view.id, placement: view.placement, reason };
     view.close(haltOf(this.name, reason));
+  }
+
+  /** Builds a halted view again. */
+  resume(): void {
+    if (this.halt === null) return;
+    this.newest = new RunningView(this.halt.placement, this.host);
+    this.halt = null;
+    this.wasResumed = true;
   }
 
   /** @throws TidelineError `not-ready` | `unknown-partition` | `view-halted` */

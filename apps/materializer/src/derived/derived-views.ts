@@ -1,12 +1,13 @@
 import type { BookmarkedLog, ClusterDescription, CommandLog, LogTopic } from '#command-log';
-import { LEVEL_OF, formatByteSize, type Clock, type TurnBudget } from '#kernel';
-import { OPERATOR_ROWS_MAX, firstTopicOf, type PlannedViews } from '#views';
+import { LEVEL_OF, type Clock, type TurnBudget } from '#kernel';
+import { firstTopicOf, type PlannedViews } from '#views';
 import type { DerivedDigest, FeedRequest } from '#wire';
 import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
 import type { HostEvent } from '../host-events.js';
 import type { HostedViews } from '../hosted-views.js';
 import { after } from '../partition/scheduled.js';
 import { assertCount } from '../reads/readable.js';
+import { DerivedLimits, bytesOf, type DerivedLimitsOptions } from './derived-limits.js';
 import { derivedDescriptionOf, derivedDigestsOf } from './derived-reports.js';
 import { DerivedVersions } from './derived-versions.js';
 import { feedPartition, type FeedMemory, type ReleasedChunk } from './partition-feed.js';
@@ -15,25 +16,16 @@ import { HERE, SourceHosts, type SourceHostsOptions } from './source-hosts.js';
 import { ViewPublisher } from './view-publisher.js';
 
 const MAINTENANCE_MS = 1_000;
-/** Minimum time between two estimates of the heap, and between two sums of all views' bytes, which visit every slot. */
-const MEASURE_EVERY_MS = 50;
-const SUM_EVERY_MS = 500;
-/** The parts of the heap that derived views may fill, and the changes that wait in feeds. The rest is left for maps that double. */
-const VIEWS_HEAP_SHARE = 1 / 2;
+/** The part of the heap that the changes which wait in feeds may fill. */
 const FEEDS_HEAP_SHARE = 1 / 8;
-/** A first build delays the node's readiness only while it makes progress, so that one lost partition does not take out every node. */
-const BUILD_STALLED_MS = 10_000;
 
 const NOT_UPGRADED = 'derived views need all nodes to run 0.3.0 or later';
 
-export interface DerivedViewsOptions extends SourceHostsOptions {
+export interface DerivedViewsOptions extends SourceHostsOptions, DerivedLimitsOptions {
   readonly log: CommandLog;
   readonly bookmarks?: BookmarkedLog;
   readonly clock: Clock;
   readonly share: TurnBudget;
-  /** The limit on the bytes of all views, and the size of V8's heap. Default: none. */
-  readonly memoryBytes?: number;
-  readonly heapBytes?: number;
   /** Without it, digests are not compared. */
   readonly digestIntervalMs?: number | undefined;
 }
@@ -49,6 +41,7 @@ export class DerivedViews {
   readonly byName = new Map<string, DerivedVersions>();
   readonly parts: RunningViewHost;
   private readonly feedMemory: FeedMemory;
+  private readonly limits: DerivedLimits;
   private readonly subscription = new Subscription();
   private timers: Subscription | null = null;
   /** The views that have been reported as served. */
@@ -56,8 +49,6 @@ export class DerivedViews {
   /** Views that were rebuilt after a difference without a majority. That is not repeated, since their code may be impure. */
   private readonly rebuilt = new WeakSet<DerivedVersions>();
   private topics: readonly LogTopic[] = [];
-  private measuredAtMs = -Infinity;
-  private summedAtMs = -Infinity;
 
   constructor(
     private readonly options: DerivedViewsOptions,
@@ -66,6 +57,7 @@ export class DerivedViews {
     const local = { feed: (request: FeedRequest) => this.feed(request), isReady: host.isReady.bind(host) };
     this.parts = { ...options, events: host.events, hosts: new SourceHosts(options, local), worked: new Subject() };
     this.feedMemory = { bytes: 0, bytesMax: (options.heapBytes ?? Infinity) * FEEDS_HEAP_SHARE };
+    this.limits = new DerivedLimits(options, host.hosted);
     this.subscription.add(this.parts.worked.subscribe((view) => this.worked(view)));
   }
 
@@ -88,6 +80,7 @@ export class DerivedViews {
       .subscribe(() => {
         for (const view of this.running) view.maintain();
         this.keepLimits();
+        this.limits.fitting([...this.byName.values()])?.resume();
       });
     if (digestIntervalMs === undefined) return timers;
     const comparisons = after(scheduler, digestIntervalMs).pipe(concatMap(() => this.compareDigests()));
@@ -137,12 +130,12 @@ export class DerivedViews {
     });
   }
 
-  /** The names of the views whose first builds delay the node's readiness. */
+  /** The names of the views whose first builds delay the node's readiness. A build after a halt does not, as all hosts may share it. */
   get building(): string[] {
     const nowMs = this.options.clock.monotonicMs();
     return [...this.byName.values()].flatMap((versions) => {
       const served = versions.serving();
-      return served?.isLive === false && nowMs - served.progressMs < BUILD_STALLED_MS ? [versions.name] : [];
+      return served?.isBuildingAt(nowMs) === true && !versions.wasResumed ? [versions.name] : [];
     });
   }
 
@@ -160,27 +153,12 @@ export class DerivedViews {
     this.keepLimits();
   }
 
-  /** Drops the largest derived view when the heap or the memory is full, before V8 or the operating system ends the process. */
   private keepLimits(): void {
-    const nowMs = this.options.clock.monotonicMs();
-    const { memoryBytes = Infinity, heapBytes = Infinity } = this.options;
-    if (nowMs - this.measuredAtMs < MEASURE_EVERY_MS) return;
-    this.measuredAtMs = nowMs;
-    const { running } = this;
-    const longest = running.find(({ dataflow }) => dataflow.rows > OPERATOR_ROWS_MAX);
-    if (longest !== undefined)
-      return this.drop(longest, `one of its steps has more than ${OPERATOR_ROWS_MAX} rows; use partitioned: true`);
-    const heap = running.reduce((sum, view) => sum + view.heapBytes, 0);
-    const isSumDue = memoryBytes < Infinity && nowMs - this.summedAtMs >= SUM_EVERY_MS;
-    if (isSumDue) this.summedAtMs = nowMs;
-    const all = isSumDue ? this.host.hosted.bytes : 0;
-    const isHeapFull = heap > heapBytes * VIEWS_HEAP_SHARE;
-    if (running.length === 0 || (!isHeapFull && all <= memoryBytes)) return;
-    const largest = running.reduce((most, each) => (bytesOf(each) > bytesOf(most) ? each : most));
-    const limit = isHeapFull
-      ? `derived views may take half of Node's heap of ${formatByteSize(heapBytes)}. Raise --max-old-space-size in NODE_OPTIONS`
-      : `all views take ${formatByteSize(all)}, and --memory allows ${formatByteSize(memoryBytes)}. Raise it`;
-    this.drop(largest, `it took ${formatByteSize(bytesOf(largest))}; ${limit}, or use partitioned: true, and restart`);
+    const excess = this.limits.excess(this.running);
+    if (excess === null) return;
+    const versions = this.byName.get(excess.view.placement.plan.definition.name)!;
+    if (excess.view === versions.newest) this.limits.noteHalt(versions, excess);
+    this.drop(excess.view, excess.reason);
   }
 
   private drop(view: RunningView, reason: string): void {
@@ -228,5 +206,3 @@ export class DerivedViews {
     this.parts.hosts.close();
   }
 }
-
-const bytesOf = ({ heapBytes, dataflow }: RunningView): number => heapBytes + dataflow.entryBytes;

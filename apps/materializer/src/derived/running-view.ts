@@ -13,6 +13,8 @@ const OWN_ROUND_MS = 5_000;
 /** Pauses of the work between two looks at the clock. */
 const STEPS_PER_CHECK = 4;
 const RECLAIM_BYTES = 256 * 1024;
+/** A build without progress for this long holds nothing up, so that one lost partition does not take out every node. */
+const BUILD_STALLED_MS = 10_000;
 
 export interface RunningViewHost {
   readonly log: CommandLog;
@@ -110,6 +112,11 @@ export class RunningView {
   /** Whether the view can answer as well as that of any other host. */
   get isReady(): boolean {
     return this.isLive && this.feeds.every(({ problem }) => problem === null);
+  }
+
+  /** Whether the view is being built, and makes progress. */
+  isBuildingAt(nowMs: number): boolean {
+    return !this.isLive && nowMs - this.progressMs < BUILD_STALLED_MS;
   }
 
   /** Whether everything that has arrived is published. */
