@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { KafkaCommandLog } from '#kafka-log';
-import { asOffset, systemClock, systemScheduler, type Clock } from '#kernel';
+import { asOffset, systemClock, systemScheduler, type Clock, type Scheduler } from '#kernel';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { ScriptedBroker } from '../../../libs/kafka-log/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
@@ -31,8 +31,15 @@ afterEach(async () => {
   await broker.close();
 });
 
-const open = (memoryBytes: number, clock: Clock = systemClock): ViewHost => {
-  const host = new ViewHost({ log, clock, scheduler: systemScheduler, memoryBytes });
+// The memory is measured every tenth of a second, and a small topic may be loaded sooner. A stopped view looks for room every five seconds.
+const fastClock: Clock = { wallMs: () => systemClock.wallMs(), monotonicMs: () => systemClock.monotonicMs() * 1000 };
+const fastScheduler: Scheduler = {
+  defer: (task) => systemScheduler.defer(task),
+  after: (ms, task) => systemScheduler.after(ms / 100, task),
+};
+
+const open = (memoryBytes: number, clock: Clock = systemClock, scheduler: Scheduler = systemScheduler): ViewHost => {
+  const host = new ViewHost({ log, clock, scheduler, memoryBytes });
   hosts.push(host);
   return host;
 };
@@ -59,10 +66,49 @@ test('even stale reads are not served until the view has loaded the topic’s ex
 });
 
 test('loading stops at the memory limit, and the health check says what to do', async () => {
-  // The memory is measured every tenth of a second, and a small topic may be loaded sooner.
-  const fastClock = { wallMs: () => systemClock.wallMs(), monotonicMs: () => systemClock.monotonicMs() * 1000 };
   const host = open(1024 * 1024, fastClock);
   await untilTrue('the memory to be full', async () => (host.hosted.health[0]?.problem ?? null) !== null);
   expect(host.hosted.health[0].problem).toMatch(/% loaded\): the views take .* --memory allows 1 ?MiB.*fewer topics/);
   await expect(getStale(host, 'k0')).rejects.toMatchObject({ code: 'not-ready' });
+});
+
+const MEMORY_BYTES = 3.5 * 1024 * 1024;
+
+/** Sets the bytes that the host counts for other views than that of the topic. */
+const setOtherBytes = (host: ViewHost, bytes: number): void => {
+  host.hosted.derived['feedMemory'].bytes = bytes;
+};
+const untilStopped = (host: ViewHost): Promise<void> =>
+  untilTrue('the view to stop', async () => (host.hosted.health[0]?.problem ?? null) !== null);
+const untilServed = (host: ViewHost, key: string): Promise<void> =>
+  untilTrue(`the entry ${key}`, async () => Boolean((await getStale(host, key).catch(() => null))?.entry));
+const append = (key: string): void => {
+  broker.topics.get('orders')!.partitions[0].append({ key: Buffer.from(key), value: Buffer.from('v') });
+  broker.changed();
+};
+
+test('a view that has stopped at the memory limit goes on when there is room, while loading and afterwards', async () => {
+  const host = open(MEMORY_BYTES, fastClock, fastScheduler);
+  for (const key of ['first', 'second']) {
+    setOtherBytes(host, MEMORY_BYTES);
+    append('any');
+    await untilStopped(host);
+    append(key);
+    setOtherBytes(host, 0);
+    await untilServed(host, key);
+  }
+  expect(host.hosted.health).toEqual([]);
+});
+
+test('a view that must be loaded again, and does not fit twice, makes room for its successor', async () => {
+  const host = open(MEMORY_BYTES, fastClock, fastScheduler);
+  await untilServed(host, `k${RECORDS - 1}`);
+  expect(host.hosted.bytes).toBeGreaterThan(MEMORY_BYTES / 2);
+  // The log reports this when tombstones may have left a compacted topic unread, as they do while a view is stopped for a day.
+  const old = host.hosted.partition('orders', 0);
+  old.trimmed.next();
+  await untilTrue('the old view to be closed', async () => old.isClosed);
+  append('last');
+  await untilServed(host, 'last');
+  expect(host.hosted.health).toEqual([]);
 });

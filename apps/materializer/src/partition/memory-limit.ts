@@ -1,4 +1,4 @@
-import { TidelineError, formatByteSize, type Clock } from '#kernel';
+import { TidelineError, formatByteSize, roughByteSize, type Clock } from '#kernel';
 
 /** Minimum time between two sums of all views' bytes. */
 const MEASURE_EVERY_MS = 100;
@@ -27,8 +27,8 @@ export class MemoryLimit {
     }
     if (this.bytes < this.bytesMax) return null;
     const message =
-      `the views take ${formatByteSize(this.bytes)}, and --memory allows ${formatByteSize(this.bytesMax)}: nothing more is loaded. ` +
-      'Raise it if the machine has more, or name fewer topics in --kafka-topics';
+      `the views take ${roughByteSize(this.bytes)}, and --memory allows ${formatByteSize(this.bytesMax)}: nothing more is loaded until there is room. ` +
+      'Delete entries or topics of this cluster, raise --memory if the machine has more, or name fewer topics in --kafka-topics';
     return new TidelineError('not-ready', message);
   }
 }

@@ -235,7 +235,12 @@ export class PartitionStart {
     if (partition === null) return;
     if (partition !== served) {
       if (served === null && this.options.hosted.shared !== null && !build.hasCaughtUp) return;
-      if (served !== null && partition.view.offset < served.view.offset) return;
+      if (served !== null && partition.view.offset < served.view.offset) {
+        // At the memory limit both views have stopped, and only the served one's memory lets the new one go on.
+        if (partition.memoryError === null) return;
+        this.served = null;
+        return served.close(partition.memoryError);
+      }
       this.served = partition;
       if (served !== null) {
         served.close(REPLACED);
