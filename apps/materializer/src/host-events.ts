@@ -43,6 +43,8 @@ export type HostEvent =
   | (PartitionEvent & { readonly type: 'archive-copying'; readonly text: string })
   /** The topic has become compacted after its log was trimmed, so its earlier entries and deletions stay without details and tombstones. */
   | (PartitionEvent & { readonly type: 'converted-without-log' })
+  /** The rebuild of a view whose topic has become compacted waits for memory. */
+  | (PartitionEvent & { readonly type: 'conversion-waits'; readonly reason: string })
   /** Commands have made an entry grow beyond four fifths of its size limit. */
   | (PartitionEvent & {
       readonly type: 'nearly-full';

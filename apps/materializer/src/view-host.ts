@@ -47,6 +47,7 @@ import { convertWhenCompacted } from './maintenance/conversion.js';
 import { HostUpkeep } from './maintenance/host-upkeep.js';
 import { ViewMemoryMax } from './view-memory-max.js';
 import { HostedViews } from './hosted-views.js';
+import { ConversionQueue } from './maintenance/conversion-queue.js';
 import { Expiry } from './maintenance/expiry.js';
 import { followLogChanges } from './maintenance/log-changes.js';
 import { OutcomeUpkeep } from './maintenance/outcome-upkeep.js';
@@ -124,6 +125,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   private readonly subscription: Subscription;
   private readonly digestCheck: DigestCheck | null;
   private readonly parts: PartitionHost;
+  private readonly conversions: ConversionQueue;
   private readonly rounds: SnapshotRounds | null;
   /** Snapshots are loaded one after the other. */
   private readonly loads = new ConcurrencyLimit(1);
@@ -170,6 +172,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
       ...(archive && { archive }),
     };
     this.parts = parts;
+    this.conversions = new ConversionQueue({ scheduler, events, views, bytesMax: this.viewBytesMax ?? Infinity });
     this.rounds = snapshots
       ? new SnapshotRounds({
           ...snapshots,
@@ -447,7 +450,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
         : null;
     const start = new PartitionStart({ host: parts, hosted, source, sources, store, copy });
     start.isMovingHere = this.placeOf(source) === 'coming';
-    if (hosted.definition === null) convertWhenCompacted(start, parts);
+    if (hosted.definition === null) convertWhenCompacted(start, parts, this.conversions);
     followLogChanges(start);
     crossFences(start, hosted, parts);
     const forwarding = new ExpiryForwarding(start, parts);

@@ -71,6 +71,9 @@ export const logEvent = (ownTopics: readonly { readonly name: string }[]): ((eve
       case 'converted-without-log':
         views.warn(`${where}: ${LATE_COMPACTION_NOTICE}`);
         break;
+      case 'conversion-waits':
+        views.warn(`${where} ${event.reason}`);
+        break;
       case 'archive-copying':
         archive.log(`${where}: ${event.text}`);
         break;

@@ -16,6 +16,9 @@ export const allowsTrimming = (retention: Retention): boolean =>
 /** The retention of a compacted topic that is given none. */
 export const HISTORY_DEFAULT = { ms: 3_600_000, bytes: null } as const;
 
+/** The room in which a view is rebuilt when its topic becomes compacted. The new view also has its records' details, and tombstones. */
+export const CONVERSION_BYTES_PER_VIEW_BYTE = 1.25;
+
 /** A segment spans this part of the retention, so that a log has few files, but at least 5 s and at most half a day. */
 const SEGMENT_PART_OF_RETENTION = 1 / 4;
 const SEGMENT_AGE_MS = { min: 5_000, max: 12 * 3_600_000 };

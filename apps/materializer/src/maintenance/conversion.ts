@@ -1,16 +1,22 @@
 import { pause } from '#kernel';
 import type { PartitionHost } from '../partition/hosted-partition.js';
 import type { PartitionStart } from '../partition/partition-start.js';
+import type { ConversionQueue } from './conversion-queue.js';
 
 /** The pause after a conversion that has failed, or that another build has cancelled. */
 const RETRY_MS = 2_000;
 
 /** Rebuilds the map view of a topic that has become compacted, so that its older entries get their details and its deletions tombstones. */
-export const convertWhenCompacted = (start: PartitionStart, { log, events, scheduler }: PartitionHost): void => {
+export const convertWhenCompacted = (
+  start: PartitionStart,
+  { log, events, scheduler }: PartitionHost,
+  queue: ConversionQueue,
+): void => {
   let isPausing = false;
-  const convert = async (): Promise<void> => {
+  const convert = async (hasRoom: boolean = false): Promise<void> => {
     const { served } = start;
     if (isPausing || start.isBuilding || served?.view.compacted.needsRebuild !== true || served.isClosed) return;
+    if (!hasRoom) return queue.request(served, () => void convert(true));
     try {
       if ((await start.replace((request) => start.sources.converted(request))) !== null) return;
       served.view.compacted.convertAsItIs();

@@ -86,6 +86,8 @@ export class HostedPartition implements LogReader {
   snapshotLogBytes = 0;
   /** The memory that the view took when the newest snapshot was written. */
   snapshotViewBytes: number;
+  /** Why the view is not rebuilt yet for its topic's compaction, as a phrase that follows its name; null if it does not wait for memory. */
+  conversionWait: string | null = null;
   readonly recentChanges: RecentChanges;
   /** For each open watch, the function that ends it. */
   readonly watches = new Set<(why: TidelineError) => void>();

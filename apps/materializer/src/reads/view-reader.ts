@@ -293,8 +293,10 @@ export class ViewReader implements ViewQuery {
   async compacted(request: RequestOf<'compacted'>): ReturnType<ViewQuery['compacted']> {
     const { view: topic, partition, topicId: id, below, timeoutMs } = request;
     const view = await this.mapAt({ topic, partition, id }, asOffset(below - 1), timeoutMs);
-    if (!view.compacted.isReadable)
-      throw new TidelineError('not-ready', `view ${topic}, partition ${partition} is being rebuilt for compaction`);
+    if (!view.compacted.isReadable) {
+      const why = this.hosted.get(topic)?.partitions[partition]?.conversionWait ?? 'is being rebuilt for compaction';
+      throw new TidelineError('not-ready', `view ${topic}, partition ${partition} ${why}`);
+    }
     const isPrepared = (): boolean => view.compacted.prepare(request, this.reading.clock.monotonicMs());
     // Another reader may begin a new order between two turns, so the page is made in the turn of the last step.
     while (!isPrepared()) repeatWithin(await this.reading.share.next(), () => !isPrepared());
