@@ -22,6 +22,7 @@ import {
   type UserChange,
 } from '#wire';
 import { clusterStatus } from './cluster-status.js';
+import { checkConversionRoom } from './conversion-room.js';
 import type { MetadataParts } from './hosted-copies.js';
 import { decideLastBackup } from './last-backup.js';
 import {
@@ -263,6 +264,8 @@ export class MetadataLeader implements SplitLeader {
     if (partitions !== undefined) await this.firstBeats();
     await this.commit(() => {
       split();
+      const topic = metadata.topicOf(group)!;
+      if (changes.compact && !topic.compact) checkConversionRoom(topic, this.splitsNow.beats);
       return isTrial ? [] : alterTopic(group, changes, metadata, parts.clock.wallMs());
     });
     if (partitions !== undefined && !isTrial) await this.commit(split);

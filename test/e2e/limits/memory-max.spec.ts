@@ -121,6 +121,14 @@ describe.each([
     expect(logs.join('')).toMatch(/writes that would grow them are refused/);
   });
 
+  test('refuses to compact a topic whose view could not be rebuilt beside the old one, and leaves it as it is', async () => {
+    await expect(client.alterTopic('default', { compact: true })).rejects.toMatchObject({
+      code: 'no-room',
+      message: expect.stringMatching(/^compacting default rebuilds its view.* more than --memory-max leaves on node/),
+    });
+    expect((await client.describeTopic('default')).compact).toBeFalsy();
+  });
+
   test('takes writes again after entries are deleted', async () => {
     expect(await redis.ask(['FLUSHDB'])).toBe('OK');
     await untilTrue('a write', async () => (await redis.ask(['SET', 'new', 'v'])) === 'OK');
