@@ -1,6 +1,7 @@
 import { statfsSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import type { Room } from '#kernel';
+import { cgroupMemoryLimit } from './cgroup-memory.js';
 
 /** Returns the free and total bytes of the volume that a folder is on. */
 export const diskRoom = (directory: string): Room => {
@@ -14,8 +15,8 @@ const BESIDE_VIEWS_BYTES = 512 * MIB;
 /** Views reserve room ahead of their entries, which `--memory-max` does not count, so they get this share of the rest. */
 const VIEWS_SHARE = 0.7;
 
-/** Returns the memory that the machine has, or that its container may use. */
-export const machineMemory = (): number => Math.min(totalmem(), process.constrainedMemory() || Infinity);
+/** Returns the memory that the machine has, or that the process's container or service may use. */
+export const machineMemory = (): number => Math.min(totalmem(), cgroupMemoryLimit());
 
 /** Returns the process's resident memory, or null while it has no descriptor left to read that with. */
 export const residentBytes = (): number | null => {

@@ -9,8 +9,21 @@ import { untilTrue } from '../../support/until-true.js';
 export const MIB = 1024 * 1024;
 export const CAP_BYTES = 1024 * MIB;
 
+/** A module that makes the process read the files of a container whose cgroup has CAP_BYTES. */
+const CONTAINER = `
+  import fs from 'node:fs';
+  import { syncBuiltinESMExports } from 'node:module';
+  const files = new Map([
+    ['/proc/self/cgroup', '0::/'],
+    ['/proc/self/mountinfo', '30 22 0:26 / /sys/fs/cgroup ro - cgroup2 cgroup2 rw'],
+    ['/sys/fs/cgroup/memory.max', '${CAP_BYTES}'],
+  ]);
+  const read = fs.readFileSync;
+  fs.readFileSync = (path, options) => files.get(path) ?? read(path, options);
+  syncBuiltinESMExports();`;
+
 /** These flags make Node see what it sees in a container of 1 GiB. The tests compare the process's peak with that cap. */
-const CAPPED = ['--max-old-space-size=512', `--import=data:text/javascript,process.constrainedMemory=()=>${CAP_BYTES}`];
+const CAPPED = ['--max-old-space-size=512', `--import=data:text/javascript,${encodeURIComponent(CONTAINER)}`];
 
 /** A standalone process with the default options of a small container, and a limit on open files. It needs Linux's /proc. */
 export class CappedNode {
