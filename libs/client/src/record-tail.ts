@@ -74,7 +74,7 @@ export const tailBatches = (
     const stops: (() => void)[] = [];
     const { router } = context;
     const start = async (): Promise<void> => {
-      const topic = await router.topic(topicName);
+      const topic = await router.topicWith(topicName, lastPartitionOf(options));
       const topicGroup = topic.partitions[0].group;
       const starts = await startsOf(router, topic, options);
       const lineage = new TailLineage(new Map(starts.map(({ partition, from }) => [partition, from])));
@@ -109,6 +109,10 @@ export const tailBatches = (
       for (const stop of stops) stop();
     };
   }).pipe(untilAborted(options.signal));
+
+/** Returns the highest partition that the options name. */
+const lastPartitionOf = ({ partition, from }: TailOptions): number =>
+  partition ?? Math.max(0, ...(from instanceof Map ? (from as ReadonlyMap<number, number>).keys() : []));
 
 /** Called when a partition's tail has moved on: by these batches, or past trimmed records. */
 type Reached = (partition: number, nextOffset: Offset, batches: Buffer | null) => void;

@@ -107,6 +107,8 @@ export class RecordWriter {
   private readonly timeoutMs: number;
   readonly seen: SeenOffsets;
   /** Counts the records without a key, which go to the partitions in turn. */
+  /** The look-ups in progress of partitions that the last description lacked, by `topic/partition`. */
+  private readonly partitionLookUps = new Map<string, Promise<void>>();
   private keylessRecords = 0;
 
   constructor({ producer, router, pool, clock, timeoutMs }: RecordWriterOptions) {
@@ -135,10 +137,9 @@ export class RecordWriter {
     if (inputs.length === 0) throw new TidelineError('bad-request', 'no records');
     const { partition: only } = options;
     const { length } = description.partitions;
-    if (only !== undefined && !(Number.isInteger(only) && only >= 0 && only < length))
-      throw new TidelineError('unknown-partition', `topic ${topic} has no partition ${only}`, {
-        details: { partitions: length },
-      });
+    if (only !== undefined && !(Number.isInteger(only) && only >= 0)) throw unknownPartition(topic, only, length);
+    if (only !== undefined && (only >= length || this.partitionLookUps.has(`${topic}/${only}`)))
+      return this.afterLookUp(topic, () => this.append(topic, records, options), only);
     const signed = inputs.map((record) => this.prepare(record));
     if (idempotencyKey !== undefined) return this.appendOnce(topic, signed, { acks, idempotencyKey, only });
     const keyless = only ?? this.partitionFor(null, length);
@@ -180,11 +181,26 @@ export class RecordWriter {
     return ranges;
   }
 
-  /** Looks up a topic that is not known yet, then writes. The look-up counts towards the write's timeout. */
-  private async afterLookUp<T>(topic: string, write: () => Promise<T>): Promise<T> {
+  /** Looks up a topic, or a partition of it, that is not known yet, then writes. The look-up counts towards the write's timeout. */
+  private async afterLookUp<T>(topic: string, write: () => Promise<T>, partition?: number): Promise<T> {
     const deadline = this.clock.monotonicMs() + this.timeoutMs;
-    await this.router.topic(topic, 'write');
+    await (partition === undefined ? this.router.topic(topic, 'write') : this.lookUpPartition(topic, partition));
     return this.router.within(deadline - this.clock.monotonicMs(), write(), 'unknown');
+  }
+
+  /** Writes to one partition share a look-up, so that they keep their order. @throws (rejects) TidelineError `unknown-partition` */
+  private lookUpPartition(topic: string, partition: number): Promise<void> {
+    const name = `${topic}/${partition}`;
+    const lookUp =
+      this.partitionLookUps.get(name) ??
+      this.router
+        .topicWith(topic, partition)
+        .then(({ partitions: { length } }) => {
+          if (partition >= length) throw unknownPartition(topic, partition, length);
+        })
+        .finally(() => this.partitionLookUps.delete(name));
+    this.partitionLookUps.set(name, lookUp);
+    return lookUp;
   }
 
   /** Appends the records of each partition as a batch of their own, whose header carries the idempotency key. */
@@ -395,6 +411,9 @@ export class RecordWriter {
     return topic ? { topic: view, partition: this.partitionFor(key, topic.partitions.length) } : null;
   }
 }
+
+const unknownPartition = (topic: string, partition: number, partitions: number): TidelineError =>
+  new TidelineError('unknown-partition', `topic ${topic} has no partition ${partition}`, { details: { partitions } });
 
 export const asCommandResult = <Answer>(written: Written, result: Result | null): CommandResult<Answer> => ({
   ...written,

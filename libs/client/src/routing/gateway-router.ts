@@ -212,6 +212,20 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     throw unknownTopic(name);
   }
 
+  /**
+   * Returns the topic like `topic`, but describes it again if it lacks the partition, which a split may have added since. The caller must
+   * still check that the partition exists. Errors: as `topic` · `not-ready`
+   */
+  async topicWith(name: string, partition: number): Promise<TopicDescriptionMessage> {
+    if (partition >= (this.topics.get(name)?.partitions.length ?? Infinity)) await this.describe();
+    const topic = await this.topic(name);
+    // Another gateway may have learned of the new count first.
+    const isBeingAdded = partition >= topic.partitions.length && partition < (topic.nextPartitions ?? 0);
+    if (!isBeingAdded) return topic;
+    await this.untilPartitions(name, partition + 1);
+    return this.topic(name);
+  }
+
   layoutOf(name: string): Layout | undefined {
     const topic = this.topics.get(name);
     return topic && layoutOf(topic);
