@@ -446,7 +446,10 @@ export const MUTANTS = {
   'founded-at-level-1': [
     { file: 'libs/cluster/src/metadata-leader.js', find: '? directory.level : 0', replace: '? 0 : 0' },
   ],
-  'moves-leave-projections': [{ file: 'libs/cluster/src/moves.js', find: ' || isFetchingViews(node)', replace: '' }],
+  'moves-leave-projections': [
+    { file: 'libs/cluster/src/moves.js', find: ' || isFetchingViews(node)', replace: '' },
+    { file: 'libs/cluster/src/moves.js', find: 'if (partition.holdsLastView)', replace: 'if (false)' },
+  ],
   'extents-miss-acknowledged-writes': [
     {
       file: 'apps/raft-log/src/local-log-node.js',

@@ -50,7 +50,7 @@ export class KnownNodes {
       if (record?.state === 'gone') return [];
       const { addresses, program } = this.heard.get(id) ?? this.reported.get(id) ?? record ?? UNKNOWN;
       // A node that has no log is not connected to its peers.
-      const alive = record?.holds.includes('log') === false ? record.state === 'up' : isConnected(id);
+      const alive = record?.holds.includes('log') === false ? record.state !== 'away' : isConnected(id);
       return { id, addresses, region: record?.region ?? '', alive, program };
     });
   }

@@ -288,9 +288,11 @@ export class LogProcess implements LogCopies, LogNodes {
       room: (viewBytes) => ({ disk: fs.roomSync(options.dataDir), memory: viewMemory.room(viewBytes) }),
       logs: this,
       clocks: this.clocks,
-      otherClusters: this.otherClusters,
       onRefused: parts.onRefused,
     });
+    this.beats.problemSources.add(() =>
+      this.otherClusters.problems.map((detail) => ({ code: 'other-cluster', view: '', detail })),
+    );
     this.beats.onAnswer((answer) => this.handleBeatAnswer(answer));
   }
 

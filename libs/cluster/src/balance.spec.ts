@@ -13,6 +13,7 @@ const node = (id: number, overrides: Partial<BalancedNode> = {}): BalancedNode =
     isUp: true,
     isLeaving: false,
     roomBytes: 1024 ** 4,
+    memoryLeft: { toLimit: Infinity, toWarning: Infinity },
     ...overrides,
   };
 };
@@ -23,7 +24,18 @@ const partition = (
 ): BalancedPartition => {
   const names = voters.map(asNodeId);
   const place = { first: names, added: 0, voters: names, far: {}, hosts: [], move: null };
-  return { group: asGroupId(group), place, voting: null, spread: false, copies: 3, bytes: MIB, lost: [], ...overrides };
+  return {
+    group: asGroupId(group),
+    place,
+    voting: null,
+    spread: false,
+    copies: 3,
+    bytes: MIB,
+    viewBytes: 0,
+    lacksViews: () => false,
+    lost: [],
+    ...overrides,
+  };
 };
 
 /** The partitions after the moves. */
@@ -38,6 +50,22 @@ const afterMoves = (partitions: readonly BalancedPartition[], moves: ReturnType<
 const nodesOf = ({ place }: BalancedPartition): NodeId[] => place.voters.map(nodeOfCopy).sort((a, b) => a - b);
 
 describe('balancing copies', () => {
+  test('gives a node only the views that it can hold together, and less of them if they could stay', () => {
+    const small = { memoryLeft: { toLimit: 35 * MIB, toWarning: 15 * MIB } };
+    const eight = Array.from({ length: 8 }, (_, i) => partition(i + 1, [1], { copies: 1, viewBytes: 10 * MIB }));
+    expect(balance([node(1), node(2)], eight)).toHaveLength(4);
+    expect(balance([node(1), node(2, small)], eight)).toHaveLength(1);
+    expect(balance([node(1, { isLeaving: true }), node(2, small)], eight)).toHaveLength(3);
+  });
+
+  test('avoids a node that does not run the views of a partition', () => {
+    const lacking = { copies: 1, lacksViews: (id: NodeId) => id === 2 };
+    const four = [1, 2, 3, 4].map((group) => partition(group, [1], lacking));
+    expect(balance([node(1), node(2)], four)).toEqual([]);
+    const moved = afterMoves(four, balance([node(1, { isLeaving: true }), node(2), node(3)], four));
+    expect(moved.map(nodesOf)).toEqual([[3], [3], [3], [3]]);
+  });
+
   test('turns one copy into three in a single move, once there are three nodes', () => {
     const one = [partition(1, [1])];
     expect(balance([node(1)], one)).toEqual([]);

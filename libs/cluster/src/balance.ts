@@ -1,6 +1,7 @@
 import { copyName, nodeOfCopy, type GroupId, type NodeId } from '#kernel';
 import { copiesIn, copiesOf } from './places.js';
 import type { Place } from './records.js';
+import type { MemoryLeft } from './room.js';
 
 /* Decides where copies and leaders belong, and which moves and transfers bring them there. Pure. */
 
@@ -24,6 +25,8 @@ export interface BalancedNode {
   readonly isLeaving: boolean;
   /** Bytes that the node has for more copies. */
   readonly roomBytes: number;
+  /** What the node can host beyond the views that are on their way to it. */
+  readonly memoryLeft: MemoryLeft;
 }
 
 export interface BalancedPartition {
@@ -37,6 +40,10 @@ export interface BalancedPartition {
   readonly copies: number;
   /** Size of the log and the views of one copy. */
   readonly bytes: number;
+  /** Size of the views on one host. */
+  readonly viewBytes: number;
+  /** Whether the node was started without one of the partition's views. It gets a copy only if that is needed and no other node can. */
+  readonly lacksViews: (node: NodeId) => boolean;
   /** Names of copies whose logs are gone. */
   readonly lost: readonly NodeId[];
 }
@@ -85,6 +92,8 @@ class Loads {
   private readonly bytes = new Map<NodeId, number>();
   private readonly coming = new Map<NodeId, number>();
   private readonly going = new Map<NodeId, number>();
+  /** The bytes of views that the moves of this plan bring to each node. */
+  private readonly planned = new Map<NodeId, number>();
 
   constructor(nodes: readonly BalancedNode[], partitions: readonly BalancedPartition[]) {
     this.nodes = new Map(nodes.map((node) => [node.id, node]));
@@ -157,7 +166,9 @@ class Loads {
     const zones = voters.map((name) => this.zoneOf(name, partition));
     const out = voters.find((_, i) => zones.indexOf(zones[i]) < i);
     if (out === undefined || !this.mayLeave(out, partition)) return null;
-    const to = this.candidates(partition, voters).find((node) => !zones.includes(zoneFor(node, partition)));
+    const to = this.candidates(partition, voters).find(
+      (node) => !zones.includes(zoneFor(node, partition)) && this.suits(node, partition),
+    );
     return to === undefined ? null : { to: [to], out: [out] };
   }
 
@@ -191,7 +202,20 @@ class Loads {
     const { voters } = partition.place;
     const others = voters.filter((name) => name !== out).map((name) => this.zoneOf(name, partition));
     if (others.includes(zoneFor(to, partition)) && !others.includes(this.zoneOf(out, partition))) return false;
-    return this.mayLeave(out, partition) && this.candidates(partition, voters).includes(to);
+    return (
+      this.mayLeave(out, partition) && this.suits(to, partition) && this.candidates(partition, voters).includes(to)
+    );
+  }
+
+  /** Whether the node may get a copy that could as well stay where it is. */
+  private suits(node: BalancedNode, partition: BalancedPartition): boolean {
+    return this.holdsViews(node, partition, 'toWarning') && !partition.lacksViews(node.id);
+  }
+
+  private holdsViews({ id, memoryLeft }: BalancedNode, partition: BalancedPartition, until: keyof MemoryLeft): boolean {
+    return (
+      learnerOn(id, partition) !== undefined || partition.viewBytes <= memoryLeft[until] - (this.planned.get(id) ?? 0)
+    );
   }
 
   /** Nodes that can take a copy now, the emptiest first. A node whose own copy is lost may get another. */
@@ -202,14 +226,17 @@ class Loads {
     );
     // A node with a learner has the log already.
     const hasCopy = ({ id }: BalancedNode): boolean => learnerOn(id, partition) !== undefined;
-    const hasRoom = ({ id, roomBytes }: BalancedNode): boolean =>
-      roomBytes > weight && hasMoveCapacity(this.coming.get(id), partition);
+    const hasRoom = (node: BalancedNode): boolean =>
+      node.roomBytes > weight &&
+      this.holdsViews(node, partition, 'toLimit') &&
+      hasMoveCapacity(this.coming.get(node.id), partition);
+    const rank = (node: BalancedNode): number => (hasCopy(node) ? 0 : this.suits(node, partition) ? 1 : 2);
     return [...this.nodes.values()]
       .filter(
         (node) =>
           node.isUp && mayVote(node, partition) && !holders.includes(node.id) && (hasCopy(node) || hasRoom(node)),
       )
-      .toSorted((a, b) => Number(hasCopy(b)) - Number(hasCopy(a)) || this.of(a.id) - this.of(b.id) || a.id - b.id);
+      .toSorted((a, b) => rank(a) - rank(b) || this.of(a.id) - this.of(b.id) || a.id - b.id);
   }
 
   private mayLeave(name: NodeId, partition: BalancedPartition): boolean {
@@ -222,6 +249,7 @@ class Loads {
       if (learnerOn(id, partition) !== undefined) continue;
       add(this.bytes, id, weight);
       add(this.coming, id, movingBytesOf(partition));
+      add(this.planned, id, partition.viewBytes);
     }
     for (const name of out) {
       add(this.bytes, nodeOfCopy(name), -weight);

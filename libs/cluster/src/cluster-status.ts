@@ -15,12 +15,16 @@ import { clockProblems } from './clock-difference.js';
 import type { LogNeed } from './log-needs.js';
 import { lostNodes } from './membership.js';
 import type { ClusterMetadata, Members } from './metadata.js';
+import { reportedProblems } from './node-problems.js';
 import { exchangesOf } from './places.js';
 import type { NodeRecord } from './records.js';
 import { regionsOf } from './regions.js';
-import type { Reports } from './reports.js';
+import { ReportedCopies, type Reports } from './reports.js';
 import { filledText, isDiskNearlyFull, isMemoryNearlyFull, mostToFree, reportedBytesOf, viewBytesOf } from './room.js';
 import { splitStatuses } from './splits.js';
+import { predecessorsOf } from './takeover.js';
+import { handoversOf } from './view-handover.js';
+import { viewProblems } from './view-problems.js';
 
 const SERVING: readonly ViewCopy['state'][] = ['ready', 'archiving'];
 
@@ -52,6 +56,7 @@ export const clusterStatus = ({
 }: KnownOfCluster): ClusterStatus => {
   const { members } = metadata;
   const beats = reports.beats(members);
+  const reported = new ReportedCopies(beats);
   const leaders = reports.lastLeaders(members);
   const places = new Map<GroupId, string>();
   const splits = splitStatuses({ metadata, beats });
@@ -103,13 +108,10 @@ export const clusterStatus = ({
       };
     }),
     topics,
-    moves: movesOf(metadata, beats),
+    moves: [...movesOf(metadata, beats), ...viewMovesOf(metadata, reported)],
     ...(splits.length > 0 && { splits }),
     ...(members.level >= LEVEL_OF.lastBackup && { lastBackupAt: metadata.lastBackupAt ?? 0 }),
     problems: [
-      ...[...beats].flatMap(([id, { otherClusters = [] }]) =>
-        otherClusters.map((found) => ({ code: 'other-cluster', detail: `node ${id}: ${found}` })),
-      ),
       ...nodes.filter(({ id }) => refused.has(id)).map(({ id }) => outdatedProblem(id)),
       ...nodes
         .filter(({ id, state }) => state === 'away' && !refused.has(id))
@@ -118,6 +120,8 @@ export const clusterStatus = ({
       ...missingCopyProblems(metadata, lostNodes(members, wallMs)),
       ...farVoterProblems(metadata),
       ...[...beats].flatMap(([id, beat]) => problemsOf(id, beat, places)),
+      ...reportedProblems(beats),
+      ...viewProblems(metadata, reported),
       ...fullDiskProblems(metadata, beats),
       ...clockProblems(beats),
       ...heldLogProblems(metadata, needs),
@@ -140,6 +144,18 @@ const movesOf = ({ partitions }: ClusterMetadata, beats: ReadonlyMap<NodeId, Bea
       const percent = Math.floor((endOf(to) / end) * 100);
       return { topic: topic.name, partition: topic.partitions.indexOf(group), from, to, percent };
     });
+  });
+
+/** The handovers of nodes without logs. The progress is that of the slowest view on the slowest remaining host. */
+const viewMovesOf = (metadata: ClusterMetadata, reported: ReportedCopies): ClusterStatus['moves'] =>
+  handoversOf(metadata, reported).map(({ partition: { group, topic }, from, remaining }) => {
+    const offsetOn = (node: NodeId): number => {
+      const offsets = reported.viewsOf(node, group).map(([, { offset }]) => offset);
+      return offsets.length === 0 ? 0 : Math.min(...offsets);
+    };
+    const [to = null] = remaining.toSorted((a, b) => offsetOn(a) - offsetOn(b));
+    const percent = to === null ? 0 : Math.floor((offsetOn(to) / Math.max(1, offsetOn(from), offsetOn(to))) * 100);
+    return { topic: topic.name, partition: topic.partitions.indexOf(group), from, to, percent };
   });
 
 /** One problem for all copies that are lost and that no other node takes. */
@@ -182,8 +198,17 @@ const outdatedProblem = (id: NodeId): Problem => ({
     `Put its newest disk back, or start it with an empty data directory, and then: tideline cluster replace ${id}`,
 });
 
-const awayProblem = ({ id, directory, since }: NodeRecord, metadata: ClusterMetadata, wallMs: number): Problem => {
+const awayProblem = (node: NodeRecord, metadata: ClusterMetadata, wallMs: number): Problem => {
+  const { id, directory, since, leaving } = node;
   const code = 'node-away';
+  const successor = [...metadata.members.nodes.values()].find(
+    (each) => each.state !== 'gone' && predecessorsOf(each, [node]).length > 0,
+  );
+  if (successor !== undefined && leaving === 'removed')
+    return {
+      code,
+      detail: `node ${successor.id} has come with an empty data directory to the address of node ${id}, and takes over from it`,
+    };
   if (directory === '') return { code, detail: `node ${id} has not been heard from yet: start it` };
   const { replaceAfterMs } = metadata.members.cluster;
   const hasCopies = [...metadata.places.values()].some(({ voters }) => voters.map(nodeOfCopy).includes(id));
@@ -246,7 +271,7 @@ const noLeaderProblems = (
 
 const problemsOf = (
   id: NodeId,
-  { disk, memory, logs, views, viewBytesMax = Infinity }: Beat,
+  { disk, memory, logs, views, problems: reported, viewBytesMax = Infinity }: Beat,
   places: ReadonlyMap<GroupId, string>,
 ): Problem[] => {
   const problems: Problem[] = [];
@@ -277,7 +302,8 @@ const problemsOf = (
       problems.push({ code: 'copy-damaged', detail });
     }
   }
-  for (const { name, copies } of views) {
+  // Nodes before 0.4.0 report no problems of their own.
+  for (const { name, copies } of reported === undefined ? views : []) {
     const halted = copies.filter(({ state }) => state === 'halted').map(({ group }) => places.get(group));
     if (halted.length === 0) continue;
     const detail = `view ${name} has halted on node ${id} at events of ${halted.join(', ')}: tideline view list says why`;

@@ -1,4 +1,5 @@
 export { clockDifference } from './clock-difference.js';
+export { removedNode } from './departures.js';
 export { logCopiesOf } from './reports.js';
 export { trimLogs } from './log-needs.js';
 export {
@@ -7,7 +8,6 @@ export {
   foundersOf,
   membershipOf,
   outdatedProgram,
-  removedNode,
   votersAmong,
   type Neighbour,
 } from './membership.js';
@@ -21,4 +21,5 @@ export { groupsOf, placeKey, type NodeRecord, type TopicEntry } from './records.
 export { regionsOf } from './regions.js';
 export { ViewMemory, mostToFree } from './room.js';
 export { successionRecords } from './succession.js';
+export { takeoverCheck } from './takeover.js';
 export type { TopicSpec } from './topics.js';

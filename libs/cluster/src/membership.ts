@@ -1,17 +1,14 @@
-import { NO_NODE, TidelineError, asNodeId, nodeOfCopy, type GroupId, type NodeId, type Program } from '#kernel';
+import { NO_NODE, TidelineError, asNodeId, type NodeId, type Program } from '#kernel';
 import type { Configuration, ConfigurationTarget } from '#raft';
 import type { Membership } from '#storage';
-import type { Admission, Beat, Newcomer } from '#wire';
+import type { Admission, Newcomer } from '#wire';
 import { isDeepStrictEqual } from 'node:util';
-import type { ClusterMetadata, Members } from './metadata.js';
-import { keptCopies } from './places.js';
+import type { Members } from './metadata.js';
 import type { NodeRecord } from './records.js';
-import { regionsOf } from './regions.js';
 import type { Reports } from './reports.js';
 
 /*
- * Which nodes the cluster has: how they join, which are up, which vote on the metadata, which programs may take part, and how nodes leave.
- * Pure.
+ * Which nodes the cluster has: how they join, which are up, which vote on the metadata, and which programs may take part. Pure.
  */
 
 /* ---- new nodes ---- */
@@ -224,133 +221,4 @@ export const outdatedProgram = (program: Program, members: Members, node?: NodeI
   // Nodes of 0.1.0 stop only on this code together with the detail `removed`.
   const details = { level, ...(node !== undefined && { removed: node }) };
   return new TidelineError('directory-foreign', message, { details });
-};
-
-/* ---- nodes that leave ---- */
-
-/** The answer to a removed node: its data directory is of no use any more. */
-export const removedNode = ({ id, region, leaving }: Pick<NodeRecord, 'id' | 'region' | 'leaving'>): TidelineError => {
-  const why =
-    leaving === 'lost'
-      ? `which was given up when a region was lost (tideline cluster recover), and what it took since is in no other log`
-      : 'which was removed from the cluster';
-  const start = `start with another, empty one to join as a new node${leaving === 'lost' && region !== '' ? ` of region ${region}` : ''}`;
-  const message = `this data directory is that of node ${id}, ${why}: ${start}`;
-  return new TidelineError('directory-foreign', message, { details: { removed: id } });
-};
-
-/** An operator's request for a node: keep its copies, give them away, leave the cluster, or be replaced because its disk is lost. */
-export type NodeWish = 'stay' | 'drain' | 'remove' | 'replace';
-
-interface NodesNow {
-  readonly metadata: ClusterMetadata;
-  /** The last beat of each node that is up. */
-  readonly beats: ReadonlyMap<NodeId, Beat>;
-}
-
-/** The node's record after the request, or null if nothing would change. @throws TidelineError with advice */
-export const decideNodeChange = (id: NodeId, wish: NodeWish, now: NodesNow): NodeRecord | null => {
-  const node = now.metadata.members.nodes.get(id);
-  const isEnding = wish === 'remove' || wish === 'replace';
-  if (node?.state === 'gone' && isEnding) return null;
-  if (node === undefined || node.state === 'gone') {
-    const why = node === undefined ? `there is no node ${id}` : `node ${id} was removed`;
-    throw new TidelineError('not-a-member', `${why}: tideline cluster status lists the nodes`);
-  }
-  if (wish === 'replace') {
-    if (now.beats.has(id)) {
-      const message = `node ${id} is up, so its disk is not lost: tideline cluster remove ${id} takes its replicas away first`;
-      throw new TidelineError('node-up', message);
-    }
-    checkMajorities(id, now);
-    return { ...node, state: 'gone' };
-  }
-  const leaving = { stay: null, drain: 'drained', remove: 'removed' } as const;
-  if (node.leaving === leaving[wish]) return null;
-  if (wish === 'remove' && !now.beats.has(id)) {
-    const message = `node ${id} does not answer: start it, so that its replicas can be moved; if its disk is lost: tideline cluster replace ${id}`;
-    throw new TidelineError('node-away', message);
-  }
-  if (wish !== 'stay') checkRoom(id, now);
-  const state = !now.beats.has(id) ? 'away' : wish === 'stay' ? 'up' : 'draining';
-  return { ...node, state, leaving: leaving[wish] };
-};
-
-/** The partitions that have a copy on the node, with the nodes of all their copies. */
-const partitionsOn = (id: NodeId, { metadata }: NodesNow) =>
-  metadata.partitions
-    .map(({ group, topic, name, place }) => ({ group, topic, name, nodes: place.voters.map(nodeOfCopy) }))
-    .filter(({ nodes }) => nodes.includes(id));
-
-/** @throws TidelineError when a partition would lose the majority of its copies. */
-const checkMajorities = (id: NodeId, now: NodesNow): void => {
-  const without = partitionsOn(id, now).filter(
-    ({ nodes }) => nodes.filter((node) => node !== id && now.beats.has(node)).length * 2 <= nodes.length,
-  );
-  if (without.length === 0) return;
-  const names = without.slice(0, NAMED_MAX).map(({ name }) => name);
-  const more = without.length > names.length ? ` and ${without.length - names.length} more` : '';
-  throw new TidelineError(
-    'majority-lost',
-    `most replicas of ${names.join(', ')}${more} would be given up: start the other nodes that are away first`,
-    { details: { partitions: without.map(({ name }) => name).slice(0, LISTED_MAX) } },
-  );
-};
-
-const NAMED_MAX = 5;
-const LISTED_MAX = 1000;
-const GIB = 1024 ** 3;
-
-/** @throws TidelineError when the nodes that stay cannot take the copies. */
-const checkRoom = (id: NodeId, now: NodesNow): void => {
-  const { members } = now.metadata;
-  const staying = [...members.nodes.values()].filter(
-    (node) => node.id !== id && node.holds.includes('log') && node.leaving === null && now.beats.has(node.id),
-  );
-  const copies = partitionsOn(id, now)
-    .toSorted((a, b) => b.nodes.length - a.nodes.length)
-    .map((copy) => {
-      const { voting } = regionsOf(copy.topic, members);
-      return { ...copy, voting, takers: staying.filter(({ region }) => voting?.includes(region) ?? true) };
-    });
-  const homeless = copies.find(({ nodes, takers }) => nodes.length > takers.length);
-  if (homeless !== undefined) {
-    const { name, topic, takers, voting } = homeless;
-    const needed = homeless.nodes.length;
-    const where = voting === null ? '' : ` in ${voting.length === 1 ? 'region' : 'regions'} ${voting.join(', ')}`;
-    const message =
-      `${name} has ${needed} replicas, and without node ${id} there ${takers.length === 1 ? 'is 1 node' : `are ${takers.length} nodes`}${where}: ` +
-      `start another node with --join, or: tideline topic alter ${topic.name} --replicas ${needed > 3 ? 3 : 1}`;
-    throw new TidelineError('no-room', message, { details: { missing: 'nodes' } });
-  }
-  const others = [...new Set(copies.flatMap(({ takers }) => takers))];
-  const groups = new Set(copies.map(({ group }) => group));
-  const { logBytes, viewBytes } = bytesOf(now.beats.get(id), groups);
-  const free = (of: 'disk' | 'memory'): number =>
-    others.reduce((sum, node) => sum + now.beats.get(node.id)![of].free, 0);
-  const check = (missing: 'disk' | 'memory', bytes: number): void => {
-    if (bytes <= free(missing)) return;
-    const sizes = `${(bytes / GIB).toFixed(1)} GiB, and the other nodes have ${(free(missing) / GIB).toFixed(1)} GiB`;
-    const message = `the replicas of node ${id} need ${sizes} of ${missing}: start another node with --join`;
-    throw new TidelineError('no-room', message, { details: { missing } });
-  };
-  // Snapshots of views are about as large as the views.
-  check('disk', logBytes + viewBytes);
-  check('memory', viewBytes);
-};
-
-const bytesOf = (beat: Beat | undefined, groups: ReadonlySet<GroupId>) => {
-  const sum = (copies: readonly { readonly group: GroupId; readonly bytes: number }[]): number =>
-    copies.reduce((bytes, copy) => (groups.has(copy.group) ? bytes + copy.bytes : bytes), 0);
-  return { logBytes: sum(beat?.logs ?? []), viewBytes: sum(beat?.views.flatMap(({ copies }) => copies) ?? []) };
-};
-
-/** Records that mark nodes as gone which were to be removed and now have neither a copy nor a vote on the metadata. */
-export const emptiedNodes = ({ members, places }: ClusterMetadata, metadataVoters: readonly NodeId[]): NodeRecord[] => {
-  const leaving = [...members.nodes.values()].filter(
-    ({ state, leaving: wish }) => wish === 'removed' && state !== 'gone',
-  );
-  if (leaving.length === 0) return [];
-  const used = new Set([...[...places.values()].flatMap(keptCopies).map(nodeOfCopy), ...metadataVoters]);
-  return leaving.filter(({ id }) => !used.has(id)).map((node) => ({ ...node, state: 'gone' }));
 };

@@ -19,10 +19,12 @@ import {
   type ClusterStatus,
   type Newcomer,
   type RecordInput,
+  type StopVerdict,
   type UserChange,
 } from '#wire';
 import { clusterStatus } from './cluster-status.js';
 import { checkConversionRoom } from './conversion-room.js';
+import { decideNodeChange, emptiedNodes, removedNode, type NodesNow, type NodeWish } from './departures.js';
 import type { MetadataParts } from './hosted-copies.js';
 import { decideLastBackup } from './last-backup.js';
 import {
@@ -31,16 +33,14 @@ import {
   decideLevel,
   decideMembers,
   decideMetadataMembers,
-  decideNodeChange,
-  emptiedNodes,
   lostNodes,
   outdatedProgram,
-  removedNode,
   type MembersNow,
-  type NodeWish,
 } from './membership.js';
 import type { MetadataFollower } from './metadata-follower.js';
 import type { ClusterMetadata } from './metadata.js';
+import { ownProblemsOf } from './node-problems.js';
+import { decideStop } from './may-stop.js';
 import { Mover, type LogNodes } from './moves.js';
 import {
   LEVEL_KEY,
@@ -52,11 +52,12 @@ import {
   type NodeRecord,
 } from './records.js';
 import { regionLossRecords, revivals } from './recovery.js';
-import { ReportedCopies } from './reports.js';
+import { NEXT_BEAT_MS, ReportedCopies } from './reports.js';
 import { checkRegions, decideHome, regionStatuses } from './regions.js';
 import { checkBesideSplit, decideSplit } from './split-rules.js';
 import { Splitter, splitSteps, topicsBeingSplit, type SplitLeader, type SplitNodes } from './splits.js';
-import { NEXT_BEAT_MS, TermState } from './term-state.js';
+import { addressTaken, supersededBy, takeoverOf } from './takeover.js';
+import { TermState } from './term-state.js';
 import { alterTopic, assertDistinctName, createTopic, deleteTopic, type TopicSpec } from './topics.js';
 
 /** Commands that wait for their turn; beyond it the answer is `overloaded`. */
@@ -251,7 +252,7 @@ export class MetadataLeader implements SplitLeader {
       checkBesideSplit(topic, { ...changes, ...(partitions !== undefined && { partitions }) });
       if (partitions === undefined) return [];
       const now = {
-        ...this.splitsNow,
+        ...this.nodesNow,
         wallMs: parts.clock.wallMs(),
         pauseMs: this.options.splits?.pauseMs ?? OLD_COUNT_MS,
       };
@@ -265,13 +266,13 @@ export class MetadataLeader implements SplitLeader {
     await this.commit(() => {
       split();
       const topic = metadata.topicOf(group)!;
-      if (changes.compact && !topic.compact) checkConversionRoom(topic, this.splitsNow.beats);
+      if (changes.compact && !topic.compact) checkConversionRoom(topic, this.nodesNow.beats);
       return isTrial ? [] : alterTopic(group, changes, metadata, parts.clock.wallMs());
     });
     if (partitions !== undefined && !isTrial) await this.commit(split);
   }
 
-  private get splitsNow() {
+  private get nodesNow(): NodesNow {
     return { metadata: this.metadata, beats: this.leading().reports.beats(this.metadata.members) };
   }
 
@@ -337,7 +338,12 @@ export class MetadataLeader implements SplitLeader {
     if (members.cluster.home !== null) lags.note(beat, this.parts.clock.monotonicMs());
     lags.keepOnly(this.metadata.places);
     this.upkeepSoon();
+    const now = this.nodesNow;
+    const { voters, outgoing } = this.parts.group.configuration;
+    const takeover = takeoverOf(beat.node, now, [...voters, ...outgoing]);
     return {
+      ownProblems: this.isAwaitingBeats ? [] : ownProblemsOf(beat, now.beats),
+      ...(takeover !== null && { takeover }),
       nodes: [...members.nodes.values()].map((node) => ({ id: node.id, state: node.state })),
       logs: [...reports.leaders(members)].map(([group, { leader, term }]) => {
         return { group, leader, term, neededFrom: needs.get(group)?.from ?? asOffset(1) };
@@ -430,19 +436,45 @@ export class MetadataLeader implements SplitLeader {
     await this.firstBeats();
     const { clock } = this.parts;
     const { metadata } = this;
-    const askedAtMs = clock.monotonicMs();
-    const directory = (): string => metadata.members.nodes.get(id)?.directory ?? '';
-    // A node whose disk was lost a moment ago still counts as up, so this waits to see whether another beat arrives.
-    if (wish === 'replace' && !this.leading().reports.isAway(directory())) await this.pause(NEXT_BEAT_MS);
+    const lost = wish === 'replace' ? metadata.members.nodes.get(id) : undefined;
+    const silent = await this.silentAmong(lost === undefined ? [] : [lost]);
     await this.commit(() => {
-      const { reports } = this.leading();
-      const beats = new Map(reports.beats(metadata.members));
-      if (wish === 'replace' && reports.silentSinceMs(directory()) <= askedAtMs) beats.delete(id);
+      const beats = new Map([...this.nodesNow.beats].filter(([node]) => !silent.includes(node)));
       const node = decideNodeChange(id, wish, { metadata, beats });
       if (node === null) return [];
       const isSameState = node.state === metadata.members.nodes.get(id)!.state;
       return [recordOfNode(isSameState ? node : { ...node, since: clock.wallMs() })];
     });
+  }
+
+  /** A node whose disk was lost a moment ago still has its lease, so this waits to see whether another beat arrives. */
+  private async silentAmong(nodes: readonly NodeRecord[]): Promise<NodeId[]> {
+    if (nodes.length === 0) return [];
+    const { clock } = this.parts;
+    const askedAtMs = clock.monotonicMs();
+    const { reports } = this.leading();
+    const isUnheard = ({ directory }: NodeRecord): boolean => reports.silentSinceMs(directory) <= askedAtMs;
+    const mayBeat = (node: NodeRecord): boolean => isUnheard(node) && !reports.isAway(node.directory);
+    while (nodes.some(mayBeat) && clock.monotonicMs() - askedAtMs < NEXT_BEAT_MS) await this.pause(UPKEEP_SOON_MS);
+    if (this.leading().reports !== reports) throw this.notLeader();
+    return nodes.filter(isUnheard).map(({ id }) => id);
+  }
+
+  /** Waits for the next beats, since a node that has just stopped still has its lease. Errors: `not-a-member` */
+  async mayStop({ node: id }: { readonly node: NodeId }): Promise<StopVerdict> {
+    await this.firstBeats();
+    const { clock, group } = this.parts;
+    const { metadata, beats: earlier } = this.nodesNow;
+    if (!metadata.members.nodes.has(id))
+      throw new TidelineError('not-a-member', `there is no node ${id}: tideline cluster status lists the nodes`);
+    const untilMs = clock.monotonicMs() + NEXT_BEAT_MS;
+    for (;;) {
+      await this.pause(UPKEEP_SOON_MS);
+      const beats = new Map([...this.nodesNow.beats].filter(([node, beat]) => beat !== earlier.get(node)));
+      const verdict = decideStop(id, { metadata, configuration: group.configuration, earlier, beats });
+      const isClear = verdict.reasons.length === 0 && [...earlier.keys()].every((node) => beats.has(node));
+      if (isClear || clock.monotonicMs() >= untilMs) return verdict;
+    }
   }
 
   /** Resolves when the node has an id; the same directory gets the same id. A founder gets its id even without a leader. */
@@ -452,6 +484,8 @@ export class MetadataLeader implements SplitLeader {
     const founder = membership.founders.get(directory);
     if (founder !== undefined) return { ...admissionOf(founder, membership), level: this.parts.directory.level };
     const { members } = this.metadata;
+    const superseded = (): NodeRecord[] => (members.withDirectory(directory) ? [] : supersededBy(newcomer, members));
+    const silent = await this.silentAmong(superseded());
     await this.commit(() => {
       const outdated = outdatedProgram(program, members);
       if (outdated !== null) throw outdated;
@@ -462,7 +496,16 @@ export class MetadataLeader implements SplitLeader {
       const logs = [...members.nodes.values()].filter((node) => node.holds.includes('log') && node.state !== 'gone');
       if (holds.includes('log') && logs.length >= LOG_NODES_MAX)
         throw new TidelineError('bad-request', `a cluster has at most ${LOG_NODES_MAX} nodes with logs`);
-      return this.decideNodes([newcomer]);
+      const { reports } = this.leading();
+      const predecessors = superseded();
+      const running = predecessors.find(({ id }) => !silent.includes(id));
+      if (running !== undefined) throw addressTaken(running);
+      for (const node of predecessors) reports.expire(node.directory);
+      const nowMs = this.parts.clock.wallMs();
+      const removed = predecessors.map((node) =>
+        recordOfNode({ ...node, state: 'away', leaving: 'removed', since: node.state === 'away' ? node.since : nowMs }),
+      );
+      return [...this.decideNodes([newcomer]), ...removed];
     });
     const admitted = members.withDirectory(directory);
     if (admitted === undefined) throw new TidelineError('overloaded', 'the cluster has no id left for another node');
@@ -556,12 +599,14 @@ export class MetadataLeader implements SplitLeader {
     if (nodes.length > 0) return nodes;
     const revived = isSettled ? [] : revivals(metadata, new ReportedCopies(state.reports.beats(metadata.members)));
     if (revived.length > 0) return revived.map(([id, place]) => recordOf(placeKey(id), place));
-    const steps = splitSteps(this.splitsNow);
+    const steps = splitSteps(this.nodesNow);
     if (steps.length > 0) return steps;
     const { configuration } = group;
     const places = isSettled ? [] : [...(this.mover?.decide(this.movesNow) ?? [])];
     if (!isSettled && places.length === 0 && this.mover?.isAsking !== true) state.settled.settle();
-    const emptied = emptiedNodes(metadata, [...configuration.voters, ...configuration.outgoing]);
+    // New hosts may be among the places, and a node that leaves waits for them.
+    const emptied =
+      places.length > 0 ? [] : emptiedNodes(this.nodesNow, [...configuration.voters, ...configuration.outgoing]);
     if (places.length === 0 && emptied.length === 0) {
       const lost = lostNodes(metadata.members, clock.wallMs());
       const { nodes: all, cluster } = metadata.members;

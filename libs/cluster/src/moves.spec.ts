@@ -11,7 +11,7 @@ import {
 } from '#kernel';
 import { encodeBatch } from '#wire';
 import { Pending, ReplicaCluster, textBatch, type ClusterMachine } from '../../replica/src/testing/index.js';
-import type { NodeWish } from './membership.js';
+import type { NodeWish } from './departures.js';
 import { decideMove, type LogNodes, type MoveStep, type MovingPartition } from './moves.js';
 import { CLUSTER_KEY } from './records.js';
 import { logCopiesOf } from './reports.js';
@@ -225,6 +225,7 @@ describe('steps of a move', () => {
       log: () => ({ name: four, state: 'ready', logStartOffset: asOffset(1) }),
       view: () => ({ state: 'ready', snapshotOffsets: [] }),
       isFetchingViews: () => false,
+      holdsLastView: false,
       isLeaving: () => false,
       ...overrides,
     });
@@ -254,6 +255,7 @@ describe('steps of a move', () => {
       expect(step(learning, { log: () => ({ ...copy, logStartOffset: asOffset(90) }) })).toBeNull();
       expect(step(learning, { view: null })).not.toBeNull();
       expect(step(learning, { isFetchingViews: () => true })).toBeNull();
+      expect(step(learning, { holdsLastView: true })).toBeNull();
       expect(step(learning, { leading: null })).toBeNull();
     });
 

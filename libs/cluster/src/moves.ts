@@ -1,15 +1,17 @@
 import { NO_NODE, nodeOfCopy, type GroupId, type NodeId } from '#kernel';
 import { sameMembers, type ConfigurationTarget } from '#raft';
-import type { Beat, LogCopy, ViewCopy } from '#wire';
+import type { LogCopy, ViewCopy } from '#wire';
 import { balance, spreadLeaders, type BalancedNode, type BalancedPartition } from './balance.js';
 import { lostNodes } from './membership.js';
 import type { ClusterMetadata, Partition } from './metadata.js';
-import { copiesIn, decideHosts, keptCopies, viewHostsOf } from './places.js';
+import { copiesIn, keptCopies, viewHostsOf } from './places.js';
 import { groupsOf, type Place } from './records.js';
 import { FarPlaces, regionsOf } from './regions.js';
 import { ReportedCopies, leadersIn, type LeadingCopy, type Reports } from './reports.js';
 import { isDiskNearlyFull, isMemoryNearlyFull } from './room.js';
 import { topicsBeingSplit } from './splits.js';
+import { handoverOfMove } from './view-handover.js';
+import { lacksViews, memoryLeftByNode, placeViews } from './view-hosts.js';
 
 /** A partition whose copies may move, with what the nodes have reported of it. */
 export interface MovingPartition {
@@ -22,6 +24,8 @@ export interface MovingPartition {
   readonly view: ((node: NodeId) => Pick<ViewCopy, 'state' | 'snapshotOffsets'> | undefined) | null;
   /** Whether a node has yet to fetch one of the partition's views, projections included, which an old copy would take with it. */
   readonly isFetchingViews: (node: NodeId) => boolean;
+  /** Whether an old copy's node has a view that no remaining host has. */
+  readonly holdsLastView: boolean;
   /** Nodes that are to have no copies: drained, removed, or away for too long. */
   readonly isLeaving: (node: NodeId) => boolean;
 }
@@ -40,7 +44,7 @@ export type MoveStep =
  *     1  the new copies, and the old ones that they replace, are recorded
  *     2  the nodes of the new copies open them
  *     3  the new copies learn the log
- *     4  they have it, and their views serve: if an old copy leads, it hands over
+ *     4  they have it, and the views of the old copies: if an old copy leads, it hands over
  *     5  the new copies vote, and the old ones do not
  *     6  the new voters are recorded. Only then the old copies are deleted
  *
@@ -81,6 +85,7 @@ export const decideMove = (partition: MovingPartition): MoveStep | null => {
   const missing = opened.filter((name) => !learners.includes(name) && !voters.includes(name));
   if (missing.length > 0) return { kind: 'members', from, to: { voters, learners: [...learners, ...missing] } };
   if (opened.length < move.in.length || !move.in.every((name) => isReady(partition, nodeOfCopy(name)))) return null;
+  if (partition.holdsLastView) return null;
   if (move.out.some((name) => nodeOfCopy(name) === leading.leader)) {
     // A copy on a node that is away cannot take over, even though it does not count as lost yet.
     const canLead = (name: NodeId): boolean => partition.log(nodeOfCopy(name))?.state === 'ready';
@@ -145,29 +150,30 @@ export class Mover {
     const lost = lostNodes(metadata.members, wallMs);
     const { nodes } = metadata.members;
     // A node without views relies on the partition's hosts without logs.
-    const viewFor = (node: NodeId, { group, topic, place }: Omit<Partition, 'name'>): ViewCopy | undefined => {
+    const viewFor = (node: NodeId, { group, topic, place }: Partition): ViewCopy | undefined => {
       if (nodes.get(node)?.holds.includes('views') !== false) return copies.view(node, topic.name, group);
       const hosts = viewHostsOf(place, nodes).hosts.filter((id) => nodes.get(id)?.holds.includes('log') === false);
       const ready = hosts.map((id) => copies.view(id, topic.name, group)).filter((view) => view?.state === 'ready');
       return ready.find((view) => view!.snapshotOffsets.length > 0) ?? ready[0];
     };
     const changed = new Map<GroupId, Place>();
-    for (const { group, topic, place } of metadata.partitions) {
+    for (const partition of metadata.partitions) {
+      const { group, topic, place } = partition;
       if (this.asked.has(group)) continue;
       const leading = copies.leaders.get(group) ?? null;
       const step = decideMove({
         place,
         leading,
         log: (node) => copies.log(node, group),
-        view: topic.view.kind === 'map' ? (node) => viewFor(node, { group, topic, place }) : null,
+        view: topic.view.kind === 'map' ? (node) => viewFor(node, partition) : null,
         isFetchingViews: (node) => copies.isFetchingViews(node, group),
+        holdsLastView: handoverOfMove(metadata, copies, partition) !== null,
         isLeaving: (node) => lost.has(node) || (metadata.members.nodes.get(node)?.leaving ?? null) !== null,
       });
       if (step?.kind === 'place') changed.set(group, step.place);
       else if (step !== null) void this.ask(leading!.leader, group, step);
     }
-    for (const [group, place] of this.placedViews(metadata, copies, lost))
-      if (!changed.has(group)) changed.set(group, place);
+    for (const [group, place] of placeViews(metadata, copies, lost)) if (!changed.has(group)) changed.set(group, place);
     // The copies of a node that is up and has not reported yet are not known.
     const isKnown = [...metadata.members.nodes.values()].every(({ id, state }) => state !== 'up' || beats.has(id));
     if (!isKnown || changed.size > 0) return changed;
@@ -176,7 +182,7 @@ export class Mover {
     const staying = new Set(topicsBeingSplit(metadata).flatMap(groupsOf));
     for (const [group, place] of far.decide()) if (!staying.has(group)) changed.set(group, place);
     if (changed.size > 0) return changed;
-    for (const move of balance(nodesOf(metadata, beats, lost), partitionsOf(metadata, copies))) {
+    for (const move of balance(nodesOf(metadata, copies, lost), partitionsOf(metadata, copies))) {
       if (staying.has(move.group)) continue;
       const place = metadata.places.get(move.group)!;
       const learning = copiesIn(place.far);
@@ -189,43 +195,6 @@ export class Mover {
   /** Whether a step of a move is under way, which may fail and need to be repeated. */
   get isAsking(): boolean {
     return this.asked.size > 0;
-  }
-
-  /** Chooses hosts of views among the nodes without logs. A new host builds its views from the log and the old hosts' snapshots. */
-  private placedViews(
-    metadata: ClusterMetadata,
-    reported: ReportedCopies,
-    lost: ReadonlySet<NodeId>,
-  ): ReadonlyMap<GroupId, Place> {
-    const nodes = [...metadata.members.nodes.values()].filter(({ holds }) => !holds.includes('log'));
-    const hasRoom = (id: NodeId): boolean =>
-      reported.beats.has(id) && !isMemoryNearlyFull(reported.beats.get(id)!.memory);
-    const candidates = nodes.filter(({ id, state }) => state === 'up' && hasRoom(id)).map(({ id }) => id);
-    const hosted = new Map(candidates.map((id) => [id, 0]));
-    for (const { hosts } of metadata.places.values())
-      for (const id of hosts) if (hosted.has(id)) hosted.set(id, hosted.get(id)! + 1);
-    const changed = new Map<GroupId, Place>();
-    for (const { group, topic, place } of metadata.partitions) {
-      if (place.hosts.length === 0) continue;
-      const { home, far } = regionsOf(topic, metadata.members);
-      const hosts = [home, ...far].flatMap((region) => {
-        const isNear = (id: NodeId): boolean => region === null || metadata.members.nodes.get(id)?.region === region;
-        const present = place.hosts.filter(isNear);
-        const next = decideHosts(present, {
-          copies: region === home ? topic.copies : 1,
-          candidates: candidates.filter(isNear).toSorted((a, b) => hosted.get(a)! - hosted.get(b)! || a - b),
-          isLost: (id) => lost.has(id),
-          isDrained: (id) => metadata.members.nodes.get(id)?.state === 'draining',
-          serves: (id) =>
-            reported.view(id, topic.name, group)?.state === 'ready' && !reported.isFetchingViews(id, group),
-        });
-        return next ?? present;
-      });
-      if (hosts.length === 0 || sameMembers(hosts, place.hosts)) continue;
-      for (const id of hosts) if (!place.hosts.includes(id)) hosted.set(id, hosted.get(id)! + 1);
-      changed.set(group, { ...place, hosts });
-    }
-    return changed;
   }
 
   /** Hands leaderships over from nodes that have more than their share. */
@@ -270,12 +239,10 @@ export class Mover {
 
 const NO_ROOM = { free: 0, size: 0 };
 
-const nodesOf = (
-  metadata: ClusterMetadata,
-  beats: ReadonlyMap<NodeId, Beat>,
-  lost: ReadonlySet<NodeId>,
-): BalancedNode[] =>
-  [...metadata.members.nodes.values()]
+const nodesOf = (metadata: ClusterMetadata, reported: ReportedCopies, lost: ReadonlySet<NodeId>): BalancedNode[] => {
+  const { beats } = reported;
+  const memoryLeft = memoryLeftByNode(metadata, reported);
+  return [...metadata.members.nodes.values()]
     .filter(({ holds }) => holds.includes('log'))
     .map(({ id, region, zone, state, leaving }) => {
       const { disk, memory } = beats.get(id) ?? { disk: NO_ROOM, memory: NO_ROOM };
@@ -286,11 +253,14 @@ const nodesOf = (
         isUp: beats.has(id) && state !== 'gone',
         isLeaving: leaving !== null || lost.has(id),
         roomBytes: isDiskNearlyFull(disk) || isMemoryNearlyFull(memory) ? 0 : disk.free,
+        memoryLeft: memoryLeft.get(id) ?? { toLimit: 0, toWarning: 0 },
       };
     });
+};
 
 const partitionsOf = (metadata: ClusterMetadata, reported: ReportedCopies): BalancedPartition[] =>
-  metadata.partitions.map(({ group, topic, place }) => {
+  metadata.partitions.map((partition) => {
+    const { group, topic, place } = partition;
     const bytesOn = (node: NodeId): number => (reported.log(node, group)?.bytes ?? 0) + reported.viewBytes(node, group);
     const lost = place.voters.filter((name) => {
       const copy = reported.log(nodeOfCopy(name), group);
@@ -304,6 +274,8 @@ const partitionsOf = (metadata: ClusterMetadata, reported: ReportedCopies): Bala
       spread: topic.spread,
       copies: topic.copies,
       bytes,
+      viewBytes: reported.mostViewBytes(group),
+      lacksViews: (node) => lacksViews(metadata, reported, partition, node),
       lost,
     };
   });

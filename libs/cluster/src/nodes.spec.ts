@@ -59,6 +59,33 @@ describe('the metadata leader, tracking nodes,', () => {
     expect(problems).toContainEqual({ code: 'copy-missing', detail });
   });
 
+  test("lets a newcomer take over from a silent member at its address, and refuses one at a running member's", async () => {
+    await beatFor(3000);
+    const dead = crashOne();
+    const { leader } = leading();
+    const at = (id: NodeId) => beatOf(0, { addresses: beatOf(id).addresses, directory: 'empty' });
+    const refused = leader.join(at(cluster.up[0].id)).catch((error: unknown) => error);
+    await passing(cluster, leader.status());
+    await beatFor(1000);
+    expect(await passing(cluster, refused)).toMatchObject({ code: 'bad-option' });
+
+    const { node } = await passing(cluster, leader.join(at(dead.id)));
+    expect(leading().metadata.members.nodes.get(dead.id)).toMatchObject({ state: 'away', leaving: 'removed' });
+    await beatFor(1000);
+    const { takeover } = await leader.beat({ ...at(dead.id), node });
+    expect(takeover).toBe(`taking over from node ${dead.id}: 1 replica to go`);
+    const { problems } = await passing(cluster, leader.status());
+    expect(problems).toContainEqual({ code: 'node-away', detail: expect.stringContaining('takes over from it') });
+  });
+
+  test('takes a member that restarts at the address of a stopped one for no newcomer', async () => {
+    await beatFor(3000);
+    const dead = crashOne();
+    const [moved] = cluster.up;
+    await beatFor(LEASE_MS + 2000, (machine) => (machine === moved ? { addresses: beatOf(dead.id).addresses } : {}));
+    expect([...leading().metadata.members.nodes.values()].map(({ leaving }) => leaving)).toEqual([null, null, null]);
+  });
+
   test('is the only node that knows the problems', async () => {
     await beatFor(3000);
     crashOne();
@@ -121,7 +148,7 @@ describe('the metadata leader, tracking nodes,', () => {
     await beatFor(2000);
     const { leader, metadata } = leading();
     const join = async (directory: string): Promise<NodeId> =>
-      (await passing(cluster, leader.join({ ...beatOf(0), directory }))).node;
+      (await passing(cluster, leader.join(beatOf(0, { directory, addresses: { log: directory } })))).node;
     const [four, five] = await Promise.all(['d4', 'd5'].map(join));
     expect([four, five]).toEqual([4, 5]);
     expect(await join('d4')).toBe(4);

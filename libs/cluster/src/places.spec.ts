@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { THIS_PROGRAM, asNodeId, copyName, nodeOfCopy, type NodeId } from '#kernel';
-import { choosePlaces, decideHosts, viewHostsOf } from './places.js';
+import { choosePlaces, viewHostsOf } from './places.js';
 import type { NodeRecord, Place } from './records.js';
 
 const node = (id: number, overrides: Partial<NodeRecord> = {}): NodeRecord => ({
@@ -143,44 +143,5 @@ describe('hosts of the views of a partition', () => {
     // A node that gets another copy in place of a lost one goes on answering.
     const replaced = place({ move: { in: [copyName(two, 1)], out: [two] } });
     expect(viewHostsOf(replaced, nodes)).toEqual({ hosts: [one, two], nextHosts: [] });
-  });
-});
-
-describe('hosts without logs', () => {
-  const ids = (...numbers: number[]) => numbers.map(asNodeId);
-
-  const decide = (
-    hosts: readonly number[],
-    candidates: readonly number[],
-    overrides: {
-      readonly lost?: readonly number[];
-      readonly drained?: readonly number[];
-      readonly building?: readonly number[];
-    } = {},
-  ) =>
-    decideHosts(ids(...hosts), {
-      copies: 2,
-      candidates: ids(...candidates),
-      isLost: (id) => overrides.lost?.includes(id) === true,
-      isDrained: (id) => overrides.drained?.includes(id) === true,
-      serves: (id) => overrides.building?.includes(id) !== true,
-    });
-
-  test('are added only while there are too few', () => {
-    expect(decide([4, 5], [4, 5, 6])).toBeNull();
-    expect(decide([4], [4])).toBeNull();
-    expect(decide([4], [4, 6])).toEqual([4, 6]);
-  });
-
-  test('are replaced when lost but not when briefly away, and the last one stays until there is another', () => {
-    expect(decide([4, 5], [4, 6], { lost: [5] })).toEqual([4, 6]);
-    expect(decide([4, 5], [4, 6])).toBeNull();
-    expect(decide([5], [], { lost: [5] })).toBeNull();
-  });
-
-  test('stay while drained until their replacement serves the view', () => {
-    expect(decide([4, 5], [4, 6], { drained: [5] })).toEqual([4, 5, 6]);
-    expect(decide([4, 5, 6], [4, 6], { drained: [5], building: [6] })).toBeNull();
-    expect(decide([4, 5, 6], [4, 6], { drained: [5] })).toEqual([4, 6]);
   });
 });

@@ -156,32 +156,3 @@ const compare = (one: readonly number[], other: readonly number[]): number => {
   const at = one.findIndex((value, i) => value !== other[i]);
   return at < 0 ? 0 : one[at] - other[at];
 };
-
-interface HostsNow {
-  /** The number of hosts that the partition is to have, as far as there are nodes. */
-  readonly copies: number;
-  /** Nodes without logs that may host views, those with the fewest first. */
-  readonly candidates: readonly NodeId[];
-  readonly isLost: (node: NodeId) => boolean;
-  readonly isDrained: (node: NodeId) => boolean;
-  /** Whether the partition's view answers on the node. */
-  readonly serves: (node: NodeId) => boolean;
-}
-
-/**
- * The nodes without logs that are to host a partition's view, or null for no change. A drained host stays until its replacements serve. A
- * host that is away stays until it is lost.
- */
-export const decideHosts = (
-  hosts: readonly NodeId[],
-  { copies, candidates, isLost, isDrained, serves }: HostsNow,
-): NodeId[] | null => {
-  const staying = hosts.filter((id) => !isLost(id) && !isDrained(id));
-  const others = candidates.filter((id) => !hosts.includes(id));
-  const coming = others.slice(0, Math.max(0, copies - staying.length));
-  const areReplaced = coming.length === 0 && staying.length > 0 && staying.every(serves);
-  const drained = areReplaced ? [] : hosts.filter((id) => isDrained(id) && !isLost(id));
-  const next = [...staying, ...drained, ...coming];
-  const isUnchanged = next.length === hosts.length && next.every((id) => hosts.includes(id));
-  return isUnchanged || next.length === 0 ? null : next;
-};

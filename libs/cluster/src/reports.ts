@@ -7,6 +7,8 @@ import { DiskTrend } from './room.js';
 
 /** A node that has been silent for this long is away. */
 export const LEASE_MS = 10_000;
+/** A node that is up sends its next beat within this time. */
+export const NEXT_BEAT_MS = 2_500;
 /** A restarted node is silent for at least this long. */
 const PAUSE_MS = 2_500;
 /** The next leader of a partition reports itself within this time. */
@@ -98,6 +100,18 @@ export class Reports {
     return this.clock.monotonicMs() - this.silentSinceMs(directory) >= LEASE_MS;
   }
 
+  /** Whether the node's next beat is overdue. It may not be away yet. */
+  isSilent(directory: string): boolean {
+    return this.clock.monotonicMs() - this.silentSinceMs(directory) >= NEXT_BEAT_MS;
+  }
+
+  /** Ends the node's lease, until its next beat. */
+  expire(directory: string): void {
+    if (this.isAway(directory)) return;
+    const atMs = this.clock.monotonicMs() - LEASE_MS;
+    this.last.set(directory, { beat: this.beatOf(directory), atMs, steadySinceMs: atMs, disk: null });
+  }
+
   /** Milliseconds since the node last missed a beat. */
   steadyMs(directory: string): number {
     const nowMs = this.clock.monotonicMs();
@@ -158,12 +172,24 @@ export class ReportedCopies {
     return this.views.get(node)?.get(name)?.get(group);
   }
 
+  /** The node's views of the partition, with their names. */
+  viewsOf(node: NodeId, group: GroupId): [string, ViewCopy][] {
+    return [...(this.views.get(node) ?? [])].flatMap(([name, copies]) =>
+      copies.has(group) ? [[name, copies.get(group)!]] : [],
+    );
+  }
+
+  /** The offset from which every copy has the partition's log. */
+  logStartOf(group: GroupId): number {
+    return Math.max(1, ...[...this.logs.keys()].map((id) => this.log(id, group)?.logStartOffset ?? 1));
+  }
+
   /**
    * Whether the node still needs another host's snapshot or archive for one of its views of the partition. A view that no host could give
    * it does not count, since it would never come.
    */
   isFetchingViews(node: NodeId, group: GroupId): boolean {
-    const logStart = Math.max(1, ...[...this.logs.keys()].map((id) => this.log(id, group)?.logStartOffset ?? 1));
+    const logStart = this.logStartOf(group);
     const isOffered = (name: string): boolean =>
       [...this.views.keys()].some((id) => (this.view(id, name, group)?.snapshotOffsets[0] ?? -1) + 1 >= logStart);
     return [...(this.views.get(node) ?? [])].some(([name, copies]) => {
@@ -172,6 +198,11 @@ export class ReportedCopies {
       const lacksSnapshot = snapshotOffsets.length === 0 && (logStart > 1 || state === 'building');
       return state === 'archiving' || (lacksSnapshot && isOffered(name));
     });
+  }
+
+  /** Bytes of all views of the partition on the host where they are largest. */
+  mostViewBytes(group: GroupId): number {
+    return Math.max(0, ...[...this.views.keys()].map((node) => this.viewBytes(node, group)));
   }
 
   /** Bytes of all views of the partition on the node. */

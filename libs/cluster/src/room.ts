@@ -31,6 +31,21 @@ export const reportedBytesOf = (views: Beat['views']): number =>
 export const viewBytesOf = ({ views, memory }: Pick<Beat, 'views' | 'memory'>): number =>
   Math.max(reportedBytesOf(views), memory.size - memory.free);
 
+/** The bytes of further views that a node can host. */
+export interface MemoryLeft {
+  /** Until it refuses writes. A move that is needed may go so far. */
+  readonly toLimit: number;
+  /** Until its memory is nearly full. A move that only improves the balance stops there. */
+  readonly toWarning: number;
+}
+
+export const memoryLeftOf = (beat: Pick<Beat, 'holds' | 'views' | 'memory' | 'viewBytesMax'>): MemoryLeft => {
+  if (!beat.holds.includes('views')) return { toLimit: Infinity, toWarning: Infinity };
+  const { memory, viewBytesMax = memory.size } = beat;
+  const used = viewBytesOf(beat);
+  return { toLimit: Math.max(0, viewBytesMax - used), toWarning: Math.max(0, memory.size * MEMORY_USED_MAX - used) };
+};
+
 /** A log keeps its state file and its newest segment open, the segment for several kinds of access. */
 const FILES_PER_LOG = 4;
 /** Open files that a node needs besides its logs: older segments, snapshots, the catalog, other nodes and a few clients. */

@@ -5,7 +5,7 @@ import {
   TidelineError,
   asGroupId,
   assertLevel,
-  formatByteSize,
+  roughByteSize,
   formatDurationMs,
   nodeOfCopy,
   type NodeId,
@@ -16,7 +16,7 @@ import { ClusterMetadata } from './metadata.js';
 import { copiesIn } from './places.js';
 import { groupsOf, isBeingSplit, placeKey, recordOf, type Place, type TopicEntry } from './records.js';
 import { regionsOf } from './regions.js';
-import { assertFilesFor, viewBytesOf } from './room.js';
+import { assertFilesFor, memoryLeftOf } from './room.js';
 import { recordOfTopic } from './topics.js';
 
 /* Which topics may gain partitions, and the records that announce or cancel that. Pure. */
@@ -91,15 +91,19 @@ const checkPause = ({ name, splits, isSettling }: TopicEntry, { wallMs, pauseMs 
     throw refusal(`the last split of ${name} has not settled: tideline cluster status says what it waits for`);
 };
 
-/** Each host holds the topic's views twice for a moment. Errors: `no-room` */
-const checkRoom = ({ name, partitions }: TopicEntry, beats: ReadonlyMap<NodeId, Beat>): void => {
-  for (const [node, { views, memory, viewBytesMax = memory.size }] of beats) {
-    const free = Math.max(0, viewBytesMax - viewBytesOf({ views, memory }));
-    const copies = views.flatMap((view) => view.copies).filter(({ group }) => partitions.includes(group));
-    const bytes = copies.reduce((sum, copy) => sum + copy.bytes, 0);
+/** Each host holds the topic's views twice for a moment. Returns their bytes on this host, and the bytes that it has left. */
+export const splitBytesOn = (beat: Beat, { partitions }: TopicEntry): { bytes: number; free: number } => {
+  const copies = beat.views.flatMap((view) => view.copies).filter(({ group }) => partitions.includes(group));
+  return { bytes: copies.reduce((sum, copy) => sum + copy.bytes, 0), free: memoryLeftOf(beat).toLimit };
+};
+
+/** Errors: `no-room` */
+const checkRoom = (topic: TopicEntry, beats: ReadonlyMap<NodeId, Beat>): void => {
+  for (const [node, beat] of beats) {
+    const { bytes, free } = splitBytesOn(beat, topic);
     if (bytes <= free) continue;
-    const sizes = `${formatByteSize(bytes)} on node ${node}, which has ${formatByteSize(free)} left for views (--memory-max)`;
-    throw new TidelineError('no-room', `a split copies the views of ${name}, and they take ${sizes}`, {
+    const sizes = `${roughByteSize(bytes)} on node ${node}, which has ${roughByteSize(free)} left for views (--memory-max)`;
+    throw new TidelineError('no-room', `a split copies the views of ${topic.name}, and they take ${sizes}`, {
       details: { node, bytes, free },
     });
   }

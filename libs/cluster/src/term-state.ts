@@ -5,9 +5,6 @@ import { CopyLags } from './regions.js';
 import { Reports } from './reports.js';
 import { SettledState } from './settled-state.js';
 
-/** A node that is up sends its next beat within this time. */
-export const NEXT_BEAT_MS = 2_500;
-
 /** State that the leader of group 0 keeps for one term. The next leader begins anew. */
 export class TermState {
   readonly reports: Reports;
@@ -19,7 +16,7 @@ export class TermState {
 
   constructor(
     readonly term: number,
-    private readonly clock: Pick<Clock, 'monotonicMs'>,
+    clock: Pick<Clock, 'monotonicMs'>,
   ) {
     this.settled = new SettledState(clock);
     this.reports = new Reports(clock);
@@ -27,7 +24,6 @@ export class TermState {
 
   /** Whether the node's first beat to this leader is outstanding and may still arrive. */
   awaits({ directory, state }: NodeRecord): boolean {
-    const silentMs = this.clock.monotonicMs() - this.reports.silentSinceMs(directory);
-    return silentMs < NEXT_BEAT_MS && state !== 'gone' && this.reports.beatOf(directory) === null;
+    return !this.reports.isSilent(directory) && state !== 'gone' && this.reports.beatOf(directory) === null;
   }
 }

@@ -1,8 +1,11 @@
 import { NO_OFFSET, toTidelineError, type NodeId, type Offset, type Scheduler, type TidelineError } from '#kernel';
-import type { Beat, BeatAnswer, LogCopy, SplitObstacle, ViewReport } from '#wire';
+import type { Beat, BeatAnswer, LogCopy, NodeProblem, SplitObstacle, ViewReport } from '#wire';
 import type { ControllerCalls } from './cluster-admin.js';
 
 export const BEAT_EVERY_MS = 1_000;
+/** A beat has at most so many problems, with details of at most so many characters. */
+const PROBLEMS_MAX = 100;
+const DETAIL_CHARS_MAX = 1000;
 
 /** The facts about a node that do not change while it runs. */
 export type NodeIdentity = Pick<
@@ -34,7 +37,6 @@ export interface BeatsOptions {
   readonly room: (viewBytes: number) => Pick<Beat, 'disk' | 'memory'>;
   readonly logs?: LogCopies;
   readonly clocks?: ClockReport;
-  readonly otherClusters?: { readonly problems: readonly string[] };
   /** Called when the cluster no longer accepts this node. */
   readonly onRefused?: (error: TidelineError) => void;
 }
@@ -43,6 +45,10 @@ export interface BeatsOptions {
 export class Beats {
   /** Set by the host of the views of this process, if there is one. */
   views: ViewCopies | null = null;
+  /** The parts of the process that know of problems. */
+  readonly problemSources = new Set<() => readonly NodeProblem[]>();
+  /** Null until the first beat is answered. */
+  lastAnswer: BeatAnswer | null = null;
   private readonly listeners = new Set<(answer: BeatAnswer) => void>();
   private cancelNext: () => void = () => undefined;
   private waiting = false;
@@ -51,6 +57,11 @@ export class Beats {
 
   get node(): NodeId {
     return this.options.identity.node;
+  }
+
+  /** Whether the node has this problem while enough others do not, so that those serve better. */
+  isAloneWith(code: string): boolean {
+    return this.lastAnswer?.ownProblems?.includes(code) === true;
   }
 
   start(): void {
@@ -74,7 +85,9 @@ export class Beats {
     this.waiting = true;
     const answered = (answer: BeatAnswer | null): void => {
       this.waiting = false;
-      if (answer !== null) for (const listener of this.listeners) listener(answer);
+      if (answer === null) return;
+      this.lastAnswer = answer;
+      for (const listener of this.listeners) listener(answer);
     };
     // A lost beat is not retried, because the next one follows.
     this.options.controller.beat(this.report()).then(answered, (thrown: unknown) => {
@@ -93,10 +106,13 @@ export class Beats {
     const metadataOffset = logs?.metadataOffset ?? NO_OFFSET;
     const splitObstacles = this.views?.splitObstacles?.() ?? [];
     const { viewBytesMax } = this.views ?? {};
-    const otherClusters = this.options.otherClusters?.problems ?? [];
+    const problems = [...this.problemSources]
+      .flatMap((source) => source())
+      .slice(0, PROBLEMS_MAX)
+      .map((problem) => ({ ...problem, detail: problem.detail.slice(0, DETAIL_CHARS_MAX) }));
     return {
       ...identity,
-      ...(otherClusters.length > 0 && { otherClusters }),
+      problems,
       ...room(viewBytes),
       ...(viewBytesMax !== undefined && { viewBytesMax }),
       ...(splitObstacles.length > 0 && { splitObstacles }),

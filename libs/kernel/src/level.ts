@@ -71,8 +71,8 @@ export const LEVEL_OF = {
   placedReads: 6,
   /** 0.4.0: the record of the last complete backup, and its time in the cluster's status. */
   lastBackup: 6,
-  /** 0.4.0: beats report the nodes of other clusters that `--join` connects with this one. */
-  otherClusters: 6,
+  /** 0.4.0: beats report a node's problems and what its views lack. Their answers tell which problems the node has alone, and of a takeover. */
+  nodeProblems: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

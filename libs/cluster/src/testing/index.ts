@@ -1,8 +1,10 @@
-import { NO_NODE, NO_OFFSET, THIS_PROGRAM, asNodeId } from '#kernel';
-import type { Beat } from '#wire';
+import { NO_NODE, NO_OFFSET, THIS_PROGRAM, asGroupId, asLogTime, asNodeId, asOffset, asTerm } from '#kernel';
+import { encodeBatch, stampBatch, type Beat, type LogCopy, type ViewCopy } from '#wire';
 import type { ClusterMachine, ReplicaCluster } from '../../../replica/src/testing/index.js';
 import type { MetadataParts } from '../hosted-copies.js';
 import { MetadataFollower } from '../metadata-follower.js';
+import type { ClusterMetadata } from '../metadata.js';
+import { recordOf } from '../records.js';
 import { MetadataLeader, type MetadataLeaderOptions } from '../metadata-leader.js';
 
 const ROOM = { free: 900 * 1024 ** 3, size: 1000 * 1024 ** 3 };
@@ -24,6 +26,40 @@ export const beatOf = (node: number, overrides: Partial<Beat> = {}): Beat => ({
   metadataOffset: NO_OFFSET,
   ...overrides,
 });
+
+/** A view that serves and has a snapshot, unless `overrides` says otherwise. */
+export const viewCopyOf = (group: number, overrides: Partial<ViewCopy> = {}): ViewCopy => ({
+  group: asGroupId(group),
+  state: 'ready',
+  offset: asOffset(100),
+  snapshotOffsets: [asOffset(100)],
+  bytes: 0,
+  ...overrides,
+});
+
+/** A node's first copy of a log with a hundred records, unless `overrides` says otherwise. */
+export const logCopyOf = (group: number, node: number, overrides: Partial<LogCopy> = {}): LogCopy => ({
+  group: asGroupId(group),
+  name: asNodeId(node),
+  state: 'ready',
+  logStartOffset: asOffset(1),
+  endOffset: asOffset(100),
+  bytes: 0,
+  leads: null,
+  orphaned: null,
+  ...overrides,
+});
+
+/** Applies records, given by key, as one committed batch. */
+export const applyRecords = (metadata: ClusterMetadata, values: Readonly<Record<string, object>>): void => {
+  const batch = encodeBatch(
+    Object.entries(values).map(([key, value]) => recordOf(key, value)),
+    { createTime: 0 },
+  );
+  const firstOffset = asOffset(metadata.offset + 1);
+  stampBatch(batch, { firstOffset, term: asTerm(1), logTime: asLogTime(1), group: asGroupId(0) });
+  metadata.apply(batch);
+};
 
 const fail = (error: Error): void => {
   throw error;

@@ -112,6 +112,10 @@ export class MemoryController implements ControllerCalls {
     wishes.set(node, wish);
   }
 
+  async mayStop(): ReturnType<ControllerCalls['mayStop']> {
+    throw new TidelineError('unsupported-version', 'these nodes cannot be stopped');
+  }
+
   async join(): Promise<Admission> {
     throw new TidelineError('bad-request', 'the nodes of this cluster are fixed');
   }

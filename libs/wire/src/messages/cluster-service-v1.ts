@@ -80,11 +80,15 @@ const viewFigures = message({
 
 /**
  * `sharedPercent` is present while the topic grows: how much of the view is copied into the shares of the new partitions. `isConverted` is
- * present if the newest snapshot can stand in for the log of a compacted topic.
+ * present if the newest snapshot can stand in for the log of a compacted topic. `lacks` is `source` if the last attempt to build the view
+ * found neither its log nor a snapshot, and `archive` if the archive is incomplete.
  */
 const viewCopy = joined(
   joined(viewFigures, optionalField(LEVEL_OF.splits, 'sharedPercent', varint)),
-  optionalField(LEVEL_OF.compaction, 'isConverted', bool),
+  joined(
+    optionalField(LEVEL_OF.compaction, 'isConverted', bool),
+    optionalField(LEVEL_OF.nodeProblems, 'lacks', choice('source', 'archive')),
+  ),
 );
 export type ViewCopy = Decoded<typeof viewCopy>;
 
@@ -120,11 +124,15 @@ const nodeLimits = joined(
   optionalField(LEVEL_OF.nodeLimits, 'filesMax', u64),
 );
 
+/** A fault that only the node itself can see. `view` is empty unless it concerns one view. */
+const nodeProblem = message({ code: text, view: text, detail: text });
+export type NodeProblem = Decoded<typeof nodeProblem>;
+
 const beat = joined(
   joined(nodeReport, nodeLimits),
   joined(
     optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
-    optionalField(LEVEL_OF.otherClusters, 'otherClusters', list(text)),
+    optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)),
   ),
 );
 export type Beat = Decoded<typeof beat>;
@@ -133,13 +141,25 @@ export type Beat = Decoded<typeof beat>;
 const nodeState = choice('up', 'away', 'draining', 'gone');
 export type NodeState = Decoded<typeof nodeState>;
 
-const beatAnswer = message({
+const clusterReport = message({
   nodes: list(message({ id: nodeId, state: nodeState })),
   /** `neededFrom`: everything before this offset may be trimmed. */
   logs: list(message({ group: groupId, leader: nodeId, term, neededFrom: offset })),
   /** Rate limit for moving copies into one node, bytes per second. */
   moveRateBytes: u64,
 });
+
+/**
+ * `ownProblems` are the codes of those problems of the node that at most half of the nodes of its kind have. `takeover` says what the node
+ * has yet to get from an earlier member at its address.
+ */
+const beatAnswer = joined(
+  clusterReport,
+  joined(
+    optionalField(LEVEL_OF.nodeProblems, 'ownProblems', list(text)),
+    optionalField(LEVEL_OF.nodeProblems, 'takeover', text),
+  ),
+);
 export type BeatAnswer = Decoded<typeof beatAnswer>;
 
 const nodeStatus = message({
@@ -256,6 +276,10 @@ const userChange = message({
 });
 export type UserChange = Decoded<typeof userChange>;
 
+/** `reasons` forbid a node's stop for now. `unavailable` is what stops with the node however long one waits, since no other node has it. */
+const stopVerdict = message({ reasons: list(text), unavailable: list(text) });
+export type StopVerdict = Decoded<typeof stopVerdict>;
+
 export const clusterServiceV1 = {
   beat: requestCall(0x0501, beat, beatAnswer),
   status: requestCall(0x0502, nothing, clusterStatus),
@@ -270,6 +294,8 @@ export const clusterServiceV1 = {
   ),
   /** Declares these nodes lost with their region. They become `gone`, and the other regions continue without them. */
   giveUp: requestCall(0x0512, message({ nodes: list(nodeId), home: text }), nothing),
+  /** Whether the others would go on without this node, by beats that arrive after the call. */
+  mayStop: requestCall(0x0513, message({ node: nodeId }), stopVerdict),
   /** Describes the cluster with its current topics. */
   describe: requestCall(0x0504, nothing, clusterDescription),
   /** Returns once the topic is committed. Its partitions may have no leaders yet. */

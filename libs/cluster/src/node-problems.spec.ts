@@ -1,0 +1,28 @@
+import { expect, test } from '@jest/globals';
+import type { Beat } from '#wire';
+import { ownProblemsOf, reportedProblems } from './node-problems.js';
+import { beatOf, logCopyOf } from './testing/index.js';
+
+const beatsOf = (...nodes: Partial<Beat>[]) =>
+  new Map(nodes.map((each, i) => beatOf(i + 1, each)).map((beat) => [beat.node, beat]));
+const FULL = { logs: [logCopyOf(1, 1, { state: 'full' })] };
+
+test.each<[string, Partial<Beat>[], string[]]>([
+  ['one of three', [FULL, {}, {}], ['disk-full']],
+  ['two of three', [FULL, FULL, {}], []],
+  ['the only node', [FULL], []],
+  ['the only node with logs', [FULL, { holds: ['views'] }, { holds: ['views'] }], []],
+])('the own problems of a full node that is %s', (_what, nodes, own) => {
+  const beats = beatsOf(...nodes);
+  expect(ownProblemsOf([...beats.values()][0], beats)).toEqual(own);
+});
+
+test('a problem of one view is named once for all nodes', () => {
+  const halted = (view: string, offset: number) => ({ code: 'view-halted', view, detail: `${view} at ${offset}` });
+  expect(
+    reportedProblems(beatsOf({ problems: [halted('a', 1)] }, { problems: [halted('a', 2), halted('b', 3)] })),
+  ).toEqual([
+    { code: 'view-halted', detail: 'nodes 1, 2: a at 1' },
+    { code: 'view-halted', detail: 'node 2: b at 3' },
+  ]);
+});

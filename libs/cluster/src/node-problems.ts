@@ -1,0 +1,31 @@
+import type { NodeId } from '#kernel';
+import type { Beat, ClusterStatus } from '#wire';
+
+/* The problems that nodes report of themselves: which ones a node has alone, and how the status names them. Pure. */
+
+const codesOf = ({ problems = [], logs }: Beat): Set<string> =>
+  new Set([...problems.map(({ code }) => code), ...(logs.some(({ state }) => state === 'full') ? ['disk-full'] : [])]);
+
+/** Returns the codes of the node's problems that at most half of the nodes of its kind have. Only these may take it out of service. */
+export const ownProblemsOf = (beat: Beat, beats: ReadonlyMap<NodeId, Beat>): string[] => {
+  const codes = [...codesOf(beat)];
+  if (codes.length === 0) return [];
+  const alike = [...beats.values()].filter(({ holds }) => String(holds) === String(beat.holds)).map(codesOf);
+  return codes.filter((code) => alike.filter((each) => each.has(code)).length * 2 <= alike.length);
+};
+
+/** One problem for all nodes that report the same code for the same view, in the words of the first. */
+export const reportedProblems = (beats: ReadonlyMap<NodeId, Beat>): ClusterStatus['problems'] => {
+  const found = new Map<string, { readonly code: string; readonly detail: string; readonly nodes: Set<NodeId> }>();
+  for (const [id, { problems = [] }] of [...beats].toSorted(([a], [b]) => a - b)) {
+    for (const { code, view, detail } of problems) {
+      const key = view === '' ? `${code} ${detail}` : `${code}/${view}`;
+      if (!found.has(key)) found.set(key, { code, detail, nodes: new Set() });
+      found.get(key)!.nodes.add(id);
+    }
+  }
+  return [...found.values()].map(({ code, detail, nodes }) => ({
+    code,
+    detail: `${nodes.size === 1 ? 'node' : 'nodes'} ${[...nodes].join(', ')}: ${detail}`,
+  }));
+};
