@@ -9,7 +9,8 @@
 x-tideline: &tideline # Only log-1 builds the image, because several builds of one tag collide.
   image: tideline
   pull_policy: never
-  restart: unless-stopped
+  # A node that was removed from the cluster ends with 0, and stays stopped.
+  restart: on-failure
   # Longer than TIDELINE_SHUTDOWN_TIMEOUT_MS, so that a stop is a clean one.
   stop_grace_period: 15s
 

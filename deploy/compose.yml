@@ -14,7 +14,8 @@ x-image: &image
 
 x-node: &node
   <<: *image
-  restart: unless-stopped
+  # A node that was removed from the cluster ends with 0, and stays stopped.
+  restart: on-failure
   # Longer than TIDELINE_SHUTDOWN_TIMEOUT_MS, so that a stop is a clean one.
   stop_grace_period: 15s
 

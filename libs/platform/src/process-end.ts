@@ -1,6 +1,6 @@
 /**
  * Ends the process: on a signal, when it cannot start, or when it cannot safely continue. Exit codes:
- * 0 stopped as asked · 1 failed · 2 options · 128 + n ended at once by the second signal n.
+ * 0 stopped as asked, or removed from its cluster · 1 failed · 2 options · 128 + n ended at once by the second signal n.
  */
 import { isTidelineError, systemScheduler, type Scheduler } from '#kernel';
 
@@ -82,7 +82,15 @@ export function fatal(error: unknown, port: ProcessPort = process as ProcessPort
 /** Ends the process with the error's message, because it may not run here, as when the cluster refuses this node. */
 export function exitRejected(error: Error, port: ProcessPort = process as ProcessPort): void {
   port.stderr.write(startupMessage(error));
-  port.exit(1);
+  port.exit(exitCodeOf(error));
+}
+
+/** A removed node has done what was asked of it, and supervisors must not start it again. An outdated program names a `level` too. */
+function exitCodeOf(error: unknown): number {
+  if (isTidelineError(error, 'bad-option')) return 2;
+  return isTidelineError(error, 'directory-foreign') && 'removed' in error.details && !('level' in error.details)
+    ? 0
+    : 1;
 }
 
 /** An uncaught error leaves work half done, so the process exits and leaves the restart to its supervisor. */
@@ -103,7 +111,7 @@ export async function runMain(main: () => Promise<void>, port: ProcessPort = pro
     await main();
   } catch (error) {
     port.stderr.write(startupMessage(error));
-    port.exit(isTidelineError(error, 'bad-option') ? 2 : 1);
+    port.exit(exitCodeOf(error));
   }
 }
 
