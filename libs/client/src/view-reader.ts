@@ -89,7 +89,8 @@ export class ViewReader {
         partitions,
         keys,
         bytesMax: JOINT_ANSWER_BYTES_MAX,
-        ...this.readOf(view, { consistency }, target, timeoutMs),
+        // The offsets of a projection belong to whichever topic it has now.
+        ...this.readOf(view, { consistency }, this.router.topicIfKnown(view) ? target : null, timeoutMs),
       }),
       target,
       { kind: consistency },
