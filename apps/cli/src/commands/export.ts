@@ -1,5 +1,6 @@
 import { open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { DATA_TYPE_HEADER, ViewExportReader, withoutCondition, type LogRecord } from '#client';
+import { TidelineError } from '#kernel';
 import { Option, type Command } from 'commander';
 import { UsageError } from '../exit-code.js';
 import { RECORD_TABLE_HEAD, recordRow } from '../import/record-table.js';
@@ -7,6 +8,9 @@ import { recordLine } from '../output.js';
 import { startProgress, type Progress } from '../progress.js';
 import { askRest } from '../rest.js';
 import { withClient } from '../session.js';
+
+/** How long a fetch waits for a replica that lacks records which the leader has. */
+const LAGGING_REPLICA_MS = 30_000;
 
 interface ExportOptions {
   readonly log?: boolean;
@@ -81,7 +85,12 @@ const exportLog = (
         const { partition } = partitions[i];
         // Retention may remove the first records before they are read, so the fetch starts at 0, the current start of the log.
         for (let from = 0; from <= lastOffset;) {
-          const page = await client.fetch(topic, { partition, from });
+          const page = await client.fetch(topic, { partition, from, maxWaitMs: LAGGING_REPLICA_MS });
+          if (page.nextOffset <= from)
+            throw new TidelineError(
+              'timeout',
+              `${topic}/${partition} has no records from offset ${from} on, although it ends at ${lastOffset}`,
+            );
           const records = page.records.filter(({ offset }) => offset <= lastOffset).map(withoutCondition);
           if (compact && records.some(isIncomplete))
             throw new UsageError(

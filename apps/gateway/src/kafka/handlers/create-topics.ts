@@ -107,9 +107,11 @@ const createWithin = async (
         return await Promise.race([topics.create(user, name, settings, configs), timeout, ...sooner]);
       } catch (error) {
         const failure = toTidelineError(error);
-        // Both codes come only after an attempt has waited its whole time, so the next attempt needs no pause.
         if ((failure.code !== 'timeout' && failure.code !== 'no-leader') || isRegionUnreachable(failure)) throw error;
-        if (!isOver) continue;
+        if (!isOver) {
+          await pause(time.scheduler, RECORDED_POLL_MS);
+          continue;
+        }
         if ((await topics.describe(user)).topics.some((topic) => topic.name === name)) return;
         throw error;
       }
