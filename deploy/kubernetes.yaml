@@ -55,8 +55,8 @@ spec:
       # Kubernetes would set variables such as TIDELINE_PORT, which a node takes for options.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # Longer than TIDELINE_SHUTDOWN_TIMEOUT_MS, so that a stop is a clean one.
-      terminationGracePeriodSeconds: 30
+      # Longer than the wait of preStop and TIDELINE_SHUTDOWN_TIMEOUT_MS together, so that a stop is a clean one.
+      terminationGracePeriodSeconds: 330
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }
       topologySpreadConstraints:
         - maxSkew: 1
@@ -87,6 +87,11 @@ spec:
             - { name: TIDELINE_TOPICS, value: default }
             # Set it to /views once the ConfigMap tideline-views exists.
             - { name: TIDELINE_VIEWS, value: '' }
+            # For the command line in this container: in preStop, and with kubectl exec.
+            - { name: TIDELINE_ADDRESS, value: '$(POD).$(DOMAIN):7401' }
+            - { name: TIDELINE_TLS, value: 'true' }
+            - { name: TIDELINE_USER, value: admin }
+            - { name: NODE_EXTRA_CA_CERTS, value: /secrets/node.pem }
           resources:
             requests: { cpu: '1', memory: 2Gi }
             limits: { memory: 2Gi }
@@ -104,6 +109,14 @@ spec:
             httpGet: { scheme: HTTPS, port: 7400, path: /readyz }
             periodSeconds: 5
             timeoutSeconds: 3
+          # A pod stops once the others would go on without it, or after five minutes.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - TIDELINE_PASSWORD=`head -n 1 "$TIDELINE_ADMIN_PASSWORD_FILE"` tideline cluster may-stop --wait 5m
           volumeMounts:
             - { name: data, mountPath: /var/lib/tideline }
             - { name: secrets, mountPath: /secrets, readOnly: true }

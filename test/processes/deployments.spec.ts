@@ -33,6 +33,8 @@ interface Deployment {
   readonly nodes: readonly Container[];
   readonly probes: readonly { readonly scheme: string; readonly port: number; readonly path: string }[];
   readonly credentials?: Partial<TidelineClientOptions>;
+  /** What the engine runs in a node's container before it stops it. */
+  readonly preStop?: readonly string[];
   readonly backup: readonly Job[];
   readonly restore: Job;
 }
@@ -149,7 +151,7 @@ class Engine {
 
   async run(job: Job): Promise<void> {
     const addresses = job.variables['TIDELINE_ADDRESS']?.replaceAll(
-      /([\w-]+):(\d+)/g,
+      /([\w.-]+):(\d+)/g,
       (_all, host: string, port: string) => this.addressOf(host, Number(port)),
     );
     expect(await this.spawn(job.command.join(' '), job, addresses ? { TIDELINE_ADDRESS: addresses } : {}).ended).toBe(
@@ -164,7 +166,7 @@ class Engine {
 }
 
 /** Starts the nodes, checks that views work before and after one stops, takes a backup without that node, and restores it. */
-const tryDeployment = async ({ nodes, probes, credentials, backup, restore }: Deployment): Promise<void> => {
+const tryDeployment = async ({ nodes, probes, credentials, preStop, backup, restore }: Deployment): Promise<void> => {
   const { basePort, release } = await reservePorts(nodes.length);
   cleanUps.push(release);
   const engine = new Engine(nodes, basePort);
@@ -181,6 +183,7 @@ const tryDeployment = async ({ nodes, probes, credentials, backup, restore }: De
   };
   const [children, client] = await start();
   await client.set('default', 'k', '1');
+  if (preStop) await engine.run({ ...nodes[0], command: preStop });
   expect(await children[0].stop()).toBe(0);
   await client.set('default', 'k', '2');
   expect(await client.view('writes').get('k')).toBe(2);
@@ -311,6 +314,7 @@ onLinux(
       nodes,
       probes: ['startupProbe', 'livenessProbe', 'readinessProbe'].map((name) => container[name].httpGet),
       credentials: { tls: { ca }, user: 'admin', password: PASSWORD },
+      preStop: container.lifecycle.preStop.exec.command,
       backup: [containerOfPod('backup', resourceOf('CronJob').spec.jobTemplate.spec.template.spec)],
       restore: containerOfPod('restore', resourceOf('Job').spec.template.spec),
     });

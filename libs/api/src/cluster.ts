@@ -69,6 +69,17 @@ export interface Cluster {
   readonly events: readonly { readonly at: string; readonly code: string; readonly detail: string }[];
 }
 
+/** Whether the cluster would go on without a node. */
+export interface StopVerdict {
+  /** Null for a separate gateway, which is no member. */
+  readonly node: number | null;
+  readonly mayStop: boolean;
+  /** Why the node should not stop yet. */
+  readonly reasons: readonly string[];
+  /** What only this node has, and is unavailable while it is stopped. */
+  readonly unavailable: readonly string[];
+}
+
 /** The plan or the result of a recovery from a lost region. */
 export interface Recovery {
   readonly home: string;

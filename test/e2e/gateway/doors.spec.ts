@@ -71,6 +71,7 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
   'DELETE /v1/groups/:group': { needs: READ, path: '/v1/groups/default' },
   'GET /v1/history': 'monitor',
   'GET /v1/cluster': 'monitor',
+  'GET /v1/cluster/members/:node/may-stop': { needs: 'monitor', path: '/v1/cluster/members/self/may-stop' },
   'GET /v1/cluster/join-secret': MANAGE,
   'PATCH /v1/cluster': { needs: MANAGE, body: { replaceAfterMs: 1000 } },
   'PUT /v1/cluster/members/:node': { needs: MANAGE, body: { state: 'up' } },

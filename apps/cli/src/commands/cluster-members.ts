@@ -14,7 +14,7 @@ const SHOWN_MAX = 4;
 /** A move of copies that makes no progress for so long is reported as stuck. */
 const STUCK_MS = 30_000;
 
-const nodeOf = (text: string): number => {
+export const nodeOf = (text: string): number => {
   if (/^[1-9]\d{0,4}$/.test(text)) return Number(text);
   throw new UsageError(`${text}: the id of a node, as in tideline cluster status`);
 };
@@ -27,7 +27,9 @@ const follow = async (command: Command, node: number, isDone: (cluster: Cluster,
   for (;;) {
     const cluster = await restJson<Cluster>(command, 'GET', '/v1/cluster');
     const partitions = cluster.topics.flatMap((topic) => topic.partitions);
-    const copies = partitions.filter(({ replicas, hosts }) => [...replicas, ...hosts].includes(node)).length;
+    const served = partitions.filter(({ replicas, hosts }) => [...replicas, ...hosts].includes(node)).length;
+    // Only the moves tell of system topics, and of projections whose topics have no view.
+    const copies = Math.max(served, cluster.moves.filter(({ from }) => from === node).length);
     if (isDone(cluster, copies)) return;
     const left = `${copies} ${copies === 1 ? 'replica' : 'replicas'} left, ${cluster.moves.length} on their way`;
     const nowMs = performance.now();
@@ -36,7 +38,8 @@ const follow = async (command: Command, node: number, isDone: (cluster: Cluster,
       process.stderr.write(`node ${node}: ${left}${percent.length > 0 ? ` (${percent.join(', ')})` : ''}\n`);
       shownAtMs = nowMs;
     }
-    if (left !== shown || cluster.moves.length > 0) movedAtMs = nowMs;
+    const isHeld = cluster.problems.some(({ code }) => code === 'move-held');
+    if (left !== shown || (cluster.moves.length > 0 && !isHeld)) movedAtMs = nowMs;
     shown = left;
     if (nowMs - movedAtMs > STUCK_MS) {
       const problems = cluster.problems.map(({ detail }) => detail).join('\n');

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import type { Cluster, ClusterNode } from '#api';
 import { UsageError } from '../exit-code.js';
 import { registerMemberCommands } from './cluster-members.js';
+import { registerMayStopCommand } from './may-stop.js';
 import { countText, printObject, printRows, sizeText } from '../output.js';
 import { restJson } from '../rest.js';
 import { asWrite, durationOption, formatOf, sizeOption } from '../session.js';
@@ -28,6 +29,7 @@ const backupText = (at: string | null): string =>
 
 const rowOf = ({ id, region, zone, state, since, leads, copies, ...node }: NodeStatus): object => ({
   node: id,
+  address: node.addresses['http'] ?? null,
   version: node.version ?? '0.1.0',
   region,
   zone,
@@ -108,6 +110,7 @@ export const registerClusterCommands = (program: Command): void => {
       for (const { detail } of status.problems) console.log(detail);
     });
 
+  registerMayStopCommand(cluster);
   registerMemberCommands(cluster);
 
   cluster

@@ -1,11 +1,11 @@
 import { Type } from 'typebox';
-import type { Cluster, Recovery } from '#api';
+import type { Cluster, Recovery, StopVerdict } from '#api';
 import { isCutOff, type ClusterAdmin, type ClusterDescription } from '#command-log';
-import { FIRST_PROGRAM, TidelineError, asNodeId, isReservedName, toTidelineError } from '#kernel';
+import { FIRST_PROGRAM, TidelineError, asNodeId, isReservedName, toTidelineError, type NodeId } from '#kernel';
 import { checkPartition } from '#view-reads';
 import type { ClusterStatus } from '#wire';
 import type { User } from '../access/user.js';
-import { array, integer, json, object, ref, string } from '../json/answer-schemas.js';
+import { array, boolean, integer, json, orNull, object, ref, string } from '../json/answer-schemas.js';
 import { parameters, text as textParameter, wholeNumber } from '../json/request-schema.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { operation, type Answer } from './operation.js';
@@ -15,7 +15,7 @@ const described = { 200: json('The cluster', ref('Cluster')) };
 const recorded = { 202: json('Accepted; GET /v1/cluster shows the progress', ref('Cluster')) };
 
 /** Operations that describe the cluster and manage its nodes. */
-export const clusterOperations = ({ administration, topics }: GatewayServices) => {
+export const clusterOperations = ({ administration, topics, ownNode }: GatewayServices) => {
   const describe = async (user: User): Promise<Answer> => {
     const cluster = administration.cluster(user, 'monitor');
     const [status, more] = await Promise.all([statusOf(cluster), administration.projectionProblems()]);
@@ -23,9 +23,7 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
   };
   const change = async (user: User, text: string, wish: 'stay' | 'drain' | 'remove' | 'replace'): Promise<Answer> => {
     const { controller } = administration.cluster(user, 'admin');
-    if (!/^[1-9]\d{0,4}$/.test(text))
-      throw new TidelineError('not-a-member', `a node is a number, not ${text.slice(0, 80)}`);
-    await controller.changeNode({ node: asNodeId(Number(text)), wish });
+    await controller.changeNode({ node: nodeOf(text), wish });
     return describe(user);
   };
   return [
@@ -67,6 +65,21 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
         ),
       },
       run: (_asked, { user }) => ({ json: { secret: administration.joinSecret(user) }, isSecret: true }),
+    }),
+    operation({
+      id: 'mayStopNode',
+      route: 'GET /v1/cluster/members/:node/may-stop',
+      summary:
+        'Tells whether every partition would keep a majority and every view a host if this node (or `self`) stopped now',
+      answers: {
+        200: json(
+          'The verdict, the reasons against a stop, and what only this node has',
+          object({ node: orNull(integer), mayStop: boolean, reasons: array(string), unavailable: array(string) }),
+        ),
+      },
+      run: async ({ node: text }, { user }) => ({
+        json: await verdictOf(administration.cluster(user, 'monitor'), text === 'self' ? ownNode : nodeOf(text)),
+      }),
     }),
     operation({
       id: 'drainNode',
@@ -135,6 +148,27 @@ export const clusterOperations = ({ administration, topics }: GatewayServices) =
       },
     }),
   ];
+};
+
+const nodeOf = (text: string): NodeId => {
+  if (/^[1-9]\d{0,4}$/.test(text)) return asNodeId(Number(text));
+  throw new TidelineError('not-a-member', `a node is a number, not ${text.slice(0, 80)}`);
+};
+
+/** Errors: `not-a-member` · `unsupported-version` while a node of 0.3.0 or earlier leads the metadata */
+const verdictOf = async ({ controller }: ClusterAdmin, node: NodeId | null): Promise<StopVerdict> => {
+  if (node === null) return { node, mayStop: true, reasons: [], unavailable: [] };
+  const { reasons, unavailable } = await controller.mayStop({ node }).catch((thrown: unknown) => {
+    const error = toTidelineError(thrown);
+    if (error.code === 'unsupported-version')
+      throw new TidelineError(
+        error.code,
+        'the node that leads the metadata runs a release before 0.4.0: tideline cluster may-stop answers meanwhile',
+      );
+    if (!error.retriable) throw error;
+    return { reasons: [`the leader of the metadata does not answer: ${error.message}`], unavailable: [] };
+  });
+  return { node, mayStop: reasons.length === 0, reasons, unavailable };
 };
 
 /** Returns the cluster's status from the leader of group 0, or from the connected node's own knowledge if there is no leader. */
