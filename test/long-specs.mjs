@@ -2,6 +2,7 @@
 export const LONG_SPECS = [
   'test/bench/bench.',
   'test/chaos/chaos.',
+  'test/e2e/backup/unsaved-partitions.',
   'test/e2e/console/',
   'test/e2e/grpc/clients.',
   'test/e2e/kafka/clients.',

@@ -64,7 +64,7 @@ tests:
     input_series:
       - { series: 'tideline_cluster_problems{job="t", instance="a", code="copy-missing"}', values: '1x10' }
       - { series: 'tideline_cluster_problems{job="t", instance="b", code="copy-missing"}', values: '_x10 1x20' }
-      - { series: 'tideline_cluster_problems{job="t", instance="b", code="view-halted"}', values: '2x30' }
+      - { series: 'tideline_cluster_problems{job="t", instance="b", code="log-held"}', values: '2x30' }
       - { series: 'tideline_cluster_problems{job="t", instance="b", code="disk-full"}', values: '1x30' }
     promql_expr_test:
       - expr: 'ALERTS{alertstate="firing", alertname!="TidelineUnreachable"}'
@@ -75,7 +75,7 @@ tests:
               value: 1,
             }
           - {
-              labels: 'ALERTS{alertname="TidelineProblem", alertstate="firing", code="view-halted", job="t", severity="warning"}',
+              labels: 'ALERTS{alertname="TidelineProblem", alertstate="firing", code="log-held", job="t", severity="warning"}',
               value: 1,
             }
           - {
@@ -194,3 +194,33 @@ tests:
             exp_annotations:
               summary: The cluster has no complete backup
               description: 'Run `tideline backup`. A restored cluster needs a new folder.'
+
+  - name: a view that has halted on all nodes is one alert, and so is their database
+    interval: 1m
+    input_series:
+      - {
+          series: 'tideline_view_problems{job="tideline", instance="a", view="totals", code="view-halted"}',
+          values: 1x20,
+        }
+      - {
+          series: 'tideline_view_problems{job="tideline", instance="b", view="totals", code="view-halted"}',
+          values: 1x20,
+        }
+      - { series: 'tideline_cluster_problems{job="tideline", instance="a", code="view-halted"}', values: 1x20 }
+      - { series: 'tideline_cluster_problems{job="tideline", instance="a", code="catalog-down"}', values: 1x20 }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: TidelineViewStopped
+        exp_alerts:
+          - exp_labels: { severity: critical, job: tideline, view: totals, code: view-halted }
+            exp_annotations:
+              summary: View totals does not answer as it should (view-halted)
+              description: 'The nodes stay ready for their other views. `tideline cluster status` says why.'
+      - eval_time: 3m
+        alertname: TidelineDatabaseDown
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tideline }
+            exp_annotations:
+              summary: The database of the archive does not answer, so expired entries wait in memory
+      - eval_time: 20m
+        alertname: TidelineProblem

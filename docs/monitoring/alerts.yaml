@@ -26,7 +26,7 @@ groups:
           description: '`tideline cluster status` lists the affected nodes and partitions, and how to fix them.'
 
       - alert: TidelineProblem
-        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*"}) > 0
+        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(halted|rejected|stalled|unbuildable)|catalog-down"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -46,6 +46,21 @@ groups:
         annotations:
           summary: A disk is full, so its node cannot store new records
           description: '`tideline cluster status` shows the command that frees the most space.'
+
+      - alert: TidelineViewStopped
+        expr: max by (job, view, code) (tideline_view_problems) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'View {{ $labels.view }} does not answer as it should ({{ $labels.code }})'
+          description: 'The nodes stay ready for their other views. `tideline cluster status` says why.'
+
+      - alert: TidelineDatabaseDown
+        expr: max by (job) (tideline_cluster_problems{code="catalog-down"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The database of the archive does not answer, so expired entries wait in memory
 
       - alert: TidelineViewLag
         expr: max by (job, instance, view) (tideline_view_lag_seconds) > 30

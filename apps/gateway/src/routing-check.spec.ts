@@ -5,7 +5,13 @@ import { LEVEL_WAIT_MS_MAX, RoutingCheck } from './routing-check.js';
 
 /** A cluster of three nodes with this program, which has not recorded their level yet. */
 const newCluster = () => {
-  const nodes = [1, 2, 3].map((id) => ({ id, region: '', alive: true, program: THIS_PROGRAM }));
+  const nodes = [1, 2, 3].map((id) => ({
+    id,
+    addresses: { log: `host-${id}` },
+    region: '',
+    alive: true,
+    program: THIS_PROGRAM,
+  }));
   const topics = [{ name: 'default', partitions: [{ partition: 0, leader: 1, term: 1 }] }];
   const described = { node: 1, level: FIRST_PROGRAM.level, nodes, topics };
   const time = { nowMs: 0 };
@@ -40,4 +46,16 @@ test('a node stops waiting for a level that does not rise', () => {
   expect(routing.check().ok).toBe(false);
   time.nowMs += LEVEL_WAIT_MS_MAX;
   expect(routing.check().ok).toBe(true);
+});
+
+test('a partition without a leader makes a running node unready only if that node has lost the majority', () => {
+  const { described, time, routing } = newCluster();
+  described.level = THIS_PROGRAM.level;
+  expect(routing.check().ok).toBe(true);
+  const checkLater = () => (routing.check(), (time.nowMs += 60_000), routing.check());
+  described.topics[0].partitions[0].leader = 0;
+  described.nodes[1].alive = false;
+  expect(checkLater()).toEqual({ ok: false, shared: true, detail: 'no leader of default/0' });
+  described.nodes[2].alive = false;
+  expect(checkLater()).toEqual({ ok: false, detail: 'no leader of default/0' });
 });

@@ -1,9 +1,18 @@
 import 'reflect-metadata';
 import { Inject, Module, type DynamicModule, type OnApplicationShutdown } from '@nestjs/common';
 import { RemoteLogNodeDirectory, RoutingCommandLog, type LogPorts } from '#command-log';
-import { NO_NODE, systemClock, systemRng, systemScheduler } from '#kernel';
+import { NO_NODE, systemClock, systemRng, systemScheduler, type NodeId } from '#kernel';
 import { tcpTransportWith, type Transport } from '#net';
-import { HealthRegistry, formatAddress, portsOf, runServer, type Platform, type TidelineOptions } from '#platform';
+import {
+  FaultJudge,
+  HealthRegistry,
+  formatAddress,
+  portsOf,
+  runServer,
+  type Platform,
+  type TidelineOptions,
+} from '#platform';
+import type { PartitionPlace } from '#views';
 import { GatewayModule } from './gateway.module.js';
 import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
 
@@ -51,6 +60,9 @@ const remoteLog = (options: TidelineOptions, transport: Transport): LogPorts => 
   return new RoutingCommandLog({ directory, rng: systemRng, region, timeoutMs }).ports;
 };
 
+/** A host that has stopped counts as alive for ten seconds. If it still does after this time, the fault is this gateway's. */
+const HOST_GRACE_MS = 15_000;
+
 /** Routes queries to the hosts of views, which the cluster's metadata names. */
 const remoteViews = (
   options: TidelineOptions,
@@ -67,10 +79,19 @@ const remoteViews = (
     region: options.region,
     local: null,
   });
+  const judge = new FaultJudge(systemClock, HOST_GRACE_MS);
   health.register('views', () => {
     const { unreachable } = views;
+    if (unreachable.length === 0) return judge.passed();
+    const { nodes, topics } = cluster!.describe();
+    const alive = nodes.flatMap(({ id, alive: isAlive }) => (isAlive ? [id] : []));
+    const hostsOf = ({ topic, partition }: PartitionPlace): readonly NodeId[] =>
+      topics.find(({ name }) => name === topic)?.partitions[partition]?.hosts ?? [];
     const names = unreachable.slice(0, 5).map(({ topic, partition }) => `${topic}/${partition}`);
-    return unreachable.length === 0 ? { ok: true } : { ok: false, detail: `no host answers for ${names.join(', ')}` };
+    return judge.failed({
+      detail: `no host answers for ${names.join(', ')}`,
+      isOwn: unreachable.some((place) => hostsOf(place).some((id) => alive.includes(id))),
+    });
   });
   return views;
 };

@@ -1,6 +1,7 @@
 import type { CommandLog } from '#command-log';
 import { TidelineError, type Clock } from '#kernel';
-import type { PartitionHealth, ViewStats } from '#views';
+import { lastingRefusal, ownerOfPartials, type PartitionHealth, type ViewStats } from '#views';
+import type { NodeProblem } from '#wire';
 import type { ArchiveCopy } from './archive/archive-copy.js';
 import { derivedGaugesOf, derivedStatsOf } from './derived/derived-reports.js';
 import type { DerivedViews } from './derived/derived-views.js';
@@ -32,7 +33,7 @@ export class HostedViews extends Map<string, HostedView> {
     if (found !== null) return found;
     if (this.log.topics.length === 0) throw new TidelineError('not-ready', 'the views are not known yet');
     const rejection = this.projected.rejectionOf(name);
-    if (rejection !== null) throw new TidelineError('not-ready', `view ${name} is not hosted: ${rejection}`);
+    if (rejection !== null) throw lastingRefusal(`view ${name} is not hosted: ${rejection}`);
     throw new TidelineError('unknown-view', `no view named ${JSON.stringify(name)}`, { details: { view: name } });
   }
 
@@ -52,6 +53,7 @@ export class HostedViews extends Map<string, HostedView> {
       throw new TidelineError('not-ready', `view ${name}, partition ${partition} is on other nodes`);
     }
     const problem = start.health?.problem;
+    if (start.lacksSource) throw lastingRefusal(problem!);
     throw new TidelineError('not-ready', problem ?? `view ${name}, partition ${partition} is being restored`);
   }
 
@@ -86,7 +88,7 @@ export class HostedViews extends Map<string, HostedView> {
     return this.starts.filter(({ copy }) => copy?.isComplete === false).map(({ copy }) => copy!);
   }
 
-  /** Largest number of committed records a view is behind by; null before all are open. */
+  /** Largest number of committed records a view is behind by, unless it has halted; null before all are open. */
   get lagRecords(): number | null {
     if (this.size === 0) return null;
     let lag = 0;
@@ -95,10 +97,26 @@ export class HostedViews extends Map<string, HostedView> {
       for (const { served: hosted, isMovingHere } of view.starts.values()) {
         if (isMovingHere) continue;
         if (hosted === null) return null;
-        lag = Math.max(lag, hosted.backlog.commitOffset - hosted.view.offset);
+        if (hosted.haltedError === null) lag = Math.max(lag, hosted.backlog.commitOffset - hosted.view.offset);
       }
     }
     return lag;
+  }
+
+  /** A number that changes while any view is loaded or catches up. */
+  get progress(): number {
+    return this.starts.reduce((sum, start) => sum + start.progress, 0);
+  }
+
+  /** The views that do not answer as they should, each with its first fault. */
+  get problems(): NodeProblem[] {
+    const ofStarts = this.starts.flatMap(({ fault, source }): NodeProblem[] => {
+      const [name] = source.view.split('@', 1);
+      return fault === null ? [] : [{ ...fault, view: ownerOfPartials(source.view)?.view ?? name }];
+    });
+    const all = [...this.projected.problems(), ...this.derived.problems(), ...ofStarts];
+    const firsts = new Map(all.toReversed().map((problem) => [`${problem.code}/${problem.view}`, problem]));
+    return [...firsts.values()].toReversed();
   }
 
   /** Bytes of all views, including those that are being built. */

@@ -13,6 +13,7 @@ import { versionsByName } from './projections/projection-versions.js';
 import type { ViewFiles } from './projections/view-files.js';
 import { SnapshotStore } from './snapshots/snapshot-store.js';
 import { ViewHandle, viewHandleToken } from './reads/view-handle.js';
+import { ViewHealth } from './view-health.js';
 import { ViewHost } from './view-host.js';
 import { logEvent } from './view-reports.js';
 import { FOLLOWED_VIEWS, PEER_TRANSPORT, ViewService } from './view-service.js';
@@ -127,6 +128,12 @@ export class MaterializerModule {
             if (files !== null) host.changeProjections(definitions);
             return host;
           },
+        },
+        {
+          provide: ViewHealth,
+          inject: [ViewHost, CATALOG, COMMAND_LOG],
+          useFactory: ({ hosted }: ViewHost, catalog: Catalog, ports: LogPorts) =>
+            new ViewHealth(hosted, catalog, ports),
         },
         { provide: PEER_TRANSPORT, useValue: parts.transport },
         { provide: FOLLOWED_VIEWS, useValue: files !== null && options.watch ? { files, others } : null },

@@ -511,7 +511,8 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   isReady(view: string, partition: number): boolean {
     const derived = this.hosted.derived.byName.get(view);
     if (derived !== undefined) return derived.serving(partition)?.isReady === true;
-    return (this.hosted.get(view) ?? this.hosted.projected.serving(view))?.starts.get(partition)?.isReady === true;
+    const start = (this.hosted.get(view) ?? this.hosted.projected.serving(view))?.starts.get(partition);
+    return start?.isReady === true && start.served!.lastingStall === null;
   }
 
   isShared(view: string): boolean {

@@ -1,17 +1,11 @@
 import { Logger } from '@nestjs/common';
-import type { Catalog } from '#catalog';
 import { LATE_COMPACTION_NOTICE, systemClock } from '#kernel';
-import type { GaugeName, HealthRegistry, Metrics } from '#platform';
-import type { PartitionHealth } from '#views';
-import type { ArchiveCopy } from './archive/archive-copy.js';
+import type { GaugeName, Metrics } from '#platform';
 import { DefectLog } from './defect-log.js';
 import type { DigestMismatch, HostEvent } from './host-events.js';
 import { LimitedLines } from './limited-lines.js';
 import type { PartitionStats } from './reads/view-stats.js';
 import type { ViewHost } from './view-host.js';
-
-/** A view this far behind its log, in records, makes the process not ready. */
-const LAG_RECORDS_READY_MAX = 100_000;
 
 /** Number of characters of a key that a log line shows. */
 const KEY_CHARS_SHOWN = 200;
@@ -21,17 +15,6 @@ const VERDICTS: Readonly<Record<DigestMismatch['verdict'], string>> = {
   undecided: 'hosts differ and none is in the majority; each builds its view anew',
   majority: 'another host has another digest than most; it builds its view anew',
   memory: 'what is in memory does not match its digest; the view is withdrawn and built anew',
-};
-
-const healthText = ({ view, partition, restoring, problem }: PartitionHealth): string => {
-  if (problem !== null) return problem;
-  const how = restoring === null ? 'is being built' : `${restoring.percent} % restored, from ${restoring.source}`;
-  return `view ${view}, partition ${partition}: ${how}`;
-};
-
-const copyText = ({ source: { view, partition }, copied, problem }: ArchiveCopy): string => {
-  const lacks = `the archive of view ${view}, partition ${partition} lacks entries of other hosts`;
-  return problem === null ? `${lacks}; ${copied} are copied` : `${lacks}, and does not get them: ${problem}`;
 };
 
 /** Returns a listener that logs the view events that operators need to know of. The node itself creates `ownTopics`. */
@@ -116,39 +99,6 @@ const GAUGES = {
   tideline_view_archive_incomplete: ({ archiveIncomplete }) => archiveIncomplete,
 } satisfies Partial<Record<GaugeName, (stats: PartitionStats) => number | null>>;
 
-/** Registers the health checks of the views and their catalog. */
-export const reportHealth = (health: HealthRegistry, host: ViewHost, catalog: Catalog): void => {
-  health.register('view-lag', () => {
-    const lag = host.hosted.lagRecords;
-    if (lag === null)
-      return { ok: false, detail: host.hosted.health.map(healthText).join('; ') || 'the views are not open yet' };
-    const { building } = host.hosted.derived;
-    if (building.length > 0) return { ok: false, detail: `being built from their sources: ${building.join(', ')}` };
-    return { ok: lag <= LAG_RECORDS_READY_MAX, detail: `${lag} records behind` };
-  });
-  health.register('digest', () => {
-    const wrong = host.hosted.health.filter(({ problem }) => problem !== null);
-    return wrong.length === 0 ? { ok: true } : { ok: false, detail: wrong.map(healthText).join('; ') };
-  });
-  health.register('catalog', async () => {
-    await catalog.ping();
-    return { ok: true, detail: catalog.url };
-  });
-  health.register('archive', () => {
-    const error = host.hosted.archiveError;
-    if (error !== null) return { ok: false, detail: error.message };
-    const copies = host.hosted.archiveCopies;
-    return {
-      ok: copies.every(({ problem }) => problem === null),
-      detail: copies.map(copyText).join('; ') || undefined,
-    };
-  });
-  health.register('projections', () => {
-    const wrong = [...host.hosted.projected.problems(), ...host.hosted.derived.problems()];
-    return wrong.length === 0 ? { ok: true } : { ok: false, detail: wrong.join('; ') };
-  });
-};
-
 /** Collects the views' metrics, and returns the function that stops it. */
 export const reportMetrics = (metrics: Metrics, host: ViewHost): (() => void) => {
   const stops: (() => void)[] = [];
@@ -169,6 +119,7 @@ export const reportMetrics = (metrics: Metrics, host: ViewHost): (() => void) =>
     ...host.hosted.keys(),
     ...host.hosted.partitionStats().map(({ view }) => view),
     ...host.hosted.derived.byName.keys(),
+    ...host.hosted.problems.map(({ view }) => view),
   ]);
   const labelsOf = ({ view, partition }: PartitionStats) => ({ view, partition: String(partition) });
   for (const [name, valueOf] of Object.entries(GAUGES)) {
@@ -180,6 +131,11 @@ export const reportMetrics = (metrics: Metrics, host: ViewHost): (() => void) =>
     });
     stops.push(stop);
   }
+  stops.push(
+    metrics.collect('tideline_view_problems', (gauge) => {
+      for (const { view, code } of host.hosted.problems) gauge.set({ view, code }, 1);
+    }),
+  );
   // Prometheus sees no increase in a counter whose first value is 1.
   const stop = metrics.collect('tideline_view_applied_offset', () => {
     for (const stats of host.hosted.partitionStats())

@@ -1,12 +1,12 @@
 import { Inject, Logger, type BeforeApplicationShutdown, type OnModuleInit } from '@nestjs/common';
-import { CATALOG, type Catalog } from '#catalog';
 import type { Hello, Listener, Transport } from '#net';
 import { HealthRegistry, Metrics, OPTIONS, type TidelineOptions } from '#platform';
 import type { ViewDefinition } from '#views';
 import type { ViewFiles } from './projections/view-files.js';
 import { serveViewQuery } from './serve-view-query.js';
+import { ViewHealth } from './view-health.js';
 import { ViewHost } from './view-host.js';
-import { reportHealth, reportMetrics } from './view-reports.js';
+import { reportMetrics } from './view-reports.js';
 
 /** The watched view files, and the projections that are registered in code. */
 interface FollowedViews {
@@ -27,13 +27,13 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
     @Inject(ViewHost) private readonly host: ViewHost,
     @Inject(HealthRegistry) private readonly health: HealthRegistry,
     @Inject(Metrics) private readonly metrics: Metrics,
-    @Inject(CATALOG) private readonly catalog: Catalog,
+    @Inject(ViewHealth) private readonly viewHealth: ViewHealth,
     @Inject(FOLLOWED_VIEWS) private readonly followed: FollowedViews | null,
   ) {}
 
   async onModuleInit(): Promise<void> {
     const { options, host } = this;
-    reportHealth(this.health, host, this.catalog);
+    this.viewHealth.start(this.health);
     this.stopMetrics = reportMetrics(this.metrics, host);
     this.followFiles();
     const hello: Hello = { nodeId: 0, clusterId: '', service: 'view', software: 'tideline', addresses: {} };
@@ -59,6 +59,7 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
 
   async beforeApplicationShutdown(): Promise<void> {
     this.stopMetrics?.();
+    this.viewHealth.close();
     this.followed?.files.stop();
     await this.listener?.close();
     // The other half of the shutdown timeout is left to the other modules.

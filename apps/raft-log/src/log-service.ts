@@ -1,6 +1,7 @@
 import { Inject, type BeforeApplicationShutdown, type OnApplicationShutdown, type OnModuleInit } from '@nestjs/common';
+import { takeoverCheck } from '#cluster';
 import { LEVEL_OF, META_GROUP, NO_NODE, type GroupId, type Offset } from '#kernel';
-import { HealthRegistry, Metrics, MetricsHistory } from '#platform';
+import { ELECTION_GRACE_MS, FaultJudge, HealthRegistry, Metrics, MetricsHistory } from '#platform';
 import type { Group } from '#replica';
 import { LogProcess } from './log-process.js';
 
@@ -43,18 +44,18 @@ export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeAp
 
   async onModuleInit(): Promise<void> {
     const { log } = this;
+    const leaders = new FaultJudge(log.environment.clock, ELECTION_GRACE_MS);
     this.health.register('leader', () => {
-      if (log.topics.length === 0) return { ok: false, detail: 'the topics are not known yet' };
       const groups = this.groups().filter(({ id }) => log.isVoter(id));
       const without = groups.filter(({ id }) => (log.node.group(id)?.leader ?? NO_NODE) === NO_NODE);
-      return {
-        ok: without.length === 0,
-        detail:
-          without.length === 0
-            ? `${groups.length} partitions`
-            : `no leader of ${without.map(({ topic, partition }) => `${topic}/${partition}`).join(', ')}`,
-      };
+      // A node that knows the leader of the metadata is with the majority, so a partition without a leader has none for any node.
+      const isOwn = without.some(({ id }) => id === META_GROUP);
+      if (log.topics.length === 0) return leaders.failed({ isOwn, detail: 'the topics are not known yet' });
+      if (without.length === 0) return leaders.passed(`${groups.length} partitions`);
+      const names = without.map(({ topic, partition }) => `${topic}/${partition}`);
+      return leaders.failed({ isOwn, detail: `no leader of ${names.join(', ')}` });
     });
+    this.health.register('replicas', () => takeoverCheck(log.beats, log.commandLog.describe().nodes));
     this.health.register('storage', () => {
       const repairing = new Set(log.node.damagedCopies.map(({ group }) => group));
       const names = (picked: (id: GroupId) => boolean): string =>
@@ -70,8 +71,8 @@ export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeAp
       const unsaved = names(failing);
       if (unsaved !== '') return { ok: false, detail: `checkpoints cannot be written, tried again: ${unsaved}` };
       const { diskProblem } = log.node;
-      if (diskProblem !== null) return { ok: false, detail: diskProblem.message };
-      return { ok: true, detail: 'no damage found' };
+      if (diskProblem === null) return { ok: true, detail: 'no damage found' };
+      return { ok: false, detail: diskProblem.message, ...(!log.beats.isAloneWith('disk-full') && { shared: true }) };
     });
     // This check never fails, because expiry depends on log time alone.
     this.health.register('clock', () => ({

@@ -10,10 +10,13 @@ import { COMMAND_LOG } from '#apps/raft-log';
 import { withSharedTopics, type LogPorts } from '#command-log';
 import { ClientProperties, KafkaCommandLog } from '#kafka-log';
 import { systemClock, systemScheduler } from '#kernel';
-import { HealthRegistry, type Platform } from '#platform';
+import { FaultJudge, HealthRegistry, type Platform } from '#platform';
 
 /** Injection token of the LogPorts that have the topics of a Kafka beside those of the cluster. */
 export const PORTS_WITH_KAFKA = Symbol('LogPorts with topics of a Kafka');
+
+/** The code of the problem in the cluster's status. */
+const UNREADABLE = 'kafka-unreadable';
 
 /** Topics of a Kafka beside those of the cluster. */
 @Module({})
@@ -21,6 +24,7 @@ export class KafkaTopicsModule implements OnModuleInit, OnApplicationShutdown {
   constructor(
     @Inject(KafkaCommandLog) private readonly kafka: KafkaCommandLog,
     @Inject(HealthRegistry) private readonly health: HealthRegistry,
+    @Inject(COMMAND_LOG) private readonly ports: LogPorts,
   ) {}
 
   /** @throws TidelineError `bad-option` */
@@ -54,11 +58,17 @@ export class KafkaTopicsModule implements OnModuleInit, OnApplicationShutdown {
   }
 
   onModuleInit(): void {
+    const judge = new FaultJudge(systemClock, 0);
     this.health.register('kafka', () => {
       const { problems, warnings, topics, isDescribed } = this.kafka;
-      const detail = isDescribed ? `${topics.length} topics` : 'the brokers have not named the topics yet';
-      return { ok: isDescribed && problems.length === 0, detail: [...problems, ...warnings].join('; ') || detail };
+      const said = [...problems, ...warnings].join('; ');
+      if (isDescribed && problems.length === 0) return judge.passed(said || `${topics.length} topics`);
+      const detail = said || 'the brokers have not named the topics yet';
+      return judge.failed({ detail, isOwn: this.ports.beats?.isAloneWith(UNREADABLE) === true, progress: 0 });
     });
+    this.ports.beats?.problemSources.add(() =>
+      this.kafka.problems.map((detail) => ({ code: UNREADABLE, view: '', detail })),
+    );
   }
 
   async onApplicationShutdown(): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * Liveness and readiness. `/livez` succeeds while the process answers at all, because a restart does not help a node that waits for its
- * peers. `/readyz` succeeds when every named check passes.
+ * peers. `/readyz` fails only when another node would serve better: a load balancer must never be left without nodes by a fault that all share.
  */
 import { afterRunningTime, systemScheduler, type Scheduler } from '#kernel';
 
@@ -8,7 +8,13 @@ export interface CheckResult {
   readonly ok: boolean;
   /** The reason, or what the check saw, in a few words. */
   readonly detail?: string;
+  /** The check fails, but other nodes would serve no better. It is listed, and the node stays ready. */
+  readonly shared?: true;
 }
+
+/** The result of a check whose faults never take a node out of service. */
+export const sharedCheck = (faults: readonly string[], detail?: string): CheckResult =>
+  faults.length === 0 ? { ok: true, detail } : { ok: false, shared: true, detail: faults.join('; ') };
 
 export type HealthCheck = () => CheckResult | Promise<CheckResult>;
 
@@ -60,7 +66,7 @@ export class HealthRegistry {
       [...this.#checks].map(async ([name, check]) => ({ name, ...(await this.#run(check)) })),
     );
     if (this.#draining) results.push({ name: 'shutdown', ok: false, detail: 'the node is stopping' });
-    const ready = results.every((result) => result.ok);
+    const ready = results.every(({ ok, shared }) => ok || shared === true);
     const checks = verbose ? results : results.filter((result) => !result.ok);
     return {
       status: ready ? 200 : 503,

@@ -40,3 +40,4 @@ export { TlsFiles } from './tls-files.js';
 export { ConnectionLimits } from './connection-limits.js';
 export { systemOpenFiles } from './open-files.js';
 export { seldom } from './seldom.js';
+export * from './fault-judge.js';

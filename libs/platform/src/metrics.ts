@@ -57,6 +57,10 @@ export const METRICS = {
     'problems that `tideline cluster status` reports, by code; exported by the metadata leader',
     ['code'],
   ),
+  tideline_view_problems: gauge(
+    '1 for each view that has halted or stalled, is rejected, or cannot be built on this node, with the code of `tideline cluster status`',
+    ['view', 'code'],
+  ),
   tideline_backup_last_success_timestamp_seconds: gauge(
     "time of the cluster's last complete backup, or 0 if there is none; exported by every log node",
     [],

@@ -72,3 +72,4 @@ export * from './derived/test-views.js';
 export { TopicDifferences } from './derived/topic-differences.js';
 export type { SharedRecords } from './map/map-view.js';
 export { type SharePlace, ViewShares, sharePartitionOf } from './map/view-shares.js';
+export { isLasting, lastingRefusal } from './lasting-refusal.js';

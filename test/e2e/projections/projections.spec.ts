@@ -311,7 +311,7 @@ describe("a projection in a user's own app", () => {
   });
 });
 
-test('/readyz reports a halted view and a wrongly keyed one, and other views keep working', async () => {
+test('the checks, the status and a metric report a halted view and a wrongly keyed one, while the node stays ready', async () => {
   @View<OrderTotal>({ topic: 'orders', name: 'strict-totals', version: 1, onError: 'halt' })
   class StrictTotals extends OrderTotals {}
   @View<OrderTotal>({
@@ -343,7 +343,7 @@ test('/readyz reports a halted view and a wrongly keyed one, and other views kee
     expect((await request(server).get('/v1/views/order-totals/entries/o').expect(200)).body).toMatchObject({
       cents: 6,
     });
-    const ready = await request(server).get('/readyz').expect(503);
+    const ready = await request(server).get('/readyz').expect(200);
     const { detail } = (ready.body.checks as { name: string; detail: string }[]).find(
       ({ name }) => name === 'projections',
     )!;
@@ -351,6 +351,12 @@ test('/readyz reports a halted view and a wrongly keyed one, and other views kee
     expect(detail).toContain(
       'view by-customer is not hosted: its states have other keys than the records of topic orders',
     );
+    const { text: metrics } = await request(server).get('/metrics').expect(200);
+    expect(metrics).toMatch(/^tideline_view_problems\{view="strict-totals",code="view-halted".*\} 1$/m);
+    expect(metrics).toMatch(/^tideline_view_problems\{view="by-customer",code="view-rejected".*\} 1$/m);
+    const codes = async () =>
+      (await request(server).get('/v1/cluster')).body.problems.map(({ code }: { code: string }) => code).sort();
+    await until(async () => String(await codes()) === 'view-halted,view-rejected');
     const refused = await request(server).get('/v1/views/by-customer/entries/c').expect(503);
     expect(refused.body.detail).toContain('which has 2 partitions');
   } finally {

@@ -83,11 +83,18 @@ const describeFullDisk = (name: string, { nodes, full }: { readonly nodes: numbe
       expect(JSON.parse(answer.body)).toMatchObject({ code: 'storage-full', outcome: 'rejected' });
       expect(answer.body).toContain('tideline topic alter default --retention state');
       expect((await call('views/default/entries/key-1')).status).toBe(200);
-      const isReady = async (): Promise<boolean> => (await fetch(`${cluster.gateways[0].url}/readyz`)).status === 200;
-      expect(await isReady()).toBe(false);
+      const readiness = async () => (await fetch(`${cluster.gateways[0].url}/readyz`)).json();
+      // No other node would serve better, and the remedy needs a node that can be reached.
+      const shared = { status: 'ready', checks: [expect.objectContaining({ name: 'storage', shared: true })] };
+      await until(
+        'the fault counts as shared',
+        10,
+        async () => ((await readiness()) as typeof shared).status === 'ready',
+      );
+      expect(await readiness()).toEqual(shared);
       expect(await call('topics/default', json('PATCH', { retention: 'state' }))).toMatchObject({ status: 200 });
       await until('writes go on', 30, async () => (await put(0)).status === 200);
-      await until('the node is ready again', 30, isReady);
+      await until('every check passes', 30, async () => !('checks' in ((await readiness()) as object)));
       expect(cluster.gateways.every(({ running }) => running)).toBe(true);
     });
   });

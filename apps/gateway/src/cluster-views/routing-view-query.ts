@@ -13,6 +13,7 @@ import {
 } from '#kernel';
 import { FirstAnswer, ask, readChunks, type Connection, type ReconnectingPeer, type Transport } from '#net';
 import { ViewDescriptions } from '#view-reads';
+import { isLasting } from '#views';
 import type {
   ArchivePage,
   ArchiveRequest,
@@ -68,6 +69,8 @@ export interface RoutingViewQueryOptions {
 /** Extra time beyond a request's timeout, so that the host's own timeout error arrives first. */
 const ANSWER_SLACK_MS = 500;
 const STATS_TIMEOUT_MS = 2_000;
+/** How long a read goes on asking while every host refuses it for good. */
+const LASTING_REFUSAL_MS = 1_000;
 /** The catalog may be a remote database. */
 const ARCHIVE_TIMEOUT_MS = 10_000;
 /** A snapshot request writes or reads a whole view. */
@@ -300,8 +303,12 @@ export class RoutingViewQuery implements ViewQuery {
     const deadline = clock.monotonicMs() + part.timeoutMs;
     const round = firstRound();
     let failure: TidelineError | null = null;
+    // A host that refuses for good may only not have heard of a new topic yet, so the hosts are asked for a moment longer.
+    let lastingUntil = Infinity;
+    let hasHope = false;
     for (;;) {
-      const host = await this.hostFor(part, round, deadline).catch((error: unknown) => {
+      const until = hasHope ? deadline : Math.min(deadline, lastingUntil);
+      const host = await this.hostFor(part, round, until).catch((error: unknown) => {
         throw failure ?? error;
       });
       try {
@@ -321,6 +328,8 @@ export class RoutingViewQuery implements ViewQuery {
         if (!this.mayAskAnother(error, part)) throw error;
         // A lost connection means an unknown outcome only for a write, so a query reports it as `not-ready`.
         failure = error.code === 'connection-lost' ? unreachable(part, error) : error;
+        if (isLasting(error)) lastingUntil = Math.min(lastingUntil, clock.monotonicMs() + LASTING_REFUSAL_MS);
+        else hasHope = true;
         round.failedHosts.add(host);
       }
     }

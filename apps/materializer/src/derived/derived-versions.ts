@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { LogTopic } from '#command-log';
 import { TidelineError, repartitioned } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
-import { firstTopicOf, topicOfSource, type DerivedPlan, type Projection, type ReadPoint } from '#views';
+import { lastingRefusal, firstTopicOf, topicOfSource, type DerivedPlan, type Projection, type ReadPoint } from '#views';
 import { REPLACED } from '../partition/hosted-partition.js';
 import { assertCount } from '../reads/readable.js';
 import { RunningView, haltOf, placementIdOf, type Placement, type RunningViewHost } from './running-view.js';
@@ -144,7 +144,7 @@ export class DerivedVersions {
     const { name, rejection, halt } = this;
     const view = this.serving(partition);
     if (view !== null) return view;
-    if (rejection !== '') throw new TidelineError('not-ready', `view ${name} is not hosted: ${rejection}`);
+    if (rejection !== '') throw lastingRefusal(`view ${name} is not hosted: ${rejection}`);
     if (partition >= this.partitions) {
       const details = { view: name, partition };
       throw new TidelineError('unknown-partition', `view ${name} has no partition ${partition}`, { details });

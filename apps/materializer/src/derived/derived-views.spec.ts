@@ -143,5 +143,5 @@ test('a view of an unknown source is rejected with its name and the cause', asyn
   await wait(100);
   const message = 'view lost is not hosted: there is no view nothing';
   await expect(get('lost')).rejects.toMatchObject({ code: 'not-ready', message });
-  expect(host.hosted.derived.problems()).toEqual([message]);
+  expect(host.hosted.derived.problems()).toMatchObject([{ code: 'view-rejected', detail: message }]);
 });

@@ -1,7 +1,7 @@
 import type { BookmarkedLog, ClusterDescription, CommandLog, LogTopic } from '#command-log';
 import { LEVEL_OF, type Clock, type TurnBudget } from '#kernel';
 import { firstTopicOf, type PlannedViews } from '#views';
-import type { DerivedDigest, FeedRequest } from '#wire';
+import type { DerivedDigest, FeedRequest, NodeProblem } from '#wire';
 import { Subject, Subscription, concatMap, defer, repeat, type Observable } from 'rxjs';
 import type { HostEvent } from '../host-events.js';
 import type { HostedViews } from '../hosted-views.js';
@@ -121,12 +121,14 @@ export class DerivedViews {
     return this.running.reduce((sum, view) => sum + bytesOf(view), this.feedMemory.bytes);
   }
 
-  /** The faults of derived views, in a few words each; empty when all is well. A rolling upgrade must be able to go on, and is none. */
-  problems(): string[] {
+  /** The faults of derived views, if any. A rolling upgrade must be able to go on, and is none. */
+  problems(): NodeProblem[] {
+    if (this.topics.length === 0) return [];
     return [...this.byName.values()].flatMap((versions) => {
       const { view, rejection, halted } = derivedDescriptionOf(versions);
-      if (rejection !== '' && rejection !== NOT_UPGRADED) return [`view ${view} is not hosted: ${rejection}`];
-      return halted.map(({ reason }) => `view ${view} has halted: ${reason}`);
+      if (rejection !== '' && rejection !== NOT_UPGRADED)
+        return [{ code: 'view-rejected', view, detail: `view ${view} is not hosted: ${rejection}` }];
+      return halted.map(({ reason }) => ({ code: 'view-halted', view, detail: `view ${view} has halted: ${reason}` }));
     });
   }
 

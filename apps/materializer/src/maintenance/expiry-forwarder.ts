@@ -120,13 +120,16 @@ class ExpiryForwarder {
     const { view, partition } = this.partition.source;
     for (let failures = 0; !this.isStopped; failures++) {
       try {
-        return await attempt();
-      } catch (error) {
-        if (this.isStopped) return;
-        events.next({ type: 'forward-failed', view, partition, error: toTidelineError(error) });
+        await attempt();
+        break;
+      } catch (thrown) {
+        if (this.isStopped) break;
+        const error = (this.partition.forwardError = toTidelineError(thrown));
+        events.next({ type: 'forward-failed', view, partition, error });
         await pause(scheduler, retryDelayMs(failures, RETRY));
       }
     }
+    this.partition.forwardError = null;
   }
 
   /** Resolves when the bookmark of the target partition has passed all these removals. */

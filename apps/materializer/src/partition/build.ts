@@ -14,6 +14,8 @@ export class Build implements StartRequest {
   /** Null until the view begins to apply the log. */
   partition: HostedPartition | null = null;
   isEndKnown = false;
+  /** Counts the pieces of work before the view applies its log. */
+  steps = 0;
   private phase: PartitionProgress['phase'] = 'snapshot';
   private source = '';
   private startedMs = 0;
@@ -29,6 +31,7 @@ export class Build implements StartRequest {
 
   read(part: number): void {
     this.part = part;
+    this.steps++;
   }
 
   logEnds(offset: Offset): void {

@@ -95,6 +95,8 @@ export class HostedPartition implements LogReader {
   readonly subscriptions = new Subscription();
   /** Set while the view is paused by the memory limit. */
   memoryError: TidelineError | null = null;
+  /** The error of the last attempt to append removed entries to the topic of `expiredTo`; null if it succeeded. */
+  forwardError: TidelineError | null = null;
   /** True if the view has dropped entries that `expiredTo` turned out to need. It is being replaced, and gets no more snapshots. */
   lacksRemovals = false;
   private isAskingTime = false;
@@ -161,6 +163,14 @@ export class HostedPartition implements LogReader {
 
   get isQueueFull(): boolean {
     return this.view.archiveQueueBytes >= ARCHIVE_QUEUE_BYTES_MAX;
+  }
+
+  /** Why the full queue of removed entries does not empty, as a phrase; null if it is not full or does empty. */
+  get lastingStall(): string | null {
+    const error = this.isQueueFull ? (this.forwardError ?? this.archiver?.lastError ?? null) : null;
+    if (error === null) return null;
+    const target = error === this.forwardError ? 'the topic of expiredTo' : 'the archive';
+    return `it applies no records while its removed entries wait for ${target}: ${error.message}`;
   }
 
   /** Applies the log again, if enough removed entries have left the view's queue. */

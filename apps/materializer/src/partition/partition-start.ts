@@ -1,5 +1,12 @@
 import { TidelineError, asLogTime, asOffset, pause, toTidelineError, type Offset, type Scheduler } from '#kernel';
-import { Projection, ViewState, type MapViewOptions, type PartitionHealth, type ProjectionDefinition } from '#views';
+import {
+  Projection,
+  ViewState,
+  isLasting,
+  type MapViewOptions,
+  type PartitionHealth,
+  type ProjectionDefinition,
+} from '#views';
 import type { SharedTopic } from '#command-log';
 import { Subject } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
@@ -50,7 +57,7 @@ export interface Rebuild {
  */
 export class PartitionStart {
   private build: Build | null = null;
-  private problem: string | null = null;
+  private problem: TidelineError | null = null;
   private closed = false;
   /** True while the partition is moving to this host. Other hosts answer meanwhile, so its lag does not affect readiness. */
   isMovingHere = false;
@@ -113,9 +120,9 @@ export class PartitionStart {
       await this.prepare(build, await sources.best(wanted, build));
     } catch (error) {
       if (build.cancelled) return;
-      const { message } = toTidelineError(error);
-      if (this.problem !== message) this.report(error);
-      this.problem = message;
+      const problem = toTidelineError(error);
+      if (this.problem?.message !== problem.message) this.report(error);
+      this.problem = problem;
       this.scheduler.after(RETRY_MS, () => {
         if (!build.cancelled) void this.open(wanted);
       });
@@ -188,6 +195,7 @@ export class PartitionStart {
     build.start = start;
     const projection = hosted.definition && new Projection(hosted.definition, view, source.partition);
     for (const _ of projection?.buildIndexes() ?? []) {
+      build.steps++;
       await new Promise<void>((resolve) => {
         this.scheduler.defer(resolve);
       });
@@ -259,6 +267,27 @@ export class PartitionStart {
     this.options.host.events.next({ type: 'snapshot-failed', view, partition, error: toTidelineError(error) });
   }
 
+  /** Whether the view is not served, because the last attempt found neither its log nor a snapshot. */
+  get lacksSource(): boolean {
+    return this.served === null && this.problem !== null && isLasting(this.problem);
+  }
+
+  /** What keeps the view from being served or from following its log, with a code for the cluster's status. */
+  get fault(): { readonly code: string; readonly detail: string } | null {
+    const { served, problem, sources } = this;
+    if (served === null && problem !== null) return { code: 'view-unbuildable', detail: problem.message };
+    const stall =
+      (this.build?.partition ?? served)?.memoryError?.message ?? served?.lastingStall ?? served?.conversionWait ?? null;
+    return stall === null ? null : { code: 'view-stalled', detail: `${sources.name}: ${stall}` };
+  }
+
+  /** A number that changes while the view is loaded or catches up. Attempts that keep failing do not count. */
+  get progress(): number {
+    const { build, problem } = this;
+    if (problem !== null) return 0;
+    return build === null ? -1 : build.steps + (build.partition?.view.offset ?? 0);
+  }
+
   /** Whether the view is served and close to the end of the log. */
   get isReady(): boolean {
     const { served, build } = this;
@@ -283,7 +312,7 @@ export class PartitionStart {
     const memoryError = (this.build?.partition ?? this.served)?.memoryError ?? null;
     const loaded = restoring === null ? '' : ` (${restoring.percent} % loaded)`;
     const full = memoryError === null ? null : `view ${view}, partition ${partition}${loaded}: ${memoryError.message}`;
-    const problem = this.problem ?? full;
+    const problem = this.problem?.message ?? full;
     return restoring === null && problem === null ? null : { view, partition, restoring, problem };
   }
 

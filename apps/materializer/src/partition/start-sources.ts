@@ -11,7 +11,7 @@ import {
   type Offset,
   type Scheduler,
 } from '#kernel';
-import { MapView, ViewState, type MapViewOptions } from '#views';
+import { lastingRefusal, MapView, ViewState, type MapViewOptions } from '#views';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -200,7 +200,7 @@ export class StartSources {
     const message =
       `${this.name} cannot be built: its log begins at offset ${this.logStartOffset} and ${best}, here or on the ` +
       `${connected} of ${count} other hosts that answer; a host with a newer snapshot makes it possible`;
-    return new TidelineError('not-ready', message);
+    return lastingRefusal(message);
   }
 
   /** Returns the usable snapshots, cheapest first. */

@@ -7,6 +7,7 @@ import {
   type ProjectionDefinition,
   type ProjectionDescription,
 } from '#views';
+import type { NodeProblem } from '#wire';
 import type { Subject } from 'rxjs';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
@@ -245,11 +246,18 @@ export class ProjectionVersions {
     return first > 0 && (rule.changeOffset > 0 ? first < rule.changeOffset : rule.mayBeOld);
   }
 
-  /** The faults of projections, in a few words each; empty when all is well. */
-  problems(): string[] {
+  /** The faults of projections. Those of hidden ones are faults of their derived views. */
+  problems(): NodeProblem[] {
+    if (this.topics.length === 0) return [];
     return this.descriptions().flatMap(({ view, rejection, halted }) => {
-      if (rejection !== '') return [`view ${view} is not hosted: ${rejection}`];
-      return halted.map(({ partition, offset, reason }) => `view ${view} halted at ${partition}:${offset}: ${reason}`);
+      if (ownerOfPartials(view) !== null) return [];
+      if (rejection !== '')
+        return [{ code: 'view-rejected', view, detail: `view ${view} is not hosted: ${rejection}` }];
+      return halted.map(({ partition, offset, reason }) => ({
+        code: 'view-halted',
+        view,
+        detail: `view ${view} halted at ${partition}:${offset}: ${reason}`,
+      }));
     });
   }
 

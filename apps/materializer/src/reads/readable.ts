@@ -89,3 +89,9 @@ export const assertCount = (view: string, stated: number | undefined, partitions
     `view ${view} has ${partitions} partitions here, not ${stated}: it is being split`,
   );
 };
+
+/** Adds to a timeout why the view has not reached the offset, if that is known. */
+export const withStall = (error: TidelineError, { lastingStall }: HostedPartition): TidelineError =>
+  error.code !== 'timeout' || lastingStall === null
+    ? error
+    : new TidelineError('timeout', `${error.message}, since ${lastingStall}`, { outcome: error.outcome });

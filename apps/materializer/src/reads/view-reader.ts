@@ -36,6 +36,7 @@ import { REPLACED, type HostedPartition } from '../partition/hosted-partition.js
 import { AnswerPace } from './answer-pace.js';
 import { watchPartition } from './partition-watch.js';
 import {
+  withStall,
   answersAt,
   assertCount,
   copiesAt,
@@ -172,7 +173,7 @@ export class ViewReader implements ViewQuery {
           const now = clock.monotonicMs();
           untilMs ??= now + request.timeoutMs;
           hosted.waiters.add(awaited, untilMs - now, (error) => {
-            if (error !== null && error !== REPLACED) reject(error);
+            if (error !== null && error !== REPLACED) reject(withStall(error, hosted));
             else attemptOrReject();
           });
         }

@@ -83,7 +83,10 @@ export const viewReportOf = (
     const hosted = partitions[partition];
     const { group } = described[partition];
     // A partition that is being built may need all of the log.
-    if (hosted === null) return { group, state: 'building', offset: NO_OFFSET, snapshotOffsets: [], bytes: 0 };
+    if (hosted === null) {
+      const lacks = start.lacksSource && ({ lacks: 'source' } as const);
+      return { group, state: 'building', offset: NO_OFFSET, snapshotOffsets: [], bytes: 0, ...lacks };
+    }
     const { view, source } = hosted;
     return {
       group,
@@ -91,6 +94,7 @@ export const viewReportOf = (
       offset: view.offset,
       snapshotOffsets: store?.reportedOffsets(source) ?? [],
       bytes: view.bytes,
+      ...(!hosted.isArchiveComplete && { lacks: 'archive' }),
       ...(view.compacted.isConverted && hosted.snapshotOffset > 0 && { isConverted: true }),
       ...(hosted.split.to > 0 && { sharedPercent: start.isReady ? hosted.split.percent : 0 }),
     };

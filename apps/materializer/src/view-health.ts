@@ -1,0 +1,121 @@
+import type { Catalog } from '#catalog';
+import { takeoverCheck } from '#cluster';
+import type { LogPorts } from '#command-log';
+import { systemClock, systemScheduler, toTidelineError } from '#kernel';
+import { FaultJudge, sharedCheck, type CheckResult, type HealthRegistry } from '#platform';
+import type { PartitionHealth } from '#views';
+import type { NodeProblem } from '#wire';
+import type { ArchiveCopy } from './archive/archive-copy.js';
+import type { HostedViews } from './hosted-views.js';
+
+/** A view this far behind its log, in records, is a problem. */
+const LAG_RECORDS_MAX = 100_000;
+/** The catalog is asked this often, and has failed if an answer takes longer. */
+const PING_EVERY_MS = 2_000;
+
+const healthText = ({ view, partition, restoring, problem }: PartitionHealth): string => {
+  if (problem !== null) return problem;
+  const how = restoring === null ? 'is being built' : `${restoring.percent} % restored, from ${restoring.source}`;
+  return `view ${view}, partition ${partition}: ${how}`;
+};
+
+const copyText = ({ source: { view, partition }, copied, problem }: ArchiveCopy): string => {
+  const lacks = `the archive of view ${view}, partition ${partition} lacks entries of other hosts`;
+  return problem === null ? `${lacks}; ${copied} are copied` : `${lacks}, and does not get them: ${problem}`;
+};
+
+/**
+ * The health checks of the views and their catalog, and the problems that the node reports to the cluster. Views are deterministic and a
+ * database may be shared, so their faults take no node out of service. A node waits for its views only at its start.
+ */
+export class ViewHealth {
+  private readonly judge = new FaultJudge(systemClock, 0);
+  private catalogError: string | null = null;
+  private isPinging = false;
+  private cancelPing: () => void = () => undefined;
+
+  constructor(
+    private readonly views: HostedViews,
+    private readonly catalog: Catalog,
+    private readonly ports: LogPorts,
+  ) {}
+
+  start(health: HealthRegistry): void {
+    const { views, catalog } = this;
+    const { beats, cluster, localNode } = this.ports;
+    health.register('view-lag', () => this.checkLag());
+    health.register('digest', () => sharedCheck(views.health.flatMap(({ problem }) => problem ?? [])));
+    health.register('catalog', () => sharedCheck(this.catalogError === null ? [] : [this.catalogError], catalog.url));
+    health.register('archive', () =>
+      sharedCheck(this.archiveFaults, views.archiveCopies.map(copyText).join('; ') || undefined),
+    );
+    health.register('projections', () =>
+      sharedCheck([...views.projected.problems(), ...views.derived.problems()].map(({ detail }) => detail)),
+    );
+    if (beats && cluster && !localNode)
+      health.register('replicas', () => takeoverCheck(beats, cluster.describe().nodes));
+    beats?.problemSources.add(() => this.problems);
+    this.ping();
+  }
+
+  private checkLag(): CheckResult {
+    const { views, judge } = this;
+    const { lagRecords: lag, progress } = views;
+    const { building } = views.derived;
+    if (lag === null) {
+      const detail = views.health.map(healthText).join('; ') || 'the views are not open yet';
+      return judge.failed({ detail, isOwn: false, progress });
+    }
+    // A derived view counts as being built only while it makes progress.
+    if (building.length > 0) {
+      const detail = `being built from their sources: ${building.join(', ')}`;
+      return judge.failed({ detail, isOwn: false, progress: systemClock.monotonicMs() });
+    }
+    const detail = `${lag} records behind`;
+    if (lag <= LAG_RECORDS_MAX) return judge.passed(detail);
+    return judge.failed({ detail, isOwn: this.ports.beats?.isAloneWith('view-lag') === true, progress });
+  }
+
+  private get archiveFaults(): string[] {
+    const { archiveError, archiveCopies } = this.views;
+    if (archiveError !== null) return [archiveError.message];
+    return archiveCopies.filter(({ problem }) => problem !== null).map(copyText);
+  }
+
+  private get problems(): NodeProblem[] {
+    const { catalogError, views } = this;
+    const of = (code: string, detail: string): NodeProblem[] => [{ code, view: '', detail }];
+    const [archiveFault] = this.archiveFaults;
+    const isLagging = (views.lagRecords ?? 0) > LAG_RECORDS_MAX;
+    return [
+      ...(catalogError !== null
+        ? of('catalog-down', `the database does not answer, so expired entries wait in memory: ${catalogError}`)
+        : archiveFault !== undefined
+          ? of('archive-failing', archiveFault)
+          : []),
+      ...(isLagging ? of('view-lag', `a view is more than ${LAG_RECORDS_MAX} records behind its log`) : []),
+      ...views.problems,
+    ];
+  }
+
+  private ping(): void {
+    this.cancelPing = systemScheduler.after(PING_EVERY_MS, () => this.ping());
+    if (this.isPinging) {
+      this.catalogError ??= `no answer within ${PING_EVERY_MS} ms`;
+      return;
+    }
+    this.isPinging = true;
+    const answered = (error: string | null): void => {
+      this.isPinging = false;
+      this.catalogError = error;
+    };
+    this.catalog.ping().then(
+      () => answered(null),
+      (thrown: unknown) => answered(toTidelineError(thrown).message),
+    );
+  }
+
+  close(): void {
+    this.cancelPing();
+  }
+}

@@ -1,0 +1,7 @@
+import { TidelineError } from '#kernel';
+
+/** A host's `not-ready` that no short wait cures, as for a view that is rejected or cannot be built. Other hosts are still worth asking. */
+export const lastingRefusal = (message: string): TidelineError =>
+  new TidelineError('not-ready', message, { details: { lasting: true } });
+
+export const isLasting = ({ details }: TidelineError): boolean => details['lasting'] === true;
