@@ -65,6 +65,10 @@ export class Machine {
   readonly rate: number;
   life = 0;
   private moves = 0;
+  /** The address of a lost machine that this one stands in for. */
+  inheritedAddress: string | null = null;
+  /** False: the process starts without the world's projection. */
+  runsProjection = true;
   private hasJoined = false;
   private isRemoved = false;
   /** The reason why the node can no longer take full part, such as a damaged or replaced disk; null if it can. */
@@ -107,13 +111,14 @@ export class Machine {
   }
 
   get address(): string {
-    return `node-${this.id}.${this.moves}`;
+    return this.inheritedAddress ?? `node-${this.id}.${this.moves}`;
   }
 
   /** Gives the machine a new address for its next start. */
   move(): void {
     assert(!this.isUp, 'addresses change between a stop and a start');
     this.moves++;
+    this.inheritedAddress = null;
   }
 
   get addresses(): Readonly<Record<keyof typeof PORTS, string>> {
@@ -127,6 +132,10 @@ export class Machine {
 
   get logNode(): LocalLogNode | null {
     return this.log?.local ?? null;
+  }
+
+  get hasTakenOver(): boolean {
+    return this.log?.takeover.ok === true;
   }
 
   get commandLog(): RoutingCommandLog | null {
@@ -326,7 +335,10 @@ export class Machine {
       clock,
       scheduler,
       ...(archive && { archive }),
-      projections: [...(swarm.hasProjection ? [OffsetSums] : []), ...(swarm.hasDerivedViews ? DERIVED_VIEWS : [])],
+      projections: [
+        ...(swarm.hasProjection && this.runsProjection ? [OffsetSums] : []),
+        ...(swarm.hasDerivedViews ? DERIVED_VIEWS : []),
+      ],
       network: { transport, rng },
       ...(swarm.snapshotEveryMs > 0 && { snapshots: this.snapshots(environment) }),
     });

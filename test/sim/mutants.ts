@@ -450,6 +450,15 @@ export const MUTANTS = {
     { file: 'libs/cluster/src/moves.js', find: ' || isFetchingViews(node)', replace: '' },
     { file: 'libs/cluster/src/moves.js', find: 'if (partition.holdsLastView)', replace: 'if (false)' },
   ],
+  'moves-take-the-last-view': [
+    { file: 'libs/cluster/src/moves.js', find: 'if (partition.holdsLastView)', replace: 'if (false)' },
+  ],
+  'may-stop-trusts-leases': [
+    { file: 'libs/cluster/src/metadata-leader.js', find: 'beat !== earlier.get(node)', replace: 'true' },
+  ],
+  'heirs-are-ready-at-once': [
+    { file: 'libs/cluster/src/takeover.js', find: 'predecessorsOf(own, nodes).length === 0', replace: 'true' },
+  ],
   'extents-miss-acknowledged-writes': [
     {
       file: 'apps/raft-log/src/local-log-node.js',
@@ -515,6 +524,9 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'extents-miss-acknowledged-writes': 'slow-leader',
   'lagging-replicas-end-pages': 'slow-leader',
   'moves-leave-projections': 'moved-projection',
+  'moves-take-the-last-view': 'last-projection',
+  'may-stop-trusts-leases': 'hasty-restarts',
+  'heirs-are-ready-at-once': 'takeover',
   'markers-before-parts': 'split-stale-producer',
 };
 

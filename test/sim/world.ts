@@ -247,9 +247,10 @@ export class World {
   }
 
   /** Adds a machine, unless the previous one has no id yet: ids are given in the order in which nodes ask. */
-  join(): void {
+  join(atAddressOf?: Machine): void {
     if (!this.machines.at(-1)!.isMember) return;
     const machine = this.addMachine({ isFounder: false });
+    machine.inheritedAddress = atAddressOf?.address ?? null;
     machine.start();
     if (this.swarm.readLease) this.askBarriers(machine);
   }

@@ -1,4 +1,5 @@
 import {
+  takeoverCheck,
   MetadataFollower,
   MetadataLeader,
   ViewMemory,
@@ -357,6 +358,16 @@ export class LogProcess implements LogCopies, LogNodes {
   /** null until the log of group 0 is open. */
   get follower(): MetadataFollower | null {
     return this.local.leader?.follower ?? null;
+  }
+
+  /** Whether the node has what it takes over from a member at its address. A founder has no predecessor. */
+  get takeover(): ReturnType<typeof takeoverCheck> {
+    if (this.membership.founders.has(this.directory.directoryId)) return { ok: true };
+    const members = [...(this.follower?.metadata.members.nodes.values() ?? [])];
+    return takeoverCheck(
+      this.beats,
+      members.filter(({ state }) => state !== 'gone'),
+    );
   }
 
   /** Copies whose logs could not be opened, by partition. */

@@ -1,5 +1,4 @@
 import { Inject, type BeforeApplicationShutdown, type OnApplicationShutdown, type OnModuleInit } from '@nestjs/common';
-import { takeoverCheck } from '#cluster';
 import { LEVEL_OF, META_GROUP, NO_NODE, type GroupId, type Offset } from '#kernel';
 import { ELECTION_GRACE_MS, FaultJudge, HealthRegistry, Metrics, MetricsHistory } from '#platform';
 import type { Group } from '#replica';
@@ -55,7 +54,7 @@ export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeAp
       const names = without.map(({ topic, partition }) => `${topic}/${partition}`);
       return leaders.failed({ isOwn, detail: `no leader of ${names.join(', ')}` });
     });
-    this.health.register('replicas', () => takeoverCheck(log.beats, log.commandLog.describe().nodes));
+    this.health.register('replicas', () => log.takeover);
     this.health.register('storage', () => {
       const repairing = new Set(log.node.damagedCopies.map(({ group }) => group));
       const names = (picked: (id: GroupId) => boolean): string =>

@@ -60,14 +60,16 @@ export const takeoverOf = (id: NodeId, { metadata, beats }: NodesNow, voters: re
   return null;
 };
 
-/** The readiness check `replicas`. A node with a predecessor waits until the leader of group 0 says that nothing is left to take over. */
+/**
+ * The readiness check `replicas`, by the recorded members. A node that has a predecessor, or does not know its own record yet, waits until
+ * the leader of group 0 says that nothing is left to take over.
+ */
 export const takeoverCheck = (
   { node, lastAnswer }: { readonly node: NodeId; readonly lastAnswer: BeatAnswer | null },
   nodes: readonly AddressedNode[],
 ): { readonly ok: boolean; readonly detail?: string } => {
   const own = nodes.find(({ id }) => id === node);
-  const [predecessor] = own === undefined ? [] : predecessorsOf(own, nodes);
-  if (predecessor === undefined) return { ok: true };
-  const detail = lastAnswer === null ? `node ${predecessor.id} was at this address` : lastAnswer.takeover;
+  if (own !== undefined && predecessorsOf(own, nodes).length === 0) return { ok: true };
+  const detail = lastAnswer === null ? 'the cluster has not said yet what this node takes over' : lastAnswer.takeover;
   return detail === undefined ? { ok: true } : { ok: false, detail };
 };

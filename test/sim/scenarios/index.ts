@@ -3,7 +3,8 @@ import { EPOCH_MS } from '../machine.js';
 import type { Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
-import { MOVED_PROJECTION } from './moved-projection.js';
+import { LAST_PROJECTION, MOVED_PROJECTION } from './moved-projection.js';
+import { HASTY_RESTARTS, TAKEOVER } from './second-day.js';
 import { SLOW_LEADER } from './slow-leader.js';
 import {
   CHILD_WITHOUT_SNAPSHOTS,
@@ -33,6 +34,9 @@ import {
  */
 export const SCENARIOS = {
   'moved-projection': MOVED_PROJECTION,
+  'last-projection': LAST_PROJECTION,
+  'hasty-restarts': HASTY_RESTARTS,
+  takeover: TAKEOVER,
   'slow-leader': SLOW_LEADER,
   'split-crashes': CRASH_AFTER_EACH_STEP,
   'split-readers': CRASH_BESIDE_READERS,

@@ -74,9 +74,9 @@ export const settled = (world: World, ms = 60_000): void => {
 };
 
 /** Adds a node, and waits until it has its id. */
-export const joined = (world: World): Machine => {
+export const joined = (world: World, atAddressOf?: Machine): Machine => {
   const before = world.machines.length;
-  world.join();
+  world.join(atAddressOf);
   const machine = world.machines[before];
   must(
     world.runUntil(() => machine.isMember && machine.isUp, 20_000),
