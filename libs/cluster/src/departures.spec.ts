@@ -47,6 +47,8 @@ describe('a node that is to leave', () => {
     const tooFewNodes = { code: 'no-room', details: { missing: 'nodes' }, message: expect.stringContaining('--join') };
     expect(rejection(1, 'drain')).toMatchObject(tooFewNodes);
     expect(rejection(1, 'remove')).toMatchObject(tooFewNodes);
+    record({ 'topic/orders': { name: 'orders', partitions: [1, 2], copies: 1 } });
+    expect(decideWish(1, 'remove')).toMatchObject({ leaving: 'removed' });
   });
 
   test('is not drained if the views of one partition fit on no node that lacks it', () => {

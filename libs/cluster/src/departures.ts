@@ -1,8 +1,8 @@
-import { TidelineError, nodeOfCopy, roughByteSize, type GroupId, type NodeId } from '#kernel';
+import { TidelineError, isReservedName, nodeOfCopy, roughByteSize, type GroupId, type NodeId } from '#kernel';
 import type { Beat } from '#wire';
 import type { ClusterMetadata } from './metadata.js';
 import { keptCopies, viewHostsOf } from './places.js';
-import type { NodeRecord } from './records.js';
+import type { NodeRecord, TopicEntry } from './records.js';
 import { regionsOf } from './regions.js';
 import { ReportedCopies } from './reports.js';
 import { memoryLeftOf } from './room.js';
@@ -82,6 +82,10 @@ const checkMajorities = (id: NodeId, now: NodesNow): void => {
 const NAMED_MAX = 5;
 const LISTED_MAX = 1000;
 
+/** The copies that a topic keeps when an operator leaves so many nodes. Nobody can alter a topic of the system, so it shrinks as the metadata do. */
+export const copiesAmong = ({ name, copies }: Pick<TopicEntry, 'name' | 'copies'>, nodes: number): number =>
+  isReservedName(name) && nodes < copies ? 1 : copies;
+
 /** The other nodes that are up and are to stay. */
 const stayingBeside = (id: NodeId, { metadata, beats }: NodesNow): NodeRecord[] =>
   [...metadata.members.nodes.values()].filter((node) => node.id !== id && node.leaving === null && beats.has(node.id));
@@ -94,12 +98,14 @@ const checkRoom = ({ id }: NodeRecord, now: NodesNow): void => {
     .toSorted((a, b) => b.nodes.length - a.nodes.length)
     .map((copy) => {
       const { voting } = regionsOf(copy.topic, members);
-      return { ...copy, voting, takers: staying.filter(({ region }) => voting?.includes(region) ?? true) };
-    });
-  const homeless = copies.find(({ nodes, takers }) => nodes.length > takers.length);
+      const takers = staying.filter(({ region }) => voting?.includes(region) ?? true);
+      // A topic may have been given fewer replicas a moment ago.
+      return { ...copy, voting, takers, needed: Math.min(copy.nodes.length, copiesAmong(copy.topic, takers.length)) };
+    })
+    .filter(({ nodes, takers, needed }) => takers.filter((node) => nodes.includes(node.id)).length < needed);
+  const homeless = copies.find(({ needed, takers }) => needed > takers.length);
   if (homeless !== undefined) {
-    const { name, topic, takers, voting } = homeless;
-    const needed = homeless.nodes.length;
+    const { name, topic, takers, voting, needed } = homeless;
     const where = voting === null ? '' : ` in ${voting.length === 1 ? 'region' : 'regions'} ${voting.join(', ')}`;
     const message =
       `${name} has ${needed} replicas, and without node ${id} there ${takers.length === 1 ? 'is 1 node' : `are ${takers.length} nodes`}${where}: ` +

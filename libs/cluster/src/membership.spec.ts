@@ -209,6 +209,7 @@ describe('members of group 0', () => {
     options: {
       readonly states?: Record<number, NodeRecord['state']>;
       readonly lost?: string;
+      readonly removed?: number;
       readonly home?: string;
       readonly regions?: Record<number, string>;
     } = {},
@@ -224,7 +225,7 @@ describe('members of group 0', () => {
         zone: '',
         holds: id === 9 ? ['views'] : ['log', 'views'],
         state: options.states?.[id] ?? 'up',
-        leaving: options.states?.[id] === 'draining' ? 'drained' : null,
+        leaving: options.removed === id ? 'removed' : options.states?.[id] === 'draining' ? 'drained' : null,
         since: 0,
         program: THIS_PROGRAM,
       },
@@ -260,6 +261,13 @@ describe('members of group 0', () => {
     expect(decide('123+4', '1234', { states: { 2: 'draining' } })).toBe('134+2');
     expect(decide('123+4', '1234', { states: { 1: 'gone' } })).toBe('234+');
     expect(decide('123', '123', { states: { 3: 'gone' } })).toBe('1+2');
+  });
+
+  test('the removal of one of three nodes leaves one voter, once both others are up', () => {
+    expect(decide('123', '123', { states: { 3: 'draining' } })).toBeNull();
+    expect(decide('123', '123', { states: { 3: 'draining' }, removed: 3 })).toBe('1+23');
+    expect(decide('123', '123', { states: { 1: 'away', 3: 'draining' }, removed: 3 })).toBeNull();
+    expect(decide('123+4', '1234', { states: { 3: 'draining', 4: 'away' }, removed: 3 })).toBeNull();
   });
 
   test('nodes of other regions vote only if the home region has fewer than three', () => {

@@ -177,13 +177,18 @@ export const decideMetadataMembers = ({
   const regionOf = (id: NodeId): string => nodes.get(id)?.region ?? '';
   const first = able.toSorted((a, b) => Number(isFar(a)) - Number(isFar(b)));
   const oneOfEach = first.filter((id, i) => first.findIndex((other) => regionOf(other) === regionOf(id)) === i);
+  // An operator who removes one of the last three nodes leaves one voter, which must be up.
+  const remaining = wanted.filter((id) => nodes.get(id)!.leaving !== 'removed');
+  const isShrinking = remaining.length < METADATA_VOTERS && remaining.length > 0 && remaining.every(isUp);
+  const isRemoved = (id: NodeId): boolean =>
+    nodes.get(id)?.leaving === 'removed' && nodes.get(id)?.state === 'draining';
   const next = votersAmong([
     // With three regions the metadata survive the loss of any one.
     ...(home !== null && oneOfEach.length >= METADATA_VOTERS ? oneOfEach : []),
     ...able.filter((id) => !isFar(id)),
     ...able.filter(isFar),
     // Nodes that leave vote only where there are no others.
-    ...staying.filter(isLeaving),
+    ...staying.filter((id) => isLeaving(id) && !(isShrinking && isRemoved(id))),
   ]);
   const others = members.filter((id) => belongs(id) && !next.includes(id));
   const isUnchanged =

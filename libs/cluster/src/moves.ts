@@ -2,10 +2,11 @@ import { NO_NODE, nodeOfCopy, type GroupId, type NodeId } from '#kernel';
 import { sameMembers, type ConfigurationTarget } from '#raft';
 import type { LogCopy, ViewCopy } from '#wire';
 import { balance, spreadLeaders, type BalancedNode, type BalancedPartition } from './balance.js';
+import { copiesAmong } from './departures.js';
 import { lostNodes } from './membership.js';
 import type { ClusterMetadata, Partition } from './metadata.js';
 import { copiesIn, keptCopies, viewHostsOf } from './places.js';
-import { groupsOf, type Place } from './records.js';
+import { groupsOf, type NodeRecord, type Place } from './records.js';
 import { FarPlaces, regionsOf } from './regions.js';
 import { ReportedCopies, leadersIn, type LeadingCopy, type Reports } from './reports.js';
 import { isDiskNearlyFull, isMemoryNearlyFull } from './room.js';
@@ -267,12 +268,17 @@ const partitionsOf = (metadata: ClusterMetadata, reported: ReportedCopies): Bala
       return copy?.state === 'lost' && copy.name === name;
     });
     const bytes = Math.max(0, ...place.voters.map(nodeOfCopy).map(bytesOn));
+    const { nodes } = metadata.members;
+    const { voting } = regionsOf(topic, metadata.members);
+    const isShrinking = place.voters.some((name) => nodes.get(nodeOfCopy(name))?.state === 'draining');
+    const mayVote = ({ holds, state, leaving, region }: NodeRecord): boolean =>
+      holds.includes('log') && state !== 'gone' && leaving === null && (voting?.includes(region) ?? true);
     return {
       group,
       place,
-      voting: regionsOf(topic, metadata.members).voting,
+      voting,
       spread: topic.spread,
-      copies: topic.copies,
+      copies: isShrinking ? copiesAmong(topic, [...nodes.values()].filter(mayVote).length) : topic.copies,
       bytes,
       viewBytes: reported.mostViewBytes(group),
       lacksViews: (node) => lacksViews(metadata, reported, partition, node),

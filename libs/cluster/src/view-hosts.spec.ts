@@ -82,6 +82,7 @@ describe('a materializer of a trimmed topic', () => {
   test('is kept, with advice, while its successor does not run one of its views, or it has not reported them', () => {
     visits([2]);
     wish(2, 'remove');
+    expect(problems()).toEqual([]);
     report(3, { visits: {} });
     expect(settle()).toEqual([2, 3]);
     const detail = expect.stringContaining('no other has view sessions: start node 3 with the same --views');

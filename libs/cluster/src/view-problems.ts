@@ -8,6 +8,7 @@ import type { ReportedCopies } from './reports.js';
 import { memoryLeftOf } from './room.js';
 import { obstacleTo, splitBytesOn } from './split-rules.js';
 import { handoverOfMove, handoversOf, viewsRunBy, type Handover } from './view-handover.js';
+import { placeViews } from './view-hosts.js';
 
 /* The status's problems with the places of views: moves that are held, views without a host, and topics that outgrow their nodes. Pure. */
 
@@ -86,7 +87,10 @@ const largeTopicProblems = (metadata: ClusterMetadata, reported: ReportedCopies)
 
 export const viewProblems = (metadata: ClusterMetadata, reported: ReportedCopies): Problem[] => {
   const [hostless, held] = [new Findings(), new Findings()];
-  for (const handover of handoversOf(metadata, reported))
+  const handovers = handoversOf(metadata, reported);
+  // The leader records new hosts within a second.
+  const placed = handovers.length === 0 ? null : placeViews(metadata, reported, new Set());
+  for (const handover of handovers.filter(({ partition }) => !placed!.has(partition.group)))
     held.add(handover.partition.name, heldText(handover, reported));
   for (const partition of metadata.partitions) {
     const handover = handoverOfMove(metadata, reported, partition);
