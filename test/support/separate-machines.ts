@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
+import { LaunchedProcess, SERVERS } from '../../apps/cli/src/cluster-launcher.js';
 import { reservePorts } from './free-ports.js';
 import { untilTrue } from './until-true.js';
 
@@ -23,6 +23,12 @@ const nodesAt = async ({ httpAddress }: LaunchedProcess): Promise<string> => {
 export interface Machines {
   /** Starts a node with a data directory of this name. Its ports begin at the base port + 100 × `hundred`. */
   start(name: string, hundred: number, ...more: string[]): LaunchedProcess;
+  /** Like `start`, for one of the programs of a split cluster. */
+  startApp(app: LaunchedProcess['app'], name: string, hundred: number, ...more: string[]): LaunchedProcess;
+  /** The folder of the data directories, which have the nodes' names. */
+  readonly directory: string;
+  /** The folder of the compiled apps with which nodes are started from now on. */
+  dist: string;
   /** Waits until the node knows exactly the nodes at these ports. */
   agree(node: LaunchedProcess, ...hundreds: number[]): Promise<void>;
   /** Returns the addresses of the log services at these ports, separated by commas. */
@@ -38,16 +44,21 @@ export const separateMachines = async (): Promise<Machines> => {
   const started: LaunchedProcess[] = [];
   const expected = (hundreds: readonly number[]): string =>
     hundreds.map((hundred, i) => `${i + 1} up 127.0.0.1:${basePort + 100 * hundred}`).join(', ');
-  return {
-    start: (name, hundred, ...more) => {
-      const port = basePort + 100 * hundred;
-      const args = ['--base-port', String(port), '--data-dir', join(directory, name), '--log-level', 'warn', ...more];
-      const launcher = { nodes: 1, dataDir: directory, basePort: port, split: false };
-      const node = new LaunchedProcess(name, 'standalone', port, args, launcher);
-      started.push(node);
-      node.start();
-      return node;
-    },
+  const startApp: Machines['startApp'] = (app, name, hundred, ...more) => {
+    const port = basePort + 100 * hundred;
+    const args = ['--base-port', String(port), '--data-dir', join(directory, name), '--log-level', 'warn', ...more];
+    const launcher = { nodes: 1, dataDir: directory, basePort: port, split: false };
+    const node = new LaunchedProcess(name, app, port, args, launcher);
+    node.dist = machines.dist;
+    started.push(node);
+    node.start();
+    return node;
+  };
+  const machines: Machines = {
+    directory,
+    dist: SERVERS,
+    startApp,
+    start: (...given) => startApp('standalone', ...given),
     agree: (node, ...hundreds) =>
       untilTrue('the nodes to be there', async () => (await nodesAt(node)) === expected(hundreds)),
     list: (...hundreds) => hundreds.map((hundred) => `127.0.0.1:${basePort + 100 * hundred + 10}`).join(','),
@@ -57,4 +68,5 @@ export const separateMachines = async (): Promise<Machines> => {
       rmSync(directory, { recursive: true, force: true });
     },
   };
+  return machines;
 };

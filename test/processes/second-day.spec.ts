@@ -1,0 +1,271 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Cluster } from '#api';
+import { TidelineClient } from '#client';
+import { SERVERS, isReadyAt, type LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
+import { askTideline, runTideline } from '../support/command-line.js';
+import { separateMachines, type Machines } from '../support/separate-machines.js';
+import { untilTrue } from '../support/until-true.js';
+
+/** A folder in which release 0.3.0 is built. */
+const RELEASE = process.env['TIDELINE_TEST_RELEASE_030'];
+const TEST_MS = 180_000;
+
+let machines: Machines;
+const clients: TidelineClient[] = [];
+afterEach(async () => {
+  await Promise.all(clients.splice(0).map((client) => client.close()));
+  await machines?.close();
+}, 60_000);
+
+const ask = (node: LaunchedProcess, path: string, method = 'GET', body?: unknown): Promise<Response> =>
+  fetch(`${node.url}${path}`, {
+    method,
+    ...(body !== undefined && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
+  });
+const jsonOf = async <T>(...request: Parameters<typeof ask>): Promise<T> => (await ask(...request)).json() as T;
+const statusOf = (node: LaunchedProcess) => jsonOf<Cluster>(node, '/v1/cluster');
+const tideline = (node: LaunchedProcess, ...args: string[]) => runTideline(['-a', node.nativeAddress, ...args]);
+const ready = async (...nodes: LaunchedProcess[]): Promise<void> => {
+  for (const node of nodes) await untilTrue(`${node.name} to be ready`, () => isReadyAt(node.url), 60_000);
+};
+const areReady = (nodes: readonly LaunchedProcess[]) => Promise.all(nodes.map(({ url }) => isReadyAt(url)));
+const problem = async (node: LaunchedProcess, code: string): Promise<string> => {
+  const find = async () => (await statusOf(node)).problems.find((each) => each.code === code)?.detail;
+  await untilTrue(`the problem ${code}`, async () => (await find()) !== undefined);
+  return (await find())!;
+};
+const connect = async (...nodes: LaunchedProcess[]): Promise<TidelineClient> => {
+  clients.push(await TidelineClient.connect({ addresses: nodes.map((node) => node.nativeAddress) }));
+  return clients.at(-1)!;
+};
+const viewsFile = (text: string): string[] => {
+  const path = join(machines.directory, 'views.ts');
+  writeFileSync(path, `import { Apply, View } from 'tideline/views';\n${text}`);
+  return ['--views', path];
+};
+const startThree = async (...options: string[]): Promise<LaunchedProcess[]> => {
+  const nodes = [0, 1, 2].map((i) => machines.start(`node-${i}`, i, '--join', machines.list(0, 1, 2), ...options));
+  await ready(...nodes);
+  return nodes;
+};
+const records = (count: number, value: unknown) => ({
+  records: Array.from({ length: count }, (_, i) => ({ key: `k${i}`, value })),
+});
+
+test(
+  'an empty node at the address of a member is ready when the next node may stop',
+  async () => {
+    machines = await separateMachines();
+    const [lost, next, third] = await startThree();
+    await ask(lost, '/v1/views/default/entries/k', 'PUT', 'before');
+    expect(await tideline(next, 'cluster', 'may-stop')).toMatchObject({ code: 0, stdout: 'node 2 may stop\n' });
+
+    await lost.stop('SIGKILL');
+    const refusal = await tideline(third, 'cluster', 'may-stop', '2');
+    expect(refusal).toMatchObject({ code: 1, stdout: expect.stringContaining('node 2 should not stop now') });
+    const waiting = tideline(third, 'cluster', 'may-stop', '2', '--wait', '2m');
+    rmSync(join(machines.directory, lost.name), { recursive: true });
+    lost.start();
+    await ready(lost);
+    expect(await jsonOf(next, '/v1/cluster/members/self/may-stop')).toEqual({
+      node: 2,
+      mayStop: true,
+      reasons: [],
+      unavailable: [],
+    });
+    expect(await waiting).toMatchObject({ code: 0, stderr: expect.stringContaining('node 1 does not answer') });
+    expect((await ask(third, '/v1/cluster/members/9/may-stop')).status).toBe(404);
+
+    await next.stop();
+    expect(await (await connect(lost)).view('default').get('k')).toBe('before');
+    expect((await ask(lost, '/v1/views/default/entries/k', 'PUT', 'after')).status).toBe(200);
+    expect((await statusOf(third)).nodes.map(({ id }) => id)).toEqual([2, 3, 4]);
+  },
+  TEST_MS,
+);
+
+test(
+  'nodes stay ready, also after a restart, beside a halted view, a rejected one, a database that is down and a lost partition',
+  async () => {
+    machines = await separateMachines();
+    const views = viewsFile(`
+      @View({ topic: 'default', name: 'strict', version: 1, onError: 'halt' })
+      export class Strict { @Apply() any() { throw new Error('no price'); } }
+      @View({ topic: 'absent', name: 'early', version: 1 })
+      export class Early { @Apply() any() { return 1; } }`);
+    const closedPort = machines.list(5);
+    const nodes = await startThree(...views, '--catalog-url', `postgres://user@${closedPort}/tideline`);
+    const [first] = nodes;
+    await ask(first, '/v1/topics/default/records', 'POST', records(1, {}));
+    await ask(first, '/v1/topics', 'POST', { name: 'lone', copies: 1 });
+    expect(await problem(first, 'view-halted')).toMatch(/view strict halted at 0:\d+: .*no price/);
+    expect(await problem(first, 'view-rejected')).toContain('view early is not hosted: there is no topic absent');
+    expect(await problem(first, 'catalog-down')).toContain('nodes 1, 2, 3: the database does not answer');
+    expect(await areReady(nodes)).toEqual([true, true, true]);
+    expect(await jsonOf(first, '/v1/views/strict/entries/k0')).toMatchObject({ code: 'view-halted' });
+
+    const [holder] = (await statusOf(first)).topics.find(({ name }) => name === 'lone')!.partitions[0].replicas;
+    const verdict = await tideline(first, 'cluster', 'may-stop', String(holder));
+    expect(verdict).toMatchObject({ code: 0, stdout: expect.stringContaining('unavailable meanwhile: lone/0') });
+    const others = nodes.filter((_, i) => i + 1 !== holder);
+    await Promise.all(nodes.map((node) => node.stop()));
+    for (const node of others) node.start();
+    await ready(...others);
+    expect(await problem(others[0], 'no-leader')).toContain('lone/0');
+    expect((await ask(others[0], '/v1/views/default/entries/k', 'PUT', 1)).status).toBe(200);
+
+    await others[1].stop();
+    await untilTrue('the node without a majority to be unready', async () => !(await isReadyAt(others[0].url)));
+  },
+  TEST_MS,
+);
+
+test(
+  'a materializer of a trimmed topic leaves only when its successor has the entries, the projection and its archive',
+  async () => {
+    machines = await separateMachines();
+    const { startApp, list } = machines;
+    const views = viewsFile(`
+      @View({ topic: 'visits', name: 'sessions', version: 1, ttlMs: 500, archive: true })
+      export class Sessions { @Apply() any(count) { return (count ?? 0) + 1; } }`);
+    const joining = ['--join', list(0), '--snapshot-interval-ms', '1s'];
+    startApp('raft-log', 'log', 0);
+    const old = startApp('materializer', 'old', 1, ...joining, ...views);
+    const gateway = startApp('gateway', 'gateway', 2, ...joining);
+    await ready(old, gateway);
+    await ask(gateway, '/v1/topics', 'POST', { name: 'visits', copies: 1, retention: { ms: 1000 } });
+    await ask(gateway, '/v1/topics/visits/records', 'POST', records(200, {}));
+    const client = await connect(gateway);
+    await untilTrue('the log to be trimmed', async () => {
+      await client.set('visits', 'other', '{}');
+      return (await client.extent('visits', 0)).firstOffset > 200;
+    });
+    const counts = () =>
+      Promise.all(
+        ['visits/entries', 'sessions/archive'].map(async (path) => {
+          const { entries } = await jsonOf<{ entries: { key: string }[] }>(gateway, `/v1/views/${path}?limit=1000`);
+          return entries.filter(({ key }) => key !== 'other').length;
+        }),
+      );
+    await untilTrue('the archive', async () => String(await counts()) === '200,200');
+    expect(await tideline(gateway, 'cluster', 'remove', '2')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('no other materializer'),
+    });
+
+    const unprepared = startApp('materializer', 'new', 3, ...joining);
+    await untilTrue('the new host', async () => (await statusOf(gateway)).nodes[2]?.memory != null);
+    expect((await ask(gateway, '/v1/cluster/members/2', 'DELETE')).status).toBe(202);
+    expect(await problem(gateway, 'move-held')).toContain('no other has view sessions: start node 3 with the same');
+    await unprepared.stop();
+    const fresh = startApp('materializer', 'new', 3, ...joining, ...views);
+    expect(await tideline(gateway, 'cluster', 'remove', '2')).toMatchObject({ code: 0 });
+    await untilTrue('the removed node to end', async () => !old.running);
+    expect(old.child!.exitCode).toBe(0);
+    expect([await counts(), (await statusOf(gateway)).problems]).toEqual([[200, 200], []]);
+
+    await fresh.stop('SIGKILL');
+    rmSync(join(machines.directory, 'new'), { recursive: true });
+    fresh.start();
+    expect(await problem(gateway, 'view-unbuildable')).toContain('cannot be built: its log begins at offset');
+    expect(await problem(gateway, 'move-held')).toContain('start it again with its data directory');
+    await ready(fresh, gateway);
+    expect((await jsonOf<{ detail: string }>(gateway, '/v1/views/visits/entries/k0')).detail).toContain(
+      'cannot be built',
+    );
+  },
+  TEST_MS,
+);
+
+test(
+  'a small node gets no more views than it can hold, and the status says what stays for that reason',
+  async () => {
+    machines = await separateMachines();
+    const large = machines.start('large', 0, '--memory-max', '128MiB', '--durability', 'os');
+    await ready(large);
+    await ask(large, '/v1/topics', 'POST', { name: 'big', partitions: 4, copies: 1 });
+    const client = await connect(large);
+    for (let i = 0; i < 400; i++) await client.set('big', `k${i}`, 'x'.repeat(100_000));
+    const small = [1, 2].map((i) =>
+      machines.start(`small-${i}`, i, '--join', machines.list(0), '--memory-max', '16MiB'),
+    );
+    await ready(...small);
+    const isResting = async () => {
+      const { moves, topics } = await statusOf(large);
+      const big = topics.find(({ name }) => name === 'big')!.partitions;
+      return moves.length === 0 && big.filter(({ replicas }) => replicas[0] !== 1).length === 2;
+    };
+    await untilTrue('each small node to get one partition', isResting);
+    for (let i = 0; i < 20; i++) await client.set('big', `more${i}`, 'x');
+    expect(await tideline(large, 'topic', 'alter', 'big', '--replicas', '3')).toMatchObject({ code: 0 });
+    expect(await problem(large, 'move-held')).toContain('the views do not fit on node');
+    for (let i = 0; i < 20; i++) await client.set('big', `more${i}`, 'y');
+  },
+  TEST_MS,
+);
+
+test(
+  'three nodes with a consumer group become one, by the advice of the refusals',
+  async () => {
+    machines = await separateMachines();
+    const [first, ...leaving] = await startThree();
+    await ask(first, '/v1/views/default/entries/k', 'PUT', 'kept');
+    await ask(first, '/v1/groups/billing/offsets', 'PUT', { topic: 'default', to: 'latest' });
+    const advised: string[] = [];
+    for (const id of ['3', '2']) {
+      for (let ended = await tideline(first, 'cluster', 'remove', id); ended.code !== 0;) {
+        const [, advice] = /or: tideline (.*)/.exec(ended.stderr) ?? [];
+        expect([advice, advised]).toEqual([expect.any(String), expect.not.arrayContaining([advice])]);
+        advised.push(advice);
+        expect(await tideline(first, ...advice.split(' '))).toMatchObject({ code: 0 });
+        ended = await tideline(first, 'cluster', 'remove', id);
+      }
+    }
+    await untilTrue('the removed nodes to end', async () => leaving.every(({ running }) => !running));
+    expect(leaving.map(({ child }) => child!.exitCode)).toEqual([0, 0]);
+    leaving[0].start();
+    await untilTrue('the removed node to end again', async () => !leaving[0].running);
+    expect(leaving[0].child!.exitCode).toBe(0);
+    expect(await jsonOf(first, '/v1/views/default/entries/k')).toBe('kept');
+    expect((await ask(first, '/v1/groups/billing')).status).toBe(200);
+  },
+  TEST_MS,
+);
+
+(RELEASE === undefined ? test.skip : test)(
+  "the manual's rolling upgrade from 0.3.0 (built in TIDELINE_TEST_RELEASE_030) refuses no write and no read of a projection",
+  async () => {
+    machines = await separateMachines();
+    const views = viewsFile(`
+      @View({ topic: 'default', name: 'writes', version: 1 })
+      export class Writes { @Apply() any(count) { return (count ?? 0) + 1; } }`);
+    machines.dist = join(RELEASE!, 'dist/image');
+    const nodes = await startThree(...views);
+    const client = await connect(...nodes);
+    let isUpgrading = true;
+    const load = (async () => {
+      for (let count = 1; isUpgrading; count++) {
+        await client.set('default', 'k', '1');
+        expect(await client.view('writes').get('k')).toBe(count);
+      }
+    })();
+    const upgrade = async (): Promise<void> => {
+      for (const [i, node] of nodes.entries()) {
+        const asked = nodes[(i + 1) % 3];
+        expect(await tideline(asked, 'cluster', 'may-stop', String(i + 1), '--wait', '1m')).toMatchObject({ code: 0 });
+        await node.stop();
+        if (i === 0) expect(await tideline(asked, 'cluster', 'may-stop')).toMatchObject({ code: 1 });
+        node.dist = SERVERS;
+        node.start();
+        await ready(node);
+      }
+      await untilTrue('the level to rise', async () => (await statusOf(nodes[0])).level === 6);
+    };
+    await Promise.all([load, upgrade().finally(() => (isUpgrading = false))]);
+    expect(await askTideline(['-a', nodes[0].nativeAddress, 'cluster', 'may-stop'])).toMatchObject({ mayStop: true });
+    expect((await statusOf(nodes[0])).problems).toEqual([]);
+  },
+  TEST_MS,
+);
