@@ -454,7 +454,7 @@ export const MUTANTS = {
     { file: 'libs/cluster/src/moves.js', find: 'if (partition.holdsLastView)', replace: 'if (false)' },
   ],
   'may-stop-trusts-leases': [
-    { file: 'libs/cluster/src/metadata-leader.js', find: 'beat !== earlier.get(node)', replace: 'true' },
+    { file: 'libs/cluster/src/node-requests.js', find: 'beat !== earlier.get(node)', replace: 'true' },
   ],
   'heirs-are-ready-at-once': [
     { file: 'libs/cluster/src/takeover.js', find: 'predecessorsOf(own, nodes).length === 0', replace: 'true' },

@@ -24,12 +24,10 @@ import {
 } from '#wire';
 import { clusterStatus } from './cluster-status.js';
 import { checkConversionRoom } from './conversion-room.js';
-import { decideNodeChange, emptiedNodes, removedNode, type NodesNow, type NodeWish } from './departures.js';
+import { emptiedNodes, removedNode, type NodesNow, type NodeWish } from './departures.js';
 import type { MetadataParts } from './hosted-copies.js';
 import { decideLastBackup } from './last-backup.js';
 import {
-  LOG_NODES_MAX,
-  admissionOf,
   decideLevel,
   decideMembers,
   decideMetadataMembers,
@@ -40,23 +38,15 @@ import {
 import type { MetadataFollower } from './metadata-follower.js';
 import type { ClusterMetadata } from './metadata.js';
 import { ownProblemsOf } from './node-problems.js';
-import { decideStop } from './may-stop.js';
+import { NodeRequests, type NodesLeader } from './node-requests.js';
 import { Mover, type LogNodes } from './moves.js';
-import {
-  LEVEL_KEY,
-  nodeKey,
-  placeKey,
-  recordOf,
-  recordOfCluster,
-  type ClusterRecord,
-  type NodeRecord,
-} from './records.js';
+import { LEVEL_KEY, placeKey, recordOf, recordOfCluster, recordOfNode, type ClusterRecord } from './records.js';
 import { regionLossRecords, revivals } from './recovery.js';
-import { NEXT_BEAT_MS, ReportedCopies } from './reports.js';
+import { ReportedCopies } from './reports.js';
 import { checkRegions, decideHome, regionStatuses } from './regions.js';
 import { checkBesideSplit, decideSplit } from './split-rules.js';
 import { Splitter, splitSteps, topicsBeingSplit, type SplitLeader, type SplitNodes } from './splits.js';
-import { addressTaken, supersededBy, takeoverOf } from './takeover.js';
+import { takeoverOf } from './takeover.js';
 import { TermState } from './term-state.js';
 import { alterTopic, assertDistinctName, createTopic, deleteTopic, type TopicSpec } from './topics.js';
 
@@ -92,11 +82,12 @@ interface Command {
  *
  *     call, or upkeep once a second → queue → decide → append → applied → answer
  */
-export class MetadataLeader implements SplitLeader {
+export class MetadataLeader implements SplitLeader, NodesLeader {
   private readonly parts: MetadataParts;
   private readonly metadata: ClusterMetadata;
   private readonly mover: Mover | null;
   private readonly splitter: Splitter | undefined;
+  private readonly nodeRequests: NodeRequests;
   private state: TermState | null = null;
   private readonly queue: Command[] = [];
   private isAppending = false;
@@ -114,6 +105,7 @@ export class MetadataLeader implements SplitLeader {
   ) {
     this.parts = follower.parts;
     this.metadata = follower.metadata;
+    this.nodeRequests = new NodeRequests(this, this.parts, this.metadata);
     this.mover = options.nodes && new Mover(options.nodes);
     this.splitter =
       options.splits && new Splitter(this, { ...this.parts, metadata: this.metadata, nodes: options.splits.nodes });
@@ -202,7 +194,7 @@ export class MetadataLeader implements SplitLeader {
   }
 
   /** @throws TidelineError `not-leader` */
-  private leading(): TermState {
+  leading(): TermState {
     this.assertLeads();
     const { term } = this.parts.group;
     if (this.state?.term !== term) this.state = new TermState(term, this.parts.clock);
@@ -272,7 +264,7 @@ export class MetadataLeader implements SplitLeader {
     if (partitions !== undefined && !isTrial) await this.commit(split);
   }
 
-  private get nodesNow(): NodesNow {
+  get nodesNow(): NodesNow {
     return { metadata: this.metadata, beats: this.leading().reports.beats(this.metadata.members) };
   }
 
@@ -382,7 +374,7 @@ export class MetadataLeader implements SplitLeader {
   }
 
   /** Resolves when every node has sent this leader a beat, or has had the time to do so. */
-  private async firstBeats(): Promise<void> {
+  async firstBeats(): Promise<void> {
     while (this.isAwaitingBeats) await this.pause(UPKEEP_SOON_MS);
   }
 
@@ -430,86 +422,16 @@ export class MetadataLeader implements SplitLeader {
     return members.isSet ? members.cluster : (this.options.settings ?? members.cluster);
   }
 
-  /** Resolves when the request is recorded; the copies are moved then. Errors: see `decideNodeChange`. */
-  async changeNode({ node: id, wish }: { readonly node: NodeId; readonly wish: NodeWish }): Promise<void> {
-    // Before the first beats no node seems to have room.
-    await this.firstBeats();
-    const { clock } = this.parts;
-    const { metadata } = this;
-    const lost = wish === 'replace' ? metadata.members.nodes.get(id) : undefined;
-    const silent = await this.silentAmong(lost === undefined ? [] : [lost]);
-    await this.commit(() => {
-      const beats = new Map([...this.nodesNow.beats].filter(([node]) => !silent.includes(node)));
-      const node = decideNodeChange(id, wish, { metadata, beats });
-      if (node === null) return [];
-      const isSameState = node.state === metadata.members.nodes.get(id)!.state;
-      return [recordOfNode(isSameState ? node : { ...node, since: clock.wallMs() })];
-    });
+  changeNode(request: { readonly node: NodeId; readonly wish: NodeWish }): Promise<void> {
+    return this.nodeRequests.changeNode(request);
   }
 
-  /** A node whose disk was lost a moment ago still has its lease, so this waits to see whether another beat arrives. */
-  private async silentAmong(nodes: readonly NodeRecord[]): Promise<NodeId[]> {
-    if (nodes.length === 0) return [];
-    const { clock } = this.parts;
-    const askedAtMs = clock.monotonicMs();
-    const { reports } = this.leading();
-    const isUnheard = ({ directory }: NodeRecord): boolean => reports.silentSinceMs(directory) <= askedAtMs;
-    const mayBeat = (node: NodeRecord): boolean => isUnheard(node) && !reports.isAway(node.directory);
-    while (nodes.some(mayBeat) && clock.monotonicMs() - askedAtMs < NEXT_BEAT_MS) await this.pause(UPKEEP_SOON_MS);
-    if (this.leading().reports !== reports) throw this.notLeader();
-    return nodes.filter(isUnheard).map(({ id }) => id);
+  mayStop(request: { readonly node: NodeId }): Promise<StopVerdict> {
+    return this.nodeRequests.mayStop(request);
   }
 
-  /** Waits for the next beats, since a node that has just stopped still has its lease. Errors: `not-a-member` */
-  async mayStop({ node: id }: { readonly node: NodeId }): Promise<StopVerdict> {
-    await this.firstBeats();
-    const { clock, group } = this.parts;
-    const { metadata, beats: earlier } = this.nodesNow;
-    if (!metadata.members.nodes.has(id))
-      throw new TidelineError('not-a-member', `there is no node ${id}: tideline cluster status lists the nodes`);
-    const untilMs = clock.monotonicMs() + NEXT_BEAT_MS;
-    for (;;) {
-      await this.pause(UPKEEP_SOON_MS);
-      const beats = new Map([...this.nodesNow.beats].filter(([node, beat]) => beat !== earlier.get(node)));
-      const verdict = decideStop(id, { metadata, configuration: group.configuration, earlier, beats });
-      const isClear = verdict.reasons.length === 0 && [...earlier.keys()].every((node) => beats.has(node));
-      if (isClear || clock.monotonicMs() >= untilMs) return verdict;
-    }
-  }
-
-  /** Resolves when the node has an id; the same directory gets the same id. A founder gets its id even without a leader. */
-  async join(newcomer: Newcomer): Promise<Admission> {
-    const { directory, holds, program } = newcomer;
-    const membership = this.parts.directory.membership!;
-    const founder = membership.founders.get(directory);
-    if (founder !== undefined) return { ...admissionOf(founder, membership), level: this.parts.directory.level };
-    const { members } = this.metadata;
-    const superseded = (): NodeRecord[] => (members.withDirectory(directory) ? [] : supersededBy(newcomer, members));
-    const silent = await this.silentAmong(superseded());
-    await this.commit(() => {
-      const outdated = outdatedProgram(program, members);
-      if (outdated !== null) throw outdated;
-      const known = members.withDirectory(directory);
-      if (known?.state === 'gone') throw removedNode(known);
-      this.leading().reports.admit(directory);
-      if (known !== undefined) return [];
-      const logs = [...members.nodes.values()].filter((node) => node.holds.includes('log') && node.state !== 'gone');
-      if (holds.includes('log') && logs.length >= LOG_NODES_MAX)
-        throw new TidelineError('bad-request', `a cluster has at most ${LOG_NODES_MAX} nodes with logs`);
-      const { reports } = this.leading();
-      const predecessors = superseded();
-      const running = predecessors.find(({ id }) => !silent.includes(id));
-      if (running !== undefined) throw addressTaken(running);
-      for (const node of predecessors) reports.expire(node.directory);
-      const nowMs = this.parts.clock.wallMs();
-      const removed = predecessors.map((node) =>
-        recordOfNode({ ...node, state: 'away', leaving: 'removed', since: node.state === 'away' ? node.since : nowMs }),
-      );
-      return [...this.decideNodes([newcomer]), ...removed];
-    });
-    const admitted = members.withDirectory(directory);
-    if (admitted === undefined) throw new TidelineError('overloaded', 'the cluster has no id left for another node');
-    return admissionOf(admitted.id, membership);
+  join(newcomer: Newcomer): Promise<Admission> {
+    return this.nodeRequests.join(newcomer);
   }
 
   private get membersNow(): MembersNow {
@@ -519,7 +441,7 @@ export class MetadataLeader implements SplitLeader {
     return { members: this.metadata.members, configured, reports: this.leading().reports };
   }
 
-  private decideNodes(newcomers: readonly Newcomer[] = []): RecordInput[] {
+  decideNodes(newcomers: readonly Newcomer[] = []): RecordInput[] {
     return decideMembers(this.membersNow, { newcomers, wallMs: this.parts.clock.wallMs() }).map(recordOfNode);
   }
 
@@ -617,5 +539,3 @@ export class MetadataLeader implements SplitLeader {
     return [...places.map(([id, place]) => recordOf(placeKey(id), place)), ...emptied.map(recordOfNode)];
   }
 }
-
-const recordOfNode = (node: NodeRecord): RecordInput => recordOf(nodeKey(node.id), node);

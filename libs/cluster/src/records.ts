@@ -254,6 +254,8 @@ const NODE_ID_MAX = 65_535;
 
 export const nodeKey = (id: NodeId): string => `${NODE_KEY_PREFIX}${id}`;
 
+export const recordOfNode = (node: NodeRecord): RecordInput => recordOf(nodeKey(node.id), node);
+
 const parseProgram = (value: unknown): Program => {
   const { version, level } = (value ?? {}) as Record<string, unknown>;
   return typeof version === 'string' && isCount(level) ? { version, level } : FIRST_PROGRAM;
