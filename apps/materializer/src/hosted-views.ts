@@ -1,6 +1,6 @@
 import type { CommandLog } from '#command-log';
-import { TidelineError, type Clock } from '#kernel';
-import { lastingRefusal, ownerOfPartials, type PartitionHealth, type ViewStats } from '#views';
+import { TidelineError, viewNameOf, type Clock } from '#kernel';
+import { lastingRefusal, type PartitionHealth, type ViewStats } from '#views';
 import type { NodeProblem } from '#wire';
 import type { ArchiveCopy } from './archive/archive-copy.js';
 import { derivedGaugesOf, derivedStatsOf } from './derived/derived-reports.js';
@@ -110,10 +110,9 @@ export class HostedViews extends Map<string, HostedView> {
 
   /** The views that do not answer as they should, each with its first fault. */
   get problems(): NodeProblem[] {
-    const ofStarts = this.starts.flatMap(({ fault, source }): NodeProblem[] => {
-      const [name] = source.view.split('@', 1);
-      return fault === null ? [] : [{ ...fault, view: ownerOfPartials(source.view)?.view ?? name }];
-    });
+    const ofStarts = this.starts.flatMap(({ fault, source }) =>
+      fault === null ? [] : [{ ...fault, view: viewNameOf(source.view) }],
+    );
     const all = [...this.projected.problems(), ...this.derived.problems(), ...ofStarts];
     const firsts = new Map(all.toReversed().map((problem) => [`${problem.code}/${problem.view}`, problem]));
     return [...firsts.values()].toReversed();

@@ -22,6 +22,7 @@ import {
   birthOf,
   toTidelineError,
   unknownTopic,
+  ownerOfPartials,
   type Clock,
   type Layout,
   type NodeId,
@@ -30,7 +31,6 @@ import {
 import {
   BUILT_IN_TYPES,
   PlannedViews,
-  ownerOfPartials,
   viewDefinitionOf,
   projectionMapOptions,
   type MapViewOptions,

@@ -12,7 +12,7 @@ import { ReportedCopies, leadersIn, type LeadingCopy, type Reports } from './rep
 import { isDiskNearlyFull, isMemoryNearlyFull } from './room.js';
 import { topicsBeingSplit } from './splits.js';
 import { handoverOfMove } from './view-handover.js';
-import { lacksViews, memoryLeftByNode, placeViews } from './view-hosts.js';
+import { lacksViewsOf, memoryLeftByNode, placeViews } from './view-hosts.js';
 
 /** A partition whose copies may move, with what the nodes have reported of it. */
 export interface MovingPartition {
@@ -281,7 +281,7 @@ const partitionsOf = (metadata: ClusterMetadata, reported: ReportedCopies): Bala
       copies: isShrinking ? copiesAmong(topic, [...nodes.values()].filter(mayVote).length) : topic.copies,
       bytes,
       viewBytes: reported.mostViewBytes(group),
-      lacksViews: (node) => lacksViews(metadata, reported, partition, node),
+      lacksViews: lacksViewsOf(metadata, reported, partition),
       lost,
     };
   });

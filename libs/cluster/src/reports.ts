@@ -1,4 +1,4 @@
-import { NO_NODE, NO_OFFSET, type Clock, type GroupId, type NodeId } from '#kernel';
+import { NO_NODE, NO_OFFSET, viewNameOf, type Clock, type GroupId, type NodeId } from '#kernel';
 import type { Configuration } from '#raft';
 import type { ReplicaNode } from '#replica';
 import type { Beat, LogCopy, ViewCopy } from '#wire';
@@ -150,17 +150,26 @@ export class Reports {
 const byGroup = <Copy extends { readonly group: GroupId }>(copies: readonly Copy[]): ReadonlyMap<GroupId, Copy> =>
   new Map(copies.map((copy) => [copy.group, copy]));
 
+export type NamedView = readonly [baseName: string, copy: ViewCopy];
+
 /** The copies of logs and views in the last beats, by node and partition. */
 export class ReportedCopies {
   readonly leaders: ReadonlyMap<GroupId, LeadingCopy>;
   private readonly logs = new Map<NodeId, ReadonlyMap<GroupId, LogCopy>>();
   private readonly views = new Map<NodeId, ReadonlyMap<string, ReadonlyMap<GroupId, ViewCopy>>>();
+  private readonly viewsByGroup = new Map<NodeId, Map<GroupId, NamedView[]>>();
+  private readonly run = new Map<NodeId, ReadonlySet<string>>();
 
   constructor(readonly beats: ReadonlyMap<NodeId, Beat>) {
     this.leaders = leadersIn(beats);
     for (const [node, { logs, views }] of beats) {
       this.logs.set(node, byGroup(logs));
       this.views.set(node, new Map(views.map(({ name, copies }) => [name, byGroup(copies)])));
+      this.run.set(node, new Set(views.map(({ name }) => viewNameOf(name))));
+      const named = new Map<GroupId, NamedView[]>();
+      for (const { name, copies } of views)
+        for (const copy of copies) named.set(copy.group, [...(named.get(copy.group) ?? []), [viewNameOf(name), copy]]);
+      this.viewsByGroup.set(node, named);
     }
   }
 
@@ -172,11 +181,14 @@ export class ReportedCopies {
     return this.views.get(node)?.get(name)?.get(group);
   }
 
-  /** The node's views of the partition, with their names. */
-  viewsOf(node: NodeId, group: GroupId): [string, ViewCopy][] {
-    return [...(this.views.get(node) ?? [])].flatMap(([name, copies]) =>
-      copies.has(group) ? [[name, copies.get(group)!]] : [],
-    );
+  /** The node's views of the partition, with their names. Two versions of a projection have the same name. */
+  viewsOf(node: NodeId, group: GroupId): readonly NamedView[] {
+    return this.viewsByGroup.get(node)?.get(group) ?? [];
+  }
+
+  /** Whether the node runs any version of this view, whether or not it hosts a partition of it. */
+  runs(node: NodeId, baseName: string): boolean {
+    return this.run.get(node)?.has(baseName) === true;
   }
 
   /** The offset from which every copy has the partition's log. */
@@ -207,9 +219,7 @@ export class ReportedCopies {
 
   /** Bytes of all views of the partition on the node. */
   viewBytes(node: NodeId, group: GroupId): number {
-    let bytes = 0;
-    for (const copies of this.views.get(node)?.values() ?? []) bytes += copies.get(group)?.bytes ?? 0;
-    return bytes;
+    return this.viewsOf(node, group).reduce((sum, [, { bytes }]) => sum + bytes, 0);
   }
 }
 

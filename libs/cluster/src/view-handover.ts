@@ -16,22 +16,12 @@ export interface MissingView {
   readonly isStuck: boolean;
 }
 
-/** A projection is reported with its version, as totals@2. Any version stands in for another. */
-export const baseNameOf = (view: string): string => view.split('@', 1)[0];
-
-const copiesOn = (reported: ReportedCopies, node: NodeId, { group }: ViewedPartition): [string, ViewCopy][] =>
-  reported.viewsOf(node, group).map(([name, copy]) => [baseNameOf(name), copy]);
-
-/** The names of the views that a node runs, whether or not it hosts a partition of them. */
-export const viewsRunBy = (reported: ReportedCopies, node: NodeId): string[] =>
-  reported.beats.get(node)?.views.map(({ name }) => baseNameOf(name)) ?? [];
-
 /** The names of the partition's views that would be lost with this host. */
 export const viewsHeldBy = (reported: ReportedCopies, node: NodeId, partition: ViewedPartition): string[] =>
-  copiesOn(reported, node, partition).flatMap(([name, { lacks }]) => (lacks === 'source' ? [] : [name]));
+  reported.viewsOf(node, partition.group).flatMap(([name, { lacks }]) => (lacks === 'source' ? [] : [name]));
 
 /**
- * Returns a view of the partition that the leaving host has and none of the remaining ones, or null. A host has a view if it could restart
+ * Returns a view of the partition that the leaving host has and none of the remaining ones, or null. Any version stands in for another. A host has a view if it could restart
  * with it, archive included; `serves` asks only that it answers now. A host that is away may have any view that the others are building.
  */
 export const missingView = (
@@ -43,9 +33,9 @@ export const missingView = (
   const { group, topic } = partition;
   const own = reported.beats.get(from);
   if (own?.holds.includes('views') === false) return null;
-  const theirs = remaining.flatMap((node) => copiesOn(reported, node, partition));
+  const theirs = remaining.flatMap((node) => reported.viewsOf(node, group));
   // A host reports no views in the first moments after its start.
-  if (own?.views.length === 0 && remaining.some((node) => viewsRunBy(reported, node).length > 0))
+  if (own?.views.length === 0 && remaining.some((node) => (reported.beats.get(node)?.views.length ?? 0) > 0))
     return { view: '', isStuck: false };
   const names =
     own === undefined || own.views.length === 0
@@ -62,7 +52,7 @@ export const missingView = (
       isStuck:
         copies.length > 0
           ? copies.every(({ lacks }) => lacks === 'source')
-          : remaining.every((node) => !viewsRunBy(reported, node).includes(view)),
+          : remaining.every((node) => !reported.runs(node, view)),
     }));
   return missing.find(({ isStuck }) => isStuck) ?? missing[0] ?? null;
 };

@@ -101,6 +101,14 @@ describe('a materializer of a trimmed topic', () => {
     expect(settle()).toEqual([3]);
   });
 
+  test('takes any version of a derived view of events for its successor', () => {
+    visits([2]);
+    report(2, { visits: {}, '__tideline.per-page.1.0@1': {} });
+    report(3, { visits: {}, '__tideline.per-page.2.0@1': {} });
+    wish(2, 'drain');
+    expect(settle()).toEqual([3]);
+  });
+
   test('stays a host when it is lost, so that it keeps its snapshots if it returns', () => {
     visits([2]);
     beats.delete(asNodeId(2));

@@ -6,7 +6,7 @@ import type { Place } from './records.js';
 import { regionsOf } from './regions.js';
 import type { ReportedCopies } from './reports.js';
 import { isMemoryNearlyFull, memoryLeftOf, type MemoryLeft } from './room.js';
-import { missingView, viewsHeldBy, viewsRunBy } from './view-handover.js';
+import { missingView, viewsHeldBy } from './view-handover.js';
 
 /* Which nodes without logs host the views of a partition, and what hosts can take on. Pure. */
 
@@ -27,18 +27,21 @@ const reserve = (left: Map<NodeId, MemoryLeft>, id: NodeId, bytes: number): void
   left.set(id, { toLimit: Math.max(0, room.toLimit - bytes), toWarning: Math.max(0, room.toWarning - bytes) });
 };
 
-/** Whether the node hosts views, but was started without one that the partition's present hosts have. */
-export const lacksViews = (
+/** Returns the test whether a node hosts views, but was started without one that the partition's present hosts have. */
+export const lacksViewsOf = (
   { members }: ClusterMetadata,
   reported: ReportedCopies,
   partition: Partition,
-  node: NodeId,
-): boolean => {
-  if (reported.beats.get(node)?.holds.includes('views') !== true) return false;
-  const run = viewsRunBy(reported, node);
-  return viewHostsOf(partition.place, members.nodes).hosts.some((host) =>
-    viewsHeldBy(reported, host, partition).some((view) => !run.includes(view)),
-  );
+): ((node: NodeId) => boolean) => {
+  let held: readonly string[] | undefined;
+  return (node) => {
+    held ??= viewHostsOf(partition.place, members.nodes).hosts.flatMap((host) =>
+      viewsHeldBy(reported, host, partition),
+    );
+    return (
+      reported.beats.get(node)?.holds.includes('views') === true && held.some((view) => !reported.runs(node, view))
+    );
+  };
 };
 
 interface HostsNow {
@@ -94,7 +97,8 @@ export const placeViews = (
     }
     const bytes = reported.mostViewBytes(group);
     const remaining = viewHostsOf(place, nodes).hosts.filter((id) => !isLeaving(id));
-    const rank = (id: NodeId): number => Number(lacksViews(metadata, reported, partition, id));
+    const lacksViews = lacksViewsOf(metadata, reported, partition);
+    const rank = (id: NodeId): number => Number(lacksViews(id));
     const candidates = usable
       .filter((id) => !place.hosts.includes(id) && bytes <= left.get(id)!.toLimit)
       .toSorted((a, b) => rank(a) - rank(b) || hosted.get(a)! - hosted.get(b)! || a - b);

@@ -7,7 +7,7 @@ import { regionsOf } from './regions.js';
 import type { ReportedCopies } from './reports.js';
 import { memoryLeftOf } from './room.js';
 import { obstacleTo, splitBytesOn } from './split-rules.js';
-import { handoverOfMove, handoversOf, viewsRunBy, type Handover } from './view-handover.js';
+import { handoverOfMove, handoversOf, type Handover } from './view-handover.js';
 import { placeViews } from './view-hosts.js';
 
 /* The status's problems with the places of views: moves that are held, views without a host, and topics that outgrow their nodes. Pure. */
@@ -25,7 +25,7 @@ const heldText = ({ from, remaining, missing }: Handover, reported: ReportedCopi
   if (!reported.beats.has(from))
     return `${stays}: start it again with its data directory, or restore a backup, or give the view up: tideline cluster replace ${from}`;
   if (remaining.length === 0) return `${stays}: start a materializer with room for it`;
-  if (remaining.some((node) => viewsRunBy(reported, node).includes(missing.view))) return null;
+  if (remaining.some((node) => reported.runs(node, missing.view))) return null;
   return `${stays}: start node ${remaining.join(' or ')} with the same --views, or node ${from} without that view`;
 };
 

@@ -18,6 +18,15 @@ const RESERVED_NAME =
 
 export const isReservedName = (name: string): boolean => RESERVED_NAME.test(name);
 
+/** Returns the derived view and the version that a hidden projection belongs to (libs/views partials.ts), or null for another name or id. */
+export const ownerOfPartials = (name: string): { readonly view: string; readonly version: number } | null => {
+  const [, view, version] = /^__tideline\.(.+)\.(\d+)\.\d+(?:@|$)/.exec(name) ?? [];
+  return view === undefined ? null : { view, version: Number(version) };
+};
+
+/** Returns the name by which users know a hosted view, whose id may have a version, as totals@2, or be that of a hidden projection. */
+export const viewNameOf = (id: string): string => ownerOfPartials(id)?.view ?? id.split('@', 1)[0];
+
 const shown = (name: string): string => JSON.stringify(name.slice(0, SHOWN_CHARS_MAX));
 
 /** Says in words what is wrong with the name of a new topic, or returns null. */

@@ -1,4 +1,5 @@
-import { ownerOfPartials, type ProjectionDescription, type ViewQuery } from '#views';
+import { ownerOfPartials } from '#kernel';
+import { type ProjectionDescription, type ViewQuery } from '#views';
 import { Subject } from 'rxjs';
 
 type Hosts = Pick<ViewQuery, 'projections'>;

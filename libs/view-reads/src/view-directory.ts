@@ -6,10 +6,11 @@ import {
   newCountIn,
   pause,
   retryDelayMs,
+  ownerOfPartials,
   type Clock,
   type Scheduler,
 } from '#kernel';
-import { ownerOfPartials, type ProjectionDescription, type ViewQuery } from '#views';
+import { type ProjectionDescription, type ViewQuery } from '#views';
 import { partitionsOf } from './partitions.js';
 import { placementOf } from './placement.js';
 import { ViewDescriptions } from './view-descriptions.js';

@@ -63,7 +63,7 @@ export { SNAPSHOT_BLOCK_BYTES, SnapshotWriter } from './snapshots/snapshot-write
 export { snapshotVersionAt } from './snapshots/snapshot-v3.js';
 export { Dataflow, OPERATOR_ROWS_MAX, type DataflowLayout } from './derived/dataflow.js';
 export { type Work } from './derived/operator.js';
-export { isSelected, ownerOfPartials } from './derived/partials.js';
+export { isSelected } from './derived/partials.js';
 export * from './derived/plan.js';
 export { type SourcePartition } from './derived/source-rows.js';
 export { type DerivedViewOptions, type WindowOptions } from './derived/steps.js';

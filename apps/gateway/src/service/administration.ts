@@ -1,9 +1,9 @@
 import type { Action } from '#access';
 import type { ClusterAdmin, Target } from '#command-log';
-import { LEVEL_OF, TidelineError, assertLevel, type NodeId } from '#kernel';
+import { LEVEL_OF, TidelineError, assertLevel, ownerOfPartials, type NodeId } from '#kernel';
 import type { MetricsHistory, NodeHistory } from '#platform';
 import { checkPartition } from '#view-reads';
-import { ownerOfPartials, type PartitionHealth, type ViewQuery, type ViewUpkeep } from '#views';
+import { type PartitionHealth, type ViewQuery, type ViewUpkeep } from '#views';
 import type { ActiveProducer } from '#wire';
 import { type TopicDirectory } from './topic-directory.js';
 import { SYSTEM_USER, type User } from '../access/user.js';

@@ -1,13 +1,5 @@
-import { childrenOf, pause, repeatWithin } from '#kernel';
-import {
-  ViewShares,
-  ViewState,
-  isReservedKey,
-  ownerOfPartials,
-  sharePartitionOf,
-  type MapViewOptions,
-  type SharePlace,
-} from '#views';
+import { childrenOf, pause, repeatWithin, ownerOfPartials } from '#kernel';
+import { ViewShares, ViewState, isReservedKey, sharePartitionOf, type MapViewOptions, type SharePlace } from '#views';
 import type { SplitCounts } from '#wire';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 

@@ -1,7 +1,6 @@
-import { TidelineError, pause, type Clock, type Offset, type Scheduler } from '#kernel';
+import { TidelineError, pause, ownerOfPartials, type Clock, type Offset, type Scheduler } from '#kernel';
 import type { CommandLog, LogTopic } from '#command-log';
 import {
-  ownerOfPartials,
   type PartitionPlace,
   type ProjectionBuilding,
   type ProjectionDefinition,

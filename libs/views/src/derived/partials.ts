@@ -31,12 +31,6 @@ interface PartialAggregate extends Contribution {
   readonly inputs: Input[][];
 }
 
-/** Returns the view and the version that a hidden projection belongs to, or null for another name or id. */
-export const ownerOfPartials = (name: string): { readonly view: string; readonly version: number } | null => {
-  const [, view, version] = /^__tideline\.(.+)\.(\d+)\.\d+(?:@|$)/.exec(name) ?? [];
-  return view === undefined ? null : { view, version: Number(version) };
-};
-
 const rowStepsOf = (step: ChainStep): RowStep[] =>
   step.kind === 'filter' || step.kind === 'map' ? [...rowStepsOf(step.input), step] : [];
 

@@ -1,4 +1,5 @@
-import { ownerOfPartials, type ProjectionDescription } from '#views';
+import { ownerOfPartials } from '#kernel';
+import { type ProjectionDescription } from '#views';
 
 /** Leaves out the hidden projections that aggregate events, and shows their dead letters and halts under their derived views. */
 export const withPartials = (all: readonly ProjectionDescription[]): ProjectionDescription[] =>

@@ -7,6 +7,7 @@ import {
   asLogTime,
   isTidelineError,
   partitionOf,
+  ownerOfPartials,
   type LogTime,
   type Offset,
 } from '#kernel';
@@ -26,7 +27,6 @@ import {
 } from '#view-reads';
 import {
   otherKeysOf,
-  ownerOfPartials,
   type ApplyResult,
   type ArchivePage,
   type ArchiveRequest,
