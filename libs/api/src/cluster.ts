@@ -76,7 +76,7 @@ export interface StopVerdict {
   readonly mayStop: boolean;
   /** Why the node should not stop yet. */
   readonly reasons: readonly string[];
-  /** What only this node has, and is unavailable while it is stopped. */
+  /** The partitions and views that only this node has. They are unavailable while it is stopped. */
   readonly unavailable: readonly string[];
 }
 

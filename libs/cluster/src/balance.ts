@@ -25,7 +25,7 @@ export interface BalancedNode {
   readonly isLeaving: boolean;
   /** Bytes that the node has for more copies. */
   readonly roomBytes: number;
-  /** What the node can host beyond the views that are on their way to it. */
+  /** The node's room for views, less those that are on their way to it. */
   readonly memoryLeft: MemoryLeft;
 }
 

@@ -32,7 +32,7 @@ interface Excess {
   readonly reason: string;
 }
 
-/** What a view took when it halted. */
+/** The size of a view when it halted. */
 interface HaltedSize {
   readonly bytes: number;
   readonly heapBytes: number;

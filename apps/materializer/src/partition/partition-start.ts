@@ -272,7 +272,7 @@ export class PartitionStart {
     return this.served === null && this.problem !== null && isLasting(this.problem);
   }
 
-  /** What keeps the view from being served or from following its log, with a code for the cluster's status. */
+  /** The reason why the view is not served or does not follow its log, with a code for the cluster's status. */
   get fault(): { readonly code: string; readonly detail: string } | null {
     const { served, problem, sources } = this;
     if (served === null && problem !== null) return { code: 'view-unbuildable', detail: problem.message };
