@@ -21,8 +21,9 @@ export const viewsHeldBy = (reported: ReportedCopies, node: NodeId, partition: V
   reported.viewsOf(node, partition.group).flatMap(([name, { lacks }]) => (lacks === 'source' ? [] : [name]));
 
 /**
- * Returns a view of the partition that the leaving host has and none of the remaining ones, or null. Any version stands in for another. A host has a view if it could restart
- * with it, archive included; `serves` asks only that it answers now. A host that is away may have any view that the others are building.
+ * Returns a view of the partition that the leaving host has and none of the remaining ones, or null. Any version stands in for another.
+ * A host has a view if it could restart with it, archive included; `serves` asks only that it answers now. A host that is away may have
+ * any view that the others are building.
  */
 export const missingView = (
   reported: ReportedCopies,
