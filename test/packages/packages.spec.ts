@@ -17,6 +17,7 @@ import { promisify, stripVTControlCharacters } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { reservePorts } from '../support/free-ports.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
+import { startNodeProcess } from '../support/test-process.js';
 import { PageReader, blocksOf } from './page-steps.js';
 
 const run = promisify(execFile);
@@ -207,6 +208,15 @@ console.log(JSON.stringify({ folded, served: Number(entry?.value.toString()) }))
     expect(JSON.parse(stdout)).toEqual({ folded: 10, served: 10 });
     const program = join(project, 'node_modules/tideline/apps/cli/bin/tideline.cjs');
     expect((await run('node', [program, 'start', '--help'], { cwd: project })).stdout).toContain('--data-dir');
+
+    // These commands load parts of the server's bundle by name.
+    const tideline = (...args: string[]) => run('node', [program, ...args], { cwd: project });
+    const node = await startNodeProcess([program, 'start', '--data-dir', 'data'], { cwd: project });
+    await tideline('-a', `127.0.0.1:${node.basePort + 1}`, 'backup', 'saved').finally(() => node.stop());
+    expect((await tideline('verify', 'saved')).stdout).toContain('no damage found');
+    await tideline('restore', 'saved', '--data-dir', 'restored');
+    await tideline('salvage', '--data-dir', 'restored', '--yes');
+    expect((await tideline('verify', 'restored')).stdout).toContain('no damage found');
   }, 300_000);
 
   test('run all snippets of docs/client.md', async () => {

@@ -2,7 +2,7 @@
 export { startStandalone } from '#apps/standalone';
 export * from '#backup';
 export { openCatalog } from '#catalog';
-export { makeJoinSecret } from '#platform';
+export { machineMemory, makeJoinSecret, viewBytesMaxOf } from '#platform';
 export { nodeFileSystem, verifyDataDirectory } from '#storage';
 export { InjectView, StandaloneModule, ViewHandle } from './nest-application.js';
 export { startTestNode } from './testing.js';
