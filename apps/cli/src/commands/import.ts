@@ -157,8 +157,10 @@ const appendAll = async (
   } catch (error) {
     progress.finish();
     const isInDoubt = isTidelineError(error) && error.outcome === 'unknown';
-    if (position.records > 0 || isInDoubt) {
-      const limit = isInDoubt ? ' (within 5 minutes; later some may be there twice)' : '';
+    // A batch is refused partition by partition, so a full host may have let a part of it pass.
+    const mayBePartial = isInDoubt || isTidelineError(error, 'storage-full');
+    if (position.records > 0 || mayBePartial) {
+      const limit = mayBePartial ? ' (within 5 minutes; later some may be there twice)' : '';
       const rest = isRepeatable ? 'importing again is safe' : `--resume ${position} appends the others${limit}`;
       process.stderr.write(`tideline: the first ${position.records} of ${total} were appended; ${rest}\n`);
     }

@@ -89,7 +89,7 @@ function checkSizes(options: TidelineOptions, reject: (option: OptionName, messa
   if (options.segmentBytes < options.requestBytesMax + SEGMENT_SPARE_BYTES) {
     reject(
       'segment-bytes',
-      `${options.segmentBytes} does not hold the largest request (${options.requestBytesMax} + ${SEGMENT_SPARE_BYTES})`,
+      `${options.segmentBytes} does not hold the largest request (${options.requestBytesMax} + ${SEGMENT_SPARE_BYTES}): raise it, or lower --request-bytes-max`,
     );
   }
 }
