@@ -11,4 +11,4 @@ export { Doors } from './doors.js';
 export { DEFAULT_LIMITS, SYSTEM_TIME, type GatewayLimits, type GatewayTime } from './service/gateway-options.js';
 export { GatewayServices, type GatewayParts } from './service/gateway-services.js';
 export { serveGateway } from './native/native-service.js';
-export { RoutingViewQuery, type LocalViews, type RoutingViewQueryOptions } from './cluster-views/routing-view-query.js';
+export { RoutingViewQuery, type RoutingViewQueryOptions } from './cluster-views/routing-view-query.js';

@@ -22,7 +22,8 @@ import { tcpTransport, type ConnectionHandler, type Listener } from '#net';
 import type { WatchEvent } from '#views';
 import { readAllFound, viewServiceV1, writeFound } from '#wire';
 import { BehaviorSubject, firstValueFrom, take, toArray, type Observable } from 'rxjs';
-import { RoutingViewQuery, type LocalViews } from './routing-view-query.js';
+import type { LocalViews } from './host-calls.js';
+import { RoutingViewQuery } from './routing-view-query.js';
 
 const position = { offset: asOffset(5), logTime: asLogTime(9) };
 const cleanups: (() => unknown)[] = [];
@@ -293,6 +294,28 @@ describe('view queries to other hosts', () => {
     expect(query.getNow(stale)).not.toBeNull();
     localHost.isReady = false;
     expect(query.getNow(stale)).toBeNull();
+  });
+
+  test('of a projection pass over hosts that lack it or have halted, and never call it unknown', async () => {
+    const hosts = [await host('a'), await host('b'), await host('c')];
+    const views = {
+      isReady: () => false,
+      projections: async () => [{ view: 'p', topic: 'v' }],
+    } as unknown as LocalViews;
+    const cluster = clusterOf(
+      hosts.map(({ address }) => address),
+      [[1, 2, 3]],
+    );
+    const query = queryOf(new BehaviorSubject(cluster), { node: asNodeId(4), views });
+    const at = { offset: asOffset(5), time: null };
+    const read = () => query.get({ view: 'p', partition: 0, key: Buffer.from('k'), at, timeoutMs: 60_000 });
+    const unknown = new TidelineError('unknown-view', 'no view named p');
+    [hosts[0].reject, hosts[1].reject] = [unknown, new TidelineError('view-halted', 'a bug')];
+    expect(String((await read()).entry?.value)).toBe('c');
+    hosts[2].reject = unknown;
+    await expect(read()).rejects.toMatchObject({ code: 'view-halted' });
+    hosts[1].reject = unknown;
+    await expect(read()).rejects.toMatchObject({ code: 'not-ready', message: expect.stringContaining('same --views') });
   });
 
   test('are monotonic across hosts, also for stale reads', async () => {

@@ -3,7 +3,6 @@ import {
   NO_NODE,
   NO_OFFSET,
   TidelineError,
-  isTidelineError,
   partitionsOfKey,
   toTidelineError,
   type Clock,
@@ -11,9 +10,9 @@ import {
   type Rng,
   type Scheduler,
 } from '#kernel';
-import { FirstAnswer, ask, readChunks, type Connection, type ReconnectingPeer, type Transport } from '#net';
+import { FirstAnswer, type ReconnectingPeer, type Transport } from '#net';
 import { ViewDescriptions } from '#view-reads';
-import { isLasting } from '#views';
+import { lastingRefusal } from '#views';
 import type {
   ArchivePage,
   ArchiveRequest,
@@ -29,30 +28,23 @@ import type {
   ViewUpkeep,
   WatchChunk,
 } from '#views';
-import {
-  projectionServiceV1,
-  snapshotServiceV1,
-  viewBackupServiceV1,
-  viewServiceV1,
-  type Answers,
-  type FullHost,
-  type RequestCall,
-} from '#wire';
-import { Observable, catchError, concat, defer, from, map, of, switchMap } from 'rxjs';
+import { viewServiceV1, type OfferedSnapshot } from '#wire';
+import { Observable, defer, from, switchMap } from 'rxjs';
 import { FullHosts } from './full-hosts.js';
+import {
+  answerHere,
+  askHost,
+  watchAt,
+  type LocalViews,
+  type Name,
+  type ReadName,
+  type Request,
+  type Response,
+} from './host-calls.js';
+import { HostFailures } from './host-failures.js';
 import { mergeArchivePages, mergeProjections, mergeStats } from './merged-views.js';
 import { ShownOffsets } from './shown-offsets.js';
 import { ViewHosts } from './view-hosts.js';
-
-/** The views that this process hosts. */
-export interface LocalViews extends ViewQuery {
-  readonly upkeep: ViewUpkeep;
-  readonly memoryMax?: { fullness(): FullHost | null };
-  /** Whether this process has the partition and is not behind the other hosts. */
-  isReady(view: string, partition: number): boolean;
-  /** Whether the view is built from a topic that other programs write. */
-  isShared?(view: string): boolean;
-}
 
 export interface RoutingViewQueryOptions {
   readonly transport: Transport;
@@ -69,8 +61,6 @@ export interface RoutingViewQueryOptions {
 /** Extra time beyond a request's timeout, so that the host's own timeout error arrives first. */
 const ANSWER_SLACK_MS = 500;
 const STATS_TIMEOUT_MS = 2_000;
-/** How long a read goes on asking while every host refuses it for good. */
-const LASTING_REFUSAL_MS = 1_000;
 /** The catalog may be a remote database. */
 const ARCHIVE_TIMEOUT_MS = 10_000;
 /** A snapshot request writes or reads a whole view. */
@@ -80,28 +70,6 @@ const RETRY_PAUSE_MS_MIN = 2;
 const RETRY_PAUSE_MS_MAX = 50;
 /** How often a request to all partitions waits for a connection to the hosts that are still missing. */
 const CONNECTION_WAITS_MAX = 4;
-
-/** The calls to remote hosts. Their names are those of the local host's methods. */
-const CALLS = { ...viewServiceV1, ...projectionServiceV1, ...snapshotServiceV1, ...viewBackupServiceV1 };
-type Name = Exclude<keyof typeof CALLS, 'watch' | 'resumableWatch'>;
-/** Reads of one partition, whose requests carry their own timeout. */
-type ReadName = Exclude<keyof typeof viewServiceV1 & Name, 'stats' | 'archive'> | 'lookup' | 'range' | 'parked';
-type Request<N extends Name> = Parameters<Answers<typeof CALLS>[N]>[0];
-type Response<N extends Name> = Awaited<ReturnType<Answers<typeof CALLS>[N]>>;
-
-const answerHere = <N extends Name>(views: LocalViews, name: N, request: Request<N>): Promise<Response<N>> => {
-  const port = name in snapshotServiceV1 ? views.upkeep : name in viewBackupServiceV1 ? views.backups : views;
-  const answers = port as unknown as Answers<typeof CALLS>;
-  return answers[name](request as never) as Promise<Response<N>>;
-};
-
-const askHost = <N extends Name>(
-  host: ReconnectingPeer,
-  name: N,
-  request: Request<N>,
-  timeoutMs: number,
-): Promise<Response<N>> =>
-  ask(host, CALLS[name] as unknown as RequestCall<Request<N>, Response<N>, never>, request, timeoutMs);
 
 interface PartitionOfView {
   readonly view: string;
@@ -268,11 +236,42 @@ export class RoutingViewQuery implements ViewQuery {
       const part = partOfBackup(request, SNAPSHOT_TIMEOUT_MS);
       // The long timeout is for writing a snapshot. The backup decides how long it waits for a host.
       if (this.nextHost(part, request.topic, new Set()) === null) throw unreachable(part);
-      return this.ask('offerSnapshots', request, part);
+      const offered = await this.ask('offerSnapshots', request, part);
+      return [...offered, ...(await this.offeredByOthers(request, offered))];
     },
     readSnapshot: (request) => this.ask('readSnapshot', request, partOfBackup(request, ARCHIVE_TIMEOUT_MS)),
     readArchive: (request) => this.ask('readArchive', request, partOfBackup(request, ARCHIVE_TIMEOUT_MS)),
   };
+
+  /** Returns the snapshots of views that other hosts of the partition run, and the host that was asked first does not. */
+  private async offeredByOthers(
+    request: Request<'offerSnapshots'>,
+    first: readonly OfferedSnapshot[],
+  ): Promise<OfferedSnapshot[]> {
+    const { topic, partition } = request;
+    const offered = [...first];
+    const round = firstRound();
+    const deadline = this.options.clock.monotonicMs() + STATS_TIMEOUT_MS;
+    const askAt = <N extends Name>(host: Host, name: N, what: Request<N>): Promise<Response<N>> =>
+      host === HERE
+        ? answerHere(this.options.local!.views, name, what)
+        : askHost(host, name, what, SNAPSHOT_TIMEOUT_MS);
+    const next = (): Promise<Host | null> =>
+      this.hostFor({ view: topic, partition }, round, deadline, -Infinity).catch(() => null);
+    const isOffered = (name: string): boolean => offered.some(({ view }) => view.split('@', 1)[0] === name);
+    for (let host = await next(); host !== null; host = await next()) {
+      round.failedHosts.add(host);
+      const places = { places: [{ topic, partition }] };
+      const described = await (
+        host === HERE ? askAt(host, 'projections', places) : askHost(host, 'projections', places, STATS_TIMEOUT_MS)
+      ).catch(() => []);
+      const others = described.filter((each) => each.topic === topic && !each.derived && each.state !== 'rejected');
+      if (others.every(({ view }) => isOffered(view))) continue;
+      const more = await askAt(host, 'offerSnapshots', request);
+      offered.push(...more.filter(({ view }) => !isOffered(view.split('@', 1)[0])));
+    }
+    return offered.slice(first.length);
+  }
 
   close(): void {
     this.closed = true;
@@ -302,14 +301,10 @@ export class RoutingViewQuery implements ViewQuery {
     const { clock, local } = this.options;
     const deadline = clock.monotonicMs() + part.timeoutMs;
     const round = firstRound();
-    let failure: TidelineError | null = null;
-    // A host that refuses for good may only not have heard of a new topic yet, so the hosts are asked for a moment longer.
-    let lastingUntil = Infinity;
-    let hasHope = false;
+    const failures = new HostFailures(clock, deadline);
     for (;;) {
-      const until = hasHope ? deadline : Math.min(deadline, lastingUntil);
-      const host = await this.hostFor(part, round, until).catch((error: unknown) => {
-        throw failure ?? error;
+      const host = await this.hostFor(part, round, deadline, failures.retriesUntilMs).catch(async (error: unknown) => {
+        throw await this.explained(failures.best ?? toTidelineError(error), part);
       });
       try {
         if (host === HERE) return await answerHere(local!.views, name, request);
@@ -325,28 +320,36 @@ export class RoutingViewQuery implements ViewQuery {
         });
       } catch (thrown) {
         const error = toTidelineError(thrown);
-        if (!this.mayAskAnother(error, part)) throw error;
+        if (!this.mayAskAnother(error, part)) throw await this.explained(error, part);
         // A lost connection means an unknown outcome only for a write, so a query reports it as `not-ready`.
-        failure = error.code === 'connection-lost' ? unreachable(part, error) : error;
-        if (isLasting(error)) lastingUntil = Math.min(lastingUntil, clock.monotonicMs() + LASTING_REFUSAL_MS);
-        else hasHope = true;
+        failures.add(error.code === 'connection-lost' ? unreachable(part, error) : error, this.hosts.knows(part.view));
         round.failedHosts.add(host);
       }
     }
   }
 
-  /** Whether another host may succeed: this one is unreachable, starting or overloaded, or does not know the topic yet. */
+  /** A view that other nodes run is not unknown, and a 404 would be taken for a missing entry. */
+  private async explained(error: TidelineError, { view, partition }: PartitionOfView): Promise<TidelineError> {
+    if (error.code !== 'unknown-view' || this.descriptions.get(view) === undefined) return error;
+    await this.descriptions.refresh();
+    if (this.descriptions.get(view) === undefined) return error;
+    return lastingRefusal(
+      `the hosts of partition ${partition} were started without view ${view}: give all nodes the same --views`,
+    );
+  }
+
+  /** Whether another host may succeed: this one is unreachable, starting or overloaded, does not know the topic yet, or runs other code. */
   private mayAskAnother({ code }: TidelineError, { view, partition }: PartitionOfView): boolean {
     const topic = this.knownTopicOf(view);
     // The host has not learned of a split yet.
     if (code === 'unknown-partition') return this.hosts.isChild({ topic, partition });
     if (this.hosts.othersOf({ topic, partition }).length === 0) return false;
-    if (code === 'unknown-view') return topic === view && this.hosts.knows(topic);
-    return ['connection-lost', 'not-ready', 'overloaded', 'shutting-down'].includes(code);
+    if (code === 'unknown-view') return this.hosts.knows(topic);
+    return ['view-halted', 'connection-lost', 'not-ready', 'overloaded', 'shutting-down'].includes(code);
   }
 
-  /** Resolves with the next host. After all have failed, it pauses and starts over. Rejects with `not-ready` at the deadline. */
-  private async hostFor(part: PartitionOfView, round: Round, deadline: number): Promise<Host> {
+  /** Resolves with the next host. After all have failed, it pauses, and starts over until `retriesUntil`. Then it rejects with `not-ready`. */
+  private async hostFor(part: PartitionOfView, round: Round, deadline: number, retriesUntil = deadline): Promise<Host> {
     const { clock } = this.options;
     const topic = await this.topicOf(part.view);
     if (this.hosts.knows(topic) && !this.hosts.has({ topic, partition: part.partition })) {
@@ -358,9 +361,11 @@ export class RoutingViewQuery implements ViewQuery {
       const host = this.nextHost(part, topic, round.failedHosts);
       if (host !== null) return host;
       const leftMs = deadline - clock.monotonicMs();
-      if (leftMs <= 0 || this.closed) throw unreachable(part);
+      const startsOver = clock.monotonicMs() < retriesUntil;
+      const isConnecting = this.hosts.isConnecting({ topic, partition: part.partition });
+      if (leftMs <= 0 || this.closed || !(startsOver || isConnecting)) throw unreachable(part);
       await this.pause(Math.min(leftMs, round.pauseMs));
-      round.failedHosts.clear();
+      if (startsOver) round.failedHosts.clear();
       round.pauseMs = Math.min(2 * round.pauseMs, RETRY_PAUSE_MS_MAX);
     }
   }
@@ -476,32 +481,3 @@ const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 /** Sorts by view and partition, and the snapshots of each by offset, the newest first. */
 const newestFirst = (a: SnapshotInfo, b: SnapshotInfo): number =>
   compare(a.view, b.view) || a.partition - b.partition || b.offset - a.offset || compare(a.host, b.host);
-
-/** The credit covers a few chunks. The host stops reading ahead when it is used up. */
-const WATCH_CREDIT_BYTES = 1024 * 1024;
-
-type WatchHost = Pick<Connection, 'openStream' | 'level'>;
-type WatchRequest = Parameters<ViewQuery['watch']>[0];
-
-/** Opens a watch on a host in another process. */
-const watchAt = (host: WatchHost, request: WatchRequest): Observable<WatchChunk> => {
-  const { after } = request;
-  if (after === undefined) return withoutPositions(host, request);
-  const asked = { current: true, ...request, after };
-  return new Observable(readChunks(host, viewServiceV1.resumableWatch, asked, WATCH_CREDIT_BYTES)).pipe(
-    map(({ item, release }) => ({ ...item, release })),
-    catchError((error) => {
-      if (!isTidelineError(error, 'unsupported-version')) throw error;
-      // The host still runs 0.1.0 and cannot resume from a position.
-      const begin = { events: [], position: NO_OFFSET, isRestart: after !== null, release: () => undefined };
-      return concat(of(begin), withoutPositions(host, request));
-    }),
-  );
-};
-
-const withoutPositions = (host: WatchHost, { view, partition, prefix, current = true, partitions }: WatchRequest) => {
-  const asked = { view, partition, prefix, current, partitions };
-  return new Observable(readChunks(host, viewServiceV1.watch, asked, WATCH_CREDIT_BYTES)).pipe(
-    map(({ item: events, release }): WatchChunk => ({ events, release })),
-  );
-};

@@ -22,6 +22,8 @@ export class ViewHosts {
   private readonly regions = new Map<NodeId, string>();
   /** The host last chosen for each partition, by `keyOf`. */
   private readonly preferred = new Map<string, NodeId>();
+  /** The peers whose first attempt to connect has not ended. */
+  private readonly untried = new WeakSet<ReconnectingPeer>();
   private closed = false;
 
   constructor(private readonly options: ViewHostsOptions) {}
@@ -134,6 +136,11 @@ export class ViewHosts {
     return null;
   }
 
+  /** Whether the first connection to one of the partition's other hosts is still being opened. */
+  isConnecting(place: PartitionPlace): boolean {
+    return this.othersOf(place).some((id) => this.peers.has(id) && this.untried.has(this.peers.get(id)!));
+  }
+
   /** The partitions that are neither hosted here nor on a connected node. */
   get unreachable(): PartitionPlace[] {
     return this.places().filter(
@@ -147,7 +154,9 @@ export class ViewHosts {
     if (known !== undefined || address === undefined || id === this.options.own || this.closed) return known ?? null;
     const { transport, scheduler, rng } = this.options;
     const hello: Hello = { nodeId: 0, clusterId: '', service: 'view', software: 'tideline', addresses: {} };
-    const peer = new ReconnectingPeer({ transport, address, hello, scheduler, rng });
+    const tried = (): void => void this.untried.delete(peer);
+    const peer = new ReconnectingPeer({ transport, address, hello, scheduler, rng, onOpen: tried, onRefused: tried });
+    this.untried.add(peer);
     this.peers.set(id, peer);
     return peer;
   }

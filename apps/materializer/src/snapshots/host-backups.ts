@@ -57,6 +57,8 @@ export class HostBackups implements ViewBackups {
   }
 
   async readArchive(request: Request<'readArchive'>): ReturnType<ViewBackups['readArchive']> {
+    if (!this.options.views.has(request.view))
+      throw new TidelineError('not-ready', `view ${request.view} is not hosted here`);
     const page = await this.upkeep.archivedEntries(request);
     if (!page.isComplete) throw new TidelineError('not-ready', `the archive of ${request.view} is still being copied`);
     return page;

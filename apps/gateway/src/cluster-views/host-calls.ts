@@ -1,0 +1,76 @@
+import { NO_OFFSET, isTidelineError } from '#kernel';
+import { ask, readChunks, type Connection, type ReconnectingPeer } from '#net';
+import type { ViewQuery, ViewUpkeep, WatchChunk } from '#views';
+import {
+  projectionServiceV1,
+  snapshotServiceV1,
+  viewBackupServiceV1,
+  viewServiceV1,
+  type Answers,
+  type FullHost,
+  type RequestCall,
+} from '#wire';
+import { Observable, catchError, concat, map, of } from 'rxjs';
+
+/* One call to one host of views, in this process or in another. */
+
+/** The views that this process hosts. */
+export interface LocalViews extends ViewQuery {
+  readonly upkeep: ViewUpkeep;
+  readonly memoryMax?: { fullness(): FullHost | null };
+  /** Whether this process has the partition and is not behind the other hosts. */
+  isReady(view: string, partition: number): boolean;
+  /** Whether the view is built from a topic that other programs write. */
+  isShared?(view: string): boolean;
+}
+
+/** The calls to remote hosts. Their names are those of the local host's methods. */
+const CALLS = { ...viewServiceV1, ...projectionServiceV1, ...snapshotServiceV1, ...viewBackupServiceV1 };
+export type Name = Exclude<keyof typeof CALLS, 'watch' | 'resumableWatch'>;
+/** Reads of one partition, whose requests carry their own timeout. */
+export type ReadName = Exclude<keyof typeof viewServiceV1 & Name, 'stats' | 'archive'> | 'lookup' | 'range' | 'parked';
+export type Request<N extends Name> = Parameters<Answers<typeof CALLS>[N]>[0];
+export type Response<N extends Name> = Awaited<ReturnType<Answers<typeof CALLS>[N]>>;
+
+export const answerHere = <N extends Name>(views: LocalViews, name: N, request: Request<N>): Promise<Response<N>> => {
+  const port = name in snapshotServiceV1 ? views.upkeep : name in viewBackupServiceV1 ? views.backups : views;
+  const answers = port as unknown as Answers<typeof CALLS>;
+  return answers[name](request as never) as Promise<Response<N>>;
+};
+
+export const askHost = <N extends Name>(
+  host: ReconnectingPeer,
+  name: N,
+  request: Request<N>,
+  timeoutMs: number,
+): Promise<Response<N>> =>
+  ask(host, CALLS[name] as unknown as RequestCall<Request<N>, Response<N>, never>, request, timeoutMs);
+
+/** The credit covers a few chunks. The host stops reading ahead when it is used up. */
+const WATCH_CREDIT_BYTES = 1024 * 1024;
+
+type WatchHost = Pick<Connection, 'openStream' | 'level'>;
+type WatchRequest = Parameters<ViewQuery['watch']>[0];
+
+/** Opens a watch on a host in another process. */
+export const watchAt = (host: WatchHost, request: WatchRequest): Observable<WatchChunk> => {
+  const { after } = request;
+  if (after === undefined) return withoutPositions(host, request);
+  const asked = { current: true, ...request, after };
+  return new Observable(readChunks(host, viewServiceV1.resumableWatch, asked, WATCH_CREDIT_BYTES)).pipe(
+    map(({ item, release }) => ({ ...item, release })),
+    catchError((error) => {
+      if (!isTidelineError(error, 'unsupported-version')) throw error;
+      // The host still runs 0.1.0 and cannot resume from a position.
+      const begin = { events: [], position: NO_OFFSET, isRestart: after !== null, release: () => undefined };
+      return concat(of(begin), withoutPositions(host, request));
+    }),
+  );
+};
+
+const withoutPositions = (host: WatchHost, { view, partition, prefix, current = true, partitions }: WatchRequest) => {
+  const asked = { view, partition, prefix, current, partitions };
+  return new Observable(readChunks(host, viewServiceV1.watch, asked, WATCH_CREDIT_BYTES)).pipe(
+    map(({ item: events, release }): WatchChunk => ({ events, release })),
+  );
+};
