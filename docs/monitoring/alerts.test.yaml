@@ -208,7 +208,14 @@ tests:
         }
       - { series: 'tideline_cluster_problems{job="tideline", instance="a", code="view-halted"}', values: 1x20 }
       - { series: 'tideline_cluster_problems{job="tideline", instance="a", code="catalog-down"}', values: 1x20 }
+      - { series: 'tideline_cluster_problems{job="tideline", instance="a", code="memory-full"}', values: 1x20 }
     alert_rule_test:
+      - eval_time: 1m
+        alertname: TidelineMemoryFull
+        exp_alerts:
+          - exp_labels: { severity: critical, job: tideline }
+            exp_annotations:
+              summary: The views of a node are at --memory-max, so writes to its partitions are refused
       - eval_time: 3m
         alertname: TidelineViewStopped
         exp_alerts:

@@ -26,7 +26,7 @@ groups:
           description: '`tideline cluster status` lists the affected nodes and partitions, and how to fix them.'
 
       - alert: TidelineProblem
-        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(halted|rejected|stalled|unbuildable)|catalog-down"}) > 0
+        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(halted|rejected|stalled|unbuildable)|catalog-down|memory-full"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -46,6 +46,12 @@ groups:
         annotations:
           summary: A disk is full, so its node cannot store new records
           description: '`tideline cluster status` shows the command that frees the most space.'
+
+      - alert: TidelineMemoryFull
+        expr: max by (job) (tideline_cluster_problems{code="memory-full"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: The views of a node are at --memory-max, so writes to its partitions are refused
 
       - alert: TidelineViewStopped
         expr: max by (job, view, code) (tideline_view_problems) > 0

@@ -158,7 +158,7 @@ test(
     const unprepared = startApp('materializer', 'new', 3, ...joining);
     await untilTrue('the new host', async () => (await statusOf(gateway)).nodes[2]?.memory != null);
     expect((await ask(gateway, '/v1/cluster/members/2', 'DELETE')).status).toBe(202);
-    expect(await problem(gateway, 'move-held')).toContain('no other has view sessions: start node 3 with the same');
+    expect(await problem(gateway, 'move-held')).toContain('for view sessions: start node 3 with the same');
     await unprepared.stop();
     const fresh = startApp('materializer', 'new', 3, ...joining, ...views);
     expect(await tideline(gateway, 'cluster', 'remove', '2')).toMatchObject({ code: 0 });
@@ -175,6 +175,55 @@ test(
     expect((await jsonOf<{ detail: string }>(gateway, '/v1/views/visits/entries/k0')).detail).toContain(
       'cannot be built',
     );
+  },
+  TEST_MS,
+);
+
+test(
+  'beside nodes without a view or with code that halts it, reads and backups get the view, and its last host may not stop',
+  async () => {
+    machines = await separateMachines();
+    const counting = (body: string) =>
+      viewsFile(`
+        @View({ topic: 'default', name: 'pings', version: 1, onError: 'halt' })
+        export class Pings { @Apply() any(count, { key }) { ${body}; return (count ?? 0) + 1; } }`);
+    const options = ['--join', machines.list(0, 1, 2), '--snapshot-interval-ms', '1s'];
+    const [good, ...others] = [0, 1, 2].map((i) => machines.start(`node-${i}`, i, ...options, ...counting('')));
+    await ready(good, ...others);
+    const restart = async (i: number, ...views: string[]): Promise<void> => {
+      await others[i - 1].stop();
+      others[i - 1] = machines.start(`node-${i}`, i, ...options, ...views);
+      await ready(others[i - 1]);
+    };
+    const client = await connect(good);
+    await client.set('default', 'k', '1');
+    await ask(good, '/v1/topics/default', 'PATCH', { retention: { ms: 1000 } });
+    await untilTrue('the logs to be trimmed', async () => {
+      await client.set('default', 'other', '1');
+      return (await client.extent('default', 0)).firstOffset > 5;
+    });
+
+    for (const i of [1, 2]) await restart(i, ...counting("if (key === 'bad') throw new Error('a bug')"));
+    await client.set('default', 'bad', '1');
+    await untilTrue('both to halt', async () => (await problem(good, 'view-halted')).startsWith('nodes 2, 3'));
+    for (const node of others) expect(await jsonOf(node, '/v1/views/pings/entries/bad')).toBe(1);
+    expect(await tideline(good, 'cluster', 'may-stop')).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining('view pings has halted on the other hosts'),
+    });
+
+    await restart(1);
+    expect(await problem(good, 'views-differ')).toContain(
+      'node 2 was started without views that other nodes have: pings',
+    );
+    const backup = join(machines.directory, 'backup');
+    expect(await tideline(others[0], 'backup', backup)).toMatchObject({ code: 0 });
+    expect(await runTideline(['restore', backup, '--data-dir', join(machines.directory, 'beside')])).toMatchObject({
+      code: 0,
+    });
+    const beside = machines.start('beside', 3, ...counting(''));
+    await ready(beside);
+    for (const key of ['k', 'bad']) expect(await jsonOf(beside, `/v1/views/pings/entries/${key}`)).toBe(1);
   },
   TEST_MS,
 );

@@ -135,7 +135,7 @@ export class Machine {
   }
 
   get hasTakenOver(): boolean {
-    return this.log?.takeover.ok === true;
+    return this.log?.replicasCheck.ok === true;
   }
 
   get commandLog(): RoutingCommandLog | null {

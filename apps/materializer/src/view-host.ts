@@ -531,6 +531,11 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     });
   }
 
+  get viewNames(): string[] {
+    const { projected, derived } = this.hosted;
+    return [...projected.names.filter((name) => ownerOfPartials(name) === null), ...derived.byName.keys()];
+  }
+
   splitObstacles(): readonly SplitObstacle[] {
     return splitObstaclesOf(this.hosted);
   }

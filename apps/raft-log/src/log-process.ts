@@ -360,8 +360,11 @@ export class LogProcess implements LogCopies, LogNodes {
     return this.local.leader?.follower ?? null;
   }
 
-  /** Whether the node has what it takes over from a member at its address. A founder has no predecessor. */
-  get takeover(): ReturnType<typeof takeoverCheck> {
+  /** The readiness check `replicas`: the node is not about to end, and has what it takes over from a member at its address. */
+  get replicasCheck(): ReturnType<typeof takeoverCheck> {
+    if (this.follower?.metadata.members.nodes.get(this.node.nodeId)?.leaving === 'removed')
+      return { ok: false, detail: 'the node is being removed, and then ends' };
+    // A founder has no predecessor.
     if (this.membership.founders.has(this.directory.directoryId)) return { ok: true };
     const members = [...(this.follower?.metadata.members.nodes.values() ?? [])];
     return takeoverCheck(

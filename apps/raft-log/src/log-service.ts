@@ -54,7 +54,7 @@ export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeAp
       const names = without.map(({ topic, partition }) => `${topic}/${partition}`);
       return leaders.failed({ isOwn, detail: `no leader of ${names.join(', ')}` });
     });
-    this.health.register('replicas', () => log.takeover);
+    this.health.register('replicas', () => log.replicasCheck);
     this.health.register('storage', () => {
       const repairing = new Set(log.node.damagedCopies.map(({ group }) => group));
       const names = (picked: (id: GroupId) => boolean): string =>

@@ -32,6 +32,7 @@ const verdictOf = (node: number, { voters = [1, 2, 3], silent = [], logs = {}, v
   return decideStop(asNodeId(node), { metadata, configuration, earlier, beats });
 };
 
+const HALTED = { state: 'halted' } as const;
 const NO_MAJORITY = 'no majority would be left, since';
 
 test.each<[string, number, Situation, string[]]>([
@@ -47,6 +48,13 @@ test.each<[string, number, Situation, string[]]>([
     [`orders/0: ${NO_MAJORITY} node 2 is catching up`],
   ],
   ['a disk is full', 1, { logs: { 3: { state: 'full' } } }, [`orders/0: ${NO_MAJORITY} the replica on node 3 is full`]],
+  ['the view has halted everywhere', 1, { views: { 1: HALTED, 2: HALTED, 3: HALTED } }, []],
+  [
+    'only it has not halted',
+    1,
+    { views: { 2: HALTED, 3: HALTED } },
+    ['orders/0: view orders has halted on the other hosts'],
+  ],
   ['one other host builds the view', 1, { views: { 2: { state: 'building' } } }, []],
   [
     'both other hosts build the view',

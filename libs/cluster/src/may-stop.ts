@@ -51,7 +51,8 @@ export const decideStop = (id: NodeId, { metadata, configuration, earlier, beats
     }
     const missing = missingView(reported, partition, { from: id, remaining }, 'serves');
     if (missing === null) continue;
-    if (missing.isStuck && remaining.every((node) => beats.has(node)))
+    if (missing.stuck === 'halted') reasons.add(name, `view ${missing.view} has halted on the other hosts`);
+    else if (missing.stuck !== null && remaining.every((node) => beats.has(node)))
       unavailable.add(name, `only node ${id} has view ${missing.view}`);
     else
       reasons.add(

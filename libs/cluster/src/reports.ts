@@ -162,10 +162,10 @@ export class ReportedCopies {
 
   constructor(readonly beats: ReadonlyMap<NodeId, Beat>) {
     this.leaders = leadersIn(beats);
-    for (const [node, { logs, views }] of beats) {
+    for (const [node, { logs, views, viewNames = [] }] of beats) {
       this.logs.set(node, byGroup(logs));
       this.views.set(node, new Map(views.map(({ name, copies }) => [name, byGroup(copies)])));
-      this.run.set(node, new Set(views.map(({ name }) => viewNameOf(name))));
+      this.run.set(node, new Set([...viewNames, ...views.map(({ name }) => viewNameOf(name))]));
       const named = new Map<GroupId, NamedView[]>();
       for (const { name, copies } of views)
         for (const copy of copies) named.set(copy.group, [...(named.get(copy.group) ?? []), [viewNameOf(name), copy]]);

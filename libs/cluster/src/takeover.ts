@@ -51,7 +51,8 @@ export const takeoverOf = (id: NodeId, { metadata, beats }: NodesNow, voters: re
         place.voters.filter((name) => beats.has(nodeOfCopy(name))).length * 2 > place.voters.length,
     );
     const views = handoversOf(metadata, reported).filter(
-      ({ from: host, missing, remaining }) => host === from && (remaining.length === 0 || missing?.isStuck !== true),
+      ({ from: host, missing, remaining }) =>
+        host === from && (remaining.length === 0 || (missing?.stuck ?? null) === null),
     );
     const count = replicas.length + views.length;
     if (count > 0) return `taking over from node ${from}: ${count} ${count === 1 ? 'replica' : 'replicas'} to go`;

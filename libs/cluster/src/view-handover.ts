@@ -8,22 +8,33 @@ import type { ReportedCopies } from './reports.js';
 
 type ViewedPartition = Pick<Partition, 'group' | 'topic'>;
 
-/** A view that no remaining host has yet. */
+/** A view that the remaining hosts do not have yet. */
 export interface MissingView {
   /** Without a version. Empty if the leaving host has not reported its views yet. */
   readonly view: string;
-  /** True if no remaining host runs the view, or none can build it, so that waiting does not help. */
-  readonly isStuck: boolean;
+  /** Why waiting does not help: a remaining host was started without the view, it has halted on all, or none can build it. */
+  readonly stuck: 'not-run' | 'halted' | 'unbuildable' | null;
 }
 
 /** The names of the partition's views that would be lost with this host. */
 export const viewsHeldBy = (reported: ReportedCopies, node: NodeId, partition: ViewedPartition): string[] =>
   reported.viewsOf(node, partition.group).flatMap(([name, { lacks }]) => (lacks === 'source' ? [] : [name]));
 
+/** A host reports no views in the first moments after its start. */
+const hasReported = (reported: ReportedCopies, node: NodeId): boolean =>
+  (reported.beats.get(node)?.views.length ?? 0) > 0;
+
+/** Returns those of the hosts that are known to have been started without the view. */
+export const hostsWithout = (reported: ReportedCopies, hosts: readonly NodeId[], view: string): NodeId[] =>
+  hosts.filter(
+    (node) =>
+      (reported.beats.get(node)?.viewNames !== undefined || hasReported(reported, node)) && !reported.runs(node, view),
+  );
+
 /**
- * Returns a view of the partition that the leaving host has and none of the remaining ones, or null. Any version stands in for another.
- * A host has a view if it could restart with it, archive included; `serves` asks only that it answers now. A host that is away may have
- * any view that the others are building.
+ * Returns a view of the partition that the leaving host has and the remaining ones lack, or null. Any version stands in for another, and a
+ * halted copy only for a halted one. `has` asks that one could restart with the view, archive included, and that all run it; `serves` only
+ * that one answers now. A host that is away may have any view that the others are building.
  */
 export const missingView = (
   reported: ReportedCopies,
@@ -32,30 +43,30 @@ export const missingView = (
   need: 'has' | 'serves' = 'has',
 ): MissingView | null => {
   const { group, topic } = partition;
-  const own = reported.beats.get(from);
-  if (own?.holds.includes('views') === false) return null;
+  if (reported.beats.get(from)?.holds.includes('views') === false) return null;
+  const isKnown = hasReported(reported, from);
+  if (!isKnown && reported.beats.has(from) && remaining.some((node) => hasReported(reported, node)))
+    return { view: '', stuck: null };
   const theirs = remaining.flatMap((node) => reported.viewsOf(node, group));
-  // A host reports no views in the first moments after its start.
-  if (own?.views.length === 0 && remaining.some((node) => (reported.beats.get(node)?.views.length ?? 0) > 0))
-    return { view: '', isStuck: false };
-  const names =
-    own === undefined || own.views.length === 0
-      ? [...(topic.view.kind === 'map' ? [topic.name] : []), ...theirs.map(([name]) => name)]
-      : viewsHeldBy(reported, from, partition);
+  const mapView = topic.view.kind === 'map' ? [topic.name] : [];
+  const names = isKnown ? viewsHeldBy(reported, from, partition) : [...mapView, ...theirs.map(([name]) => name)];
   const needsSnapshot = need === 'has' && reported.logStartOf(group) > 1;
-  const isWhole = ({ state, lacks, snapshotOffsets }: ViewCopy): boolean =>
-    (state === 'ready' || state === 'halted') && lacks === undefined && (!needsSnapshot || snapshotOffsets.length > 0);
-  const missing = names
-    .map((view) => ({ view, copies: theirs.flatMap(([name, copy]) => (name === view ? [copy] : [])) }))
-    .filter(({ copies }) => !copies.some(isWhole))
-    .map(({ view, copies }) => ({
-      view,
-      isStuck:
-        copies.length > 0
-          ? copies.every(({ lacks }) => lacks === 'source')
-          : remaining.every((node) => !reported.runs(node, view)),
-    }));
-  return missing.find(({ isStuck }) => isStuck) ?? missing[0] ?? null;
+  const missing = names.flatMap((view): MissingView[] => {
+    const copies = theirs.flatMap(([name, copy]) => (name === view ? [copy] : []));
+    const isHealthy = reported.viewsOf(from, group).some(([name, { state }]) => name === view && state === 'ready');
+    const isWhole = ({ state, lacks, snapshotOffsets }: ViewCopy): boolean =>
+      (state === 'ready' || (state === 'halted' && !isHealthy)) &&
+      lacks === undefined &&
+      (!needsSnapshot || snapshotOffsets.length > 0);
+    const without = mapView.includes(view) ? [] : hostsWithout(reported, remaining, view);
+    if (without.length === remaining.length || (need === 'has' && isKnown && without.length > 0))
+      return [{ view, stuck: 'not-run' }];
+    if (copies.some(isWhole)) return [];
+    const are = (test: (copy: ViewCopy) => boolean): boolean => copies.length > 0 && copies.every(test);
+    if (isHealthy && are(({ state }) => state === 'halted')) return [{ view, stuck: 'halted' }];
+    return [{ view, stuck: are(({ lacks }) => lacks === 'source') ? 'unbuildable' : null }];
+  });
+  return missing.find(({ stuck }) => stuck !== null) ?? missing[0] ?? null;
 };
 
 /** A host that is to give up a partition's views, and has not done so yet. */

@@ -68,13 +68,16 @@ describe('a materializer of a trimmed topic', () => {
       BUILDING,
       { snapshotOffsets: [] },
       { state: 'archiving', lacks: 'archive' },
-      { state: 'halted', lacks: 'archive' },
+      { state: 'halted' },
       { ...BUILDING, lacks: 'source' },
     ];
     for (const copy of unfinished) {
       report(3, { visits: {}, 'sessions@2': copy });
       expect([copy, settle(), stateOf(2)]).toEqual([copy, [2, 3], 'draining']);
     }
+    report(2, { visits: {}, 'sessions@1': { state: 'halted' } });
+    report(3, { visits: {}, 'sessions@2': { state: 'halted', lacks: 'archive' } });
+    expect(settle()).toEqual([2, 3]);
     report(3, { visits: {}, 'sessions@2': { state: 'halted' } });
     expect([settle(), stateOf(2)]).toEqual([[3], 'gone']);
   });
@@ -85,7 +88,7 @@ describe('a materializer of a trimmed topic', () => {
     expect(problems()).toEqual([]);
     report(3, { visits: {} });
     expect(settle()).toEqual([2, 3]);
-    const detail = expect.stringContaining('no other has view sessions: start node 3 with the same --views');
+    const detail = expect.stringContaining('for view sessions: start node 3 with the same --views');
     expect(problems()).toEqual([{ code: 'move-held', detail }]);
     report(2, {});
     expect(settle()).toEqual([2, 3]);
@@ -160,11 +163,30 @@ describe('a standalone node', () => {
     record({ 'place/1': { first: [1], ...place } });
     report(1, { visits: {}, 'sessions@1': {} });
     for (const id of [2, 3]) report(id, { visits: {} });
-    expect([awaited(), problems()]).toMatchObject([{ view: 'sessions', isStuck: true }, [{ code: 'move-held' }]]);
+    expect([awaited(), problems()]).toMatchObject([{ view: 'sessions', stuck: 'not-run' }, [{ code: 'move-held' }]]);
     report(2, { visits: {}, 'sessions@1': BUILDING });
-    expect([awaited(), problems()]).toEqual([{ view: 'sessions', isStuck: false }, []]);
+    expect([awaited(), problems()]).toEqual([{ view: 'sessions', stuck: null }, []]);
     report(2, { visits: {}, 'sessions@1': {} });
     expect(awaited()).toBeNull();
+  });
+
+  test('keeps a replica whose successor does not run a view, even if a third host has it', () => {
+    join(4, { viewNames: [] });
+    record({
+      'place/1': { first: [1], voters: [1, 2, 3], added: 1, move: { in: [copyName(asNodeId(4), 1)], out: [1] } },
+    });
+    for (const id of [1, 2, 3]) {
+      beats.set(asNodeId(id), beatOf(id, { viewNames: ['sessions', 'totals'] }));
+      report(id, { visits: {}, 'sessions@1': {} });
+    }
+    report(4, { visits: {} });
+    expect(problems()).toEqual([
+      { code: 'move-held', detail: expect.stringContaining('start node 4 with the same --views') },
+      {
+        code: 'views-differ',
+        detail: expect.stringContaining('node 4 was started without views that other nodes have: sessions, totals'),
+      },
+    ]);
   });
 
   test('is told of replicas that do not fit on the other nodes', () => {

@@ -7,7 +7,7 @@ import { regionsOf } from './regions.js';
 import type { ReportedCopies } from './reports.js';
 import { memoryLeftOf } from './room.js';
 import { obstacleTo, splitBytesOn } from './split-rules.js';
-import { handoverOfMove, handoversOf, type Handover } from './view-handover.js';
+import { handoverOfMove, handoversOf, hostsWithout, type Handover } from './view-handover.js';
 import { placeViews } from './view-hosts.js';
 
 /* The status's problems with the places of views: moves that are held, views without a host, and topics that outgrow their nodes. Pure. */
@@ -20,13 +20,27 @@ const LARGE_PARTITION_SHARE = 1 / 3;
 const SPLIT_WARNING_SHARE = 2 / 3;
 
 const heldText = ({ from, remaining, missing }: Handover, reported: ReportedCopies): string | null => {
-  if (missing?.isStuck !== true) return null;
-  const stays = `node ${from} stays a host, since no other has view ${missing.view}`;
+  if (missing === null || missing.stuck === null) return null;
+  const { view, stuck } = missing;
+  const stays = `node ${from} stays a host for view ${view}`;
   if (!reported.beats.has(from))
-    return `${stays}: start it again with its data directory, or restore a backup, or give the view up: tideline cluster replace ${from}`;
-  if (remaining.length === 0) return `${stays}: start a materializer with room for it`;
-  if (remaining.some((node) => reported.runs(node, missing.view))) return null;
-  return `${stays}: start node ${remaining.join(' or ')} with the same --views, or node ${from} without that view`;
+    return `${stays}, which no other has: start it again with its data directory, or restore a backup, or give the view up: tideline cluster replace ${from}`;
+  if (remaining.length === 0) return `${stays}, which has no other: start a materializer with room for it`;
+  if (stuck === 'halted') return `${stays}, which has halted on the others: give them code that handles its events`;
+  // A successor's first attempt may come before it reaches the old host, and its own problem says so.
+  if (stuck === 'unbuildable') return null;
+  const without = hostsWithout(reported, remaining, view).join(' and ');
+  return `${stays}: start node ${without} with the same --views, or node ${from} without that view`;
+};
+
+/** One problem for each node that was started without views that others have. */
+const missingViewProblems = ({ beats }: ReportedCopies): Problem[] => {
+  const all = [...new Set([...beats.values()].flatMap(({ viewNames = [] }) => viewNames))];
+  return [...beats].flatMap(([id, { viewNames = all }]) => {
+    const missing = all.filter((name) => !viewNames.includes(name));
+    const detail = `node ${id} was started without views that other nodes have: ${missing.join(', ')}. Give all nodes the same --views`;
+    return missing.length === 0 ? [] : [{ code: 'views-differ', detail }];
+  });
 };
 
 /** Says that the partition lacks a replica which a node could keep if it had the memory, or returns null. */
@@ -103,6 +117,7 @@ export const viewProblems = (metadata: ClusterMetadata, reported: ReportedCopies
   return [
     ...hostless.sentences.map((detail) => ({ code: 'no-host', detail })),
     ...held.sentences.map((detail) => ({ code: 'move-held', detail })),
+    ...missingViewProblems(reported),
     ...largeTopicProblems(metadata, reported),
   ];
 };

@@ -21,6 +21,8 @@ export interface LogCopies {
 }
 export interface ViewCopies {
   viewCopies(): readonly ViewReport[];
+  /** The names of the registered projections and derived views. */
+  readonly viewNames?: readonly string[];
   splitObstacles?(): readonly SplitObstacle[];
   /** The bytes of all views at which writes are refused; absent if there is no limit. */
   readonly viewBytesMax?: number | undefined;
@@ -105,7 +107,7 @@ export class Beats {
     const wrongClock = clocks?.wrongClock ?? null;
     const metadataOffset = logs?.metadataOffset ?? NO_OFFSET;
     const splitObstacles = this.views?.splitObstacles?.() ?? [];
-    const { viewBytesMax } = this.views ?? {};
+    const { viewBytesMax, viewNames } = this.views ?? {};
     const problems = [...this.problemSources]
       .flatMap((source) => source())
       .slice(0, PROBLEMS_MAX)
@@ -113,6 +115,7 @@ export class Beats {
     return {
       ...identity,
       problems,
+      ...(viewNames !== undefined && { viewNames }),
       ...room(viewBytes),
       ...(viewBytesMax !== undefined && { viewBytesMax }),
       ...(splitObstacles.length > 0 && { splitObstacles }),

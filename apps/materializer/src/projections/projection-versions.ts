@@ -176,6 +176,10 @@ export class ProjectionVersions {
     host.events.next({ type: 'version-served', view: name, version });
   }
 
+  get names(): string[] {
+    return this.views.map(({ name }) => name);
+  }
+
   /** Returns the version that is served under this name, or null if none is hosted. */
   serving(name: string): HostedView | null {
     const view = this.views.find((each) => each.name === name);

@@ -128,11 +128,15 @@ const nodeLimits = joined(
 const nodeProblem = message({ code: text, view: text, detail: text });
 export type NodeProblem = Decoded<typeof nodeProblem>;
 
+/** `viewNames` are the projections and derived views that the node was started with, hosted or not. */
 const beat = joined(
   joined(nodeReport, nodeLimits),
   joined(
     optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
-    optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)),
+    joined(
+      optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)),
+      optionalField(LEVEL_OF.nodeProblems, 'viewNames', list(text)),
+    ),
   ),
 );
 export type Beat = Decoded<typeof beat>;
