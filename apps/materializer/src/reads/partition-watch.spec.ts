@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Offset, TidelineError } from '#kernel';
+import { TidelineError, type Offset } from '#kernel';
 import { MapView, type WatchChunk } from '#views';
 import { Subject, takeUntil } from 'rxjs';
 import { VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
@@ -56,7 +56,7 @@ const start = () => {
     };
     return { read, seen, ended: () => ended, position: () => position, cut: () => stop.next() };
   };
-  return { time, put, remove, watch, open: () => open.size };
+  return { time, put, remove, watch, open: () => open.size, ends: open as Set<(why: TidelineError) => void> };
 };
 
 describe('a watch of one partition', () => {
@@ -98,6 +98,21 @@ describe('a watch of one partition', () => {
     put('a', 'new');
     await changes.read();
     expect(changes.seen).toEqual(['live', 'a=new']);
+  });
+
+  test('that the host ends leaves the recent changes to the other readers', async () => {
+    const { time, put, watch, ends } = start();
+    const [ended, staying] = [watch(true, null), watch(true, null)];
+    await ended.read();
+    [...ends][0](new TidelineError('overloaded', 'too slow'));
+    time.pass(2 * KEPT_AFTER_LAST_READER_MS);
+    put('a', '1');
+    await staying.read();
+    staying.cut();
+    put('b', '2');
+    const resumed = watch(true, staying.position());
+    await resumed.read();
+    expect(resumed.seen).toEqual(['a=1', 'b=2', 'live']);
   });
 
   test('resumes from its position, sending each changed key once with its latest value', async () => {

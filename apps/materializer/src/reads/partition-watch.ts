@@ -188,7 +188,9 @@ export const watchPartition = (
       stop();
       subscriber.error(failure);
     });
+    // A watch that the host ends is stopped again when it is unsubscribed.
     const stop = (): void => {
+      if (isEnded) return;
       isEnded = true;
       waiting = [];
       stopListening();
