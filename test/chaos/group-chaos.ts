@@ -9,6 +9,7 @@ import { hasJava, javaArguments } from '../e2e/kafka/java.js';
 import { RawKafka } from '../e2e/kafka/raw-kafka.js';
 import { startRealCluster, type RealCluster } from '../support/real-cluster.js';
 import { GroupLedger, type GroupJson } from './group-ledger.js';
+import { Verdicts } from './verdicts.js';
 
 /**
  * Two consumer groups read a topic of three nodes, while their coordinator or a partition's leader is killed or frozen.
@@ -26,7 +27,6 @@ const CALM_MS = 4_000;
 const FROZEN_MS_MAX = 12_000;
 /** Time in which the members must have read all records. */
 const CATCH_UP_MS = 90_000;
-const FINDINGS_SHOWN = 10;
 
 const isInstalled = (program: string, ...args: readonly string[]): boolean =>
   spawnSync(program, args).error === undefined;
@@ -65,22 +65,17 @@ class GroupRun {
     stopped.abort();
     await Promise.all([watching, ...consumers]);
     for (const child of this.children) child.kill();
-    let problems = 0;
-    const verdict = (what: string, found: readonly string[]): void => {
-      console.log(`${found.length === 0 ? 'ok  ' : 'FAIL'} ${what}`);
-      for (const each of found.slice(0, FINDINGS_SHOWN)) console.log(`       ${each}`);
-      problems += found.length === 0 ? 0 : 1;
-    };
+    const verdicts = new Verdicts();
     console.log(`\n${appended.size} records appended`);
     for (const [i, ledger] of ledgers.entries()) {
       const counts = [...ledger.byConsumer].map(([name, count]) => `${name} ${count}`).join(' · ');
       console.log(`\ngroup ${ledger.group}, read by ${counts}; ${ledger.repeated} records more than once`);
-      verdict('no partition has two owners in a generation', ledger.sharedPartitions);
-      verdict('no commit of an old generation is taken', ledger.lateCommits);
-      verdict('no acknowledged record is skipped', ledger.skippedOf(appended));
-      verdict('it gets through when the faults are over', lags[i] === 0 ? [] : [`its lag is ${lags[i]}`]);
+      verdicts.report('no partition has two owners in a generation', ledger.sharedPartitions);
+      verdicts.report('no commit of an old generation is taken', ledger.lateCommits);
+      verdicts.report('no acknowledged record is skipped', ledger.skippedOf(appended));
+      verdicts.report('it gets through when the faults are over', lags[i] === 0 ? [] : [`its lag is ${lags[i]}`]);
     }
-    return problems;
+    return verdicts.problems;
   }
 
   private consume(name: string, signal: AbortSignal): Promise<void> {

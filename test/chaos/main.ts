@@ -13,15 +13,7 @@ import { REGIONS } from '../support/distances.js';
 import { CommandLoad, checkCommands } from './command-load.js';
 import { EventTail } from './event-tail.js';
 import { FAULTS, READY_MS_MAX } from './faults.js';
-import {
-  checkDisks,
-  checkHistory,
-  checkRecords,
-  convergedViews,
-  leasesOf,
-  readAllKeys,
-  type Findings,
-} from './final-checks.js';
+import { checkDisks, checkHistory, checkRecords, convergedViews, leasesOf, readAllKeys } from './final-checks.js';
 import { runGroups } from './group-chaos.js';
 import { History } from './history.js';
 import { KeyLoad } from './key-load.js';
@@ -35,9 +27,11 @@ import { NativeTail, RECORD_PARTITIONS, RECORD_TOPIC, RecordLoad, type TopicRead
 import { RestChaosClient } from './rest-client.js';
 import { UPGRADE, buildRelease, checkPrograms, upgradeNode } from './release.js';
 import { Schedule } from './schedule.js';
+import { Sleeper } from './sleeper.js';
 import { SplitLoad } from './split-load.js';
 import { StallWatch } from './stall-watch.js';
 import { Statistics } from './statistics.js';
+import { Verdicts, counts } from './verdicts.js';
 
 const USAGE = `npm run chaos -- [--minutes M] [--seed S] [--nodes 3] [--rate OPERATIONS-PER-SECOND] [--only WORDS] [--quick] [--keep]
        [--regions 3]
@@ -77,7 +71,6 @@ const CALM_MS = 3000;
 const MIB = 1024 * 1024;
 /** Returns the size of the small disk: the log's reserve and room for data, which grows with the length of the run. */
 const smallDiskBytes = (minutes: number): number => (352 + Math.min(700, Math.ceil(minutes * 15))) * MIB;
-const FINDINGS_SHOWN = 40;
 
 const began = performance.now();
 const clock = new AwakeClock();
@@ -148,55 +141,11 @@ const alterTopic = async (node: ChaosNode, topic: string, changes: object): Prom
   if (!response.ok) throw new Error(`topic ${topic} is not altered: ${await response.text()}`);
 };
 
-/** Prints the result of each check, and counts the failed checks. */
-class Verdicts {
-  problems = 0;
-
-  report(what: string, findings: Findings): void {
-    this.problems += findings.length > 0 ? 1 : 0;
-    console.log(`${findings.length === 0 ? 'ok  ' : 'FAIL'} ${what}`);
-    for (const finding of findings.slice(0, FINDINGS_SHOWN)) console.log(`       ${finding}`);
-    if (findings.length > FINDINGS_SHOWN) console.log(`       … and ${findings.length - FINDINGS_SHOWN} more`);
-  }
-}
-
-const counts = (map: ReadonlyMap<string, number>): string =>
-  [...map]
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, n]) => `${name} ${n}`)
-    .join(' · ') || 'none';
-
 const durations = (map: ReadonlyMap<string, number>): string =>
   [...map]
     .sort(([, a], [, b]) => b - a)
     .map(([name, ms]) => `${name} ${seconds(ms)}`)
     .join(' · ') || 'none';
-
-/** Pauses that end at once when the run is being stopped. */
-class Sleeper {
-  private readonly wakers = new Set<() => void>();
-  stopped = false;
-
-  readonly sleep = (ms: number): Promise<void> =>
-    new Promise((resolve) => {
-      if (this.stopped) {
-        resolve();
-        return;
-      }
-      const wake = (): void => {
-        clearTimeout(timer);
-        this.wakers.delete(wake);
-        resolve();
-      };
-      const timer = setTimeout(wake, ms);
-      this.wakers.add(wake);
-    });
-
-  stop(): void {
-    this.stopped = true;
-    for (const wake of this.wakers) wake();
-  }
-}
 
 class ChaosRun {
   private readonly problemsDuringRun: string[] = [];
@@ -471,7 +420,6 @@ const main = async (): Promise<number> => {
   const directory = mkdtempSync(join(tmpdir(), 'tideline-chaos-'));
   say(`seed ${seed}, ${nodes} nodes, ${minutes} minutes, data in ${directory}`);
   const sleeper = new Sleeper();
-  let interrupted = false;
   let run: ChaosRun | null = null;
   const cluster = await ChaosCluster.create({
     nodes,
@@ -489,14 +437,7 @@ const main = async (): Promise<number> => {
     for (const node of cluster.nodes) node.process.dist = dist;
     say(`all nodes begin with ${options.upgradeFrom}`);
   }
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    process.on(signal, () => {
-      if (interrupted) process.exit(130);
-      interrupted = true;
-      say(`${signal}: stopping; once more to stop at once`);
-      sleeper.stop();
-    });
-  }
+  sleeper.stopOnSignals(say);
   const stallWatch = new StallWatch(clock, say);
   let problems = 1;
   try {
@@ -515,7 +456,7 @@ const main = async (): Promise<number> => {
   const took = seconds(performance.now() - began);
   if (problems === 0) console.log(`\nchaos passed in ${took}, seed ${seed}`);
   else console.log(`\nchaos FAILED after ${took}, seed ${seed}; the same faults again: ${again}`);
-  return problems > 0 ? 1 : interrupted ? 130 : 0;
+  return problems > 0 ? 1 : sleeper.stopped ? 130 : 0;
 };
 
 // After an error the clients would keep the process alive.
