@@ -2,9 +2,11 @@ import { spawn } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, test } from '@jest/globals';
+import { CHORES } from './life/chores.js';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 const RUN_MS_MAX = 280_000;
+const LIFE_MS_MAX = 600_000;
 
 let child: ReturnType<typeof spawn> | null = null;
 
@@ -15,6 +17,20 @@ afterAll(async () => {
   child.kill('SIGTERM');
   await ended;
 });
+
+/** Runs the chaos program, expects it to pass, and resolves with its output. */
+const passedRun = async (...args: readonly string[]): Promise<string> => {
+  child = spawn(process.execPath, [join(root, 'dist', 'test', 'chaos', 'main.js'), ...args], {
+    cwd: root,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
+  let output = '';
+  for (const stream of [child.stdout!, child.stderr!]) stream.on('data', (chunk: Buffer) => (output += String(chunk)));
+  const code = await new Promise((resolve) => child!.once('exit', resolve));
+  expect(output).toMatch(/chaos passed/);
+  expect(code).toBe(0);
+  return output;
+};
 
 const VERDICTS = [
   'ok   nothing unexpected while it ran',
@@ -35,19 +51,21 @@ const VERDICTS = [
 test(
   'a minute of kills, partitions, pauses and flipped bytes under load passes every check',
   async () => {
-    child = spawn(process.execPath, [join(root, 'dist', 'test', 'chaos', 'main.js'), '--quick', '--rate', '200'], {
-      cwd: root,
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    let output = '';
-    for (const stream of [child.stdout!, child.stderr!])
-      stream.on('data', (chunk: Buffer) => (output += String(chunk)));
-    const code = await new Promise((resolve) => child!.once('exit', resolve));
-    expect(output).toMatch(/chaos passed/);
-    expect(code).toBe(0);
+    const output = await passedRun('--quick', '--rate', '200');
     for (const verdict of VERDICTS) expect(output).toMatch(verdict);
     expect(output).toMatch(/^faults .*kill -9 of a leader [1-9]/m);
     expect(output).toMatch(/^operations .*append done [1-9]\d\d/m);
   },
   RUN_MS_MAX,
+);
+
+test(
+  'an application lives through every chore of the manual, and gets only the errors that it announces',
+  async () => {
+    const output = await passedRun('--life', '--minutes', '2');
+    for (const chore of Object.keys(CHORES)) expect(output).toMatch(new RegExp(`^chores .*${chore} [1-9]`, 'm'));
+    expect(output).toMatch(/^errors +storage-full \S+ \d+ · view-halted \S+ \d+$/m);
+    expect(output).toMatch(/^calls .*write to ledger [1-9]\d\d/m);
+  },
+  LIFE_MS_MAX,
 );

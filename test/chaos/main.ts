@@ -19,6 +19,8 @@ import { History } from './history.js';
 import { KeyLoad } from './key-load.js';
 import { checkArchives, checkLeaseWrites, checkLeaseReads } from './lease-checks.js';
 import { LEASE_TOPIC, LeaseLoad } from './lease-load.js';
+import { CHORES } from './life/chores.js';
+import { runLife } from './life/run.js';
 import { NativeChaosClient } from './native-client.js';
 import { NestChaosClient } from './nest-client.js';
 import { Pace } from './pace.js';
@@ -37,6 +39,7 @@ const USAGE = `npm run chaos -- [--minutes M] [--seed S] [--nodes 3] [--rate OPE
        [--regions 3]
        [--upgrade-from COMMIT|FOLDER]
 npm run chaos -- --groups [--minutes M] [--seed S]
+npm run chaos -- --life [--minutes M] [--seed S] [--only WORDS] [--keep]
 
 Runs that many operating system processes as one cluster, does bad things to them under load for M minutes (default 5), and
 checks what clients saw, the logs and the views. --quick: short faults, one minute. --only: faults whose names contain the words.
@@ -44,12 +47,15 @@ Exits 1 if anything is wrong.
 
 --groups: consumer groups of the client, kcat and Java, where these are there, while nodes that coordinate them or lead are killed and frozen.
 
+--life: one application on three nodes, while an operator does the manual's chores, each at least once. --only selects chores.
+
 --regions 3: the nodes are in three regions, 40 to 75 ms apart, and each topic is spread over them.
 
 --upgrade-from: the nodes begin with the version of that commit of this repository and are exchanged for today's, one by one; there are no other faults.
 Building a commit may compile SQLite, which takes minutes. The folder of a built checkout saves that.
 
-Faults: ${FAULTS.map(({ kind }) => kind).join(' · ')}`;
+Faults: ${FAULTS.map(({ kind }) => kind).join(' · ')}
+Chores: ${Object.keys(CHORES).join(' · ')}`;
 
 const MINUTES_MAX = 120;
 const RATE_MAX = 2000;
@@ -87,6 +93,7 @@ interface ChaosOptions {
   readonly quick: boolean;
   readonly keep: boolean;
   readonly groups: boolean;
+  readonly life: boolean;
   /** 1 or 3. */
   readonly regions: number;
   /** Empty: all nodes run today's version all the time. */
@@ -104,6 +111,7 @@ const parseOptions = () =>
       quick: { type: 'boolean', default: false },
       keep: { type: 'boolean', default: false },
       groups: { type: 'boolean', default: false },
+      life: { type: 'boolean', default: false },
       regions: { type: 'string', default: '1' },
       'upgrade-from': { type: 'string', default: '' },
     },
@@ -117,7 +125,7 @@ const readOptions = (): ChaosOptions | string => {
     return (error as Error).message;
   }
   const { values } = parsed;
-  const { only, quick, keep, groups } = values;
+  const { only, quick, keep, groups, life } = values;
   const minutes = Number(values.minutes ?? (quick ? 1 : 5));
   const seed = values.seed === undefined ? randomInt(2 ** 32) : Number(values.seed);
   const nodes = Number(values.nodes);
@@ -128,8 +136,9 @@ const readOptions = (): ChaosOptions | string => {
   if (!(Number.isInteger(nodes) && nodes >= 3 && nodes <= NODES_MAX)) return `--nodes is 3 to ${NODES_MAX}`;
   if (regions !== 1 && regions !== REGIONS.length) return `--regions is 1 or ${REGIONS.length}`;
   if (!(rate >= 1 && rate <= RATE_MAX)) return `--rate is 1 to ${RATE_MAX}`;
-  if (!FAULTS.some(({ kind }) => kind.includes(only))) return `--only ${only}: no fault is called so`;
-  return { minutes, seed, nodes, rate, only, quick, keep, regions, groups, upgradeFrom: values['upgrade-from'] };
+  const names = life ? Object.keys(CHORES) : FAULTS.map(({ kind }) => kind);
+  if (!names.some((name) => name.includes(only))) return `--only ${only}: no ${life ? 'chore' : 'fault'} is called so`;
+  return { minutes, seed, nodes, rate, only, quick, keep, regions, groups, life, upgradeFrom: values['upgrade-from'] };
 };
 
 const alterTopic = async (node: ChaosNode, topic: string, changes: object): Promise<void> => {
@@ -399,9 +408,17 @@ by faults   ${durations(statistics.pauses)}
   }
 }
 
-const replayCommand = ({ regions, minutes, seed, nodes, rate, only, quick, upgradeFrom }: ChaosOptions): string =>
-  `npm run chaos -- --minutes ${minutes} --seed ${seed} --nodes ${nodes} --rate ${rate}` +
+const replayCommand = ({ regions, minutes, seed, nodes, rate, only, quick, life, upgradeFrom }: ChaosOptions): string =>
+  `npm run chaos -- --minutes ${minutes} --seed ${seed} ${life ? '--life' : `--nodes ${nodes} --rate ${rate}`}` +
   `${only === '' ? '' : ` --only '${only}'`}${quick ? ' --quick' : ''}${regions === 1 ? '' : ` --regions ${regions}`}${upgradeFrom === '' ? '' : ` --upgrade-from ${upgradeFrom}`}`;
+
+/** Prints the last line, and returns the exit code. */
+const conclude = (problems: number, options: ChaosOptions, sleeper: Sleeper): number => {
+  const end = `${seconds(performance.now() - began)}, seed ${options.seed}`;
+  if (problems === 0) console.log(`\nchaos passed in ${end}`);
+  else console.log(`\nchaos FAILED after ${end}; the same faults again: ${replayCommand(options)}`);
+  return problems > 0 ? 1 : sleeper.stopped ? 130 : 0;
+};
 
 const main = async (): Promise<number> => {
   const options = readOptions();
@@ -416,10 +433,16 @@ const main = async (): Promise<number> => {
     if (problems > 0) console.log(`\nagain: npm run chaos -- --groups --minutes ${minutes} --seed ${seed}`);
     return problems > 0 ? 1 : 0;
   }
-  const again = replayCommand(options);
+  const sleeper = new Sleeper();
+  if (options.life) {
+    sleeper.stopOnSignals(say);
+    const stallWatch = new StallWatch(clock, say);
+    const problems = await runLife(options, sleeper, say);
+    stallWatch.close();
+    return conclude(problems, options, sleeper);
+  }
   const directory = mkdtempSync(join(tmpdir(), 'tideline-chaos-'));
   say(`seed ${seed}, ${nodes} nodes, ${minutes} minutes, data in ${directory}`);
-  const sleeper = new Sleeper();
   let run: ChaosRun | null = null;
   const cluster = await ChaosCluster.create({
     nodes,
@@ -453,10 +476,7 @@ const main = async (): Promise<number> => {
     if (!keep) rmSync(directory, { recursive: true, force: true });
     else console.log(`data and logs are kept in ${directory}`);
   }
-  const took = seconds(performance.now() - began);
-  if (problems === 0) console.log(`\nchaos passed in ${took}, seed ${seed}`);
-  else console.log(`\nchaos FAILED after ${took}, seed ${seed}; the same faults again: ${again}`);
-  return problems > 0 ? 1 : sleeper.stopped ? 130 : 0;
+  return conclude(problems, options, sleeper);
 };
 
 // After an error the clients would keep the process alive.

@@ -1,0 +1,27 @@
+import { isMemoryFull, toTidelineError, type TidelineError } from '#kernel';
+
+interface AnnouncedError {
+  /** The place in the manual that announces it. */
+  readonly manual: string;
+  /** The chore during which the application may get it. */
+  readonly chore: string;
+  is(error: TidelineError, call: string): boolean;
+}
+
+/** Every other error that the application gets fails the run. */
+const ANNOUNCED: readonly AnnouncedError[] = [
+  {
+    manual: 'limits.md#memory-of-views',
+    chore: 'full memory',
+    is: (error, call) => isMemoryFull(error) && error.outcome === 'rejected' && call.startsWith('write'),
+  },
+  {
+    manual: 'projections.md#events-that-cannot-be-applied',
+    chore: 'burst of bad events',
+    is: ({ code }, call) => code === 'view-halted' && call === 'read of balances',
+  },
+];
+
+/** Returns the place in the manual that announces the error of a call during one of these chores, or null. */
+export const announcementOf = (error: unknown, call: string, chores: readonly string[]): string | null =>
+  ANNOUNCED.find((each) => chores.includes(each.chore) && each.is(toTidelineError(error), call))?.manual ?? null;

@@ -1,0 +1,137 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { TidelineClient } from '#client';
+import { toTidelineError, type Rng } from '#kernel';
+import { announcementOf } from './announced-errors.js';
+import type { Journal } from './journal.js';
+import { Reading, type Event, type Model } from './model.js';
+import type { LifeNode } from './nodes.js';
+import type { Part } from './part.js';
+import { billing } from './parts/billing.js';
+import { carts } from './parts/carts.js';
+import { mailer } from './parts/mailer.js';
+import { orders } from './parts/orders.js';
+import { payments } from './parts/payments.js';
+
+export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer];
+
+/** The pause of each writer between two writes. */
+const TURN_MS = 100;
+/** A call that takes longer is mentioned. It fails at the client's timeout of ten seconds. */
+const SLOW_MS = 3_000;
+
+interface Surroundings {
+  /** The nodes whose addresses the application is started with. */
+  readonly nodes: readonly LifeNode[];
+  readonly model: Model;
+  readonly journal: Journal;
+  readonly rng: Rng;
+}
+
+/** Runs the parts on one client with default options, and judges every error that they get. */
+export class Application implements Surroundings {
+  readonly nodes: readonly LifeNode[];
+  readonly model: Model;
+  readonly journal: Journal;
+  readonly rng: Rng;
+  /** What the tails and groups have got, by the reader's name. */
+  readonly readings = new Map<string, Reading>();
+  private readonly closing = new AbortController();
+  readonly signal = this.closing.signal;
+  private readonly following: Promise<unknown>;
+  private writing: Promise<unknown> | null = null;
+  private isWriting = false;
+
+  private constructor(
+    readonly client: TidelineClient,
+    { nodes, model, journal, rng }: Surroundings,
+  ) {
+    [this.nodes, this.model, this.journal, this.rng] = [nodes, model, journal, rng];
+    this.following = this.runParts('follow');
+  }
+
+  /** Starts the followers. */
+  static async start(surroundings: Surroundings): Promise<Application> {
+    const addresses = surroundings.nodes.map((node) => node.nativeAddress);
+    return new Application(await TidelineClient.connect({ addresses }), surroundings);
+  }
+
+  startWriting(): void {
+    this.isWriting = true;
+    this.writing = this.runParts('write');
+  }
+
+  async stopWriting(): Promise<void> {
+    this.isWriting = false;
+    await this.writing;
+  }
+
+  async close(): Promise<void> {
+    await this.stopWriting();
+    this.closing.abort();
+    await this.following;
+    await this.client.close();
+  }
+
+  private runParts(role: 'write' | 'follow'): Promise<unknown> {
+    const ended = (error: Error): void => this.journal.problem(`a part has ended: ${error.stack}`);
+    return Promise.all(PARTS.map(async (part) => part[role]?.(this).catch(ended)));
+  }
+
+  /* ---- for the parts ---- */
+
+  async nextTurn(): Promise<boolean> {
+    await pause(TURN_MS);
+    return this.isWriting;
+  }
+
+  newKey(kind: string): string {
+    return `${kind}-${randomUUID().slice(-12)}`;
+  }
+
+  /** Makes a call, judges its error, and rejects with it. The name begins with `write` or `read`. */
+  async report<T>(name: string, call: () => Promise<T>): Promise<T> {
+    const { journal } = this;
+    const [choreAtStart, beganMs] = [journal.chore, performance.now()];
+    try {
+      const result = await call();
+      journal.count('calls', name);
+      const tookMs = performance.now() - beganMs;
+      if (tookMs > SLOW_MS) journal.say(`  a ${name} took ${(tookMs / 1000).toFixed(1)} s`);
+      return result;
+    } catch (error) {
+      const { code, outcome, message } = toTidelineError(error);
+      const manual = announcementOf(error, name, [choreAtStart, journal.chore]);
+      if (manual === null) journal.problem(`a ${name} fails with ${code} (${outcome}): ${message}`);
+      else journal.count('errors', `${code} (${manual})`);
+      throw error;
+    }
+  }
+
+  /** Like `report`, but resolves with null after an error. */
+  call<T>(name: string, call: () => Promise<T>): Promise<T | null> {
+    return this.report(name, call).catch(() => null);
+  }
+
+  /** Sends the next event of a key, which the model keeps unless that fails. */
+  write<T>(topic: string, key: string, event: Event, send: () => Promise<T>): Promise<T | null> {
+    return this.call(`write to ${topic}`, () => this.model.write(topic, key, [event], send));
+  }
+
+  /** Checks that a default read of the entry has these fields. */
+  async expect(view: string, key: string, fields: object): Promise<void> {
+    await this.call(`read of ${view}`, async () => {
+      const found = await this.client.view<object>(view).get(key);
+      if (!isDeepStrictEqual(found, { ...found, ...fields }))
+        this.journal.problem(`${view} has ${JSON.stringify(found)} under ${key}, and not ${JSON.stringify(fields)}`);
+    });
+  }
+
+  /** Follows a topic, which must deliver its own events, or those of another topic, once and in order. */
+  async tail(topic: string, { eventsOf = topic } = {}): Promise<void> {
+    const reading = new Reading(this.model, eventsOf);
+    this.readings.set(`the tail of ${topic}`, reading);
+    for await (const record of this.client.tail(topic, { from: 'earliest', signal: this.signal })) reading.note(record);
+  }
+}

@@ -1,0 +1,143 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Cluster, View } from '#api';
+import { SeededRng, randomBelow } from '#kernel';
+import { compareReaders } from './agreement.js';
+import { Application } from './application.js';
+import { MEMORY_BYTES_MAX, type Operator } from './operator.js';
+
+export type Chore = (operator: Operator) => Promise<void>;
+
+const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold'];
+/** A new version needs the whole log, so `orders` keeps it. */
+export const TRIMMED_TOPICS = ['payments', 'ledger'];
+/** The target of `expiredTo` cannot be split. */
+const SPLIT_TOPICS = ['orders', 'payments', 'ledger', 'carts'];
+const BETWEEN_SPLITS_MS = 10 * 60_000;
+const PARTITIONS_MAX = 8;
+const BAD_EVENTS = 1_200;
+const BALLAST_ENTRY_BYTES = 64 * 1024;
+/** The time for which the application runs against a full memory. */
+const FULL_MS = 1_000;
+
+const writeLines = (operator: Operator, name: string, values: readonly object[]): string => {
+  const file = join(operator.folder, name);
+  writeFileSync(file, values.map((value) => JSON.stringify(value)).join('\n'));
+  return file;
+};
+
+/** Follows docs/operations.md#failures-and-maintenance: the empty node takes over at the old one's address. */
+const replaceDisk: Chore = async (operator) => {
+  const [[node, id]] = operator.shuffled([...(await operator.ids())]);
+  await operator.untilMayStop(id);
+  await node.kill();
+  node.emptyDisk();
+  await operator.start(node);
+};
+
+/** Follows "Replacing a machine" in docs/operations.md. The node that goes may be the new one. */
+const addAndRemoveNode: Chore = async (operator) => {
+  const added = operator.machines.find((machine) => !operator.nodes.includes(machine))!;
+  await operator.start(added);
+  operator.nodes = [...operator.nodes, added];
+  const [[removed, id]] = operator.shuffled([...(await operator.ids())]);
+  await removed.endsWithZero(() => operator.tideline(`cluster remove ${id}`));
+  operator.nodes = operator.nodes.filter((node) => node !== removed);
+  removed.emptyDisk();
+};
+
+/** Follows docs/projections.md#versions. The old version stays registered until all nodes have switched, and goes with their next start. */
+const raiseVersion: Chore = async (operator) => {
+  const version = operator.release.versions.at(-1)! + 1;
+  operator.release = { ...operator.release, versions: [version - 1, version] };
+  await operator.restartInTurn();
+  for (const node of operator.nodes) {
+    await operator.until(async () =>
+      (await operator.ask<View[]>('view list', [node]))
+        .filter((view) => VERSIONED_VIEWS.includes(view.view) && (view.version !== version || view.state !== 'live'))
+        .map((view) => `${node.name} does not switch: ${JSON.stringify(view)}`),
+    );
+  }
+  operator.release = { ...operator.release, versions: [version] };
+};
+
+/** The logs are trimmed during the following chores. The run checks at its end that they were. */
+const changeRetention: Chore = async (operator) => {
+  for (const topic of TRIMMED_TOPICS)
+    await operator.tideline(`topic alter ${topic} --yes --retention ${operator.shuffled(['2s', '5s', '20s'])[0]}`);
+};
+
+/** Follows docs/repartitioning.md, with the first topic that may be split. */
+const split: Chore = async (operator) => {
+  const { topics } = await operator.ask<Cluster>('cluster status');
+  for (const topic of operator.shuffled(SPLIT_TOPICS)) {
+    const count = 2 * topics.find(({ name }) => name === topic)!.partitions.length;
+    const sinceMs = performance.now() - (operator.splitAtMs.get(topic) ?? -Infinity);
+    if (count > PARTITIONS_MAX || sinceMs < BETWEEN_SPLITS_MS) continue;
+    await operator.tideline(`topic alter ${topic} --yes --partitions ${count}`);
+    operator.splitAtMs.set(topic, performance.now());
+    return;
+  }
+};
+
+/** Follows docs/projections.md#events-that-cannot-be-applied: fixed code on every node, and a replay. */
+const burstOfBadEvents: Chore = async (operator) => {
+  const format = operator.release.format + 1;
+  const customer = `bank-${format}`;
+  const events = Array.from({ length: BAD_EVENTS }, (_, i) => ({ n: i + 1, customer, cents: i, format }));
+  const file = writeLines(operator, 'payments.jsonl', events);
+  await operator.model.write('payments', customer, events, () =>
+    operator.tideline('import --topic payments --key customer', file),
+  );
+  await operator.untilStatus('shows', 'view-halted');
+  operator.release = { ...operator.release, format };
+  await operator.restartInTurn();
+  await operator.tideline('view replay balances --all');
+};
+
+/** Follows docs/limits.md#memory-of-views. The topic that fills the memory is deleted, at times after a restart with a higher limit. */
+const fillMemory: Chore = async (operator) => {
+  const text = 'x'.repeat(BALLAST_ENTRY_BYTES);
+  const entries = Array.from({ length: operator.memoryBytesMax / BALLAST_ENTRY_BYTES }, (_, id) => ({ id, text }));
+  await operator.tideline('topic create ballast');
+  await operator
+    .tideline('import --topic ballast --key id', writeLines(operator, 'ballast.jsonl', entries))
+    .catch((error: Error) => {
+      if (!error.message.includes('--memory-max')) throw error;
+    });
+  await operator.untilStatus('shows', 'memory-full');
+  await pause(FULL_MS);
+  if (randomBelow(operator.rng, 2) === 0 && operator.memoryBytesMax === MEMORY_BYTES_MAX) {
+    operator.memoryBytesMax *= 1.5;
+    await operator.restartInTurn();
+    await operator.untilStatus('lacks', 'memory-full');
+  }
+  await operator.tideline('topic delete ballast --yes');
+  await operator.untilStatus('lacks', 'memory-full');
+};
+
+/** Follows docs/backup.md#one-topic. The application's followers go on at the restored node, and must agree with the model of the backup. */
+const backUpAndRestore: Chore = async (operator) => {
+  const { journal } = operator;
+  const beside = operator.machines.at(-1)!;
+  const backup = await operator.backUp();
+  await operator.restore(backup, [beside]);
+  const app = await Application.start({ nodes: [beside], model: backup.model, journal, rng: new SeededRng(0) });
+  for (const [reader, findings] of await compareReaders(app, [beside], operator.release))
+    for (const finding of findings) journal.problem(`${reader}: ${finding}`);
+  await app.close();
+  await beside.stop();
+};
+
+export const CHORES: Readonly<Record<string, Chore>> = {
+  'rolling restart': (operator) => operator.restartInTurn(),
+  'replaced disk': replaceDisk,
+  'node added and removed': addAndRemoveNode,
+  'raised version': raiseVersion,
+  'changed retention': changeRetention,
+  split,
+  'burst of bad events': burstOfBadEvents,
+  'full memory': fillMemory,
+  'backup and restore': backUpAndRestore,
+};

@@ -1,0 +1,103 @@
+import { once } from 'node:events';
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { LaunchedProcess } from '../../../apps/cli/src/cluster-launcher.js';
+import type { Journal } from './journal.js';
+
+const [NATIVE_PORT, KAFKA_PORT, LOG_PORT] = [1, 5, 10];
+const PROBE_MS_MAX = 5_000;
+
+export interface NodeSettings {
+  /** The nodes of `--join`. */
+  readonly join: readonly LifeNode[];
+  /** The text of the file for `--views`. */
+  readonly views: string;
+  readonly memoryBytesMax: number;
+}
+
+/** One machine: its ports, its data directory, its copy of the views, and the standalone node that runs there. */
+export class LifeNode {
+  private process: LaunchedProcess | null = null;
+  private isEndExpected = false;
+
+  constructor(
+    readonly name: string,
+    private readonly basePort: number,
+    private readonly folder: string,
+    private readonly journal: Journal,
+  ) {}
+
+  get dataDir(): string {
+    return join(this.folder, this.name);
+  }
+
+  get httpAddress(): string {
+    return this.addressAt(0);
+  }
+
+  get nativeAddress(): string {
+    return this.addressAt(NATIVE_PORT);
+  }
+
+  get kafkaAddress(): string {
+    return this.addressAt(KAFKA_PORT);
+  }
+
+  private addressAt(port: number): string {
+    return `127.0.0.1:${this.basePort + port}`;
+  }
+
+  start(settings: NodeSettings): void {
+    const { name, basePort, folder } = this;
+    const views = join(folder, `${name}-views.ts`);
+    writeFileSync(views, settings.views);
+    const args = [
+      `--base-port=${basePort}`,
+      `--data-dir=${this.dataDir}`,
+      `--views=${views}`,
+      `--memory-max=${settings.memoryBytesMax}`,
+      ...(settings.join.length > 0 ? [`--join=${settings.join.map((node) => node.addressAt(LOG_PORT)).join()}`] : []),
+    ];
+    const onUnexpectedExit = (_process: unknown, why: string): void => {
+      if (!this.isEndExpected) this.journal.problem(`${name} has ended by itself: ${why}`);
+    };
+    const options = { nodes: 1, split: false, dataDir: folder, basePort, onUnexpectedExit };
+    this.isEndExpected = false;
+    this.process = new LaunchedProcess(name, 'standalone', basePort, args, options);
+    this.process.start();
+  }
+
+  /** Resolves with null if `/readyz` answers 200, and otherwise with the reason. */
+  async whyUnready(): Promise<string | null> {
+    try {
+      const answer = await fetch(`http://${this.httpAddress}/readyz`, { signal: AbortSignal.timeout(PROBE_MS_MAX) });
+      const text = await answer.text();
+      return answer.ok ? null : `${this.name}: ${text}`;
+    } catch (error) {
+      return `${this.name}: ${(error as Error).message}`;
+    }
+  }
+
+  /** Stops the process as a supervisor does. */
+  stop(): Promise<void> {
+    return this.endsWithZero(() => this.process!.stop());
+  }
+
+  /** Does something after which the process must end with 0, and waits for the end. */
+  async endsWithZero(cause: () => Promise<unknown>): Promise<void> {
+    this.isEndExpected = true;
+    await cause();
+    const child = this.process!.child!;
+    if (this.process!.running) await once(child, 'exit');
+    if (child.exitCode !== 0) this.journal.problem(`${this.name} has ended with ${child.exitCode ?? child.signalCode}`);
+  }
+
+  /** The signal is sent before this returns. */
+  async kill(): Promise<void> {
+    await this.process?.stop('SIGKILL');
+  }
+
+  emptyDisk(): void {
+    rmSync(this.dataDir, { recursive: true, force: true });
+  }
+}

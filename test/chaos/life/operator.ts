@@ -1,0 +1,142 @@
+import { join } from 'node:path';
+import type { Cluster } from '#api';
+import { randomBelow, type Rng } from '#kernel';
+import { runTideline } from '../../support/command-line.js';
+import type { Findings } from '../final-checks.js';
+import { countsOn, eventually } from './agreement.js';
+import { PARTS } from './application.js';
+import type { Journal } from './journal.js';
+import { Model, type Counts } from './model.js';
+import { LifeNode } from './nodes.js';
+import type { Release } from './part.js';
+
+/** Three nodes, one that is added, and one that is restored beside them. */
+export const MACHINES = 5;
+export const MEMORY_BYTES_MAX = 48 * 1024 * 1024;
+
+export interface Backup {
+  /** The writes that were acknowledged before the backup began, and the model when it had ended. */
+  readonly acknowledged: Counts;
+  readonly model: Model;
+}
+
+/** The manual's procedures, from which the chores are made. It waits only for what the manual names. */
+export class Operator {
+  readonly machines: readonly LifeNode[];
+  /** The members of the cluster. */
+  nodes: readonly LifeNode[];
+  /** What a node gets at its next start. */
+  release: Release = { versions: [1], format: 0 };
+  memoryBytesMax = MEMORY_BYTES_MAX;
+  model = new Model();
+  /** The time of each topic's last split, by `performance.now()`. */
+  readonly splitAtMs = new Map<string, number>();
+
+  constructor(
+    readonly folder: string,
+    basePort: number,
+    readonly journal: Journal,
+    readonly rng: Rng,
+  ) {
+    this.machines = Array.from(
+      { length: MACHINES },
+      (_, i) => new LifeNode(`node-${i + 1}`, basePort + 100 * i, folder, journal),
+    );
+    this.nodes = this.machines.slice(0, 3);
+  }
+
+  shuffled<T>(items: readonly T[]): T[] {
+    const left = [...items];
+    return items.map(() => left.splice(randomBelow(this.rng, left.length), 1)[0]);
+  }
+
+  /** Runs the command line with these words. @throws (rejects) if it does not exit with 0 */
+  async tideline(words: string, ...paths: readonly string[]): Promise<string> {
+    this.journal.say(`  tideline ${[words, ...paths].join(' ')}`);
+    return this.run([...words.split(' '), ...paths], this.nodes);
+  }
+
+  /** Runs a command that only reads, and resolves with what it prints as JSON. */
+  async ask<T>(words: string, nodes = this.nodes): Promise<T> {
+    return JSON.parse(await this.run([...words.split(' '), '--json'], nodes)) as T;
+  }
+
+  private async run(args: readonly string[], nodes: readonly LifeNode[]): Promise<string> {
+    const env = { TIDELINE_ADDRESS: nodes.map((node) => node.nativeAddress).join() };
+    const { code, stdout, stderr } = await runTideline(args, env);
+    if (code !== 0) throw new Error(`tideline ${args.join(' ')} exits with ${code}: ${stdout}${stderr}`);
+    return stdout;
+  }
+
+  /** Waits until the check finds nothing. @throws (rejects) with its findings, if they last */
+  async until(check: () => Promise<Findings>): Promise<void> {
+    const findings = await eventually(check);
+    if (findings.length > 0) throw new Error(findings.join('; '));
+  }
+
+  /** Waits until `cluster status` shows a problem with this code, or no longer does. */
+  untilStatus(verb: 'shows' | 'lacks', code: string): Promise<void> {
+    return this.until(async () => {
+      const { problems } = await this.ask<Cluster>('cluster status');
+      const isShown = problems.some((problem) => problem.code === code);
+      return isShown === (verb === 'shows') ? [] : [`the status never ${verb} ${code}: ${JSON.stringify(problems)}`];
+    });
+  }
+
+  /** Looks up the members' ids. A node that has taken over is listed after its predecessor for a while. */
+  async ids(): Promise<ReadonlyMap<LifeNode, number>> {
+    const { nodes } = await this.ask<Cluster>('cluster status');
+    const idOf = (node: LifeNode): number =>
+      nodes.findLast(({ addresses }) => addresses['http'] === node.httpAddress)!.id;
+    return new Map(this.nodes.map((node) => [node, idOf(node)]));
+  }
+
+  /** Starts a node with the present release, and waits for `/readyz`. */
+  async start(node: LifeNode, joined = this.nodes): Promise<void> {
+    const views = PARTS.map((part) => part.views?.(this.release) ?? '').join('\n');
+    this.journal.say(`  start ${node.name}`);
+    node.start({
+      join: joined,
+      views: `import * as views from 'tideline/views';\n${views}`,
+      memoryBytesMax: this.memoryBytesMax,
+    });
+    await this.until(async () => [await node.whyUnready()].filter((reason) => reason !== null));
+  }
+
+  async startAll(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => this.start(node)));
+  }
+
+  async untilMayStop(id: number): Promise<void> {
+    await this.tideline(`cluster may-stop ${id} --wait 1m`);
+  }
+
+  /** Follows docs/operations.md#upgrades. */
+  async restartInTurn(): Promise<void> {
+    for (const [node, id] of this.shuffled([...(await this.ids())])) {
+      await this.untilMayStop(id);
+      await node.stop();
+      await this.start(node);
+    }
+  }
+
+  /** The folder belongs to one cluster, so all backups but the first add to it. */
+  async backUp(): Promise<Backup> {
+    const acknowledged = new Map(this.model.acknowledged);
+    await this.tideline('backup', join(this.folder, 'backup'));
+    const model = this.model.copy();
+    await this.tideline('verify', join(this.folder, 'backup'));
+    return { acknowledged, model };
+  }
+
+  /** Restores the last backup on the first of the nodes and starts them all. The backup's model is cut to what they have. */
+  async restore({ acknowledged, model }: Backup, nodes: readonly LifeNode[]): Promise<void> {
+    for (const node of nodes) node.emptyDisk();
+    await this.tideline('restore --data-dir', nodes[0].dataDir, join(this.folder, 'backup'));
+    await Promise.all(nodes.map((node) => this.start(node, nodes.length > 1 ? nodes : [])));
+    const counts = await countsOn(nodes[0], model);
+    for (const [key, count] of acknowledged)
+      if ((counts.get(key) ?? 0) < count) this.journal.problem(`the backup lacks event ${count} of ${key}`);
+    model.cutTo(counts);
+  }
+}

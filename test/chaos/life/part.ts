@@ -1,0 +1,30 @@
+import type { Application } from './application.js';
+import type { Model } from './model.js';
+
+/** What differs between two deployments of the application's views. */
+export interface Release {
+  /** The registered versions of the views that get new ones. The newest is last. */
+  readonly versions: readonly number[];
+  /** The highest format of a payment that the code handles. */
+  readonly format: number;
+}
+
+/** The entries that a view must have, by key. */
+export type Rows = ReadonlyMap<string, unknown>;
+
+/** One part of the application. `PARTS` in application.ts lists them. */
+export interface Part {
+  /** The arguments of `tideline topic create` for each of its topics. */
+  readonly topics?: readonly string[];
+  /** Returns its text in the file for `--views`, where `views` is the module `tideline/views`. */
+  views?(release: Release): string;
+  /** Writes, and reads what it has written, for as long as `app.nextTurn()` resolves with true. */
+  write?(app: Application): Promise<unknown>;
+  /** Reads until `app.signal` aborts. */
+  follow?(app: Application): Promise<unknown>;
+  /** Returns the rows of its views, by the view's name, once the writers have stopped and the followers have caught up. */
+  expected?(model: Model, release: Release): Readonly<Record<string, Rows>>;
+}
+
+export const rowsOf = <Value>(all: ReadonlyMap<string, Value>, rowOf: (value: Value, key: string) => unknown): Rows =>
+  new Map([...all].map(([key, value]) => [key, rowOf(value, key)]));

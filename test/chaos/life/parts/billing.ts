@@ -1,0 +1,20 @@
+import type { Application } from '../application.js';
+import { centsOf, type Event } from '../model.js';
+import { rowsOf, type Part } from '../part.js';
+
+/** A failed handler is retried, as docs/client.md describes. `app.report` judges its error. */
+const FAILURES = { retries: Infinity, logger: { error: (): void => undefined } };
+
+const bill = (app: Application): Promise<void> =>
+  app.client.consume('orders', { group: 'billing', signal: app.signal, ...FAILURES }, ({ value }, { transaction }) => {
+    const { customer, cents } = JSON.parse(String(value)) as Event;
+    const commands = [{ key: customer, op: { name: 'incrby', args: [cents] } }];
+    return app.report('write to ledger', () => transaction('ledger', { commands }));
+  });
+
+/** A group of two consumers that adds each item to its customer's bill exactly once. */
+export const billing: Part = {
+  topics: ['ledger --partitions 2'],
+  follow: (app) => Promise.all([bill(app), bill(app)]),
+  expected: (model) => ({ ledger: rowsOf(model.byCustomer('orders'), centsOf) }),
+};
