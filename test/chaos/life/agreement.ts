@@ -71,7 +71,10 @@ export const compareReaders = async (
       (await Promise.all(nodes.map((node) => differencesOn(node, view, rows)))).flat();
     findings.set(`view ${view} on each node`, await eventually(check, countdown));
   }
-  for (const [name, reading] of app.readings) findings.set(name, await eventually(() => reading.findings, countdown));
+  for (const [name, reading] of app.readings) {
+    const found = await eventually(() => reading.findings, countdown);
+    findings.set(`${name}, at most ${Math.ceil(reading.delayMs / 1000)} s behind,`, found);
+  }
   return findings;
 };
 

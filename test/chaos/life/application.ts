@@ -5,7 +5,7 @@ import { TidelineClient } from '#client';
 import { toTidelineError, type Rng } from '#kernel';
 import { announcementOf } from './announced-errors.js';
 import type { Journal } from './journal.js';
-import { Reading, type Event, type Model } from './model.js';
+import type { Event, Model } from './model.js';
 import type { LifeNode } from './nodes.js';
 import type { Part } from './part.js';
 import { billing } from './parts/billing.js';
@@ -13,6 +13,7 @@ import { carts } from './parts/carts.js';
 import { mailer } from './parts/mailer.js';
 import { orders } from './parts/orders.js';
 import { payments } from './parts/payments.js';
+import { Reading } from './reading.js';
 
 export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer];
 
@@ -128,10 +129,16 @@ export class Application implements Surroundings {
     });
   }
 
+  /** Registers a reader that must get every event of the topic, in the order of its key. A group may get some again. */
+  reading(name: string, topic: string, { isGroup = false } = {}): Reading {
+    const reading = new Reading(this.model, topic, isGroup ? name : null);
+    this.readings.set(name, reading);
+    return reading;
+  }
+
   /** Follows a topic, which must deliver its own events, or those of another topic, once and in order. */
   async tail(topic: string, { eventsOf = topic } = {}): Promise<void> {
-    const reading = new Reading(this.model, eventsOf);
-    this.readings.set(`the tail of ${topic}`, reading);
+    const reading = this.reading(`the tail of ${topic}`, eventsOf);
     for await (const record of this.client.tail(topic, { from: 'earliest', signal: this.signal })) reading.note(record);
   }
 }

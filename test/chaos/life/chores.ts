@@ -125,7 +125,7 @@ const backUpAndRestore: Chore = async (operator) => {
   await operator.restore(backup, [beside]);
   const app = await Application.start({ nodes: [beside], model: backup.model, journal, rng: new SeededRng(0) });
   for (const [reader, findings] of await compareReaders(app, [beside], operator.release))
-    for (const finding of findings) journal.problem(`${reader}: ${finding}`);
+    for (const finding of findings) journal.problem(`${reader} differs: ${finding}`);
   await app.close();
   await beside.stop();
 };

@@ -1,6 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
-import type { Findings } from '../final-checks.js';
-
 /** The value of every record that the application writes. */
 export interface Event {
   /** The event's number among those of its key, from 1. A write that must be rejected has 0. */
@@ -76,36 +73,5 @@ export class Model {
   private keep(topic: string, key: string, count: number): void {
     if (count === 0) this.keysOf(topic).delete(key);
     else this.keysOf(topic).set(key, this.eventsOf(topic, key).slice(0, count));
-  }
-}
-
-/** Compares the records that one reader gets with the events of a topic. */
-export class Reading {
-  private readonly wrong: string[] = [];
-
-  /** With `groupProgress` the reader is a group, which may get a record again. */
-  constructor(
-    private readonly model: Model,
-    private readonly topic: string,
-    private readonly groupProgress?: Counts,
-    private readonly progress: Counts = groupProgress ?? new Map(),
-  ) {}
-
-  note(record: { readonly key: Buffer | null; readonly value: Buffer | null }): void {
-    const [key, text] = [String(record.key), String(record.value)];
-    const event = JSON.parse(text) as Event;
-    const count = this.progress.get(key) ?? 0;
-    if (!isDeepStrictEqual(event, this.model.eventsOf(this.topic, key)[event.n - 1]))
-      this.wrong.push(`${key} has ${text}, which was never accepted`);
-    else if (event.n > count + 1 || (event.n <= count && this.groupProgress === undefined))
-      this.wrong.push(`event ${event.n} of ${key} came after event ${count}`);
-    this.progress.set(key, Math.max(count, event.n));
-  }
-
-  get findings(): Findings {
-    const missing = [...this.model.keysOf(this.topic)]
-      .filter(([key, events]) => (this.progress.get(key) ?? 0) < events.length)
-      .map(([key, events]) => `${key} has ${this.progress.get(key) ?? 0} of ${events.length} events`);
-    return [...this.wrong, ...missing];
   }
 }

@@ -1,13 +1,15 @@
 import type { Application } from '../application.js';
 import { centsOf, type Event } from '../model.js';
 import { rowsOf, type Part } from '../part.js';
+import type { Reading } from '../reading.js';
 
 /** A failed handler is retried, as docs/client.md describes. `app.report` judges its error. */
-const FAILURES = { retries: Infinity, logger: { error: (): void => undefined } };
+const FAILURES = { retries: Infinity, backoffMsMax: 1_000, logger: { error: (): void => undefined } };
 
-const bill = (app: Application): Promise<void> =>
-  app.client.consume('orders', { group: 'billing', signal: app.signal, ...FAILURES }, ({ value }, { transaction }) => {
-    const { customer, cents } = JSON.parse(String(value)) as Event;
+const bill = (app: Application, reading: Reading): Promise<void> =>
+  app.client.consume('orders', { group: 'billing', signal: app.signal, ...FAILURES }, (record, { transaction }) => {
+    reading.note(record);
+    const { customer, cents } = JSON.parse(String(record.value)) as Event;
     const commands = [{ key: customer, op: { name: 'incrby', args: [cents] } }];
     return app.report('write to ledger', () => transaction('ledger', { commands }));
   });
@@ -15,6 +17,9 @@ const bill = (app: Application): Promise<void> =>
 /** A group of two consumers that adds each item to its customer's bill exactly once. */
 export const billing: Part = {
   topics: ['ledger --partitions 2'],
-  follow: (app) => Promise.all([bill(app), bill(app)]),
+  follow: (app) => {
+    const reading = app.reading('the consumer group', 'orders', { isGroup: true });
+    return Promise.all([bill(app, reading), bill(app, reading)]);
+  },
   expected: (model) => ({ ledger: rowsOf(model.byCustomer('orders'), centsOf) }),
 };

@@ -1,16 +1,15 @@
 import { once } from 'node:events';
 import { Kafka, logLevel } from 'kafkajs';
 import type { Application } from '../application.js';
-import { Reading } from '../model.js';
 import type { Part } from '../part.js';
+import type { Reading } from '../reading.js';
 
-const GROUP = 'mailer';
 /** A restored group waits out the sessions of its former members, and a member does not stop during a fetch. The defaults take 30 s and 5 s. */
 const TIMES = { sessionTimeout: 10_000, maxWaitTimeInMs: 500 };
 
 const mail = async (app: Application, reading: Reading): Promise<void> => {
   const kafka = new Kafka({ brokers: app.nodes.map((node) => node.kafkaAddress), logLevel: logLevel.NOTHING });
-  const consumer = kafka.consumer({ groupId: GROUP, ...TIMES });
+  const consumer = kafka.consumer({ groupId: 'mailer', ...TIMES });
   // With `restart`, kafkajs goes on by itself.
   consumer.on(consumer.events.CRASH, ({ payload: { error, restart } }) => {
     if (restart) app.journal.say(`kafkajs starts again: ${error.message}`);
@@ -25,8 +24,7 @@ const mail = async (app: Application, reading: Reading): Promise<void> => {
 /** A Kafka group of two members that must get each accepted event of an order, in order and at least once. */
 export const mailer: Part = {
   follow: (app) => {
-    const reading = new Reading(app.model, 'orders', app.model.progressOf(GROUP));
-    app.readings.set('the Kafka group', reading);
+    const reading = app.reading('the Kafka group', 'orders', { isGroup: true });
     return Promise.all([mail(app, reading), mail(app, reading)]);
   },
 };

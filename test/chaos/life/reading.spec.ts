@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { Model, Reading, type Event } from './model.js';
+import { Model, type Event } from './model.js';
+import { Reading } from './reading.js';
 
 const event = (n: number): Event => ({ n, customer: 'ann', cents: n });
 
@@ -10,7 +11,8 @@ const modelOf = async (count: number): Promise<Model> => {
 };
 
 const findingsOf = (reading: Reading, numbers: readonly number[]): readonly string[] => {
-  for (const n of numbers) reading.note({ key: Buffer.from('o1'), value: Buffer.from(JSON.stringify(event(n))) });
+  for (const n of numbers)
+    reading.note({ key: Buffer.from('o1'), value: Buffer.from(JSON.stringify(event(n))), timestamp: 0 });
   return reading.findings;
 };
 
@@ -34,7 +36,7 @@ test('a write that fails leaves the model as it was', async () => {
 
 test('a group may repeat events, and a restore takes it back with the events of a copy', async () => {
   const model = await modelOf(3);
-  expect(findingsOf(new Reading(model, 'orders', model.progressOf('mailer')), [1, 2, 1, 2, 3])).toEqual([]);
+  expect(findingsOf(new Reading(model, 'orders', 'mailer'), [1, 2, 1, 2, 3])).toEqual([]);
   const restored = model.copy();
   restored.cutTo(new Map([['o1', 2]]));
   expect([restored, model].map((each) => each.progressOf('mailer').get('o1'))).toEqual([2, 3]);
