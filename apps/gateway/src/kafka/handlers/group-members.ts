@@ -110,10 +110,9 @@ export const leaveGroupHandler = handler({
     const left = [];
     for (const { memberId: id, groupInstanceId } of members)
       left.push({ memberId: id, groupInstanceId, errorCode: await leave(id, groupInstanceId) });
-    // A coordinator error applies to the whole request, not to a single member.
-    const coordinatorError =
-      left.find(({ errorCode }) => COORDINATOR_ERRORS.has(errorCode))?.errorCode ?? KafkaError.none;
-    return { errorCode: coordinatorError, members: left };
+    // A coordinator error applies to the whole request. If a member has an error too, kafkajs ends its process with an unhandled rejection.
+    const refused = left.find(({ errorCode }) => COORDINATOR_ERRORS.has(errorCode));
+    return refused ? { errorCode: refused.errorCode, members: [] } : { errorCode: KafkaError.none, members: left };
   },
 });
 
