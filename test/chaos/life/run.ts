@@ -134,6 +134,8 @@ export const runLife = async (options: LifeOptions, sleeper: Sleeper, say: (text
   const operator = new Operator(folder, await freeBasePort(MACHINES), new Journal(say), new SeededRng(options.seed));
   const killAll = (): Promise<unknown> => Promise.all(operator.machines.map((machine) => machine.kill()));
   process.once('exit', () => void killAll());
+  // This would end an application's process. A client library can cause it.
+  process.on('unhandledRejection', (error: Error) => operator.journal.problem(`nothing handles ${error.stack}`));
   const run = new LifeRun(options, operator, sleeper);
   await run.run().catch((error: Error) => run.verdicts.report('the run came to its end', [String(error.stack)]));
   await killAll();
