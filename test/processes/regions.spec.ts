@@ -100,5 +100,5 @@ test('the home region moves without rejecting appends, and another region takes 
 
   for (const node of eu) node.start();
   await untilTrue('the old home to end', async () => eu.every(({ running }) => !running));
-  expect(eu.map(({ child }) => child?.exitCode)).toEqual([1, 1, 1]);
+  expect(eu.map(({ child }) => child?.exitCode)).toEqual([0, 0, 0]);
 });

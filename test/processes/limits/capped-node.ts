@@ -28,6 +28,7 @@ const CAPPED = ['--max-old-space-size=512', `--import=data:text/javascript,${enc
 /** A standalone process with the default options of a small container, and a limit on open files. It needs Linux's /proc. */
 export class CappedNode {
   private process!: TestProcess;
+  private earlierOutput = '';
   private readonly scratch = mkdtempSync(join(tmpdir(), 'tideline-limits-'));
   readonly directory = join(this.scratch, 'data');
 
@@ -47,8 +48,9 @@ export class CappedNode {
     return { http, native: http + 1, nest: http + 2, redis: http + 3, grpc: http + 4, kafka: http + 5 };
   }
 
+  /** What the node has printed, also before its restarts. */
   get output(): string {
-    return this.process.output;
+    return this.earlierOutput + this.process.output;
   }
 
   get isRunning(): boolean {
@@ -96,6 +98,7 @@ export class CappedNode {
 
   async restart(): Promise<void> {
     await this.process.stop('SIGKILL');
+    this.earlierOutput = this.output;
     await this.launch();
   }
 
