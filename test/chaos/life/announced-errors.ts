@@ -13,7 +13,7 @@ const ANNOUNCED: readonly AnnouncedError[] = [
   {
     manual: 'limits.md#memory-of-views',
     chore: 'full memory',
-    is: (error, call) => isMemoryFull(error) && error.outcome === 'rejected' && call.startsWith('write'),
+    is: (error, call) => isMemoryFull(error) && call.startsWith('write'),
   },
   {
     manual: 'projections.md#events-that-cannot-be-applied',

@@ -30,6 +30,12 @@ interface Surroundings {
   readonly rng: Rng;
 }
 
+/** What a write needs to take effect once, although it is sent again. */
+interface Attempt {
+  readonly idempotencyKey: string;
+  readonly isRepeated: boolean;
+}
+
 /** Runs the parts on one client with default options, and judges every error that they get. */
 export class Application implements Surroundings {
   readonly nodes: readonly LifeNode[];
@@ -115,9 +121,23 @@ export class Application implements Surroundings {
     return this.report(name, call).catch(() => null);
   }
 
-  /** Sends the next event of a key, which the model keeps unless that fails. */
-  write<T>(topic: string, key: string, event: Event, send: () => Promise<T>): Promise<T | null> {
-    return this.call(`write to ${topic}`, () => this.model.write(topic, key, [event], send));
+  /** Sends the next event of a key, which the model keeps unless that is rejected. Resolves with null after a rejection. */
+  write<T>(topic: string, key: string, event: Event, send: (attempt: Attempt) => Promise<T>): Promise<T | null> {
+    return this.model.write(topic, key, [event], () => this.untilKnown(`write to ${topic}`, send)).catch(() => null);
+  }
+
+  /** Repeats a write whose outcome is unknown until it succeeds, as docs/limits.md#memory-of-views says. */
+  private async untilKnown<T>(name: string, send: (attempt: Attempt) => Promise<T>): Promise<T> {
+    const idempotencyKey = randomUUID();
+    for (let isRepeated = false; ; isRepeated = true) {
+      try {
+        return await this.report(name, () => send({ idempotencyKey, isRepeated }));
+      } catch (error) {
+        if (!isRepeated && toTidelineError(error).outcome === 'rejected') throw error;
+        if (!isRepeated) this.journal.say(`  a ${name} has an unknown outcome, and is repeated`);
+        if (!(await this.nextTurn())) throw error;
+      }
+    }
   }
 
   /** Checks that a default read of the entry has these fields. */

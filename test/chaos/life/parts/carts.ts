@@ -7,7 +7,9 @@ export const carts: Part = {
   write: async (app) => {
     while (await app.nextTurn()) {
       const [key, event] = [app.newKey('cart'), { n: 1, customer: 'guest', cents: 0 }];
-      await app.write('carts', key, event, () => app.client.set('carts', key, json(event)));
+      await app.write('carts', key, event, ({ idempotencyKey }) =>
+        app.client.append('carts', { key, value: json(event) }, { idempotencyKey }),
+      );
     }
   },
   follow: (app) => app.tail('abandoned-carts', { eventsOf: 'carts' }),

@@ -59,7 +59,14 @@ const shop = async (app: Application, customer: string): Promise<void> => {
   while (await app.nextTurn()) {
     if (model.eventsOf('orders', key).length === ITEMS_PER_ORDER) [key, offset] = [app.newKey('order'), 0];
     const event = { n: model.eventsOf('orders', key).length + 1, customer, cents: 1 + randomBelow(rng, 999) };
-    const written = await app.write('orders', key, event, () => writeAt(app, key, event, offset));
+    const written = await app.write('orders', key, event, ({ isRepeated }) =>
+      writeAt(app, key, event, offset).catch(async (error: unknown) => {
+        // Only the earlier attempt can have changed the entry.
+        if (isRepeated && isTidelineError(error, 'condition-failed'))
+          return (await app.client.get('orders', key))!.offset;
+        throw error;
+      }),
+    );
     if (written === null) continue;
     if (randomBelow(rng, STALE_EVERY) === 0) await writeStale(app, key, event, offset);
     [offset, items, cents] = [written, items + 1, cents + event.cents];

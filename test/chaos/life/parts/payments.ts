@@ -32,8 +32,8 @@ export const payments: Part = {
     while (await app.nextTurn()) {
       const key = `account-${randomBelow(rng, ACCOUNTS)}`;
       const event = { n: model.eventsOf('payments', key).length + 1, customer: key, cents: 1 + randomBelow(rng, 999) };
-      const written = await app.write('payments', key, event, () =>
-        client.append('payments', { key, value: json(event) }),
+      const written = await app.write('payments', key, event, ({ idempotencyKey }) =>
+        client.append('payments', { key, value: json(event) }, { idempotencyKey }),
       );
       if (written === null) continue;
       const balance = balanceOf(model.eventsOf('payments', key));
