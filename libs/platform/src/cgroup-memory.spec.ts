@@ -5,7 +5,7 @@ import { expect, test } from '@jest/globals';
 import { cgroupMemoryLimit } from './cgroup-memory.js';
 
 const GIB = 1024 ** 3;
-/** What version 1 reports for a group without a limit. */
+/** Version 1 reports this for a group without a limit. */
 const V1_UNLIMITED = '9223372036854771712';
 
 type Files = Readonly<Record<string, string | number>>;

@@ -36,7 +36,7 @@ export class ConversionQueue {
 
   private admit(): void {
     const { running, waiting, options } = this;
-    // What the running rebuilds have built so far counts twice, which only delays the others until they end.
+    // The finished part of a running rebuild counts twice, which only delays the others until they end.
     let freeBytes = options.bytesMax - options.views.bytes;
     for (const served of running) {
       if (needsRebuild(served)) freeBytes -= neededBytesOf(served);
