@@ -229,6 +229,32 @@ test(
 );
 
 test(
+  'the status says that writes are refused when a derived view has filled the memory',
+  async () => {
+    machines = await separateMachines();
+    const views = viewsFile(`
+      import { count, events } from 'tideline/views';
+      export const seen = events('visits').groupBy(({ page }) => ({ page })).aggregate({ visits: count() }).view({ name: 'seen', version: 1 });`);
+    const node = machines.start('node', 0, '--memory-max', '4MiB', '--memory', '256MiB', ...views);
+    await ready(node);
+    await ask(node, '/v1/topics', 'POST', { name: 'visits', view: { kind: 'none' } });
+    let page = 0;
+    const visit = () => ({ key: `k${page}`, value: { page: String(page++).padEnd(500, '-') } });
+    const write = () =>
+      jsonOf<{ code?: string }>(node, '/v1/topics/visits/records', 'POST', {
+        records: Array.from({ length: 100 }, visit),
+      });
+    await untilTrue('the problem memory-full', async () => {
+      await write();
+      return (await statusOf(node)).problems.some(({ code }) => code === 'memory-full');
+    });
+    await untilTrue('a refusal', async () => (await write()).code === 'storage-full');
+    expect((await statusOf(node)).nodes[0].viewBytes).toBeGreaterThanOrEqual(4 * 1024 * 1024);
+  },
+  TEST_MS,
+);
+
+test(
   'a small node gets no more views than it can hold, and the status says what stays for that reason',
   async () => {
     machines = await separateMachines();

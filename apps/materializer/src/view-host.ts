@@ -531,6 +531,10 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     });
   }
 
+  get viewBytes(): number {
+    return Math.ceil(this.hosted.bytes);
+  }
+
   get viewNames(): string[] {
     const { projected, derived } = this.hosted;
     return [...projected.names.filter((name) => ownerOfPartials(name) === null), ...derived.byName.keys()];

@@ -101,7 +101,7 @@ export const clusterStatus = ({
         leads: partitions.filter(({ leader }) => leader === id).length,
         copies: partitions.filter(({ replicas, learners, hosts }) => [...replicas, ...learners, ...hosts].includes(id))
           .length,
-        viewBytes: beat ? reportedBytesOf(beat.views) : null,
+        viewBytes: beat ? reportedBytesOf(beat) : null,
         memory: beat?.memory ?? null,
         disk: beat?.disk ?? null,
         fullInDays: beat ? reports.daysUntilFull(directory) : null,
@@ -269,11 +269,8 @@ const noLeaderProblems = (
   });
 };
 
-const problemsOf = (
-  id: NodeId,
-  { disk, memory, logs, views, problems: reported, viewBytesMax = Infinity }: Beat,
-  places: ReadonlyMap<GroupId, string>,
-): Problem[] => {
+const problemsOf = (id: NodeId, beat: Beat, places: ReadonlyMap<GroupId, string>): Problem[] => {
+  const { disk, memory, logs, views, problems: reported, viewBytesMax = Infinity } = beat;
   const problems: Problem[] = [];
   if (isDiskNearlyFull(disk)) {
     const usedPercent = Math.floor((1 - disk.free / disk.size) * 100);
@@ -281,7 +278,7 @@ const problemsOf = (
     const detail = `the disk of node ${id} is ${usedPercent} % full, ${room}: give it more room`;
     problems.push({ code: 'disk-nearly-full', detail });
   }
-  const viewBytes = viewBytesOf({ views, memory });
+  const viewBytes = viewBytesOf(beat);
   const filled = `the views of node ${id} fill ${filledText(viewBytes, memory.size)}`;
   if (viewBytes >= viewBytesMax) {
     const refused = `writes that would grow them are refused at ${roughByteSize(viewBytesMax)} (--memory-max)`;

@@ -24,12 +24,13 @@ export const isDiskNearlyFull = ({ free, size }: Room): boolean =>
 /** A node whose views nearly fill their memory takes no more copies. */
 export const isMemoryNearlyFull = ({ free, size }: Room): boolean => free < size * (1 - MEMORY_USED_MAX);
 
-export const reportedBytesOf = (views: Beat['views']): number =>
-  views.flatMap(({ copies }) => copies).reduce((sum, { bytes }) => sum + bytes, 0);
+/** Below level 6, a node reports only the bytes of its copies, without derived views. */
+export const reportedBytesOf = ({ views, viewBytes }: Pick<Beat, 'views' | 'viewBytes'>): number =>
+  viewBytes ?? views.flatMap(({ copies }) => copies).reduce((sum, { bytes }) => sum + bytes, 0);
 
 /** Returns what the views of a node take, with what they have not reported yet. */
-export const viewBytesOf = ({ views, memory }: Pick<Beat, 'views' | 'memory'>): number =>
-  Math.max(reportedBytesOf(views), memory.size - memory.free);
+export const viewBytesOf = (beat: Pick<Beat, 'views' | 'memory' | 'viewBytes'>): number =>
+  Math.max(reportedBytesOf(beat), beat.memory.size - beat.memory.free);
 
 /** The bytes of further views that a node can host. */
 export interface MemoryLeft {
@@ -39,7 +40,9 @@ export interface MemoryLeft {
   readonly toWarning: number;
 }
 
-export const memoryLeftOf = (beat: Pick<Beat, 'holds' | 'views' | 'memory' | 'viewBytesMax'>): MemoryLeft => {
+export const memoryLeftOf = (
+  beat: Pick<Beat, 'holds' | 'views' | 'memory' | 'viewBytes' | 'viewBytesMax'>,
+): MemoryLeft => {
   if (!beat.holds.includes('views')) return { toLimit: Infinity, toWarning: Infinity };
   const { memory, viewBytesMax = memory.size } = beat;
   const used = viewBytesOf(beat);

@@ -40,9 +40,9 @@ test('a node sends its current status once a second and gets the answer, also af
   node.start();
   const copy = { group: asGroupId(1), offset: asOffset(3), snapshotOffsets: [], bytes: 5, state: 'ready' as const };
   const views: ViewReport[] = [{ name: 'orders', copies: [copy] }];
-  beats.views = { viewCopies: () => views };
+  beats.views = { viewCopies: () => views, viewBytes: 7 };
   await passSecond();
-  expect(cluster.metadata.beats.get(asNodeId(7))).toMatchObject({ views, memory: { free: 5, size: 10 } });
+  expect(cluster.metadata.beats.get(asNodeId(7))).toMatchObject({ views, viewBytes: 7, memory: { free: 3, size: 10 } });
   expect(reportedLeaders).toEqual([node.id, node.id]);
   beats.close();
   cluster.metadata.beats.clear();

@@ -24,6 +24,8 @@ export interface ViewCopies {
   /** The names of the registered projections and derived views. */
   readonly viewNames?: readonly string[];
   splitObstacles?(): readonly SplitObstacle[];
+  /** The bytes of all views, with derived ones and those that are being built. */
+  readonly viewBytes: number;
   /** The bytes of all views at which writes are refused; absent if there is no limit. */
   readonly viewBytesMax?: number | undefined;
 }
@@ -102,12 +104,10 @@ export class Beats {
   private report(): Beat {
     const { identity, room, logs, clocks } = this.options;
     const views = this.views?.viewCopies() ?? [];
-    let viewBytes = 0;
-    for (const { copies } of views) for (const { bytes } of copies) viewBytes += bytes;
     const wrongClock = clocks?.wrongClock ?? null;
     const metadataOffset = logs?.metadataOffset ?? NO_OFFSET;
     const splitObstacles = this.views?.splitObstacles?.() ?? [];
-    const { viewBytesMax, viewNames } = this.views ?? {};
+    const { viewBytes = 0, viewBytesMax, viewNames } = this.views ?? {};
     const problems = [...this.problemSources]
       .flatMap((source) => source())
       .slice(0, PROBLEMS_MAX)
@@ -116,6 +116,7 @@ export class Beats {
       ...identity,
       problems,
       ...(viewNames !== undefined && { viewNames }),
+      viewBytes,
       ...room(viewBytes),
       ...(viewBytesMax !== undefined && { viewBytesMax }),
       ...(splitObstacles.length > 0 && { splitObstacles }),

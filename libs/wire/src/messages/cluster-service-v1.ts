@@ -128,15 +128,18 @@ const nodeLimits = joined(
 const nodeProblem = message({ code: text, view: text, detail: text });
 export type NodeProblem = Decoded<typeof nodeProblem>;
 
-/** `viewNames` are the projections and derived views that the node was started with, hosted or not. */
+const viewTotals = joined(
+  /** The projections and derived views that the node was started with, hosted or not. */
+  optionalField(LEVEL_OF.nodeProblems, 'viewNames', list(text)),
+  /** The bytes that count towards `--memory-max`: the copies, and also derived views and views that are being built. */
+  optionalField(LEVEL_OF.nodeProblems, 'viewBytes', u64),
+);
+
 const beat = joined(
   joined(nodeReport, nodeLimits),
   joined(
     optionalField(LEVEL_OF.splits, 'splitObstacles', list(splitObstacle)),
-    joined(
-      optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)),
-      optionalField(LEVEL_OF.nodeProblems, 'viewNames', list(text)),
-    ),
+    joined(optionalField(LEVEL_OF.nodeProblems, 'problems', list(nodeProblem)), viewTotals),
   ),
 );
 export type Beat = Decoded<typeof beat>;
