@@ -99,14 +99,20 @@ const burstOfBadEvents: Chore = async (operator) => {
 /** Follows docs/limits.md#memory-of-views. The topic that fills the memory is deleted, at times after a restart with a higher limit. */
 const fillMemory: Chore = async (operator) => {
   const text = 'x'.repeat(BALLAST_ENTRY_BYTES);
-  const entries = Array.from({ length: operator.memoryBytesMax / BALLAST_ENTRY_BYTES }, (_, id) => ({ id, text }));
+  const length = operator.memoryBytesMax / BALLAST_ENTRY_BYTES;
+  let id = 0;
   await operator.tideline('topic create ballast');
-  await operator
-    .tideline('import --topic ballast --key id', writeLines(operator, 'ballast.jsonl', entries))
-    .catch((error: Error) => {
+  // An import can be refused for an estimate of its backlog, and then leaves some room.
+  await operator.untilStatus('shows', 'memory-full', async () => {
+    const file = writeLines(
+      operator,
+      'ballast.jsonl',
+      Array.from({ length }, () => ({ id: id++, text })),
+    );
+    await operator.tideline('import --topic ballast --key id', file).catch((error: Error) => {
       if (!error.message.includes('--memory-max')) throw error;
     });
-  await operator.untilStatus('shows', 'memory-full');
+  });
   await pause(FULL_MS);
   if (randomBelow(operator.rng, 2) === 0 && operator.memoryBytesMax === MEMORY_BYTES_MAX) {
     operator.memoryBytesMax *= 1.5;

@@ -74,9 +74,10 @@ export class Operator {
     if (findings.length > 0) throw new Error(findings.join('; '));
   }
 
-  /** Waits until `cluster status` shows a problem with this code, or no longer does. */
-  untilStatus(verb: 'shows' | 'lacks', code: string): Promise<void> {
+  /** Waits until `cluster status` shows a problem with this code, or no longer does. `step` runs before each look. */
+  untilStatus(verb: 'shows' | 'lacks', code: string, step?: () => Promise<void>): Promise<void> {
     return this.until(async () => {
+      await step?.();
       const { problems } = await this.ask<Cluster>('cluster status');
       const isShown = problems.some((problem) => problem.code === code);
       return isShown === (verb === 'shows') ? [] : [`the status never ${verb} ${code}: ${JSON.stringify(problems)}`];
