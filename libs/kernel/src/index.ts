@@ -11,6 +11,7 @@ export * from './errors.js';
 export * from './event-loop-turn.js';
 export * from './exact-json.js';
 export * from './glob.js';
+export * from './hidden-keys.js';
 export * from './json-value.js';
 export * from './key-hash.js';
 export * from './level.js';

@@ -1,7 +1,9 @@
+import { HIDDEN_HEAD_BYTES, isHiddenKey } from './hidden-keys.js';
+
 /**
  * Maps a key to its partition and slot. The whole system has one hash, which is part of the format of logs and snapshots.
  *
- *     partition = murmur2(key) without its sign bit, mod partitions      (like Kafka's default partitioner)
+ *     partition = murmur2(key) without its sign bit, mod partitions      (like Kafka's default partitioner; a hidden key counts as its owner)
  *     slot      = hashKey(key) mod 256                                   (only within a view)
  *
  * `hashKey` remixes murmur2: keys of one partition have some bits of murmur2 in common, and would otherwise share a few slots.
@@ -34,7 +36,7 @@ export const murmur2 = (key: Uint8Array, start = 0, end = key.length): number =>
 };
 
 export const partitionOf = (key: Uint8Array, partitions: number, start = 0, end = key.length): number =>
-  (murmur2(key, start, end) & 0x7fffffff) % partitions;
+  (murmur2(key, isHiddenKey(key, start, end) ? start + HIDDEN_HEAD_BYTES : start, end) & 0x7fffffff) % partitions;
 
 /** Hashes a key for a view's slots and indexes, 0 … 2^32 − 1. It applies MurmurHash3's finalizer, which adds no collisions. */
 export const hashKey = (key: Uint8Array, start = 0, end = key.length): number => {

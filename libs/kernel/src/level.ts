@@ -73,6 +73,8 @@ export const LEVEL_OF = {
   lastBackup: 6,
   /** 0.4.0: beats report a node's problems and what its views lack. Their answers tell which problems the node has alone, and of a takeover. */
   nodeProblems: 6,
+  /** 0.4.0: keys that follow another key's partition, and that no scan, tail or projection sees. */
+  hiddenKeys: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */
