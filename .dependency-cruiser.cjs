@@ -51,7 +51,7 @@ const layers = {
   'libs/client': ['producer', 'routing'],
   'libs/replica': ['group', 'log-state', 'peers'],
   'libs/storage': ['directory', 'log', 'segment', 'disk'],
-  'libs/views': ['derived', 'projection', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],
+  'libs/views': ['derived', 'projection', 'topics', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],
 };
 const layerRules = Object.entries(layers).flatMap(([base, folders]) =>
   folders.slice(1).map((folder, above) => ({

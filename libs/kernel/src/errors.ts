@@ -48,6 +48,7 @@ export const ERROR_CODES = {
   'request-too-large': rejected(413, 'the request is larger than the limit'),
   'too-deep': rejected(400, 'the JSON is nested deeper than the limit'),
   'unsafe-key': rejected(400, 'the JSON has a member name that is not accepted'),
+  'invalid-value': rejected(422, 'the value does not fit the schema that its topic declares'),
   'offset-out-of-range': rejected(400, 'the offset is below the log start or beyond the end'),
   'condition-failed': rejected(412, 'the condition of the write did not hold'),
   'wrong-type': rejected(409, 'the entry holds another data type'),

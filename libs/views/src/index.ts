@@ -73,3 +73,6 @@ export { TopicDifferences } from './derived/topic-differences.js';
 export type { SharedRecords } from './map/map-view.js';
 export { type SharePlace, ViewShares, sharePartitionOf } from './map/view-shares.js';
 export { isLasting, lastingRefusal } from './lasting-refusal.js';
+export type { InputOf, OutputOf, Schema } from './topics/schema.js';
+export * from './topics/topic.js';
+export * from './topics/topic-values.js';

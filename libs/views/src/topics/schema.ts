@@ -1,0 +1,56 @@
+/** The part of Standard Schema 1 (standardschema.dev) that is used here. Validators such as zod, valibot and ArkType implement it. */
+export interface Schema<Input = unknown, Output = Input> {
+  readonly '~standard': {
+    readonly version: 1;
+    readonly vendor: string;
+    readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+}
+
+type SchemaResult<Output> =
+  | { readonly value: Output; readonly issues?: undefined }
+  | { readonly issues: readonly SchemaIssue[] };
+
+interface SchemaIssue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+export type InputOf<Checked extends Schema> = NonNullable<Checked['~standard']['types']>['input'];
+export type OutputOf<Checked extends Schema> = NonNullable<Checked['~standard']['types']>['output'];
+
+/** Why a value does not fit its schema. */
+export interface Misfit {
+  /** The path of the first wrong member, as `items.0.cents`; null if the value is wrong as a whole. */
+  readonly field: string | null;
+  readonly problem: string;
+}
+
+/** Validators quote the value in their messages, which may be of any length. */
+const PROBLEM_CHARS_MAX = 300;
+
+export const isSchema = (value: unknown): value is Schema =>
+  typeof (value as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function';
+
+const misfitOf = ({ message, path = [] }: SchemaIssue): Misfit => {
+  const field = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.');
+  return {
+    field: field === '' ? null : field.slice(0, PROBLEM_CHARS_MAX),
+    problem: message.slice(0, PROBLEM_CHARS_MAX),
+  };
+};
+
+/** Returns the schema's output for the value, or why there is none. Throws nothing. */
+export const validate = (schema: Schema, value: unknown): { readonly value: unknown } | Misfit => {
+  try {
+    const result = schema['~standard'].validate(value);
+    if ('then' in result) {
+      result.catch(() => undefined);
+      return { field: null, problem: 'the schema is asynchronous, or one of its checks has thrown' };
+    }
+    return result.issues === undefined ? result : misfitOf(result.issues[0]);
+  } catch (thrown) {
+    return { field: null, problem: `the schema has thrown: ${String(thrown).slice(0, PROBLEM_CHARS_MAX)}` };
+  }
+};

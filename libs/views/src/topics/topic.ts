@@ -1,0 +1,104 @@
+import { TidelineError, topicNameProblem, topicSettingsOf, type GivenTopicSettings } from '#kernel';
+import { isSchema, type InputOf, type OutputOf, type Schema } from './schema.js';
+
+export type EventSchemas = Readonly<Record<string, Schema>>;
+
+interface Declared {
+  readonly name: string;
+  /** The settings that the declaration states. The others have their defaults when the topic is created, and may be changed freely. */
+  readonly settings: GivenTopicSettings;
+  /** Who validates writes: typed clients always do, and with `node` so does the node, for every protocol. */
+  readonly check: 'node' | 'client';
+}
+
+/** A topic whose keys each have one value. Declarations are plain data, because an application and its node may each bundle this library. */
+export interface ValueTopic<Value extends Schema = Schema> extends Declared {
+  readonly kind: 'values';
+  readonly value: Value;
+}
+
+/** A topic of events, with a schema for each type. */
+export interface EventTopic<Events extends EventSchemas = EventSchemas> extends Declared {
+  readonly kind: 'events';
+  readonly events: Events;
+}
+
+export type DeclaredTopic = ValueTopic | EventTopic;
+
+export interface TopicOptions extends GivenTopicSettings {
+  /** With `client`, nodes accept any write, and only typed clients validate. Default `node`. */
+  readonly check?: Declared['check'];
+}
+
+/** What is stored is parsed again by every reader, so a schema must accept its own output. */
+type Storable<Checked extends Schema> = [OutputOf<Checked>] extends [InputOf<Checked>]
+  ? unknown
+  : 'the output of this schema is no valid input of it';
+
+const DECLARED = Symbol.for('tideline.topic');
+const SETTINGS: Record<keyof GivenTopicSettings, true> = {
+  partitions: true,
+  copies: true,
+  retention: true,
+  regions: true,
+  spread: true,
+  reads: true,
+  view: true,
+  compact: true,
+  expiredTo: true,
+};
+
+interface GivenOptions extends TopicOptions {
+  readonly value?: unknown;
+  readonly events?: Readonly<Record<string, unknown>>;
+}
+
+const problemOf = ({ value, events, check, ...settings }: GivenOptions): string | null => {
+  const unknown = Object.keys(settings).find((name) => !Object.hasOwn(SETTINGS, name));
+  if (unknown !== undefined) return `there is no option ${unknown}`;
+  if (check !== undefined && check !== 'node' && check !== 'client') return 'check is node or client';
+  if ((value === undefined) === (events === undefined)) return 'it has either value or events';
+  const schemas = events === undefined ? [['value', value]] : Object.entries(events ?? {});
+  if (schemas.length === 0 || isSchema(events)) return 'events has a schema for each type, as { placed: schema }';
+  if (schemas.some(([type]) => type === '')) return 'the type of an event is not empty';
+  const [wrong] = schemas.find(([, schema]) => !isSchema(schema)) ?? [];
+  if (wrong !== undefined) return `${String(wrong)} is no Standard Schema, as those of zod, valibot or ArkType are`;
+  const checked = topicSettingsOf(settings);
+  return typeof checked === 'string' ? checked : null;
+};
+
+/**
+ * Declares a topic with its settings, and with the schema of its values or of each type of its events.
+ * @throws TidelineError `bad-option` with the topic's name and the cause
+ */
+export function topic<Value extends Schema>(
+  name: string,
+  options: TopicOptions & { readonly value: Value & Storable<Value>; readonly events?: undefined },
+): ValueTopic<Value>;
+export function topic<Events extends EventSchemas>(
+  name: string,
+  options: TopicOptions & {
+    readonly events: Events & { readonly [Type in keyof Events]: Storable<Events[Type]> };
+    readonly value?: undefined;
+  },
+): EventTopic<Events>;
+export function topic(name: string, options: GivenOptions = {}): DeclaredTopic {
+  const badName = topicNameProblem(String(name));
+  if (badName !== null) throw new TidelineError('bad-option', `topic ${badName}`);
+  const problem = problemOf(options);
+  if (problem !== null) throw new TidelineError('bad-option', `topic ${name}: ${problem}`);
+  const { value, events, check = 'node', ...settings } = options;
+  const schemas = events === undefined ? { kind: 'values', value } : { kind: 'events', events };
+  return Object.defineProperty({ name, settings, check, ...schemas }, DECLARED, { value: true }) as DeclaredTopic;
+}
+
+export const isDeclaredTopic = (value: unknown): value is DeclaredTopic =>
+  typeof value === 'object' && value !== null && DECLARED in value;
+
+export const nameOfTopic = (given: string | DeclaredTopic): string => (isDeclaredTopic(given) ? given.name : given);
+
+/** Returns the schema of a record of this type, or undefined if the topic declares no such event. */
+export const schemaOf = (declared: DeclaredTopic, type: string | null): Schema | undefined => {
+  if (declared.kind === 'values') return declared.value;
+  return type !== null && Object.hasOwn(declared.events, type) ? declared.events[type] : undefined;
+};
