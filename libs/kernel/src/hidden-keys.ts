@@ -1,24 +1,27 @@
 /**
  * Keys under which clients keep bookkeeping beside a topic's entries, so that one transaction changes both.
  *
- *     hidden key = "\0tideline:" · kind (one letter) · the owner's key
+ *     hidden key = "\0tideline:" · kind (one letter) · id (16 bytes, which tell an owner's keys of one kind apart) · the owner's key
  *
  * A hidden key is in the partition of its *owner*, whatever the count of partitions, and has its owner's access rules. Only a read that
  * names it finds it. It is written only once the cluster has LEVEL_OF.hiddenKeys.
  */
 const PREFIX = Buffer.from('\0tideline:');
+const ID_BYTES = 16;
+const NO_ID = Buffer.alloc(ID_BYTES, '0');
 /** Bytes in front of the owner's key. */
-export const HIDDEN_HEAD_BYTES = PREFIX.length + 1;
+export const HIDDEN_HEAD_BYTES = PREFIX.length + 1 + ID_BYTES;
 
 const KINDS = {
   /** The last record whose effect a consumer group has applied. */
   position: 'p',
-  /** The idempotency keys of the recent calls of `update` and `decide`. */
+  /** A plain entry with a time to live, which proves that a call of `update` or `decide` with an idempotency key has taken effect. */
   receipts: 'r',
 } as const;
 
-export const hiddenKey = (kind: keyof typeof KINDS, owner: Uint8Array): Buffer =>
-  Buffer.concat([PREFIX, Buffer.from(KINDS[kind]), owner]);
+/** `id` has at least 16 bytes, of which the first 16 count. */
+export const hiddenKey = (kind: keyof typeof KINDS, owner: Uint8Array, id: Uint8Array = NO_ID): Buffer =>
+  Buffer.concat([PREFIX, Buffer.from(KINDS[kind]), id.subarray(0, ID_BYTES), owner]);
 
 export const isHiddenKey = (key: Uint8Array, start = 0, end = key.length): boolean =>
   key[start] === 0 && end - start > HIDDEN_HEAD_BYTES && PREFIX.compare(key, start, start + PREFIX.length) === 0;
