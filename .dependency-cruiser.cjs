@@ -16,6 +16,7 @@ const table = {
   'command-log': ['kernel', 'wire', 'net'],
   'kafka-log': ['kernel', 'wire', 'kafka', 'net', 'command-log'],
   views: ['kernel', 'wire'],
+  'view-files': ['kernel', 'views'],
   'view-reads': ['kernel', 'wire', 'views', 'command-log'],
   catalog: ['kernel', 'sqlite'],
   backup: ['kernel', 'wire', 'net', 'storage', 'replica', 'cluster', 'command-log', 'catalog'],
@@ -108,7 +109,7 @@ module.exports = {
         path: '^(apps|libs|test)/',
         pathNot: [
           '^apps/cli/',
-          '^libs/(api|backup|catalog|client|kernel|platform|storage)/',
+          '^libs/(api|backup|catalog|client|kernel|platform|storage|view-files)/',
           '^apps/(standalone|raft-log|materializer|gateway)/src/index\\.ts$',
         ],
       },

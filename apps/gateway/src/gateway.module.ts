@@ -12,7 +12,7 @@ import {
   type Platform,
   type TidelineOptions,
 } from '#platform';
-import type { ViewQuery } from '#views';
+import { DeclaredTopics, type ViewQuery } from '#views';
 import { AdminPassword } from './access/admin-password.js';
 import { Access } from './access/access.js';
 import { SYSTEM_TIME, type GatewayLimits, type GatewayTime } from './service/gateway-options.js';
@@ -30,6 +30,8 @@ import { RoutingCheck } from './routing-check.js';
 export const COMMAND_LOG = Symbol('CommandLog');
 export const VIEW_QUERY = Symbol('ViewQuery');
 
+const DECLARED_TOPICS = Symbol('DeclaredTopics');
+
 /** The Nest provider of a port: a value, a factory, or a token that one of the imported modules exports. */
 export type PortSource<Port> =
   | { readonly useValue: Port }
@@ -40,6 +42,8 @@ export interface GatewayModuleOptions {
   readonly platform: Platform;
   readonly commandLog: PortSource<LogPorts>;
   readonly viewQuery: PortSource<ViewQuery>;
+  /** The topics whose writes are checked. Default: none. */
+  readonly declared?: PortSource<DeclaredTopics>;
   /** Modules that export what the sources inject. */
   readonly imports?: ModuleMetadata['imports'];
   /** Overrides of the limits in the options, for tests. */
@@ -71,12 +75,14 @@ export class GatewayModule {
       providers: [
         { provide: COMMAND_LOG, ...parts.commandLog } as never,
         { provide: VIEW_QUERY, ...parts.viewQuery } as never,
+        { provide: DECLARED_TOPICS, ...(parts.declared ?? { useValue: new DeclaredTopics() }) } as never,
         {
           provide: GatewayServices,
-          inject: [COMMAND_LOG, VIEW_QUERY, HealthRegistry, Metrics, MetricsHistory],
+          inject: [COMMAND_LOG, VIEW_QUERY, DECLARED_TOPICS, HealthRegistry, Metrics, MetricsHistory],
           useFactory: (
             ports: LogPorts,
             views: ViewQuery,
+            declared: DeclaredTopics,
             health: HealthRegistry,
             metrics: Metrics,
             history: MetricsHistory,
@@ -92,6 +98,7 @@ export class GatewayModule {
               history,
               warn: seldom(systemClock, (line) => new Logger('Limits').warn(line)),
               views,
+              declared,
               ...(views instanceof RoutingViewQuery && { hostMemory: views.fullHosts }),
               limits,
               joinSecret,

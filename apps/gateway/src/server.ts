@@ -12,7 +12,8 @@ import {
   type Platform,
   type TidelineOptions,
 } from '#platform';
-import type { PartitionPlace } from '#views';
+import { ViewFiles } from '#view-files';
+import { DeclaredTopics, topicsOf, type PartitionPlace } from '#views';
 import { GatewayModule } from './gateway.module.js';
 import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
 
@@ -96,16 +97,33 @@ const remoteViews = (
   return views;
 };
 
+/** A gateway takes only the topics from the files of `--views`. */
+const declaredTopics = async ({ options, logger }: Platform): Promise<DeclaredTopics> => {
+  const files = await ViewFiles.of(options);
+  if (files === null) return new DeclaredTopics();
+  const declared = new DeclaredTopics(topicsOf(files));
+  if (options.watch) {
+    files.follow({
+      changed: (declarations) => {
+        declared.byName = topicsOf(declarations);
+      },
+      failed: ({ message }) => logger.error(`${message}; the topics stay as they were`),
+    });
+  }
+  return declared;
+};
+
 await runServer({
   app: 'gateway',
   usage: 'node dist/apps/gateway/src/main.js --join host,… [options]',
   argv: process.argv.slice(2),
-  module: (platform) =>
+  module: async (platform) =>
     GatewayModule.forRoot({
       platform,
       imports: [RemotePortsModule.forRoot(platform)],
       commandLog: { useExisting: REMOTE_LOG },
       viewQuery: { useExisting: RoutingViewQuery },
+      declared: { useValue: await declaredTopics(platform) },
     }),
   started: ({ options, logger }) =>
     logger.log(

@@ -15,5 +15,5 @@ export {
   type ViewStateChange,
   type ViewStateEntry,
 } from './reads/view-handle.js';
-export { ViewFiles } from './projections/view-files.js';
+export { TopicCreation } from './topic-creation.js';
 export { ViewHost } from './view-host.js';

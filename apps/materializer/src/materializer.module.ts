@@ -7,12 +7,13 @@ import { TidelineError, systemRng, systemScheduler } from '#kernel';
 import type { Transport } from '#net';
 import type { Platform } from '#platform';
 import { nodeFileSystem } from '#storage';
-import { PlannedViews, firstTopicOf, viewDefinitionOf, type ViewDeclaration, type ViewQuery } from '#views';
+import type { ViewFiles } from '#view-files';
+import { DeclaredTopics, PlannedViews, declarationsAmong, firstTopicOf, joinedDeclarations, topicsOf, type ViewQuery } from '#views';
 import { PeerHosts } from './other-hosts/peer-hosts.js';
 import { versionsByName } from './projections/projection-versions.js';
-import type { ViewFiles } from './projections/view-files.js';
 import { SnapshotStore } from './snapshots/snapshot-store.js';
 import { ViewHandle, viewHandleToken } from './reads/view-handle.js';
+import { TopicCreation, assertAgreement } from './topic-creation.js';
 import { ViewHealth } from './view-health.js';
 import { ViewHost } from './view-host.js';
 import { logEvent } from './view-reports.js';
@@ -29,9 +30,9 @@ export interface MaterializerModuleOptions {
   readonly transport: Transport;
   readonly commandLog: CommandLogSource;
   readonly imports?: ModuleMetadata['imports'];
-  /** Classes marked with `@View`, and derived views. Each is injected by its name with `@InjectView`. */
-  readonly views?: readonly ViewDeclaration[];
-  /** More projections, from files. */
+  /** Views, each of which is injected by its name with `@InjectView`, and declared topics. Other values are skipped. */
+  readonly views?: readonly unknown[];
+  /** More views and topics, from files. */
   readonly viewFiles?: ViewFiles | null;
   /** Makes a cluster-wide ViewQuery over this host. Without it, code in this process reads only local partitions. */
   readonly viewQuery?: (host: ViewHost, ports: LogPorts) => ViewQuery;
@@ -43,7 +44,8 @@ export const VIEW_QUERY = Symbol('views of the cluster');
 const makeViewHost = (
   { log, cluster, beats, bookmarks, localNode }: LogPorts,
   catalog: Catalog,
-  { platform: { options, clock }, transport, views = [] }: MaterializerModuleOptions,
+  { platform: { options, clock }, transport }: MaterializerModuleOptions,
+  declared: DeclaredTopics,
 ): ViewHost => {
   const logger = new Logger('Snapshots');
   const own = `${options.advertiseHost}:${options.viewPort}`;
@@ -86,14 +88,13 @@ const makeViewHost = (
     },
     clock,
     scheduler: systemScheduler,
-    projections: views,
     memoryBytes: options.memory,
     memoryMax: { bytes: options.memoryMax, say: (line) => new Logger('Views').warn(line) },
     heapBytes: getHeapStatistics().heap_size_limit,
     network: { transport, rng: systemRng },
   });
   if (beats) beats.views = host;
-  host.events.subscribe(logEvent(options.topics));
+  host.events.subscribe(logEvent((name) => declared.byName.has(name) || options.topics.some((topic) => topic.name === name)));
   return host;
 };
 
@@ -104,13 +105,16 @@ export class MaterializerModule {
   static forRoot(parts: MaterializerModuleOptions): DynamicModule {
     const { views = [], viewFiles: files = null } = parts;
     const { options } = parts.platform;
-    const others = views.map((view) => viewDefinitionOf(view));
-    const definitions = [...others, ...(files?.definitions ?? [])];
+    const others = declarationsAmong(views);
+    const declarations = joinedDeclarations(others, files);
+    const { definitions } = declarations;
+    const declared = new DeclaredTopics(topicsOf(declarations));
+    assertAgreement(declared.byName, options);
     // The versions are validated here, before anything is opened.
     const { projections, derived } = new PlannedViews(definitions);
     versionsByName(projections);
     for (const { name } of definitions) {
-      if (options.topics.some((topic) => topic.name === name))
+      if (declared.byName.has(name) || options.topics.some((topic) => topic.name === name))
         throw new TidelineError('bad-option', `view ${name}: topic ${name} has a map view of that name`);
     }
     const handles = new Map(projections.map(({ name, topic }) => [name, topic]));
@@ -124,8 +128,8 @@ export class MaterializerModule {
           provide: ViewHost,
           inject: [COMMAND_LOG, CATALOG],
           useFactory: (ports: LogPorts, catalog: Catalog) => {
-            const host = makeViewHost(ports, catalog, parts);
-            if (files !== null) host.changeProjections(definitions);
+            const host = makeViewHost(ports, catalog, parts, declared);
+            host.changeProjections(definitions);
             return host;
           },
         },
@@ -134,6 +138,18 @@ export class MaterializerModule {
           inject: [ViewHost, CATALOG, COMMAND_LOG],
           useFactory: ({ hosted }: ViewHost, catalog: Catalog, ports: LogPorts) =>
             new ViewHealth(hosted, catalog, ports),
+        },
+        { provide: DeclaredTopics, useValue: declared },
+        {
+          provide: TopicCreation,
+          inject: [COMMAND_LOG],
+          useFactory: ({ cluster, beats }: LogPorts) => {
+            if (!cluster) return null;
+            const warn = (line: string): void => new Logger('Topics').warn(line);
+            const creation = new TopicCreation({ declared, cluster, options, scheduler: systemScheduler, warn });
+            beats?.problemSources.add(() => creation.problems);
+            return creation;
+          },
         },
         { provide: PEER_TRANSPORT, useValue: parts.transport },
         { provide: FOLLOWED_VIEWS, useValue: files !== null && options.watch ? { files, others } : null },
@@ -150,7 +166,7 @@ export class MaterializerModule {
         })),
         ViewService,
       ],
-      exports: [ViewHost, VIEW_QUERY, ...[...handles.keys()].map(viewHandleToken)],
+      exports: [ViewHost, VIEW_QUERY, DeclaredTopics, ...[...handles.keys()].map(viewHandleToken)],
     };
   }
 }

@@ -14,8 +14,8 @@ import {
 import { tcpTransportWith, type Hello, type Transport } from '#net';
 import { diskRoom, exitRejected, formatAddress, runServer, type Platform } from '#platform';
 import { nodeFileSystem, openDataDirectory } from '#storage';
+import { ViewFiles } from '#view-files';
 import { MaterializerModule } from './materializer.module.js';
-import { ViewFiles } from './projections/view-files.js';
 
 const JOIN_PAUSE_MS = 1_000;
 

@@ -18,7 +18,7 @@ const VERDICTS: Readonly<Record<DigestMismatch['verdict'], string>> = {
 };
 
 /** Returns a listener that logs the view events that operators need to know of. The node itself creates `ownTopics`. */
-export const logEvent = (ownTopics: readonly { readonly name: string }[]): ((event: HostEvent) => void) => {
+export const logEvent = (isCreatedHere: (topic: string) => boolean): ((event: HostEvent) => void) => {
   const views = new Logger('Views');
   const archive = new Logger('Archive');
   const defects = new DefectLog(systemClock, (line) => views.error(line));
@@ -37,7 +37,7 @@ export const logEvent = (ownTopics: readonly { readonly name: string }[]): ((eve
         views.error(`${where} has halted: ${event.reason}`);
         break;
       case 'view-rejected':
-        if (!ownTopics.some(({ name }) => name === event.missingTopic))
+        if (event.missingTopic === null || !isCreatedHere(event.missingTopic))
           new Logger('Projections')[event.missingTopic === null ? 'error' : 'warn'](
             `${where} is not hosted: ${event.reason}`,
           );

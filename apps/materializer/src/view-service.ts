@@ -1,17 +1,19 @@
 import { Inject, Logger, type BeforeApplicationShutdown, type OnModuleInit } from '@nestjs/common';
 import type { Hello, Listener, Transport } from '#net';
-import { HealthRegistry, Metrics, OPTIONS, type TidelineOptions } from '#platform';
-import type { ViewDefinition } from '#views';
-import type { ViewFiles } from './projections/view-files.js';
+import { systemClock } from '#kernel';
+import { FaultJudge, HealthRegistry, Metrics, OPTIONS, type TidelineOptions } from '#platform';
+import type { ViewFiles } from '#view-files';
+import { DeclaredTopics, joinedDeclarations, topicsOf, type Declarations } from '#views';
 import { serveViewQuery } from './serve-view-query.js';
+import { TopicCreation } from './topic-creation.js';
 import { ViewHealth } from './view-health.js';
 import { ViewHost } from './view-host.js';
 import { reportMetrics } from './view-reports.js';
 
-/** The watched view files, and the projections that are registered in code. */
+/** The watched view files, and the views and topics that are registered in code. */
 interface FollowedViews {
   readonly files: ViewFiles;
-  readonly others: readonly ViewDefinition[];
+  readonly others: Declarations;
 }
 export const FOLLOWED_VIEWS = Symbol('followed views');
 export const PEER_TRANSPORT = Symbol('transport between nodes');
@@ -29,6 +31,8 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
     @Inject(Metrics) private readonly metrics: Metrics,
     @Inject(ViewHealth) private readonly viewHealth: ViewHealth,
     @Inject(FOLLOWED_VIEWS) private readonly followed: FollowedViews | null,
+    @Inject(DeclaredTopics) private readonly declared: DeclaredTopics,
+    @Inject(TopicCreation) private readonly creation: TopicCreation | null,
   ) {}
 
   async onModuleInit(): Promise<void> {
@@ -36,6 +40,7 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
     this.viewHealth.start(this.health);
     this.stopMetrics = reportMetrics(this.metrics, host);
     this.followFiles();
+    this.createTopics();
     const hello: Hello = { nodeId: 0, clusterId: '', service: 'view', software: 'tideline', addresses: {} };
     this.listener = await this.transport.listen(
       { host: options.bind, port: options.viewPort },
@@ -47,12 +52,28 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
     );
   }
 
+  private createTopics(): void {
+    const { creation } = this;
+    if (creation === null) return;
+    creation.start();
+    if (this.declared.byName.size === 0) return;
+    const judge = new FaultJudge(systemClock, 0);
+    this.health.register('topics', () =>
+      creation.isStarting ? judge.failed({ detail: 'declared topics are being created', isOwn: false }) : judge.passed(),
+    );
+  }
+
   private followFiles(): void {
     if (this.followed === null) return;
     const { files, others } = this.followed;
     const logger = new Logger('Projections');
     files.follow({
-      changed: (definitions) => this.host.changeProjections([...others, ...definitions]),
+      changed: (loaded) => {
+        const declarations = joinedDeclarations(others, loaded);
+        const topics = topicsOf(declarations);
+        this.host.changeProjections(declarations.definitions);
+        this.declared.byName = topics;
+      },
       failed: ({ message }) => logger.error(`${message}; the views stay as they were`),
     });
   }
@@ -60,6 +81,7 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
   async beforeApplicationShutdown(): Promise<void> {
     this.stopMetrics?.();
     this.viewHealth.close();
+    this.creation?.close();
     this.followed?.files.stop();
     await this.listener?.close();
     // The other half of the shutdown timeout is left to the other modules.

@@ -1,7 +1,7 @@
 /** Waits for conditions of a test node. Each wait has a time limit, and then rejects with the reason. */
 import type { INestApplication } from '@nestjs/common';
 import { GatewayServices, SYSTEM_USER } from '#apps/gateway';
-import { ViewHost } from '#apps/materializer';
+import { TopicCreation, ViewHost } from '#apps/materializer';
 import { COMMAND_LOG } from '#apps/raft-log';
 import type { LogPorts } from '#command-log';
 import { TidelineError, isTidelineError, pause, systemClock, systemScheduler } from '#kernel';
@@ -28,6 +28,7 @@ export class TestWaits {
   private readonly health: HealthRegistry;
   private readonly services: GatewayServices;
   private readonly host: ViewHost;
+  private readonly creation: TopicCreation;
   /** The node's own log, without external topics. */
   private readonly log: LogPorts['log'];
 
@@ -36,13 +37,17 @@ export class TestWaits {
     this.health = app.get(HealthRegistry, anywhere);
     this.services = app.get(GatewayServices, anywhere);
     this.host = app.get(ViewHost, anywhere);
+    this.creation = app.get(TopicCreation, anywhere);
     this.log = app.get<LogPorts>(COMMAND_LOG, anywhere).log;
   }
 
-  /** Waits until the node is ready. @throws (rejects) TidelineError `bad-option` if a view is rejected although `topics` all exist */
+  /** Waits until the node is ready. @throws (rejects) TidelineError `bad-option` if a topic cannot be created, or a view is rejected although all exist */
   ready(topics: readonly { readonly name: string }[]): Promise<void> {
     return until(START_MS_MAX, async () => {
-      const hasTopics = topics.every((topic) => this.log.topics.some(({ name }) => name === topic.name));
+      const hasTopics =
+        !this.creation.isStarting && topics.every((topic) => this.log.topics.some(({ name }) => name === topic.name));
+      const [problem] = this.creation.problems.filter(({ code }) => code === 'topic-missing');
+      if (problem !== undefined) throw new TidelineError('bad-option', problem.detail);
       const { checks: failed = [] } = (await this.health.ready({ verbose: false })).body;
       if (failed.length === 0) return null;
       const details = failed.map(({ name, detail = name }) => detail).join('; ');

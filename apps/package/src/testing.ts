@@ -17,7 +17,6 @@ import {
   type Clock,
 } from '#kernel';
 import { createApp, loadOptions, openPlatform } from '#platform';
-import type { ViewDeclaration } from '#views';
 import { TestClock } from './test-clock.js';
 import { TestWaits } from './test-waits.js';
 
@@ -41,8 +40,8 @@ const parentFolder = (): string => {
 export interface TestNodeOptions {
   /** Topics beside `default`, as the option `topics` takes them, e.g. `orders:4` or `sessions+archive`. */
   readonly topics?: readonly string[];
-  /** Classes marked with `@View`, and derived views. */
-  readonly views?: readonly ViewDeclaration[];
+  /** Views and declared topics. Other values are skipped, so the list may be `Object.values(views)` of a module. */
+  readonly views?: readonly unknown[];
   /** More options of `tideline start`, by their names there, e.g. `{ 'kafka-topics': 'orders' }`. */
   readonly options?: Readonly<Record<string, string>>;
 }

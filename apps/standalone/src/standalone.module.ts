@@ -1,17 +1,18 @@
 import { Module, type DynamicModule } from '@nestjs/common';
 import type { Platform } from '#platform';
 import { GatewayModule, RoutingViewQuery } from '#apps/gateway';
-import { MaterializerModule, VIEW_QUERY, type ViewFiles, type ViewHost } from '#apps/materializer';
+import { MaterializerModule, VIEW_QUERY, type ViewHost } from '#apps/materializer';
 import { COMMAND_LOG, RaftLogModule } from '#apps/raft-log';
 import type { LogPorts } from '#command-log';
 import { systemClock, systemRng, systemScheduler } from '#kernel';
 import { tcpTransportWith, type Transport } from '#net';
-import type { ViewDeclaration } from '#views';
+import type { ViewFiles } from '#view-files';
+import { DeclaredTopics } from '#views';
 import { KafkaTopicsModule, PORTS_WITH_KAFKA } from './kafka-topics.module.js';
 
 export interface StandaloneParts {
-  /** Classes marked with `@View`, and derived views. */
-  readonly views?: readonly ViewDeclaration[];
+  /** Views and declared topics. Other values are skipped, so the list may be `Object.values(views)` of a module. */
+  readonly views?: readonly unknown[];
 }
 
 /** Views that this node does not host are read from other nodes. */
@@ -54,6 +55,7 @@ export class StandaloneModule {
       imports: [log, materializer],
       commandLog,
       viewQuery: { useExisting: VIEW_QUERY },
+      declared: { useExisting: DeclaredTopics },
     });
     return { module: StandaloneModule, imports: [raftLog, materializer, gateway], exports: [materializer] };
   }

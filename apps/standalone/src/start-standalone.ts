@@ -1,7 +1,7 @@
 import 'reflect-metadata';
 import { existsSync } from 'node:fs';
-import { ViewFiles } from '#apps/materializer';
 import { isLoopback, portsOf, runServer, type TidelineOptions } from '#platform';
+import { ViewFiles } from '#view-files';
 import { StandaloneModule, type StandaloneParts } from './standalone.module.js';
 
 /** Runs one complete node, with the caller's projections, until it is stopped. `argv` excludes the node binary and the script. */

@@ -229,6 +229,18 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     await this.follower.opened();
   }
 
+  /** Creates the topic unless one of its name exists or has existed, and tells whether it exists now. */
+  async ensureTopic(topic: TopicSpec): Promise<{ readonly exists: boolean }> {
+    const { metadata } = this;
+    await this.commit(() => {
+      if (metadata.knows(topic.name)) return [];
+      assertDistinctName(topic.name, metadata);
+      return this.decideTopic(topic);
+    });
+    await this.follower.opened();
+    return { exists: metadata.topics.has(topic.name) };
+  }
+
   /** Resolves when the changes are recorded. A split is then only announced. */
   async alterTopic({
     group,

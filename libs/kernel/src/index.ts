@@ -29,3 +29,4 @@ export * from './topic-configs.js';
 export * from './topic-settings.js';
 export * from './concurrency-limit.js';
 export * from './view-settings.js';
+export * from './stated-settings.js';

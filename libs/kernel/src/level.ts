@@ -75,6 +75,8 @@ export const LEVEL_OF = {
   nodeProblems: 6,
   /** 0.4.0: keys that follow another key's partition, and that no scan, tail or projection sees. */
   hiddenKeys: 6,
+  /** 0.4.0: the call that creates a declared topic unless it was deleted. */
+  declaredTopics: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

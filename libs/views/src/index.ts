@@ -72,6 +72,7 @@ export * from './derived/test-views.js';
 export { TopicDifferences } from './derived/topic-differences.js';
 export type { SharedRecords } from './map/map-view.js';
 export { type SharePlace, ViewShares, sharePartitionOf } from './map/view-shares.js';
+export * from './declarations.js';
 export { isLasting, lastingRefusal } from './lasting-refusal.js';
 export type { InputOf, OutputOf, Schema } from './topics/schema.js';
 export * from './topics/topic.js';

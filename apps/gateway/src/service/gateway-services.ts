@@ -2,7 +2,7 @@ import { TidelineError, systemRng, type NodeId, type Rng } from '#kernel';
 import { ChannelHub, NO_SESSIONS, type ChannelCalls, type LogPorts } from '#command-log';
 import { parseJson, type MetricsHistory } from '#platform';
 import type { Consistency } from '#view-reads';
-import { isReadCommand, type ViewQuery } from '#views';
+import { DeclaredTopics, isReadCommand, type ViewQuery } from '#views';
 import { decodeOp } from '#wire';
 import type { JsonCheck } from '#wire';
 import { Administration } from './administration.js';
@@ -36,6 +36,8 @@ import { WritePath, type EntryWrite, type RecordProducer } from './writes/write-
 
 export interface GatewayParts extends LogPorts {
   readonly views: ViewQuery;
+  /** The topics whose writes are checked. Default: none. */
+  readonly declared?: DeclaredTopics;
   /** Tells which hosts have reached `--memory-max`. If it is absent, no write is refused for that reason. */
   readonly hostMemory?: HostMemory;
   readonly limits?: Partial<GatewayLimits>;
@@ -85,6 +87,7 @@ export class GatewayServices {
   readonly time: GatewayTime;
   readonly rng: Rng;
   readonly topics: TopicDirectory;
+  readonly declared: DeclaredTopics;
   readonly growth: GrowthLimit;
   readonly writes: WritePath;
   readonly reads: ReadPath;
@@ -108,6 +111,7 @@ export class GatewayServices {
   constructor(given: GatewayParts) {
     const {
       views,
+      declared = new DeclaredTopics(),
       hostMemory,
       limits,
       time,
@@ -122,6 +126,7 @@ export class GatewayServices {
     this.limits = { ...DEFAULT_LIMITS, ...limits };
     this.time = time ?? SYSTEM_TIME;
     this.rng = rng;
+    this.declared = declared;
     this.channels = ports.channels ?? new ChannelHub({ ...this.time, assertLeads: () => undefined });
     this.topics = new TopicDirectory(ports, { views, time: this.time });
     const level = new ClusterLevel(cluster);
@@ -145,6 +150,7 @@ export class GatewayServices {
       rng,
       topics: this.topics,
       level,
+      declared,
     };
     this.producer = new GatewayProducer({ ...parts, cluster });
     this.writes = new WritePath({ ...parts, producer: this.producer });

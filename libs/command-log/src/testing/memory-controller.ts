@@ -132,6 +132,13 @@ export class MemoryController implements ControllerCalls {
     else if (existing.groups.length !== settings.partitions) throw new TidelineError('topic-exists', `${name} exists`);
   }
 
+  /** This cluster does not remember deleted topics. */
+  async ensureTopic(topic: { readonly name: string } & TopicSettings): Promise<{ readonly exists: boolean }> {
+    this.leading();
+    if (!this.cluster.topics.some(({ name }) => name === topic.name)) this.cluster.createTopic(topic);
+    return { exists: true };
+  }
+
   async alterTopic({
     group,
     copies,

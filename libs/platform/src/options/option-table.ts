@@ -51,6 +51,7 @@ export interface OptionSpec<T> {
 const ALL = APPS;
 const LOG: readonly AppName[] = ['standalone', 'raft-log'];
 const VIEW: readonly AppName[] = ['standalone', 'materializer'];
+const DECLARING: readonly AppName[] = [...VIEW, 'gateway'];
 const EDGE: readonly AppName[] = ['standalone', 'gateway'];
 
 const MINUTE_MS = 60_000;
@@ -345,14 +346,14 @@ export const OPTION_TABLE = {
     },
   ),
   views: view(
-    VIEW,
+    DECLARING,
     kind.optionalPath,
     null,
-    'TypeScript or JavaScript file, or directory of such files, that exports projections and derived views; see docs/projections.md',
+    'TypeScript or JavaScript file, or directory of such files, that exports topics, projections and derived views; see docs/topics.md',
     { fallbackText: 'none' },
   ),
   watch: view(
-    VIEW,
+    DECLARING,
     kind.flag,
     false,
     'for development: reload the --views files when they change, and rebuild changed views even if their version is the same',

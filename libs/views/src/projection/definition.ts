@@ -143,6 +143,10 @@ export const emptyView = (options: ViewOptions, type?: string): ViewType => {
 /** Whether the value is a class marked with `View`. */
 export const isView = (value: unknown): value is ViewType => typeof value === 'function' && optionsOf.has(value);
 
+/** Whether the value is a class with methods that are marked with `Apply`. */
+export const hasAppliers = (value: unknown): value is ViewType =>
+  typeof value === 'function' && methodsOf.has(value.prototype as object);
+
 const rejected = (message: string): TidelineError => new TidelineError('bad-option', message);
 
 export const messageOf = (thrown: unknown): string => {

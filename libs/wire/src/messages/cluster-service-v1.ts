@@ -311,6 +311,8 @@ export const clusterServiceV1 = {
     joined(message(newTopic), joined(joined(topicConfigs, compact), expiredTo)),
     nothing,
   ),
+  /** Creates the topic unless one of its name exists or has existed. It needs LEVEL_OF.declaredTopics. */
+  ensureTopic: requestCall(0x0508, joined(message(newTopic), joined(compact, expiredTo)), message({ exists: bool })),
   /** `alterTopic` and `deleteTopic` name a topic by the group of its first partition, which no later topic gets. */
   alterTopic: requestCall(
     0x0506,

@@ -20,6 +20,7 @@ import {
   table,
   testViews,
   top,
+  topic,
 } from '#views';
 
 /** The exports of `tideline/views`. They are supplied here, because the package may not be installed beside a view's file. */
@@ -39,6 +40,7 @@ const VIEWS_PACKAGE = {
   table,
   testViews,
   top,
+  topic,
 };
 
 /** Whether the file is a JavaScript or TypeScript module, and not a declaration file. */

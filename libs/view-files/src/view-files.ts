@@ -2,24 +2,26 @@ import { readdirSync, statSync, watch, type FSWatcher } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type typescript from 'typescript';
 import { TidelineError, systemScheduler, toTidelineError } from '#kernel';
-import { isViewDeclaration, viewDefinitionOf, type ViewDeclaration, type ViewDefinition } from '#views';
+import { isDeclaredTopic, isViewDeclaration, viewDefinitionOf, type Declarations, type DeclaredTopic, type ViewDeclaration, type ViewDefinition } from '#views';
 import { ViewModules, editionOf, isModuleFile, type ViewModule } from './view-modules.js';
 
 /** Debounce delay of a reload, since an editor writes a file in several steps. */
 const DEBOUNCE_MS = 100;
 
 export interface ViewFilesFollower {
-  changed(definitions: readonly ViewDefinition[]): void;
+  /** May throw, which counts as a failed load. */
+  changed(declarations: Declarations): void;
   /** Called when the changed files cannot be loaded. */
   failed(error: TidelineError): void;
 }
 
-/** The projections exported by a user's file, or by the files of a folder. */
-export class ViewFiles {
+/** The views and topics exported by a user's file, or by the files of a folder. */
+export class ViewFiles implements Declarations {
   private watchers = new Map<string, FSWatcher>();
   private cancelReload: () => void = () => undefined;
   private files: readonly string[] = [];
   definitions: readonly ViewDefinition[] = [];
+  topics: readonly DeclaredTopic[] = [];
 
   private constructor(
     private readonly path: string,
@@ -54,19 +56,23 @@ export class ViewFiles {
     const modules = new ViewModules(this.compiler);
     try {
       const found = new Map<ViewDeclaration, ViewModule>();
+      const topics = new Set<DeclaredTopic>();
       for (const file of filesAt(this.path)) {
         const module = modules.load(file);
-        for (const value of Object.values(module.exports))
+        for (const value of Object.values(module.exports)) {
           if (isViewDeclaration(value) && !found.has(value)) found.set(value, module);
+          if (isDeclaredTopic(value)) topics.add(value);
+        }
       }
-      if (found.size === 0)
+      if (found.size === 0 && topics.size === 0)
         throw new TidelineError(
           'bad-option',
-          `views ${this.path}: no class marked with @View is exported, and no derived view`,
+          `views ${this.path}: no class marked with @View is exported, no derived view and no topic`,
         );
       this.definitions = [...found].map(([type, module]) =>
         viewDefinitionOf(type, this.isWatched ? editionOf(module) : ''),
       );
+      this.topics = [...topics];
     } finally {
       this.files = [...modules.files];
     }
@@ -77,7 +83,7 @@ export class ViewFiles {
     const reload = (): void => {
       try {
         this.load();
-        follower.changed(this.definitions);
+        follower.changed(this);
       } catch (error) {
         follower.failed(toTidelineError(error));
       }

@@ -79,7 +79,7 @@ describe("projections in a user's files", () => {
     let next: (event: string) => void = () => undefined;
     const event = (): Promise<string> => new Promise((resolve) => (next = resolve));
     files.follow({
-      changed: ([definition]: readonly ProjectionDefinition[]) => next(definition.id),
+      changed: ({ definitions: [definition] }) => next(definition.id),
       failed: ({ message }) => next(message),
     });
     try {

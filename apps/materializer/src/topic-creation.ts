@@ -1,0 +1,148 @@
+import type { ClusterAdmin } from '#command-log';
+import {
+  LEVEL_OF,
+  TidelineError,
+  assertLevel,
+  differenceText,
+  statedDifferences,
+  toTidelineError,
+  topicSettingsOf,
+  type Scheduler,
+  type TopicSettings,
+} from '#kernel';
+import type { TidelineOptions } from '#platform';
+import type { DeclaredTopic, DeclaredTopics } from '#views';
+import type { NodeProblem } from '#wire';
+
+/** The pause between two looks at the topics. It is shorter at the start, since the node's readiness waits. */
+const ROUND_MS = 1_000;
+const FIRST_ROUND_MS = 20;
+
+const DELETED = 'it was deleted. Remove the declaration, or create it with: tideline apply FILE';
+
+type TopicOptions = Pick<TidelineOptions, 'topics' | 'kafkaTopics'>;
+
+export interface TopicCreationParts {
+  readonly declared: DeclaredTopics;
+  readonly cluster: Pick<ClusterAdmin, 'describe' | 'refresh' | 'controller'>;
+  readonly options: TopicOptions;
+  readonly scheduler: Scheduler;
+  readonly warn: (line: string) => void;
+}
+
+/** @throws TidelineError `bad-option` if `--topics` would create a declared topic with other settings than the stated ones */
+export const assertAgreement = (declared: ReadonlyMap<string, DeclaredTopic>, { topics }: TopicOptions): void => {
+  // The topic `default` is in the option even if nobody has named it.
+  for (const option of topics.filter(({ name }) => name !== 'default' && declared.has(name))) {
+    const differences = statedDifferences(declared.get(option.name)!.settings, topicSettingsOf(option) as TopicSettings);
+    if (differences.length === 0) continue;
+    const message = `topic ${option.name} is declared, so take it out of --topics, where ${differences.map(differenceText).join(', ')}`;
+    throw new TidelineError('bad-option', message);
+  }
+};
+
+/**
+ * Creates the declared topics that have never existed, and reports those that differ from their declarations. It alters none: two releases
+ * would take turns, and a shorter retention deletes data.
+ */
+export class TopicCreation {
+  /** True until each declared topic was found, created or refused. */
+  isStarting = true;
+  private isClosed = false;
+  private cancelRound: () => void = () => undefined;
+  private said = new Set<string>();
+  /** Why a topic is missing, by its name. */
+  private readonly obstacles = new Map<string, string>();
+
+  constructor(private readonly parts: TopicCreationParts) {}
+
+  start(): void {
+    const { declared, options, warn } = this.parts;
+    for (const { name, settings } of declared.byName.values()) {
+      if (options.kafkaTopics.includes(name) && Object.keys(settings).length > 0)
+        warn(`topic ${name} is one of Kafka: it is created and changed there, and its declared settings do not apply`);
+    }
+    void this.round();
+  }
+
+  get problems(): NodeProblem[] {
+    const { topics } = this.parts.cluster.describe();
+    return this.own.flatMap(({ name, settings }) => {
+      const topic = topics.find((each) => each.name === name);
+      if (topic === undefined) {
+        const obstacle = this.obstacles.get(name);
+        const detail = `topic ${name} is declared and is not created: ${obstacle}`;
+        return obstacle === undefined ? [] : [{ code: 'topic-missing', view: '', detail }];
+      }
+      const differences = statedDifferences(settings, topic).map(differenceText);
+      const detail = `topic ${name} differs from its declaration: ${differences.join(', ')}. Change the declaration, or the topic with: tideline apply FILE`;
+      return differences.length === 0 ? [] : [{ code: 'topic-differs', view: '', detail }];
+    });
+  }
+
+  /** The declared topics that are not external. */
+  private get own(): DeclaredTopic[] {
+    const { declared, options } = this.parts;
+    return [...declared.byName.values()].filter(({ name }) => !options.kafkaTopics.includes(name));
+  }
+
+  /** The topics to create. Each comes after the one that its expired entries go to. */
+  private get missing(): DeclaredTopic[] {
+    const { topics } = this.parts.cluster.describe();
+    const waiting = new Map(this.own.map((declared) => [declared.name, declared]));
+    for (const { name } of topics) waiting.delete(name);
+    for (const [name, obstacle] of this.obstacles) if (obstacle === DELETED) waiting.delete(name);
+    const withTargets = (name: string): DeclaredTopic[] => {
+      const declared = waiting.get(name);
+      waiting.delete(name);
+      return declared === undefined ? [] : [...withTargets(declared.settings.expiredTo ?? ''), declared];
+    };
+    return [...waiting.keys()].flatMap(withTargets);
+  }
+
+  private async round(): Promise<void> {
+    const { scheduler, warn } = this.parts;
+    // A failure that passes by itself ends the round, and the next one tries again.
+    await this.createMissing().catch(() => undefined);
+    if (this.isClosed) return;
+    this.isStarting &&= this.missing.some(({ name }) => !this.obstacles.has(name));
+    const details = this.problems.map(({ detail }) => detail);
+    for (const detail of details) if (!this.said.has(detail)) warn(detail);
+    this.said = new Set(details);
+    this.cancelRound = scheduler.after(this.isStarting ? FIRST_ROUND_MS : ROUND_MS, () => void this.round());
+  }
+
+  private async createMissing(): Promise<void> {
+    const { cluster } = this.parts;
+    if (this.missing.length === 0) return;
+    await cluster.refresh();
+    if (cluster.describe().clusterId === '') return;
+    for (const declared of this.missing) await this.create(declared);
+    await cluster.refresh();
+  }
+
+  private async create({ name, settings }: DeclaredTopic): Promise<void> {
+    const { cluster, options } = this.parts;
+    if (this.isClosed) return;
+    // Where `--topics` names the topic too, it does not matter which of the two creates it.
+    const option = options.topics.find((topic) => topic.name === name);
+    try {
+      assertLevel(cluster.describe(), LEVEL_OF.declaredTopics, 'declared topics');
+      const { exists } = await cluster.controller.ensureTopic({
+        name,
+        ...(topicSettingsOf(option ?? settings) as TopicSettings),
+      });
+      if (exists) this.obstacles.delete(name);
+      else this.obstacles.set(name, DELETED);
+    } catch (thrown) {
+      const { retriable, message } = toTidelineError(thrown);
+      if (retriable) throw thrown;
+      this.obstacles.set(name, message);
+    }
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.cancelRound();
+  }
+}

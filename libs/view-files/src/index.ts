@@ -1,0 +1,1 @@
+export { ViewFiles } from './view-files.js';

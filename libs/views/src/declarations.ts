@@ -1,0 +1,92 @@
+import { isDeepStrictEqual } from 'node:util';
+import { TidelineError } from '#kernel';
+import { DerivedDefinition, isViewDeclaration, viewDefinitionOf, type ViewDeclaration, type ViewDefinition } from './derived/plan.js';
+import { inputsOf, type ChainStep } from './derived/steps.js';
+import { hasAppliers, isView } from './projection/definition.js';
+import { isDeclaredTopic, type DeclaredTopic } from './topics/topic.js';
+
+/** The views and topics that an application gives to a node. */
+export interface Declarations {
+  readonly definitions: readonly ViewDefinition[];
+  /** The topics that are given themselves. Views may be declared on more. */
+  readonly topics: readonly DeclaredTopic[];
+}
+
+/**
+ * Picks the views and topics from a list, which may be all exports of a module.
+ * @throws TidelineError `bad-option` for an invalid view, for a class that lacks only `@View`, and for a list with neither views nor topics
+ */
+export const declarationsAmong = (values: readonly unknown[]): Declarations => {
+  const given = [...new Set(values)];
+  const isUnmarked = (value: unknown): boolean =>
+    hasAppliers(value) && !given.some((view) => isView(view) && view.prototype instanceof value);
+  const views = given.filter((value) => isViewDeclaration(value) || isUnmarked(value)) as ViewDeclaration[];
+  const topics = given.filter(isDeclaredTopic);
+  if (given.length > 0 && views.length + topics.length === 0)
+    throw new TidelineError('bad-option', 'views: the list has no class marked with @View, no derived view and no topic');
+  return { definitions: views.map((view) => viewDefinitionOf(view)), topics };
+};
+
+export const joinedDeclarations = (one: Declarations, other: Declarations | null): Declarations => ({
+  definitions: [...one.definitions, ...(other?.definitions ?? [])],
+  topics: [...one.topics, ...(other?.topics ?? [])],
+});
+
+const topicsOfView = (definition: ViewDefinition): DeclaredTopic[] => {
+  const steps = new Set<ChainStep>(definition instanceof DerivedDefinition ? [definition.step] : []);
+  for (const step of steps) for (const input of inputsOf(step)) steps.add(input);
+  return [definition, ...steps].map((part) => 'declared' in part && part.declared).filter(isDeclaredTopic);
+};
+
+const schemasOf = (declared: DeclaredTopic): Readonly<Record<string, unknown>> =>
+  declared.kind === 'events' ? declared.events : { '': declared.value };
+
+/** Schemas are code, so they count as equal only if they are the same object. */
+const isSame = (one: DeclaredTopic, other: DeclaredTopic): boolean => {
+  const [ours, theirs] = [schemasOf(one), schemasOf(other)];
+  const hasSameSchemas = Object.keys({ ...ours, ...theirs }).every((type) => ours[type] === theirs[type]);
+  return hasSameSchemas && one.check === other.check && isDeepStrictEqual(one.settings, other.settings);
+};
+
+/**
+ * Returns the declaration that counts for each topic. A view that is registered in two versions may have declarations of its own: they yield
+ * to any other, and the older version's yields to the newer one's.
+ * @throws TidelineError `bad-option` if two different declarations have one name
+ */
+export const topicsOf = ({ definitions, topics }: Declarations): ReadonlyMap<string, DeclaredTopic> => {
+  const versionsOf = ({ name }: ViewDefinition): number[] =>
+    definitions.filter((other) => other.name === name).map(({ version }) => version);
+  const ofViews = (isWanted: (versions: number[], version: number) => boolean) =>
+    definitions
+      .filter((view) => isWanted(versionsOf(view), view.version))
+      .flatMap((view) => topicsOfView(view).map((declared) => ({ declared, where: `in view ${view.name}` })));
+  const ranks = [
+    [...topics.map((declared) => ({ declared, where: 'exported' })), ...ofViews((all) => all.length === 1)],
+    ofViews((all, version) => all.length > 1 && version === Math.max(...all)),
+    ofViews((all, version) => version < Math.max(...all)),
+  ];
+  const found = new Map<string, DeclaredTopic>();
+  for (const rank of ranks) {
+    const open = rank.filter(({ declared }) => !found.has(declared.name));
+    for (const { declared, where } of open) {
+      const first = open.find((other) => other.declared.name === declared.name)!;
+      if (!isSame(first.declared, declared)) {
+        const message = `topic ${declared.name} has two different declarations, one ${first.where} and one ${where}: declare it once, and import it`;
+        throw new TidelineError('bad-option', message);
+      }
+      found.set(declared.name, first.declared);
+    }
+  }
+  return found;
+};
+
+/** The topics that are declared in this process. They change only under `--watch`. */
+export class DeclaredTopics {
+  constructor(public byName: ReadonlyMap<string, DeclaredTopic> = new Map()) {}
+
+  /** Returns the topic's declaration if this process checks its writes. */
+  checked(name: string): DeclaredTopic | undefined {
+    const declared = this.byName.get(name);
+    return declared?.check === 'node' ? declared : undefined;
+  }
+}
