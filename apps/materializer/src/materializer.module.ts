@@ -8,7 +8,15 @@ import type { Transport } from '#net';
 import type { Platform } from '#platform';
 import { nodeFileSystem } from '#storage';
 import type { ViewFiles } from '#view-files';
-import { DeclaredTopics, PlannedViews, declarationsAmong, firstTopicOf, joinedDeclarations, topicsOf, type ViewQuery } from '#views';
+import {
+  DeclaredTopics,
+  PlannedViews,
+  declarationsAmong,
+  firstTopicOf,
+  joinedDeclarations,
+  topicsOf,
+  type ViewQuery,
+} from '#views';
 import { PeerHosts } from './other-hosts/peer-hosts.js';
 import { versionsByName } from './projections/projection-versions.js';
 import { SnapshotStore } from './snapshots/snapshot-store.js';
@@ -94,7 +102,9 @@ const makeViewHost = (
     network: { transport, rng: systemRng },
   });
   if (beats) beats.views = host;
-  host.events.subscribe(logEvent((name) => declared.byName.has(name) || options.topics.some((topic) => topic.name === name)));
+  host.events.subscribe(
+    logEvent((name) => declared.byName.has(name) || options.topics.some((topic) => topic.name === name)),
+  );
   return host;
 };
 

@@ -34,7 +34,10 @@ export interface TopicCreationParts {
 export const assertAgreement = (declared: ReadonlyMap<string, DeclaredTopic>, { topics }: TopicOptions): void => {
   // The topic `default` is in the option even if nobody has named it.
   for (const option of topics.filter(({ name }) => name !== 'default' && declared.has(name))) {
-    const differences = statedDifferences(declared.get(option.name)!.settings, topicSettingsOf(option) as TopicSettings);
+    const differences = statedDifferences(
+      declared.get(option.name)!.settings,
+      topicSettingsOf(option) as TopicSettings,
+    );
     if (differences.length === 0) continue;
     const message = `topic ${option.name} is declared, so take it out of --topics, where ${differences.map(differenceText).join(', ')}`;
     throw new TidelineError('bad-option', message);

@@ -59,7 +59,9 @@ export class ViewService implements OnModuleInit, BeforeApplicationShutdown {
     if (this.declared.byName.size === 0) return;
     const judge = new FaultJudge(systemClock, 0);
     this.health.register('topics', () =>
-      creation.isStarting ? judge.failed({ detail: 'declared topics are being created', isOwn: false }) : judge.passed(),
+      creation.isStarting
+        ? judge.failed({ detail: 'declared topics are being created', isOwn: false })
+        : judge.passed(),
     );
   }
 

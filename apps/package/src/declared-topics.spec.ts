@@ -9,8 +9,9 @@ const value = z.object({ n: z.int() });
 
 describe('a node with declared topics', () => {
   let node: TestNode;
+  const started: TestNode[] = [];
   const start = async (options: TestNodeOptions): Promise<void> => {
-    node = await startTestNode(options);
+    started.push((node = await startTestNode(options)));
   };
   const refusal = (options: TestNodeOptions): Promise<string> =>
     start(options).then(
@@ -26,7 +27,7 @@ describe('a node with declared topics', () => {
       await pause(systemScheduler, 50);
     }
   };
-  afterEach(() => node?.stop());
+  afterEach(() => started.pop()?.stop());
 
   test('creates them with their settings before it is ready, in any order, among the other exports of a module', async () => {
     @View({ topic: 'sessions', name: 'counts', version: 1 })

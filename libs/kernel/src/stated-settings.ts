@@ -33,7 +33,9 @@ const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value ?? nu
 export const statedDifferences = (stated: GivenTopicSettings, topic: ActualSettings): SettingDifference[] => {
   const [declared, actual] = [comparable(topicSettingsOf(stated) as TopicSettings), comparable(topic)];
   return Object.entries(flat(stated))
-    .filter(([setting, value]) => value !== undefined && !isDeepStrictEqual(plain(declared[setting]), plain(actual[setting])))
+    .filter(
+      ([setting, value]) => value !== undefined && !isDeepStrictEqual(plain(declared[setting]), plain(actual[setting])),
+    )
     .map(([setting]) => ({ setting, declared: declared[setting], actual: actual[setting] }));
 };
 

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from '@jest/globals';
 import type { TidelineError } from '#kernel';
-import type { ProjectionDefinition } from '#views';
 import { ViewFiles } from './view-files.js';
 
 const VIEW = `import { Apply, View, type ViewEvent } from 'tideline/views';

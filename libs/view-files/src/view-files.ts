@@ -2,7 +2,15 @@ import { readdirSync, statSync, watch, type FSWatcher } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type typescript from 'typescript';
 import { TidelineError, systemScheduler, toTidelineError } from '#kernel';
-import { isDeclaredTopic, isViewDeclaration, viewDefinitionOf, type Declarations, type DeclaredTopic, type ViewDeclaration, type ViewDefinition } from '#views';
+import {
+  isDeclaredTopic,
+  isViewDeclaration,
+  viewDefinitionOf,
+  type Declarations,
+  type DeclaredTopic,
+  type ViewDeclaration,
+  type ViewDefinition,
+} from '#views';
 import { ViewModules, editionOf, isModuleFile, type ViewModule } from './view-modules.js';
 
 /** Debounce delay of a reload, since an editor writes a file in several steps. */

@@ -1,6 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { TidelineError } from '#kernel';
-import { DerivedDefinition, isViewDeclaration, viewDefinitionOf, type ViewDeclaration, type ViewDefinition } from './derived/plan.js';
+import {
+  DerivedDefinition,
+  isViewDeclaration,
+  viewDefinitionOf,
+  type ViewDeclaration,
+  type ViewDefinition,
+} from './derived/plan.js';
 import { inputsOf, type ChainStep } from './derived/steps.js';
 import { hasAppliers, isView } from './projection/definition.js';
 import { isDeclaredTopic, type DeclaredTopic } from './topics/topic.js';
@@ -23,7 +29,10 @@ export const declarationsAmong = (values: readonly unknown[]): Declarations => {
   const views = given.filter((value) => isViewDeclaration(value) || isUnmarked(value)) as ViewDeclaration[];
   const topics = given.filter(isDeclaredTopic);
   if (given.length > 0 && views.length + topics.length === 0)
-    throw new TidelineError('bad-option', 'views: the list has no class marked with @View, no derived view and no topic');
+    throw new TidelineError(
+      'bad-option',
+      'views: the list has no class marked with @View, no derived view and no topic',
+    );
   return { definitions: views.map((view) => viewDefinitionOf(view)), topics };
 };
 
