@@ -1,4 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
+import { hiddenKey } from '#kernel';
 import { AccessRules } from './access-rules.js';
 
 const rules = (...texts: string[]): AccessRules => {
@@ -49,4 +50,10 @@ describe('access rules', () => {
   ])('that are invalid are rejected with a reason: %s', (text, reason) => {
     expect(AccessRules.parse([text])).toContain(reason);
   });
+});
+
+test('a hidden key has the rules of its owner', () => {
+  const access = rules('read,write usage/ann', 'read usage/team:*');
+  const allowed = (key: string): boolean => access.allow('read', 'usage', hiddenKey('receipts', bytes(key)));
+  expect(['ann', 'anna', 'team:1', 'bob'].map(allowed)).toEqual([true, false, true, false]);
 });

@@ -1,4 +1,4 @@
-import { TOPIC_NAME_PATTERN } from '#kernel';
+import { TOPIC_NAME_PATTERN, ownerKeyOf } from '#kernel';
 
 /**
  * `read` and `write` apply to records, entries and streams. `monitor` allows metrics, detailed health and the cluster's status. `admin`
@@ -69,8 +69,9 @@ export class AccessRules {
     return new AccessRules(rules);
   }
 
-  /** Whether the action is allowed on this key of the topic. */
-  allow(action: Action, topic: string, key: Uint8Array): boolean {
+  /** Whether the action is allowed on this key of the topic. A hidden key has the rules of its owner. */
+  allow(action: Action, topic: string, given: Uint8Array): boolean {
+    const key = ownerKeyOf(given);
     return this.rules.some(
       (rule) =>
         concerns(rule, action, topic) &&

@@ -4,7 +4,9 @@
  *     hidden key = "\0tideline:" · kind (one letter) · id (16 bytes, which tell an owner's keys of one kind apart) · the owner's key
  *
  * A hidden key is in the partition of its *owner*, whatever the count of partitions, and has its owner's access rules. Only a read that
- * names it finds it. It is written only once the cluster has LEVEL_OF.hiddenKeys.
+ * names it finds it. It is written only in a transaction with conditions, and only once the cluster has LEVEL_OF.hiddenKeys. Only its own
+ * TTL ends its entry: a view's default TTL, idle limit and size limits do not apply.
+ * ¶ A transaction has its hidden records first. Otherwise a reader that has all records would lag behind a log that was trimmed to its end.
  */
 const PREFIX = Buffer.from('\0tideline:');
 const ID_BYTES = 16;
@@ -23,8 +25,11 @@ const KINDS = {
 export const hiddenKey = (kind: keyof typeof KINDS, owner: Uint8Array, id: Uint8Array = NO_ID): Buffer =>
   Buffer.concat([PREFIX, Buffer.from(KINDS[kind]), id.subarray(0, ID_BYTES), owner]);
 
-export const isHiddenKey = (key: Uint8Array, start = 0, end = key.length): boolean =>
-  key[start] === 0 && end - start > HIDDEN_HEAD_BYTES && PREFIX.compare(key, start, start + PREFIX.length) === 0;
+export const isHiddenKey = (key: Uint8Array, start = 0, end = key.length): boolean => {
+  if (key[start] !== 0 || end - start <= HIDDEN_HEAD_BYTES) return false;
+  for (let i = 1; i < PREFIX.length; i++) if (key[start + i] !== PREFIX[i]) return false;
+  return true;
+};
 
 /** Returns the owner of a hidden key, and any other key as it is. */
 export const ownerKeyOf = <Key extends Uint8Array>(key: Key): Key =>

@@ -1,4 +1,4 @@
-import { TidelineError, asOffset, type Offset } from '#kernel';
+import { TidelineError, asOffset, isHiddenKey, type Offset } from '#kernel';
 import { BatchParts } from './batch-parts.js';
 import { conditionOpAt, isConditional, withoutCondition } from './conditional-records.js';
 import type { OffsetSet } from './offset-set.js';
@@ -22,7 +22,7 @@ export interface Outcomes {
 }
 
 /**
- * - `accepted`: without guards and rejected records.
+ * - `accepted`: without guards, rejected records and the records of hidden keys, which always follow a guard.
  * - `events`: the same, and conditional puts and deletes become plain ones.
  * - `history`: as `accepted`, but with every conditional put and delete, marked as in `raw`.
  * - `raw`: every record, with its outcome in the header OUTCOME_HEADER if it was written under a condition.
@@ -66,6 +66,7 @@ const rewrite = (batch: Buffer, { outcomes, form, isLong }: Rewriting, made: Buf
       const { offset } = cursor;
       const op = conditionOpAt(batch, cursor.opStart, cursor.opEnd);
       if (op === GUARD) guardedThrough = Math.max(guardedThrough, offset + guardedBy(cursor.op!));
+      if (form !== 'raw' && cursor.keyStart >= 0 && isHiddenKey(batch, cursor.keyStart, cursor.keyEnd)) continue;
       const isWrite = op !== GUARD && op !== RULE_CHANGE;
       const outcome = isWrite && (op !== null || offset <= guardedThrough) ? outcomeAt(offset, outcomes) : null;
       const isShown = form === 'raw' || (form === 'history' && isWrite && op !== null);

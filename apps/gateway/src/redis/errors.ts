@@ -153,7 +153,7 @@ const TEXTS_BY_MESSAGE: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Messages about limits and topic settings that Redis does not have. Its texts for a long string or wrong syntax would mislead. */
-const OWN_LIMITS = new RegExp(`the limit is ${COLLECTION_BYTES_MAX}$|^the result is too long|^topic `);
+const OWN_LIMITS = new RegExp(`the limit is ${COLLECTION_BYTES_MAX}$|^the result is too long|^topic |^a hidden key`);
 
 /** The reply to a command that was rejected and had no effect. */
 export const rejectionReply = ({ code, message }: { readonly code: string; readonly message: string }): Reply => {

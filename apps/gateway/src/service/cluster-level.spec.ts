@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { FIRST_PROGRAM, LEVEL_OF, THIS_PROGRAM, asNodeId } from '#kernel';
+import { FIRST_PROGRAM, LEVEL_OF, THIS_PROGRAM, asNodeId, hiddenKey } from '#kernel';
 import type { ClusterDescription } from '#command-log';
-import { allowLarge, decodeOp, encodeOp } from '#wire';
+import { allowLarge, decodeOp, encodeGuard, encodeOp } from '#wire';
 import { ClusterLevel } from './cluster-level.js';
 
 test("a feature above the cluster's level is rejected, naming the nodes to upgrade", () => {
@@ -47,4 +47,13 @@ test('a command that allows large collections passes a node that has not heard o
   const op = allowLarge(encodeOp('sadd', [Buffer.from('a')]));
   const cluster = { describe: () => ({ level: 1, nodes: [] }) as unknown as ClusterDescription };
   expect(() => new ClusterLevel(cluster).assertKnowsAll([{ op }])).not.toThrow();
+});
+
+test('a hidden key is refused below its level, also in a condition', () => {
+  const nodes = [{ id: 1, program: { version: '0.3.0', level: LEVEL_OF.hiddenKeys - 1 } }];
+  const cluster = { describe: () => ({ level: LEVEL_OF.hiddenKeys - 1, nodes }) as unknown as ClusterDescription };
+  const owner = Buffer.from('k');
+  const key = hiddenKey('receipts', owner);
+  for (const record of [{ key }, { key: owner, op: encodeGuard([{ key, condition: { kind: 'absent' } }], 1) }])
+    expect(() => new ClusterLevel(cluster).assertKnowsAll([record])).toThrow('know hidden keys yet: upgrade node 1');
 });

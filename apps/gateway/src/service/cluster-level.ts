@@ -1,7 +1,7 @@
-import { THIS_PROGRAM, assertLevel } from '#kernel';
+import { LEVEL_OF, THIS_PROGRAM, assertLevel, isHiddenKey } from '#kernel';
 import type { ClusterAdmin } from '#command-log';
 import { levelOfCommand } from '#views';
-import { decodeOp, flaggedOp, type Op, type RecordInput } from '#wire';
+import { decodeOp, flaggedOp, keysOfRecord, type Op, type RecordInput } from '#wire';
 
 /** The last known level that all nodes of the cluster support. LEVEL_OF in libs/kernel lists the features of each level. */
 export class ClusterLevel {
@@ -39,9 +39,12 @@ export class ClusterLevel {
     return record.op === undefined ? record : { ...record, op: flaggedOp(record.op, this.current) };
   }
 
-  /** All nodes must know the commands of records that are to be appended. @throws TidelineError as `assert` */
-  assertKnowsAll(records: readonly { readonly op?: Uint8Array | undefined }[]): void {
+  /** All nodes must know the commands and the hidden keys of records that are to be appended. @throws TidelineError as `assert` */
+  assertKnowsAll(records: readonly Partial<Pick<RecordInput, 'key' | 'op'>>[]): void {
     if (this.supportsAllFeatures) return;
-    for (const { op } of records) if (op) this.assertKnows(decodeOp(op));
+    for (const { key = null, op } of records) {
+      if (op) this.assertKnows(decodeOp(op));
+      if (keysOfRecord({ key, op }).some((each) => isHiddenKey(each))) this.assert(LEVEL_OF.hiddenKeys, 'hidden keys');
+    }
   }
 }

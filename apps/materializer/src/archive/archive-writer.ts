@@ -1,11 +1,12 @@
 import type { Archive, ArchiveEntry, RefusedEntry } from '#catalog';
 import {
+  isHiddenKey,
   retryDelayMs,
   toTidelineError,
-  type TurnBudget,
   type MsLeft,
   type Scheduler,
   type TidelineError,
+  type TurnBudget,
 } from '#kernel';
 import type { EntryToArchive, MapView } from '#views';
 import { Subject } from 'rxjs';
@@ -88,7 +89,8 @@ export class ArchiveWriter {
     this.isWriting = true;
     const refused = (entries: readonly RefusedEntry[]): void =>
       events.next({ type: 'archive-refused', view: source.view, partition: source.partition, entries });
-    archive.write(batch.map(this.archiveEntry), refused).then(
+    const visible = batch.filter(({ key }) => !isHiddenKey(key));
+    archive.write(visible.map(this.archiveEntry), refused).then(
       () => {
         this.lastError = null;
         this.failures = 0;

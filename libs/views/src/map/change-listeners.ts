@@ -1,4 +1,4 @@
-import type { Offset } from '#kernel';
+import { isHiddenKey, type Offset } from '#kernel';
 import type { Entry } from '../state/view-query.js';
 import { startsWith } from './key-order.js';
 
@@ -59,6 +59,7 @@ export class ChangeListeners {
   }
 
   private notify(key: Buffer, change: ViewChange): void {
+    if (isHiddenKey(key)) return;
     for (const item of this.listeners) {
       if (!startsWith(key, item.prefix)) continue;
       try {

@@ -1,4 +1,4 @@
-import { NO_TERM, asGroupId, asLogTime, asOffset, type Compaction, type Offset } from '#kernel';
+import { NO_TERM, asGroupId, asLogTime, asOffset, isHiddenKey, type Compaction, type Offset } from '#kernel';
 import { BatchParts, headersWithEffect, type Command, type Effect, type RecordCursor, type RecordInput } from '#wire';
 import { decodeDetails, encodeDetails } from '../memory/record-details.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
@@ -176,7 +176,7 @@ export class CompactedLog {
         end = offset;
         break;
       }
-      if (record === null || record.logTime < notBefore) continue;
+      if (record === null || record.logTime < notBefore || isHiddenKey(record.key)) continue;
       parts.add(asOffset(offset), this.inputOf(record), asLogTime(record.logTime));
       bytes += record.key.length + (record.value?.length ?? 0) + (record.details?.length ?? 0) + BATCHES_BYTES;
     }

@@ -1,4 +1,4 @@
-import { asLogTime, asOffset, assert, slotOf, type LogTime, type Offset } from '#kernel';
+import { asLogTime, asOffset, assert, isHiddenKey, slotOf, type LogTime, type Offset } from '#kernel';
 import type { RecordCursor } from '#wire';
 import { SizeLimit } from '../memory/size-limit.js';
 import type { Slot } from '../memory/slot.js';
@@ -65,6 +65,11 @@ export class EntryWriter {
   /** Bytes of the use order, of the archive queue, and of what is kept for readers of the compacted log. */
   get bytes(): number {
     return (this.limit?.order.bytes ?? 0) + this.removals.queueBytes + this.compacted.bytes;
+  }
+
+  /** Returns the time to live of the record's entry if the record states none; −1: none. */
+  defaultTtlMsOf({ bytes, keyStart, keyEnd }: RecordPlace): number {
+    return this.defaultTtlMs < 0 || isHiddenKey(bytes, keyStart, keyEnd) ? -1 : this.defaultTtlMs;
   }
 
   /** Stores the draft under the record's key. The draft's value, expiry and data type must be set. `bucket` is from `Slot.find`. */

@@ -26,16 +26,16 @@ export const scanHashes = (
 ): HashScanPage => {
   const keys: HashScanPage['keys'][number][] = [];
   const add = (entry: StoredEntry): void => {
-    if (entry.expiresAt <= time) return;
+    if (entry.expiresAt <= time || entry.isHidden) return;
     const dataType = entry.dataType < 0 ? '' : names[entry.dataType];
     keys.push({ key: Buffer.from(entry.key), type: redisTypeOf(dataType) });
   };
   let start = from % SLOT_PLACES;
   for (let number = Math.floor(from / SLOT_PLACES); number < slots.length; number++, start = 0) {
     const slot = slots[number];
-    if (slot === null || slot.count === 0) continue;
+    if (slot === null || slot.count === slot.hidden) continue;
     // Hashes are evenly spread, so a step of this width holds about `limit` keys.
-    const step = Math.ceil((SLOT_PLACES / slot.count) * limit);
+    const step = Math.ceil((SLOT_PLACES / (slot.count - slot.hidden)) * limit);
     for (; start < SLOT_PLACES; start += step) {
       if (keys.length >= limit) return { keys, next: number * SLOT_PLACES + start };
       const end = start + step;

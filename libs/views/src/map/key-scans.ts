@@ -1,4 +1,4 @@
-import { assert, hashKey, slotOf, type LogTime } from '#kernel';
+import { assert, hashKey, isHiddenKey, slotOf, type LogTime } from '#kernel';
 import type { StoredEntry } from '../memory/stored-entry.js';
 import type { Entry, ScanPage } from '../state/view-query.js';
 import type { ViewState } from '../state/view-state.js';
@@ -25,7 +25,7 @@ const SCAN_MERGE_KEYS = 4096;
 const ORDERED_KEYS_ALLOWED = 65_536;
 const NO_HASHES = new Uint32Array(0);
 
-/** Scans the entries of a view in key order. The order is built by the first scan. */
+/** Scans the entries of a view in key order. The order is built by the first scan, and has no hidden keys. */
 export class KeyScans {
   /** Null until the first scan. */
   private order: OrderedKeys | null = null;
@@ -43,14 +43,14 @@ export class KeyScans {
   /** Records a key that is new to the view. */
   add({ bytes, keyStart, keyEnd }: RecordPlace): void {
     const { order } = this;
-    if (order === null) return;
+    if (order === null || isHiddenKey(bytes, keyStart, keyEnd)) return;
     order.add(bytes, keyStart, keyEnd);
     // The copied keys have outgrown the entries, because scans have stopped or keys are often added and removed.
     if ((order.added & 0xfff) === 0 && order.added > 3 * this.state.entries + ORDERED_KEYS_ALLOWED) this.order = null;
   }
 
-  remove({ chunk, keyStart, keyEnd }: StoredEntry): void {
-    this.order?.remove(chunk, keyStart, keyEnd);
+  remove({ chunk, keyStart, keyEnd, isHidden }: StoredEntry): void {
+    if (!isHidden) this.order?.remove(chunk, keyStart, keyEnd);
   }
 
   /**
@@ -113,7 +113,9 @@ export class KeyScans {
     const hashes = this.ungathered.subarray(0, keysMax);
     this.ungathered = this.ungathered.subarray(hashes.length);
     for (const hash of hashes) {
-      slots[slotOf(hash)]!.forEachOf(hash, ({ chunk, keyStart, keyEnd }) => order.add(chunk, keyStart, keyEnd));
+      slots[slotOf(hash)]!.forEachOf(hash, ({ chunk, keyStart, keyEnd, isHidden }) => {
+        if (!isHidden) order.add(chunk, keyStart, keyEnd);
+      });
     }
   }
 }

@@ -129,7 +129,7 @@ export class MapView {
     return this.state.isSplit;
   }
 
-  /** Entries in memory, including expired ones that are not removed yet. */
+  /** Entries in memory, including expired ones that are not removed yet, but no hidden ones. */
   get entries(): number {
     return this.state.entries;
   }
@@ -140,8 +140,8 @@ export class MapView {
     let live = this.entries;
     for (const slot of slots) {
       for (const hash of slot?.expiries.dueHashes(time) ?? []) {
-        slot!.forEachOf(hash, ({ expiresAt }) => {
-          if (expiresAt <= time) live--;
+        slot!.forEachOf(hash, ({ expiresAt, isHidden }) => {
+          if (expiresAt <= time && !isHidden) live--;
         });
       }
     }
@@ -356,7 +356,7 @@ export class MapView {
     draft.valueBytes = completed ?? bytes;
     draft.valueStart = completed === null ? cursor.valueStart : 0;
     draft.valueEnd = completed === null ? cursor.valueEnd : completed.length;
-    const ttlMs = cursor.ttlMs < 0 ? writer.defaultTtlMs : cursor.ttlMs;
+    const ttlMs = cursor.ttlMs < 0 ? writer.defaultTtlMsOf(cursor) : cursor.ttlMs;
     draft.expiresAt = ttlMs < 0 ? -1 : logTime + ttlMs;
     draft.dataType = -1;
     draft.computed = false;

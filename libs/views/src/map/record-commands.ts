@@ -170,7 +170,7 @@ export class RecordCommands {
     }
     let entryOffset = liveOffset;
     if (effect.effect === 'put') {
-      this.draftEffect(effect, record, isLive, dataType);
+      this.draftEffect(cursor, effect, record, isLive, dataType);
       const given = effect.contentType === undefined ? type.contentType : (effect.contentType ?? '');
       const number = given == null ? contentType : this.writer.numberOfContentType(given);
       this.writer.put(slot, bucket, hash, cursor, number);
@@ -254,7 +254,7 @@ export class RecordCommands {
     const stored = bucket < 0 ? null : slot.load(bucket);
     const isLive = stored !== null && stored.expiresAt > record.logTime;
     const bytesBefore = bytesOf(isLive ? stored : null);
-    this.draftEffect(effect, record, isLive, -1);
+    this.draftEffect(place, effect, record, isLive, -1);
     this.writer.put(slot, bucket, hash, place, this.writer.numberOfContentType(effect.contentType ?? ''));
     const bytesMax = valueBytesMax(op, effect.dataType ?? '');
     this.reportIfNearlyFull(bytes.subarray(keyStart, keyEnd), bytesBefore, effect, bytesMax);
@@ -295,8 +295,15 @@ export class RecordCommands {
   }
 
   /** Sets the draft's value, expiry and data type from a command's effect. `isLive` is true if the key had a live entry. */
-  private draftEffect(effect: PutEffect, record: CommandRecord, isLive: boolean, dataType: number): void {
-    const { draft, defaultTtlMs } = this.writer;
+  private draftEffect(
+    place: RecordPlace,
+    effect: PutEffect,
+    record: CommandRecord,
+    isLive: boolean,
+    dataType: number,
+  ): void {
+    const { draft } = this.writer;
+    const defaultTtlMs = this.writer.defaultTtlMsOf(place);
     const expiresAt = effect.expiresAt === undefined ? record.expiresAt : effect.expiresAt;
     // An entry whose expiry was removed gets the default TTL again only when it is overwritten as a whole.
     const byDefault = defaultTtlMs >= 0 && (effect.expiresAt === undefined || !isLive);

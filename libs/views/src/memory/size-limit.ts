@@ -6,7 +6,7 @@ import { UseOrder } from './eviction.js';
 export const countedBytes = (keyLength: number, valueLength: number): number =>
   keyLength + valueLength + ENTRY_FIXED_BYTES;
 
-/** Counts the entries of a size-limited view, and keeps them in the order of use. */
+/** Counts the entries of a size-limited view, and keeps them in the order of use. Hidden entries are neither counted nor evicted. */
 export class SizeLimit {
   entries = 0;
   bytesCounted = 0;
@@ -25,11 +25,13 @@ export class SizeLimit {
 
   /** Adds an entry that was just written or touched, as the most recently used. */
   enter(hash: number, entry: StoredEntry): void {
+    if (entry.isHidden) return;
     this.count(entry, 1);
     this.order.add(entry.usedAt, hash);
   }
 
   leave(entry: StoredEntry): void {
+    if (entry.isHidden) return;
     this.count(entry, -1);
     this.order.remove(entry.usedAt);
   }
@@ -44,6 +46,7 @@ export class SizeLimit {
     const offsets: number[] = [];
     const hashes: number[] = [];
     entries((hash, entry) => {
+      if (entry.isHidden) return;
       this.count(entry, 1);
       offsets.push(entry.usedAt);
       hashes.push(hash);

@@ -53,6 +53,8 @@ export class Slot extends SlotIndex {
   chunkBytes = 0;
   /** Entries with an expiry. */
   expiring = 0;
+  /** Entries with a hidden key. */
+  hidden = 0;
   /**
    * The digest: a sum over the entries that were put and neither overwritten nor deleted *while alive*. An expired entry stays in the sum
    * for ever, so it does not matter when, or whether, a host has removed it.
@@ -142,6 +144,7 @@ export class Slot extends SlotIndex {
       this.makeRoom();
       to = emptyBucket(this.index, this.indexStart, this.buckets, draft.hash);
       this.count++;
+      if (draft.isHidden) this.hidden++;
     }
     const inPlace =
       oldSize === size &&
@@ -181,6 +184,7 @@ export class Slot extends SlotIndex {
     if (this.uncaptured !== null) this.captureAll();
     const old = this.load(bucket);
     const location = this.index[this.indexStart + 2 * bucket + 1];
+    if (old.isHidden) this.hidden--;
     this.view.mirror?.removing(this.index[this.indexStart + 2 * bucket], old);
     this.removeFromTotals(this.index[this.indexStart + 2 * bucket], location, old, alive);
     this.drop(location, old.end - old.start);
@@ -423,6 +427,7 @@ export class Slot extends SlotIndex {
     index[indexStart + 2 * bucket] = hash;
     index[indexStart + 2 * bucket + 1] = location;
     this.count++;
+    if (entry.isHidden) this.hidden++;
     this.liveBytes += entry.end - entry.start;
     if (entry.expiresAt !== Infinity) {
       this.expiring++;

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { WORD_COPY_BYTES_MAX, copyWords, hashKey, readU32, readU64, writeU32 } from '#kernel';
+import { WORD_COPY_BYTES_MAX, copyWords, hashKey, isHiddenKey, readU32, readU64, writeU32 } from '#kernel';
 import type { ArenaChunk } from './arena.js';
 import type { BlockedValue } from './blocked-value.js';
 
@@ -152,6 +152,10 @@ export class EntryDraft {
     return (size + 3) & ~3;
   }
 
+  get isHidden(): boolean {
+    return isHiddenKey(this.bytes, this.keyStart, this.keyEnd);
+  }
+
   /** Writes `storedBytes` bytes. It avoids `chunk.bytes` where possible, which saves a cache miss. */
   writeTo(chunk: ArenaChunk, start: number): void {
     const { words } = chunk;
@@ -262,10 +266,11 @@ export class StoredEntry {
         this.contentType = chunk[number] | (chunk[number + 1] << 8);
       }
     }
-    this.expiresAt = this.idleMs === Infinity ? this.ttlEnd : Math.min(this.ttlEnd, this.logTime + this.idleMs);
     const keyLength = this.readLength(at);
     this.keyStart = this.position;
     this.keyEnd = this.position + keyLength;
+    const mayIdle = this.idleMs === Infinity || this.isHidden;
+    this.expiresAt = mayIdle ? this.ttlEnd : Math.min(this.ttlEnd, this.logTime + this.idleMs);
     const valueLength = this.readLength(this.keyEnd);
     this.valueStart = this.position;
     at = this.position + valueLength;
@@ -310,9 +315,14 @@ export class StoredEntry {
   }
 
   /** Returns the log time at which the draft's entry will expire; Infinity: never. */
-  expiryOf({ expiresAt, logTime }: EntryDraft): number {
+  expiryOf(draft: EntryDraft): number {
+    const { expiresAt, logTime } = draft;
     const ttlEnd = expiresAt < 0 ? Infinity : expiresAt;
-    return this.idleMs === Infinity ? ttlEnd : Math.min(ttlEnd, logTime + this.idleMs);
+    return this.idleMs === Infinity || draft.isHidden ? ttlEnd : Math.min(ttlEnd, logTime + this.idleMs);
+  }
+
+  get isHidden(): boolean {
+    return isHiddenKey(this.chunk, this.keyStart, this.keyEnd);
   }
 
   hasKey(key: Uint8Array): boolean {

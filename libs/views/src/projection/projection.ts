@@ -1,4 +1,4 @@
-import { JSON_TYPE, TidelineError, asLogTime, asOffset, assert, type LogTime, type Offset } from '#kernel';
+import { JSON_TYPE, TidelineError, asLogTime, asOffset, assert, isHiddenKey, type LogTime, type Offset } from '#kernel';
 import {
   BATCH_HEADER_BYTES,
   RecordCursor,
@@ -204,7 +204,8 @@ export class Projection {
   /** Returns false if the record is not for this view. */
   private applyRecord(logTime: LogTime): boolean {
     const { cursor, definition } = this;
-    if (cursor.opStart >= 0) return false;
+    // The old rule of outcomes lets the records of hidden keys through.
+    if (cursor.opStart >= 0 || isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd)) return false;
     const { type = null } = cursor;
     if (type === REPLAY_TYPE) return this.replay(logTime);
     if (!definition.takes(type)) return false;

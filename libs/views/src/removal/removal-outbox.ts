@@ -23,7 +23,7 @@ export interface RemovalRound {
 
 /**
  * Lists a view's expired and evicted entries in the order of `RemovalPlace`, a round at a time, and holds them in memory until their round
- * is forwarded. An entry that was written with an expiry in the past was never alive, and is not listed.
+ * is forwarded. An entry that was written with an expiry in the past was never alive, and is not listed. Neither is a hidden one.
  */
 export class RemovalOutbox {
   /** The end of the last round that was forwarded. */
@@ -92,8 +92,8 @@ export class RemovalOutbox {
       times.length > ROUND_EXPIRIES_PER_SLOT ? Float64Array.from(times).sort()[ROUND_EXPIRIES_PER_SLOT] : limit;
     slot.expiries.forEachDue(until, (time, hash) => {
       if (time <= after) return;
-      slot.forEachOf(hash, ({ key, expiresAt, logTime, offset }) => {
-        if (expiresAt === time && time > logTime) add(key, { time, rank: offset, hash });
+      slot.forEachOf(hash, ({ key, expiresAt, logTime, offset, isHidden }) => {
+        if (expiresAt === time && time > logTime && !isHidden) add(key, { time, rank: offset, hash });
       });
     });
     return until;

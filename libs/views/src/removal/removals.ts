@@ -1,4 +1,4 @@
-import { asLogTime, assert, hashKey, slotOf, type LogTime } from '#kernel';
+import { asLogTime, assert, hashKey, isHiddenKey, slotOf, type LogTime } from '#kernel';
 import type { EntryToArchive } from '#wire';
 import { ArchiveQueue, copyOfEntry, sizeOfEntry, type Eviction } from './archive-queue.js';
 import { RemovalOutbox } from './removal-outbox.js';
@@ -83,7 +83,7 @@ export class Removals {
 
   /** Queues an entry that is about to leave the index. `eviction` is given for an entry that is evicted while alive. */
   push(entry: Entry, eviction?: Eviction): void {
-    if (this.keeps) this.queue.push(entry, eviction);
+    if (this.keeps && !isHiddenKey(entry.key)) this.queue.push(entry, eviction);
   }
 
   /**
@@ -91,7 +91,7 @@ export class Removals {
    * else one in the queue. Returns null if there is none, or the view has no archive. The key's other archived entries are older.
    */
   awaitingArchive(key: Uint8Array, time: LogTime): EntryToArchive | null {
-    if (!this.archives) return null;
+    if (!this.archives || isHiddenKey(key)) return null;
     const hash = hashKey(key);
     const stored = this.state.slots[slotOf(hash)]?.lookUp(hash, key) ?? null;
     if (stored !== null && stored.expiresAt <= time) return { ...this.state.entryOf(stored), evicted: false };
@@ -111,7 +111,7 @@ export class Removals {
   }
 
   /**
-   * Removes entries that are due by the view's log time, earliest first, and returns their number. It takes at most `max` heap items, stale
+   * Removes entries that are due by the view's log time, earliest first, and returns the number of visible ones. It takes at most `max` heap items, stale
    * ones included, so `nextExpiry` tells whether more is due.
    */
   expire(request: { readonly until: LogTime; readonly max: number }): number {
@@ -121,8 +121,8 @@ export class Removals {
     for (let scanned = 0; scanned < request.max && this.state.earliestExpiries.earliest <= until; scanned++) {
       const due = this.nextDue();
       if (due.bucket < 0) continue;
+      if (!due.slot.load(due.bucket).isHidden) removed++;
       this.remove(due.slot, due.bucket);
-      removed++;
     }
     return removed;
   }
@@ -151,6 +151,7 @@ export class Removals {
   /**
    * Returns copies of the next entries to archive: first from the queue, then from the index, earliest first. Entries of one key are in the
    * order in which they were written. They stay in memory, and are returned again, until `archived` is called with them.
+   * Expired hidden entries leave memory in the same way, but the caller does not store them.
    */
   toArchive({ max, bytesMax, isOverdue }: ArchiveBatchLimits): readonly EntryToArchive[] {
     assert(this.archives, 'a view without an archive');
@@ -188,7 +189,7 @@ export class Removals {
         if (bucket < 0 || slot.load(bucket).offset !== entry.offset) continue;
         this.remove(slot, bucket);
       }
-      if (!entry.evicted) expired++;
+      if (!entry.evicted && !isHiddenKey(entry.key)) expired++;
     }
     return expired;
   }

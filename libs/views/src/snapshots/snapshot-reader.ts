@@ -237,7 +237,7 @@ export class SnapshotEntries {
   private emitEntries(slot: Slot, state: ViewState): void {
     const entries: ExportedEntry[] = [];
     slot.forEach((_hash, stored) => {
-      if (stored.expiresAt <= state.logTime) return;
+      if (stored.expiresAt <= state.logTime || stored.isHidden) return;
       const { key, value, contentType } = state.viewOf(stored);
       entries.push({
         key,

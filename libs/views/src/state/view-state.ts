@@ -85,10 +85,10 @@ export class ViewState implements SlotContext {
     this.results = new ResultRing(resultsMax);
   }
 
-  /** Entries in memory, including expired ones that are not removed yet. */
+  /** Entries in memory, including expired ones that are not removed yet, but no hidden ones. */
   get entries(): number {
     let sum = 0;
-    for (const slot of this.slots) if (slot) sum += slot.count;
+    for (const slot of this.slots) if (slot) sum += slot.count - slot.hidden;
     return sum;
   }
 

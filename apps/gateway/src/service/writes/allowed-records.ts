@@ -1,4 +1,4 @@
-import { TidelineError } from '#kernel';
+import { TidelineError, isHiddenKey } from '#kernel';
 import type { LogTopic } from '#command-log';
 import { otherKeysOf } from '#views';
 import {
@@ -55,10 +55,25 @@ export const checkNoRuleChange = ({ bytes, opStart, opEnd }: RecordCursor): void
     throw new TidelineError('bad-request', `only the hosts of projections append ${RULE_CHANGE}`);
 };
 
+/** Readers examine only batches with conditions, so they would get any other record of a hidden key. @throws TidelineError `bad-request` */
+export const checkHiddenKeys = (records: readonly Pick<RecordInput, 'key' | 'op'>[]): void => {
+  if (!records.some(({ key }) => key && isHiddenKey(key))) return;
+  let guarded = 0;
+  for (const { key, op } of records) {
+    if (op && conditionOpAt(op, 0, op.length) === GUARD) guarded = decodeGuard(decodeOp(op).args).records;
+    else if (guarded-- <= 0 && key && isHiddenKey(key))
+      throw new TidelineError(
+        'bad-request',
+        'a hidden key, which begins with "\\0tideline:", is written only in a transaction with conditions',
+      );
+  }
+};
+
 const otherKeysOfRecord = ({ name, args }: Op): readonly Buffer[] =>
   name === GUARD ? decodeGuard(args).conditions.map(({ key }) => key) : otherKeysOf(name, args);
 
 export const allowRecords = (user: User, topic: string, records: readonly Pick<RecordInput, 'key' | 'op'>[]): void => {
+  checkHiddenKeys(records);
   if (mayWriteAnything(user, topic)) return;
   for (const record of records) allowRecord(user, topic, record);
 };

@@ -4,6 +4,7 @@ import {
   REQUEST_BYTES_MAX,
   TidelineError,
   asOffset,
+  isHiddenKey,
   partitionOf,
   toTidelineError,
   type LogTime,
@@ -41,10 +42,10 @@ import {
 import { KeyPlaces, isScattered, checkPartition, partitionOfKeys, partitionsOf } from '#view-reads';
 import { encodeReplay, type ApplyResult, type ViewQuery } from '#views';
 import {
-  allowRecord,
   allowRecords,
   checkHasKeys,
   checkHasView,
+  checkHiddenKeys,
   checkNoRuleChange,
   checkUnguarded,
   mayWriteAnything,
@@ -294,6 +295,7 @@ export class WritePath {
     const { conditions } = transaction;
     const { records, places } = recordsOfTransaction(transaction, limits);
     level.assertKnowsAll(records);
+    checkHiddenKeys(records);
     const keyed = [...records, ...conditions];
     for (const { key } of keyed) {
       user.allow('write', viewName, key);
@@ -453,7 +455,7 @@ export class WritePath {
     given: RecordInput,
     options: WriteOptions,
   ): Promise<EntryWrite> {
-    allowRecord(user, viewName, given);
+    allowRecords(user, viewName, [given]);
     this.parts.level.assertKnowsAll([given]);
     const record = this.parts.level.withLevelFlags(user.sign(given));
     const { topics, producer } = this.parts;
@@ -524,11 +526,14 @@ export class WritePath {
  */
 const checkRecords = (batch: Buffer, limits: GatewayLimits, user: User): void => {
   checkBatchHeader(batch);
+  let hasHiddenKeys = false;
   try {
     validateRecords(batch, limits, (cursor) => {
       user.checkSigned(cursor);
       checkNoRuleChange(cursor);
+      hasHiddenKeys ||= isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd);
     });
+    if (hasHiddenKeys) checkHiddenKeys(decodeRecords(batch));
   } catch (error) {
     checkBatch(batch);
     throw error;
