@@ -14,6 +14,7 @@ export {
   type ViewType,
 } from '#views';
 export { topic, type DeclaredTopic, type EventTopic, type TopicOptions, type ValueTopic } from '#views';
+export { fold, type Fold, type FoldOptions, type StateOf } from '#views';
 export { DerivedView, Events, Groups, Table, TestViews } from '#views';
 export { avg, count, countDistinct, events, max, min, sum, table, testViews, top } from '#views';
 export type { Aggregate, DerivedViewOptions, RowOf, ViewDeclaration, WindowOptions } from '#views';

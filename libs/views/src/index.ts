@@ -33,6 +33,7 @@ export {
   expiring,
   isReservedKey,
   isView,
+  nameOfView,
   type Expiring,
   type IndexFunction,
   type IndexValue,
@@ -40,6 +41,7 @@ export {
   type ViewOptions,
   type ViewType,
 } from './projection/definition.js';
+export * from './projection/fold.js';
 export { foldView, type FoldedEvent, type FoldedView } from './projection/fold-view.js';
 export {
   PARKED_BYTES_MAX,
@@ -67,6 +69,7 @@ export { isSelected } from './derived/partials.js';
 export * from './derived/plan.js';
 export { type SourcePartition } from './derived/source-rows.js';
 export { type DerivedViewOptions, type WindowOptions } from './derived/steps.js';
+export * from './derived/sources.js';
 export * from './derived/table.js';
 export * from './derived/test-views.js';
 export { TopicDifferences } from './derived/topic-differences.js';

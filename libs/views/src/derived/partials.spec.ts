@@ -3,7 +3,8 @@ import { MapView } from '../map/map-view.js';
 import { Projection, projectionMapOptions } from '../projection/projection.js';
 import { BatchSource } from '../testing/index.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
-import { count, events, max, sum } from './table.js';
+import { events } from './sources.js';
+import { count, max, sum } from './table.js';
 
 const view = events<{ group: number | string; amount: number; text: string }>('events')
   .groupBy(({ group }) => ({ group }))

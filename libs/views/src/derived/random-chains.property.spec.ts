@@ -5,7 +5,8 @@ import type { ViewEvent } from '../projection/view-event.js';
 import { Dataflow } from './dataflow.js';
 import { isSelected } from './partials.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
-import { avg, count, countDistinct, events, max, min, sum, table, top, type Groups, type Table } from './table.js';
+import { events, table } from './sources.js';
+import { avg, count, countDistinct, max, min, sum, top, type Groups, type Table } from './table.js';
 
 interface Row {
   readonly g: string;

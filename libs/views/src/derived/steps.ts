@@ -1,5 +1,6 @@
 import type { IndexFunction } from '../projection/definition.js';
 import type { SortFunction } from '../projection/sorted-range.js';
+import type { DeclaredTopic } from '../topics/topic.js';
 
 /**
  * A chain of calls as plain data: each step names the steps that it reads. Steps have no methods, because an application and the node that
@@ -13,12 +14,16 @@ export type RowFunction<Result = unknown> = (row: unknown, context: unknown) => 
 export interface TableStep {
   readonly kind: 'table';
   readonly view: string;
+  /** The topic's declaration, if the chain names it by that. A later step parses the rows. */
+  readonly declared?: DeclaredTopic;
 }
 
 export interface EventsStep {
   readonly kind: 'events';
   readonly topic: string;
   readonly type: string | undefined;
+  /** The topic's declaration, if the chain names it by that. A later step parses the values. */
+  readonly declared?: DeclaredTopic;
 }
 
 export interface RowStep {

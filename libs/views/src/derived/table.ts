@@ -168,13 +168,6 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
   }
 }
 
-/** The JSON entries of a map view, a projection or a derived view. */
-export const table = <Row>(view: string): Table<Row> => new Table({ kind: 'table', view });
-
-/** Every record of the topic that has a value, or only those of one type. */
-export const events = <Value>(topic: string, type?: string): Events<Value> =>
-  new Events({ kind: 'events', topic, type });
-
 export const count = (): Aggregate<unknown, number> => ({ kind: 'count', of: () => 0 });
 
 /** The exact sum, rounded once. It does not depend on the order of the rows. */

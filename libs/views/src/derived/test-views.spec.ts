@@ -1,7 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import { Apply, View } from '../projection/definition.js';
 import type { ViewEvent } from '../projection/view-event.js';
-import { avg, count, countDistinct, events, max, min, sum, table, top, type RowOf } from './table.js';
+import { events, table } from './sources.js';
+import { avg, count, countDistinct, max, min, sum, top, type RowOf } from './table.js';
 import { testViews } from './test-views.js';
 
 interface Order {

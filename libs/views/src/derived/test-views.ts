@@ -2,6 +2,7 @@ import { NO_OFFSET, TidelineError, asLogTime, asOffset } from '#kernel';
 import type { FeedChange } from '#wire';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { eventAt, type FoldedEvent } from '../projection/fold-view.js';
+import { nameOfTopic, type DeclaredTopic } from '../topics/topic.js';
 import { Dataflow } from './dataflow.js';
 import { PlannedViews, viewDefinitionOf, type ViewDeclaration } from './plan.js';
 import type { AnyDerivedView, DerivedView } from './table.js';
@@ -50,16 +51,17 @@ export class TestViews {
   }
 
   /** Writes an entry of a topic's map view. As on a node, the write is also an event of the topic. */
-  put(topic: string, key: string, value: unknown, options: { readonly ttlMs?: number } = {}): void {
+  put(topic: string | DeclaredTopic, key: string, value: unknown, options: { readonly ttlMs?: number } = {}): void {
     this.append(topic, { key, value, ...options });
   }
 
-  delete(topic: string, key: string): void {
+  delete(topic: string | DeclaredTopic, key: string): void {
     this.append(topic, { key });
   }
 
   /** Appends a record. One with a key also changes the topic's map view. */
-  append(topic: string, folded: FoldedEvent): void {
+  append(to: string | DeclaredTopic, folded: FoldedEvent): void {
+    const topic = nameOfTopic(to);
     this.now = Math.max(this.now, folded.logTime ?? 0);
     const read = eventAt(folded, ++this.offset, asLogTime(this.now));
     if ('problem' in read) throw new TidelineError('bad-request', read.problem);

@@ -7,18 +7,19 @@ import {
   nameProblem,
 } from '#kernel';
 import { TTL_MS_MAX } from '#wire';
+import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
 import { depthOfText } from '../types/json/json-text.js';
 import { sortableOf, type SortFunction } from './sorted-range.js';
 import type { DeferredStates } from './deferred-states.js';
-import type { ViewEvent } from './view-event.js';
+import { declaredValueOf, type ViewEvent } from './view-event.js';
 
 /** A value by which states are looked up. Numbers and booleans stand for their text. */
 export type IndexValue = string | number | boolean;
 export type IndexFunction<State> = (state: State, key: string) => IndexValue | readonly IndexValue[] | null | undefined;
 
 export interface ViewOptions<State = unknown> {
-  /** The topic whose records the view is built from. */
-  readonly topic: string;
+  /** The topic whose records the view is built from. With a declaration, methods get the values that its schemas have parsed. */
+  readonly topic: string | DeclaredTopic;
   /** Name of the view. It must differ from those of other views, and of topics that have a map view. */
   readonly name: string;
   /** A whole number from 1. Raise it whenever the same events give different states. Hosts of one version must run the same code. */
@@ -38,6 +39,8 @@ export interface ViewOptions<State = unknown> {
    * single partition, because the events of one state could otherwise be in several partitions, with no order among them.
    */
   readonly key?: (event: ViewEvent) => string | Uint8Array | null;
+  /** Set by `fold`, whose methods only wrap the author's code: the functions and values whose texts tell that the code has changed. */
+  readonly functions?: readonly unknown[];
 }
 
 const MARKS = Symbol.for('tideline.views');
@@ -140,6 +143,15 @@ export const emptyView = (options: ViewOptions, type?: string): ViewType => {
   return made;
 };
 
+/** Returns the name that a class has as a view. @throws TidelineError `bad-option` */
+export const nameOfView = (type: ViewType): string => markedOptionsOf(type).name;
+
+const markedOptionsOf = (type: ViewType): ViewOptions => {
+  const options = optionsOf.get(type);
+  if (options === undefined) throw rejected(`class ${type.name} is not marked with @View`);
+  return options;
+};
+
 /** Whether the value is a class marked with `View`. */
 export const isView = (value: unknown): value is ViewType => typeof value === 'function' && optionsOf.has(value);
 
@@ -161,6 +173,8 @@ export const messageOf = (thrown: unknown): string => {
 export class ProjectionDefinition {
   readonly name: string;
   readonly topic: string;
+  /** The topic's declaration, if the view names it by that. */
+  readonly declared: DeclaredTopic | undefined;
   readonly version: number;
   readonly ttlMs: number | null;
   readonly archive: boolean;
@@ -184,9 +198,9 @@ export class ProjectionDefinition {
     type: ViewType,
     readonly edition = '',
   ) {
-    const options = optionsOf.get(type);
-    if (options === undefined) throw rejected(`class ${type.name} is not marked with @View`);
-    const { name, topic, version, ttlMs, archive = false, onError = 'dead-letter', indexes = {}, key } = options;
+    const options = markedOptionsOf(type);
+    const topic = nameOfTopic(options.topic);
+    const { name, version, ttlMs, archive = false, onError = 'dead-letter', indexes = {}, key } = options;
     const what = type.name === '' ? `view ${name}` : `view ${name}, class ${type.name}`;
     const problem = nameProblem(name);
     if (problem !== null)
@@ -208,6 +222,7 @@ export class ProjectionDefinition {
 
     this.name = name;
     this.topic = topic;
+    this.declared = isDeclaredTopic(options.topic) ? options.topic : undefined;
     this.version = version;
     this.ttlMs = ttlMs ?? null;
     this.archive = archive;
@@ -230,6 +245,8 @@ export class ProjectionDefinition {
         if (typeof applied !== 'function' || applied.constructor.name !== 'Function') {
           throw rejected(`${what}: ${String(method)} must be an ordinary method, neither async nor a generator`);
         }
+        if (event !== ANY && this.declared && !schemaOf(this.declared, event))
+          throw rejected(`${what}: topic ${topic} declares no event ${JSON.stringify(event)}`);
         if (!this.methods.has(event)) this.methods.set(event, applied as Method);
       }
     }
@@ -248,6 +265,18 @@ export class ProjectionDefinition {
 
   /** Applies the event. `read` gives the JSON text of the live state under a key. Throws nothing. */
   step(event: ViewEvent, read: (key: Buffer) => string | null, _deferred?: DeferredStates): Step {
+    const { declared } = this;
+    if (declared === undefined || event.bytes === null) return this.stepParsed(event, read);
+    if (!this.takes(event.type) || !schemaOf(declared, event.type)) return { effect: 'none' };
+    try {
+      return this.stepParsed({ ...event, value: declaredValueOf(declared, event) }, read);
+    } catch (thrown) {
+      return { effect: 'error', message: messageOf(thrown) };
+    }
+  }
+
+  /** Applies an event like `step`, and takes its value as it is. */
+  stepParsed(event: ViewEvent, read: (key: Buffer) => string | null): Step {
     const method = (event.type === null ? undefined : this.methods.get(event.type)) ?? this.methods.get(ANY);
     if (method === undefined) return { effect: 'none' };
     try {

@@ -29,7 +29,7 @@ export interface FoldedView<State> {
  * @throws TidelineError `bad-option` for a class that is not a projection
  */
 export const foldView = <State = unknown>(
-  type: ViewType,
+  type: ViewType & { readonly initial?: State | null },
   events: Iterable<FoldedEvent>,
   options: { readonly until?: number } = {},
 ): FoldedView<State> => {

@@ -1,5 +1,7 @@
 import { CONTENT_TYPE_HEADER, asLogTime, isJsonType, mayBeJson, type LogTime, type Offset } from '#kernel';
 import type { RecordCursor } from '#wire';
+import { checkedValue, parsedValue } from '../topics/topic-values.js';
+import type { DeclaredTopic } from '../topics/topic.js';
 import { parseJson } from '../types/json/json-text.js';
 
 /** An event as a projection's methods see it: a record of the topic that carries no command of a data type. */
@@ -34,6 +36,10 @@ export const eventValueOf = (
   if (!('problem' in json)) return json;
   return contentType === null ? { value: bytes } : { problem: `the value is called JSON and ${json.problem}` };
 };
+
+/** Returns the output of the topic's schema for an event that has a value. @throws TidelineError `invalid-value` */
+export const declaredValueOf = (declared: DeclaredTopic, event: ViewEvent): unknown =>
+  Buffer.isBuffer(event.value) ? parsedValue(declared, event, event.value) : checkedValue(declared, event, event.value);
 
 /** Returns the event at the cursor, or a `problem` as `eventValueOf` does. Bytes are copied, so a method cannot corrupt a view. */
 export const eventOf = (

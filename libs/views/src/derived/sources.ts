@@ -1,0 +1,43 @@
+import { TidelineError } from '#kernel';
+import { isView, nameOfView, type ViewType } from '../projection/definition.js';
+import { declaredValueOf } from '../projection/view-event.js';
+import type { OutputOf, Schema } from '../topics/schema.js';
+import { checkedValue } from '../topics/topic-values.js';
+import { isDeclaredTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
+import type { EventSchemas, EventTopic, ValueTopic } from '../topics/topic.js';
+import { Events, Table, isDerivedView, type DerivedView } from './table.js';
+
+/** The entries of a declared topic, as its schema parses them. An entry that does not fit is left out and listed. */
+export function table<Value extends Schema>(topic: ValueTopic<Value>): Table<OutputOf<Value>>;
+/** The JSON entries of a map view, a projection or a derived view. */
+export function table<Row>(
+  view: string | DerivedView<Row> | (ViewType & { readonly initial?: Row | null }),
+): Table<Row>;
+export function table(source: string | DeclaredTopic | DerivedView<unknown> | ViewType): Table<unknown> {
+  if (isDerivedView(source)) return new Table(source.step);
+  if (!isDeclaredTopic(source)) return new Table({ kind: 'table', view: isView(source) ? nameOfView(source) : source });
+  const { name } = source;
+  if (source.kind === 'events')
+    throw new TidelineError('bad-option', `topic ${name} declares events: read it with events(…), or fold it`);
+  return new Table({ kind: 'table', view: name, declared: source }).map((row, key) =>
+    checkedValue(source, { key, type: null }, row),
+  );
+}
+
+/** The events of a declared topic, or those of one type, as their schemas parse them. Events of undeclared types are skipped. */
+export function events<Schemas extends EventSchemas, Type extends keyof Schemas & string = keyof Schemas & string>(
+  topic: EventTopic<Schemas>,
+  type?: Type,
+): Events<OutputOf<Schemas[Type]>>;
+/** Every value that is written to a declared topic. */
+export function events<Value extends Schema>(topic: ValueTopic<Value>): Events<OutputOf<Value>>;
+/** Every record of the topic that has a value, or only those of one type. */
+export function events<Value>(topic: string, type?: string): Events<Value>;
+export function events(topic: string | DeclaredTopic, type?: string): Events<unknown> {
+  if (!isDeclaredTopic(topic)) return new Events({ kind: 'events', topic, type });
+  if (type !== undefined && !schemaOf(topic, type))
+    throw new TidelineError('bad-option', `topic ${topic.name} declares no event ${JSON.stringify(type)}`);
+  return new Events({ kind: 'events', topic: topic.name, type, declared: topic })
+    .filter((_, event) => schemaOf(topic, event.type))
+    .map((_, event) => declaredValueOf(topic, event));
+}

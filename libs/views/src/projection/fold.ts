@@ -1,0 +1,73 @@
+import { TidelineError } from '#kernel';
+import type { OutputOf } from '../topics/schema.js';
+import { isDeclaredTopic, type EventSchemas, type EventTopic } from '../topics/topic.js';
+import { Apply, View, type Next, type ViewOptions, type ViewType } from './definition.js';
+import type { ViewEvent } from './view-event.js';
+
+/** A function for each type of event that changes the state. It returns what a projection's method returns. */
+export type FoldHandlers<Events extends EventSchemas, State> = {
+  readonly [Type in keyof Events]?: (
+    state: State,
+    value: OutputOf<Events[Type]>,
+    event: ViewEvent<OutputOf<Events[Type]>>,
+  ) => Next<State>;
+};
+
+export interface FoldOptions<Events extends EventSchemas, State> extends Omit<
+  ViewOptions<NonNullable<NoInfer<State>>>,
+  'topic'
+> {
+  /** What the handlers get for a key that has no state. It is JSON, and may be null. */
+  readonly initial: State;
+  readonly on: FoldHandlers<Events, NoInfer<State>>;
+}
+
+/** A projection that `fold` has made. It is registered like a `@View` class. */
+export interface Fold<State = unknown, Events extends EventSchemas = EventSchemas> extends ViewType {
+  readonly topic: EventTopic<Events>;
+  readonly initial: State;
+}
+
+/** The type of the states of a projection that `fold` has made. */
+export type StateOf<Folded> = Folded extends { readonly initial: infer State } ? NonNullable<State> : never;
+
+type Handler = (state: unknown, value: unknown, event: ViewEvent) => unknown;
+
+const problemOf = (topic: unknown, { initial, on }: { initial?: unknown; on?: unknown }): string | null => {
+  if (!isDeclaredTopic(topic) || topic.kind !== 'events') return 'fold takes a topic that declares events';
+  if (JSON.stringify(initial) === undefined) return 'initial is the state of a new key, as JSON; it may be null';
+  const handlers = Object.entries(on ?? {});
+  if (handlers.length === 0) return 'on has a function for each type of event, as { placed: (state, value) => next }';
+  const [type] = handlers.find(([, each]) => typeof each !== 'function' || each.constructor.name !== 'Function') ?? [];
+  return type === undefined ? null : `on.${type} must be an ordinary function, neither async nor a generator`;
+};
+
+/**
+ * Makes a projection of a declared topic's events, with one state for each key. The types of the handlers follow from the topic and from
+ * `initial`. @throws TidelineError `bad-option`
+ */
+export const fold = <Events extends EventSchemas, State>(
+  topic: EventTopic<Events>,
+  given: FoldOptions<Events, State>,
+): Fold<State, Events> => {
+  const problem = problemOf(topic, given);
+  if (problem !== null) throw new TidelineError('bad-option', `view ${given.name}: ${problem}`);
+  const { initial, on, ...options } = given;
+  // Each event gets its own copy, which its handler may change.
+  const initialText = JSON.stringify(initial);
+  const made = class {
+    static readonly topic = topic;
+    static readonly initial = initial;
+  };
+  Object.defineProperty(made, 'name', { value: '' });
+  const handlers = Object.entries(on as Record<string, Handler>);
+  for (const [type, handler] of handlers) {
+    const method = Symbol(type);
+    const value = (state: unknown, event: ViewEvent): unknown =>
+      event.bytes === null ? undefined : handler(state ?? JSON.parse(initialText), event.value, event);
+    Object.defineProperty(made.prototype, method, { value });
+    Apply(type)(made.prototype, method);
+  }
+  View({ ...options, topic, functions: [initialText, ...handlers.flat()] })(made);
+  return made;
+};
