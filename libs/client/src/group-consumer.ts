@@ -13,6 +13,8 @@ export interface ConsumeOptions extends FailureOptions {
   readonly group: string;
   /** The start position in a partition for which the group has no committed offset. Default `earliest`. */
   readonly from?: 'earliest' | 'latest';
+  /** In place of each command, deliver a plain record with its result, as Kafka's consumers get it. Default false. */
+  readonly effects?: boolean;
   /** Stops the consumer once its running handlers have finished. */
   readonly signal?: AbortSignal;
   /** Time without a heartbeat after which the group reassigns this consumer's partitions, ms. Default 10,000. */
@@ -155,7 +157,7 @@ export class GroupConsumer {
     }
     for (;;) {
       try {
-        for await (const record of client.tail(topic, { partition, from, signal })) {
+        for await (const record of client.tail(topic, { partition, from, signal, effects: this.options.effects })) {
           const event = asEvent(record);
           const attempt = (): unknown =>
             handle(event, { topic, signal, transaction: this.positions.transactionOf(record, topic) });

@@ -28,6 +28,14 @@ const HEADER_PREFIX = 'dead-letter-';
 /** The most characters of a key in a log line, and of an error in a header. */
 const TEXT_CHARS_MAX = 500;
 
+const lasting = new WeakSet<Error>();
+
+/** Marks an error that every attempt at the record would meet, so that the first attempt is the last. */
+export const withoutRetries = (error: Error): Error => {
+  lasting.add(error);
+  return error;
+};
+
 /** @throws TidelineError `bad-option` */
 export const checkFailureOptions = (topic: string, options: FailureOptions): void => {
   for (const name of ['retries', 'backoffMs', 'backoffMsMax'] as const) {
@@ -62,7 +70,7 @@ export class HandlerFailures {
       } catch (error) {
         // A handler that throws after its signal has aborted has not failed.
         if (signal.aborted) throw error;
-        if (attempts > retries) {
+        if (attempts > retries || lasting.has(error as Error)) {
           const next = deadLetterTopic === undefined ? '' : `, moving it to topic ${deadLetterTopic}`;
           this.log(record, error, `attempt ${attempts}${next}`);
           if (deadLetterTopic === undefined) throw error;

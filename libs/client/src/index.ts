@@ -9,6 +9,7 @@ export {
   type TopicChanges,
 } from '#kernel';
 export { ItemStream } from '#net';
+export { fold, topic, type DeclaredTopic, type EventTopic, type Fold, type StateOf, type ValueTopic } from '#views';
 export type {
   ClusterDescriptionMessage as ClusterDescription,
   NodeDescriptionMessage as NodeDescription,
@@ -40,6 +41,12 @@ export { bytesOfRecord } from './record-inputs.js';
 export * from './record-tail.js';
 export { refillingRecords, restoredRecord } from './restored-record.js';
 export * from './tideline-client.js';
+export type { Page, PageOptions } from './pages.js';
+export { FoldedStates, type Decision } from './rounds/decide.js';
+export type { RoundOptions, RoundResult } from './rounds/key-rounds.js';
+export type { UpdateOptions, Updated } from './rounds/update.js';
+export type { EventOf, RecordOf, TopicTransaction } from './topic-records.js';
+export { TypedEvents, TypedValues } from './typed-topic.js';
 export * from './typed-view.js';
 export * from './values.js';
 export type { ViewWatchEvent, WatchOptions } from './view-watch.js';

@@ -22,7 +22,8 @@ import {
   type TopicChanges,
 } from '#kernel';
 import { tcpTransport, tcpTransportWith, type ItemStream, type Transport } from '#net';
-import { isReadCommand } from '#views';
+import { isDeclaredTopic, isDerivedView, isReadCommand, isView, nameOfView } from '#views';
+import type { DeclaredTopic, DerivedView, EventSchemas, EventTopic, Fold, ValueTopic, ViewType } from '#views';
 import {
   REMOVING_COMMANDS,
   decodeFrom,
@@ -38,6 +39,7 @@ import {
 import type { Observable } from 'rxjs';
 import type { ProducerAcks } from './producer/append-port.js';
 import { BatchingProducer } from './producer/batching-producer.js';
+import { atCaller, atCallerOf, atCallerWith } from './caller-errors.js';
 import type { TidelineClientOptions } from './client-options.js';
 import type {
   AppendOptions,
@@ -74,6 +76,9 @@ import {
   toBuffer,
 } from './record-inputs.js';
 import { RecordTail, tailBatches, type TailBatches, type TailOptions, type TailRecord } from './record-tail.js';
+import { FoldedStates } from './rounds/decide.js';
+import { KeyRounds } from './rounds/key-rounds.js';
+import { TypedEvents, TypedValues } from './typed-topic.js';
 import { TypedView } from './typed-view.js';
 import { ArchivedViewEntry, ViewEntry, keyBytes, type KeyInput, type ValueInput } from './values.js';
 import { watchView, type ViewWatchEvent, type WatchOptions } from './view-watch.js';
@@ -101,6 +106,7 @@ export class TidelineClient {
   private readonly pool: GatewayPool;
   private readonly writer: RecordWriter;
   private readonly reader: ViewReader;
+  private readonly rounds: KeyRounds;
   private readonly clock: Clock;
   private readonly scheduler: Scheduler;
   private readonly rng: Rng;
@@ -141,6 +147,9 @@ export class TidelineClient {
     this.producer = new BatchingProducer(this.router, { ...options.producer, timeoutMs, clock, scheduler });
     this.writer = new RecordWriter({ producer: this.producer, router: this.router, pool: this.pool, clock, timeoutMs });
     this.reader = new ViewReader(this.router, this.writer, { clock, scheduler, timeoutMs });
+    const needLevel = async (level: number, what: string): Promise<void> =>
+      this.cluster.level >= level ? undefined : this.untilLevel(level, what);
+    this.rounds = new KeyRounds({ client: this, router: this.router, clock, rng, timeoutMs, needLevel });
   }
 
   /**
@@ -201,7 +210,7 @@ export class TidelineClient {
     records: RecordToAppend | RecordInput | readonly (RecordToAppend | RecordInput)[],
     options: AppendOptions = {},
   ): Promise<readonly AppendedRange[]> {
-    return this.writer.append(topic, records, options);
+    return this.writer.append(topic, records, options).catch(atCallerWith(options?.idempotencyKey));
   }
 
   /**
@@ -234,13 +243,13 @@ export class TidelineClient {
    */
   set(view: string, key: KeyInput, value: ValueInput, options: SetOptions = NO_OPTIONS): Promise<Written> {
     const acks = isConditional(options) ? 'applied' : (options.acks ?? 'quorum');
-    return this.writer.submit(view, acks, () => setRecord(key, value, options), asWritten);
+    return this.writer.submit(view, acks, () => setRecord(key, value, options), asWritten).catch(atCallerOf(view, key));
   }
 
   /** Deletes an entry. Without a condition, it also succeeds if there is no entry. Errors: as `set` */
   del(view: string, key: KeyInput, options: DeleteOptions = {}): Promise<Written> {
     const acks = isConditional(options) ? 'applied' : (options.acks ?? 'quorum');
-    return this.writer.submit(view, acks, () => deleteRecord(key, options), asWritten);
+    return this.writer.submit(view, acks, () => deleteRecord(key, options), asWritten).catch(atCallerOf(view, key));
   }
 
   /**
@@ -257,11 +266,15 @@ export class TidelineClient {
   ): Promise<CommandResult<Result>> {
     const bytes = argumentBytes(args);
     if (isReadCommand(name))
-      return this.reader.readCommand<Result>(view, { key: toBuffer(keyBytes(key)), name, args: bytes }, options);
+      return await this.reader
+        .readCommand<Result>(view, { key: toBuffer(keyBytes(key)), name, args: bytes }, options)
+        .catch(atCallerOf(view, key));
     if (options !== NO_READ_OPTIONS) throw new TidelineError('bad-request', `${name} writes: it takes no options`);
     if (keyBytes(key).length === 0 && !REMOVING_COMMANDS.has(name)) throw emptyKey();
     const record = { key: keyBytes(key), op: encodeOp(name, bytes) };
-    return this.writer.submit(view, 'applied', () => record, asCommandResult<Result>);
+    return await this.writer
+      .submit(view, 'applied', () => record, asCommandResult<Result>)
+      .catch(atCallerOf(view, key));
   }
 
   /**
@@ -269,7 +282,7 @@ export class TidelineClient {
    * Errors: as `append` · `condition-failed` (nothing has taken effect) · `cross-partition` (the keys are in different partitions)
    */
   transaction(view: string, transaction: Transaction): Promise<TransactionResult> {
-    return this.writer.transaction(view, transaction);
+    return this.writer.transaction(view, transaction).catch(atCallerWith(transaction?.idempotencyKey));
   }
 
   /* ---- reading ---- */
@@ -280,17 +293,31 @@ export class TidelineClient {
    * Errors: `unknown-view` · `no-leader` · `timeout` (the view did not catch up in time) …
    */
   get(view: string, key: KeyInput, options: ReadOptions = NO_READ_OPTIONS): Promise<ViewEntry | null> {
-    return this.reader.get(view, key, options);
+    return this.reader.get(view, key, options).catch(atCaller);
   }
 
   /** Reads one page of entries in key order. While `more` is true, pass the last key as `after` for the next page. Errors: as `get` */
   scan(view: string, options: ScanOptions = {}): Promise<ScanPage> {
-    return this.reader.scan(view, options);
+    return this.reader.scan(view, options).catch(atCaller);
   }
 
-  /** Returns a typed handle on a view of JSON values, without I/O: `client.view<Order>('orders').get('o1')`. */
-  view<Value = unknown>(name: string): TypedView<Value> {
-    return new TypedView(this, name);
+  /** Returns the typed handle of a declared topic, without I/O: `client.topic(tenants).get('acme')`. */
+  topic<Topic extends ValueTopic>(declared: Topic): TypedValues<Topic>;
+  topic<Topic extends EventTopic>(declared: Topic): TypedEvents<Topic>;
+  topic(declared: DeclaredTopic): TypedValues<ValueTopic> | TypedEvents<EventTopic> {
+    if (!isDeclaredTopic(declared))
+      throw new TidelineError('bad-request', 'topic takes what topic(name, { … }) has declared; view takes a name');
+    return declared.kind === 'values' ? new TypedValues(this, declared, this.rounds) : new TypedEvents(this, declared);
+  }
+
+  /** Returns a typed handle on a view of JSON values, without I/O: `client.view(revenue).get('ann')`, `client.view<Order>('orders')`. */
+  view<State, Events extends EventSchemas>(folded: Fold<State, Events>): FoldedStates<State, Events>;
+  view<Value = unknown>(view: string | DerivedView<Value> | ViewType): TypedView<Value>;
+  view(view: string | DerivedView<unknown> | ViewType | Fold): TypedView<unknown> {
+    if (isDeclaredTopic(view)) throw new TidelineError('bad-request', `${view.name} is a topic: call topic, not view`);
+    if (isView(view))
+      return 'initial' in view ? new FoldedStates(this, view, this.rounds) : new TypedView(this, nameOfView(view));
+    return new TypedView(this, isDerivedView(view) ? view.name : view);
   }
 
   /** Lists the views with their position and size on one host. A projection also has its version and the progress of its next version. */
@@ -542,7 +569,8 @@ export class TidelineClient {
 
   /** Rejects new writes, waits for pending ones (for about `timeoutMs` at most), ends tails and watches, and disconnects. */
   close(): Promise<void> {
-    this.closing ??= this.producer.close().then(() => this.router.close());
+    const close = (): Promise<void> => this.producer.close().then(() => this.router.close());
+    this.closing ??= this.rounds.close()?.then(close) ?? close();
     return this.closing;
   }
 }

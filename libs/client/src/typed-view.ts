@@ -1,5 +1,6 @@
 import type { ItemStream } from '#net';
 import type { DeleteOptions, RangeOptions, ReadOptions, ScanOptions, SetOptions, Written } from './client-requests.js';
+import { cursorOf, scanOfPage, type Page, type PageOptions } from './pages.js';
 import type { TidelineClient } from './tideline-client.js';
 import { json, type ViewEntry } from './values.js';
 import type { ViewWatchEvent, WatchOptions } from './view-watch.js';
@@ -20,16 +21,17 @@ export type TypedWatchEvent<Value> =
 
 const RANGE_PAGE_ENTRIES = 1000;
 
-type ViewClient = Pick<TidelineClient, 'get' | 'set' | 'del' | 'entries' | 'watch'>;
+export type ViewClient = Pick<TidelineClient, 'get' | 'set' | 'del' | 'scan' | 'entries' | 'watch'>;
 
 /**
- * A projection or map view with text keys and JSON values of one type. The type is not checked at run time. Methods fail like the client's
+ * A projection or map view with text keys and JSON values of one type. Only a declared topic checks the type at run time. Methods fail like the client's
  * methods of the same names, and with `malformed-json` if a value is not JSON.
  */
-export class TypedView<Value> {
+export class TypedView<Value, Input = Value> {
   constructor(
-    private readonly client: ViewClient,
+    protected readonly client: ViewClient,
     readonly name: string,
+    private readonly parse: (entry: ViewEntry) => unknown = (entry) => entry.json(),
   ) {}
 
   /** Resolves with the value, or null if there is no entry. */
@@ -40,20 +42,26 @@ export class TypedView<Value> {
   /** Resolves with the value, its offset and its expiry time, or null if there is no entry. */
   async entry(key: string, options?: ReadOptions): Promise<TypedEntry<Value> | null> {
     const found = await this.client.get(this.name, key, options);
-    return found === null ? null : typed(found);
+    return found === null ? null : this.typed(found);
   }
 
-  async set(key: string, value: Value, options?: SetOptions): Promise<Written> {
-    return this.client.set(this.name, key, json(value), options);
+  async set(key: string, value: Input, options?: SetOptions): Promise<Written> {
+    return await this.client.set(this.name, key, json(value), options);
   }
 
   del(key: string, options?: DeleteOptions): Promise<Written> {
     return this.client.del(this.name, key, options);
   }
 
-  /** Iterates over all entries in key order, fetching page by page. */
+  /** Iterates over all entries in key order. `limit` is the size of each request; `page` reads a part. */
   async *entries(options?: ScanOptions): AsyncGenerator<TypedEntry<Value>, void, undefined> {
-    for await (const entry of this.client.entries(this.name, options)) yield typed(entry);
+    for await (const entry of this.client.entries(this.name, options)) yield this.typed(entry);
+  }
+
+  /** Reads one page, and a cursor for the next. An entry that changes between two pages of a sorted index may be missed, or come twice. */
+  async page(options: PageOptions = {}): Promise<Page<TypedEntry<Value>>> {
+    const found = await this.client.scan(this.name, scanOfPage(options));
+    return { entries: found.entries.map((entry) => this.typed(entry)), cursor: cursorOf(found) };
   }
 
   /** Iterates over the entries of a projection that have this value in the named index. */
@@ -78,15 +86,17 @@ export class TypedView<Value> {
 
   watch(options?: WatchOptions): ItemStream<TypedWatchEvent<Value>> {
     return this.client.watch(this.name, options).mapItems((event): TypedWatchEvent<Value> => {
-      if (event.type === 'put') return { ...event, entry: typed(event.entry) };
+      if (event.type === 'put') return { ...event, entry: this.typed(event.entry) };
       return 'key' in event ? { ...event, key: event.key.toString() } : event;
     });
   }
-}
 
-const typed = <Value>(entry: ViewEntry): TypedEntry<Value> => ({
-  key: entry.keyText(),
-  value: entry.json<Value>(),
-  offset: entry.offset,
-  expiresAt: entry.expiresAt,
-});
+  private typed(entry: ViewEntry): TypedEntry<Value> {
+    return {
+      key: entry.keyText(),
+      value: this.parse(entry) as Value,
+      offset: entry.offset,
+      expiresAt: entry.expiresAt,
+    };
+  }
+}

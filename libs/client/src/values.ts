@@ -93,7 +93,9 @@ export class ViewEntry {
     try {
       return JSON.parse(this.value.toString()) as T;
     } catch (cause) {
-      throw new TidelineError('malformed-json', 'the value is not JSON', { cause });
+      throw new TidelineError('malformed-json', `the value of key ${JSON.stringify(this.keyText())} is not JSON`, {
+        cause,
+      });
     }
   }
 }

@@ -37,6 +37,11 @@ export class ItemStream<Item> extends Observable<Item> implements AsyncIterable<
 
   /** Returns the same stream with each item mapped by `read`. */
   mapItems<Other>(read: (item: Item) => Other): ItemStream<Other> {
+    return this.flatMapItems((item) => [read(item)]);
+  }
+
+  /** Returns the same stream with each item replaced by those that `read` returns. */
+  flatMapItems<Other>(read: (item: Item) => Other[]): ItemStream<Other> {
     const batches = this.batches.pipe(map(({ parts, release }) => ({ parts: mapped(parts, read), release })));
     return new ItemStream(batches, this.signal);
   }
@@ -98,6 +103,6 @@ export class ItemStream<Item> extends Observable<Item> implements AsyncIterable<
 }
 
 /** Maps the items one by one, so that the items before a failing one are still delivered. */
-function* mapped<Item, Other>(parts: Iterable<readonly Item[]>, read: (item: Item) => Other): Generator<Other[]> {
-  for (const part of parts) for (const item of part) yield [read(item)];
+function* mapped<Item, Other>(parts: Iterable<readonly Item[]>, read: (item: Item) => Other[]): Generator<Other[]> {
+  for (const part of parts) for (const item of part) yield read(item);
 }

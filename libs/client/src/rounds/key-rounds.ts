@@ -1,0 +1,275 @@
+import { createHash } from 'node:crypto';
+import { LEVEL_OF, TidelineError, emptyKey, hiddenKey, isTidelineError, randomBelow, toTidelineError } from '#kernel';
+import type { Clock, ErrorCode, Rng } from '#kernel';
+import type { TopicDescriptionMessage } from '#wire';
+import { wrongKind } from '../argument-checks.js';
+import { OwnError } from '../caller-errors.js';
+import type { RecordToAppend, Transaction } from '../client-requests.js';
+import { bytesOfRecord } from '../record-inputs.js';
+import type { GatewayRouter } from '../routing/gateway-router.js';
+import type { TidelineClient } from '../tideline-client.js';
+import type { ViewEntry } from '../values.js';
+
+/*
+ * Calls that read a key's state and then write to that key. They are queued by key, and each *round* serves all that wait:
+ *
+ *     read the key's entry, its state, the calls' receipts ──► run the calls in order ──► one transaction, if the entry is unchanged
+ *                  ▲                                                                                │ conflict
+ *                  └──────────────────────────────── a random pause ◄───────────────────────────────┘
+ *
+ * Every call is answered after the commit, also a refusal, because it may rest on the writes of the calls before it. A call with an
+ * idempotency key leaves a *receipt*: a hidden entry that the same transaction writes, on condition that it is absent.
+ */
+export const RECEIPT_MS = 5 * 60_000;
+const ROUND_CALLS_MAX = 500;
+const ROUND_BYTES_MAX = 1024 * 1024;
+/** Calls that may wait for one key. A further one is refused with `overloaded`. */
+export const WAITING_CALLS_MAX = 100_000;
+/** Refusals of a transaction that one of its calls may have caused alone. */
+const FAULTS_OF_ONE: ReadonlySet<ErrorCode> = new Set(['invalid-value', 'record-too-large', 'request-too-large']);
+export const LATEST = { consistency: 'linearizable' } as const;
+
+export interface RoundOptions {
+  /** A call that repeats the key of one that has written to the same entry within five minutes does nothing, and is `repeated`. */
+  readonly idempotencyKey?: string;
+}
+
+export interface RoundResult {
+  /** The offset of the call's last put, deletion or event; null if it wrote nothing. */
+  readonly offset: number | null;
+  readonly repeated: boolean;
+}
+
+/** What one call makes of the state. `records` and `after` are written in this order; only the former give the call's offset. */
+export interface Turn<State> {
+  readonly records: readonly RecordToAppend[];
+  readonly after?: readonly RecordToAppend[];
+  readonly state: State;
+  /** Set if only the log knows the next state, so that no further call can join the round. */
+  readonly endsRound?: boolean;
+}
+
+/** The state that the calls of one queue work on. */
+export interface Subject<State> {
+  /** The declaration whose calls share a queue for each key. */
+  readonly owner: object;
+  readonly topic: string;
+  readonly key: string;
+  /** Returns the state, which must be at least as new as the key's entry. @throws TidelineError if the topic does not allow the call */
+  read(client: RoundParts['client'], topic: TopicDescriptionMessage, entry: ViewEntry | null): State | Promise<State>;
+}
+
+export interface RoundParts {
+  readonly client: Pick<TidelineClient, 'get' | 'transaction'>;
+  readonly router: Pick<GatewayRouter, 'topic' | 'sleep'>;
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly timeoutMs: number;
+  /** Resolves once the cluster has the level. */
+  needLevel(level: number, what: string): Promise<void>;
+}
+
+interface Call<State> {
+  run(state: State, nowMs: number): Turn<State>;
+  readonly receipt: Buffer | null;
+  /** By the monotonic clock. */
+  readonly deadlineMs: number;
+  /** Set after a round was refused for the record of one call that cannot be told from the others. */
+  isAlone: boolean;
+  resolve(result: RoundResult & { readonly state: State }): void;
+  reject(error: unknown): void;
+}
+
+/** A call that has run, and waits for the commit. `last` is the index of its last record among the commands, or -1. */
+type Answer<State> = { readonly call: Call<State> } & (
+  | { readonly state: State; readonly last: number; readonly repeated: boolean }
+  | { readonly thrown: unknown }
+);
+
+/** Returns the error for a call that has certainly written nothing. */
+const rejected = (thrown: unknown): TidelineError => {
+  const { code, message, details, cause } = toTidelineError(thrown);
+  return new TidelineError(code, message, { outcome: 'rejected', details, cause });
+};
+
+/** The calls that wait for one key. */
+class KeyQueue<State> {
+  waiting: Call<State>[] = [];
+
+  constructor(
+    private readonly parts: RoundParts,
+    private readonly subject: Subject<State>,
+  ) {}
+
+  async round(): Promise<void> {
+    const { client, router, clock, rng } = this.parts;
+    const { topic, key } = this.subject;
+    const startMs = clock.monotonicMs();
+    // A round that writes nothing holds at the moment of its reads, so it can answer only the calls that were made before them.
+    const earlier = this.waiting.length;
+    let entry: ViewEntry | null;
+    let run: ReturnType<KeyQueue<State>['run']>;
+    try {
+      const description = await router.topic(topic);
+      entry = description.view.kind === 'none' ? null : await client.get(topic, key, LATEST);
+      const state = await this.subject.read(client, description, entry);
+      const calls = this.waiting.slice(0, this.waiting[0].isAlone ? 1 : ROUND_CALLS_MAX);
+      // Receipts are read last: a call whose effect is in the state then finds its receipt, and is not refused.
+      const receipts = await Promise.all(calls.map(({ receipt }) => receipt && client.get(topic, receipt, LATEST)));
+      run = this.run(calls, state, receipts);
+    } catch (thrown) {
+      for (const call of this.waiting.splice(0, earlier)) call.reject(rejected(thrown));
+      return;
+    }
+    const { answers, commands, conditions } = run;
+    if (commands.length === 0) return this.answer(answers.slice(0, earlier), 0);
+    const unchanged = entry === null ? { key, ifAbsent: true } : { key, ifOffset: entry.offset };
+    try {
+      const { firstOffset } = await client.transaction(topic, { conditions: [unchanged, ...conditions], commands });
+      this.answer(answers, firstOffset);
+    } catch (thrown) {
+      const error = toTidelineError(thrown);
+      if (error.outcome === 'rejected' && isTidelineError(error, 'condition-failed')) {
+        await router.sleep(randomBelow(rng, clock.monotonicMs() - startMs + 1));
+        this.giveUpLateCalls();
+      } else if (error.outcome === 'rejected' && FAULTS_OF_ONE.has(error.code) && answers.length > 1) {
+        for (const { call } of answers) call.isAlone = true;
+      } else {
+        this.waiting.splice(0, answers.length);
+        for (const one of answers) one.call.reject('last' in one && one.last >= 0 ? error : rejected(error));
+      }
+    }
+  }
+
+  private run(
+    calls: readonly Call<State>[],
+    first: State,
+    receipts: readonly (ViewEntry | null)[],
+  ): Required<Pick<Transaction, 'commands' | 'conditions'>> & { readonly answers: readonly Answer<State>[] } {
+    const nowMs = this.parts.clock.wallMs();
+    const answers: Answer<State>[] = [];
+    const commands: RecordToAppend[] = [];
+    const written = new Map<string, Buffer>();
+    let state = first;
+    let bytes = 0;
+    for (const [i, call] of calls.entries()) {
+      const { receipt } = call;
+      if (receipt !== null && (receipts[i] !== null || written.has(receipt.toString('latin1')))) {
+        answers.push({ call, state, last: -1, repeated: true });
+        continue;
+      }
+      try {
+        const { records, after = [], state: next, endsRound } = call.run(state, nowMs);
+        const proof = receipt === null || records.length === 0 ? [] : [{ key: receipt, value: '', ttlMs: RECEIPT_MS }];
+        const all = [...records, ...after, ...proof];
+        const size = all.reduce((sum, record) => sum + bytesOfRecord(record), 0);
+        const isFull = bytes + size > ROUND_BYTES_MAX || commands.length + all.length > 4 * ROUND_CALLS_MAX;
+        if (isFull && commands.length > 0) break;
+        const last = records.length === 0 ? -1 : commands.length + records.length - 1;
+        answers.push({ call, state: (state = next), last, repeated: false });
+        commands.push(...all);
+        bytes += size;
+        for (const { key } of proof) written.set(key.toString('latin1'), key);
+        if (endsRound) break;
+      } catch (thrown) {
+        answers.push({ call, thrown });
+      }
+    }
+    return { answers, commands, conditions: [...written.values()].map((key) => ({ key, ifAbsent: true })) };
+  }
+
+  private answer(answers: readonly Answer<State>[], firstOffset: number): void {
+    this.waiting.splice(0, answers.length);
+    for (const one of answers) {
+      if ('thrown' in one) one.call.reject(one.thrown);
+      else {
+        const { state, last, repeated } = one;
+        one.call.resolve({ state, offset: last < 0 ? null : firstOffset + last, repeated });
+      }
+    }
+  }
+
+  private giveUpLateCalls(): void {
+    const { clock, timeoutMs } = this.parts;
+    const { topic, key } = this.subject;
+    const nowMs = clock.monotonicMs();
+    const message = `other writers have kept changing key ${JSON.stringify(key)} of topic ${topic} for ${timeoutMs} ms`;
+    for (const call of this.waiting)
+      if (call.deadlineMs <= nowMs) call.reject(new TidelineError('timeout', message, { outcome: 'rejected' }));
+    this.waiting = this.waiting.filter(({ deadlineMs }) => deadlineMs > nowMs);
+  }
+}
+
+/** The queues of one client. */
+export class KeyRounds {
+  private readonly queues = new WeakMap<object, Map<string, KeyQueue<never>>>();
+  private readonly running = new Set<Promise<void>>();
+  private isClosed = false;
+
+  constructor(private readonly parts: RoundParts) {}
+
+  /** Queues a call, and resolves with the state after it. If `run` throws, it rejects with that error. */
+  async call<State>(
+    subject: Subject<State>,
+    run: Call<State>['run'],
+    { idempotencyKey }: RoundOptions,
+  ): Promise<RoundResult & { readonly state: State }> {
+    const { clock, timeoutMs } = this.parts;
+    if (typeof subject.key !== 'string') throw wrongKind('the key', subject.key, 'pass text, such as String(id)');
+    if (subject.key === '') throw emptyKey();
+    const receipt = idempotencyKey === undefined ? null : await this.receiptOf(subject, idempotencyKey);
+    if (this.isClosed) throw new TidelineError('shutting-down', 'the client is closed');
+    const { waiting } = this.queueOf(subject);
+    if (waiting.length >= WAITING_CALLS_MAX)
+      throw new TidelineError('overloaded', `${WAITING_CALLS_MAX} calls wait for key ${JSON.stringify(subject.key)}`);
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    return await new Promise((resolve, reject) => {
+      waiting.push({ run, receipt, deadlineMs, isAlone: false, resolve, reject });
+    });
+  }
+
+  /** Refuses further calls. Returns a promise of the end of those that wait, or null if none does. */
+  close(): Promise<unknown> | null {
+    this.isClosed = true;
+    return this.running.size === 0 ? null : Promise.all(this.running);
+  }
+
+  private async receiptOf({ topic, key }: Subject<unknown>, idempotencyKey: string): Promise<Buffer> {
+    if (typeof idempotencyKey !== 'string' || idempotencyKey === '')
+      throw new TidelineError('bad-request', 'idempotencyKey is a text that is not empty');
+    await this.parts.needLevel(LEVEL_OF.hiddenKeys, 'idempotency keys of update and decide');
+    const { view } = await this.parts.router.topic(topic);
+    if (view.maxEntries !== null || view.maxBytes !== null || (view.maxIdleMs ?? Infinity) < RECEIPT_MS)
+      throw new TidelineError('bad-request', `topic ${topic} evicts entries, so it cannot remember idempotency keys`);
+    return hiddenKey('receipts', Buffer.from(key), createHash('sha256').update(idempotencyKey).digest());
+  }
+
+  private queueOf<State>(subject: Subject<State>): KeyQueue<State> {
+    const byKey = (this.queues.get(subject.owner) ?? new Map()) as Map<string, KeyQueue<State>>;
+    this.queues.set(subject.owner, byKey as Map<string, never>);
+    const known = byKey.get(subject.key);
+    if (known !== undefined) return known;
+    const queue = new KeyQueue(this.parts, subject);
+    byKey.set(subject.key, queue);
+    const work = Promise.resolve().then(async () => {
+      while (queue.waiting.length > 0) await queue.round();
+      byKey.delete(subject.key);
+      this.running.delete(work);
+    });
+    this.running.add(work);
+    return queue;
+  }
+}
+
+/** Calls a user's function. Its error reaches the caller unchanged. @throws OwnError · TidelineError `bad-request` */
+export const callSynchronous = <Result>(what: string, call: () => Result): Result => {
+  let result: Result;
+  try {
+    result = call();
+  } catch (thrown) {
+    throw new OwnError(thrown);
+  }
+  if (!(result instanceof Promise)) return result;
+  result.catch(() => undefined);
+  throw new TidelineError('bad-request', `the function of ${what} is synchronous: await what it needs before the call`);
+};

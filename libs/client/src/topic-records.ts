@@ -1,0 +1,140 @@
+/** The records of declared topics: their types, and their conversion from and to bytes. */
+import { JSON_TYPE } from '#kernel';
+import {
+  checkedValue,
+  invalidValue,
+  parsedValue,
+  schemaOf,
+  type DeclaredTopic,
+  type EventTopic,
+  type InputOf,
+  type OutputOf,
+  type RecordName,
+  type ValueTopic,
+} from '#views';
+import { checkIsRecord } from './argument-checks.js';
+import type { RecordToAppend, Transaction } from './client-requests.js';
+import type { TailRecord } from './record-tail.js';
+import { TypedValue } from './values.js';
+
+/** The declared types of a topic's events. */
+export type EventTypeOf<Topic> = Topic extends EventTopic ? keyof Topic['events'] & string : never;
+
+/** An event as it is written: a declared type, and an input of that type's schema. */
+export type EventOf<Topic extends EventTopic> = {
+  [Type in EventTypeOf<Topic>]: Pick<RecordToAppend, 'headers' | 'timestamp'> & {
+    readonly key?: string;
+    readonly type: Type;
+    readonly value: InputOf<Topic['events'][Type]>;
+  };
+}[EventTypeOf<Topic>];
+
+/** A put, or with the value null a deletion. */
+export interface ChangeOf<Topic extends ValueTopic> extends Pick<RecordToAppend, 'headers' | 'timestamp' | 'ttlMs'> {
+  readonly key: string;
+  readonly value: InputOf<Topic['value']> | null;
+}
+
+export type WriteOf<Topic> = Topic extends ValueTopic
+  ? ChangeOf<Topic>
+  : Topic extends EventTopic
+    ? EventOf<Topic> & { readonly key: string }
+    : never;
+
+export interface TopicTransaction<Topic> extends Omit<Transaction, 'commands'> {
+  readonly commands: readonly WriteOf<Topic>[];
+}
+
+interface RecordPlace extends Pick<TailRecord, 'partition' | 'offset' | 'timestamp' | 'logTime'> {
+  /** Headers by name. Of headers with the same name, the last one wins. */
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/** A record as tails and consumers give it. In a topic of values, the value null is a deletion. `Types` narrows events. */
+export type RecordOf<Topic, Types extends EventTypeOf<Topic> = EventTypeOf<Topic>> = Topic extends ValueTopic
+  ? RecordPlace & { readonly key: string; readonly value: OutputOf<Topic['value']> | null }
+  : Topic extends EventTopic
+    ? {
+        [Type in Types]: RecordPlace & {
+          readonly key: string | null;
+          readonly type: Type;
+          readonly value: OutputOf<Topic['events'][Type]>;
+        };
+      }[Types]
+    : never;
+
+export interface EncodedValue {
+  readonly stored: TypedValue;
+  /** The value as its readers get it. */
+  readonly parsed: unknown;
+}
+
+const jsonTextOf = (value: unknown): string | undefined => {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    return undefined;
+  }
+};
+
+/**
+ * Encodes the schema's output, which has its defaults. Readers parse the JSON again, so that must give the same value.
+ * @throws TidelineError `invalid-value`
+ */
+export const encodeValue = (topic: DeclaredTopic, record: RecordName, value: unknown): EncodedValue => {
+  const refuse = (problem: string, field: string | null = null): never => {
+    throw invalidValue(topic, record, { field, problem });
+  };
+  const output = checkedValue(topic, record, value);
+  if (output === null && topic.kind === 'values') refuse('null stands for a missing entry, and cannot be stored');
+  const text = jsonTextOf(output) ?? refuse("the schema's output has no JSON");
+  const bytes = Buffer.from(text);
+  let parsed: unknown;
+  try {
+    parsed = parsedValue(topic, record, bytes);
+  } catch (error) {
+    (error as Error).message += ' (once it is stored as JSON)';
+    throw error;
+  }
+  if (jsonTextOf(parsed) !== text) refuse('the schema changes its own output, so readers would get another value');
+  return { stored: new TypedValue(bytes, JSON_TYPE), parsed };
+};
+
+/** Validates and encodes an event, a put or a deletion. @throws TidelineError `invalid-value` · `bad-request` */
+export const encodeRecord = (topic: DeclaredTopic, given: object): RecordToAppend => {
+  checkIsRecord(given);
+  const { key = null, type = null, value } = given as { key?: string; type?: string; value?: unknown };
+  if (topic.kind === 'values' && value === null) return given;
+  return { ...given, value: encodeValue(topic, { key, type }, value).stored };
+};
+
+/** @throws TidelineError `invalid-value` · `bad-request` */
+export const encodeTransaction = <Topic extends DeclaredTopic>(
+  topic: Topic,
+  transaction: TopicTransaction<Topic>,
+): Transaction => ({ ...transaction, commands: transaction.commands.map((command) => encodeRecord(topic, command)) });
+
+/** Whether a typed reader gets the record. Events of undeclared types are skipped, so that old readers survive new events. */
+export const isWanted = (topic: DeclaredTopic, record: TailRecord, types: readonly string[] | undefined): boolean => {
+  const { op, value, type = null } = record;
+  if (op !== undefined) return false;
+  if (topic.kind === 'values') return true;
+  return value !== null && schemaOf(topic, type) !== undefined && (types?.includes(type!) ?? true);
+};
+
+/** @throws TidelineError `invalid-value`, whose details have the record's partition and offset */
+export const decodeRecord = <Topic extends DeclaredTopic>(topic: Topic, record: TailRecord): RecordOf<Topic> => {
+  const { partition, offset, timestamp, logTime } = record;
+  const name = { key: record.key?.toString() ?? null, type: topic.kind === 'events' ? record.type! : null };
+  try {
+    if (name.key === null && topic.kind === 'values')
+      throw invalidValue(topic, name, { field: null, problem: 'the record has no key' });
+    const value = record.value === null ? null : parsedValue(topic, name, record.value);
+    const headers = Object.fromEntries(record.headers.map((one) => [one.name, String(one.value ?? '')]));
+    const typed = { key: name.key, ...(name.type !== null && { type: name.type }), value };
+    return { ...typed, partition, offset, timestamp, logTime, headers } as RecordOf<Topic>;
+  } catch (error) {
+    Object.assign((error as { details: object }).details, { partition, offset });
+    throw error;
+  }
+};

@@ -1,0 +1,153 @@
+import { TidelineError } from '#kernel';
+import type { ItemStream } from '#net';
+import { parsedValue, schemaOf } from '#views';
+import type { DeclaredTopic, EventTopic, InputOf, OutputOf, ValueTopic } from '#views';
+import type { AppendOptions, AppendedRange, SetOptions, TransactionResult, Written } from './client-requests.js';
+import type { ConsumeOptions, ConsumedRecord } from './group-consumer.js';
+import { withoutRetries } from './handler-failures.js';
+import type { TailOptions, TailRecord } from './record-tail.js';
+import type { KeyRounds } from './rounds/key-rounds.js';
+import { update, type Change, type UpdateOptions, type Updated } from './rounds/update.js';
+import type { TidelineClient } from './tideline-client.js';
+import { decodeRecord, encodeRecord, encodeTransaction, encodeValue, isWanted } from './topic-records.js';
+import type { EventOf, EventTypeOf, RecordOf, TopicTransaction } from './topic-records.js';
+import { TypedView, type ViewClient } from './typed-view.js';
+
+export interface TypeFilter<Types> {
+  /** The types of the events that are delivered. Default: all that the topic declares. */
+  readonly types?: readonly Types[];
+}
+
+type TypedTailOptions = Omit<TailOptions, 'raw' | 'effects'>;
+type TypedConsumeOptions = Omit<ConsumeOptions, 'effects'>;
+type TopicClient = ViewClient & Pick<TidelineClient, 'append' | 'transaction' | 'tail' | 'consume'>;
+
+/** @throws TidelineError `bad-option` */
+export const checkTypes = (topic: DeclaredTopic, { types }: TypeFilter<string> = {}): void => {
+  if (types === undefined) return;
+  if (topic.kind === 'values' || !Array.isArray(types) || types.length === 0)
+    throw new TidelineError('bad-option', `types is a list of the events that topic ${topic.name} declares`);
+  const unknown = types.find((type: string) => schemaOf(topic, type) === undefined);
+  if (unknown !== undefined)
+    throw new TidelineError('bad-option', `topic ${topic.name} declares no event ${JSON.stringify(unknown)}`);
+};
+
+/** A value may have been written by a command, such as Redis's `SET … NX`. Its readers then need the command's result. */
+const needsEffects = (topic: DeclaredTopic): boolean => topic.kind === 'values';
+
+const tailOf = <Topic extends DeclaredTopic>(
+  client: TopicClient,
+  topic: Topic,
+  options: TypedTailOptions & TypeFilter<string>,
+): ItemStream<RecordOf<Topic>> => {
+  checkTypes(topic, options);
+  return client
+    .tail(topic.name, { ...options, raw: false, effects: needsEffects(topic) })
+    .flatMapItems((record) => (isWanted(topic, record, options.types) ? [decodeRecord(topic, record)] : []));
+};
+
+const consumeOf = async <Topic extends DeclaredTopic>(
+  client: TopicClient,
+  topic: Topic,
+  options: TypedConsumeOptions & TypeFilter<string>,
+  handler: (record: never, context: ConsumedRecord) => unknown,
+): Promise<void> => {
+  checkTypes(topic, options);
+  if (typeof handler !== 'function') throw new TidelineError('bad-option', 'consume takes ({ group }, handler)');
+  const decoded = (record: TailRecord): RecordOf<Topic> => {
+    try {
+      return decodeRecord(topic, record);
+    } catch (error) {
+      throw withoutRetries(error as Error);
+    }
+  };
+  await client.consume(topic.name, { ...options, effects: needsEffects(topic) }, (record, context) =>
+    isWanted(topic, record, options.types) ? handler(decoded(record) as never, context) : undefined,
+  );
+};
+
+/** A declared topic of values. Writes are validated and reads are parsed; both fail with `invalid-value`, which names key and field. */
+export class TypedValues<Topic extends ValueTopic> extends TypedView<
+  OutputOf<Topic['value']>,
+  InputOf<Topic['value']>
+> {
+  constructor(
+    protected override readonly client: TopicClient,
+    private readonly topic: Topic,
+    private readonly rounds: KeyRounds,
+  ) {
+    super(client, topic.name, (entry) => parsedValue(topic, { key: entry.key, type: null }, entry.value));
+  }
+
+  override async set(key: string, value: InputOf<Topic['value']>, options?: SetOptions): Promise<Written> {
+    return await this.client.set(this.name, key, encodeValue(this.topic, { key, type: null }, value).stored, options);
+  }
+
+  /**
+   * Replaces the key's value with what `change` makes of it, atomically. `change` gets null for a missing entry. It returns the next value,
+   * null to delete the entry, or undefined to leave it; or it throws, and the call rejects with that error. It is synchronous and may run
+   * more than once. Errors: as `set` · `timeout` (outcome `rejected`: other processes have kept changing the key)
+   */
+  update(key: string, change: Change<Topic>, options: UpdateOptions = {}): Promise<Updated<Topic>> {
+    return update(this.rounds, { topic: this.topic, key }, change, options);
+  }
+
+  /** Applies puts and deletions in one partition atomically, if all conditions hold. Errors: as the client's `transaction` */
+  async transaction(transaction: TopicTransaction<Topic>): Promise<TransactionResult> {
+    return await this.client.transaction(this.name, encodeTransaction(this.topic, transaction));
+  }
+
+  /** Streams puts and deletions like the client's `tail`. A record that does not fit ends the stream with `invalid-value`. */
+  tail(options: TypedTailOptions = {}): ItemStream<RecordOf<Topic>> {
+    return tailOf(this.client, this.topic, options);
+  }
+
+  /** Consumes puts and deletions like the client's `consume`. A record that does not fit fails without retries. */
+  consume(
+    options: TypedConsumeOptions,
+    handler: (record: RecordOf<Topic>, context: ConsumedRecord) => unknown,
+  ): Promise<void> {
+    return consumeOf(this.client, this.topic, options, handler);
+  }
+}
+
+/** A declared topic of events. Writes are validated and reads are parsed; both fail with `invalid-value`, which names key and field. */
+export class TypedEvents<Topic extends EventTopic> {
+  readonly name: string;
+
+  constructor(
+    private readonly client: TopicClient,
+    private readonly topic: Topic,
+  ) {
+    this.name = topic.name;
+  }
+
+  /** Appends events like the client's `append`. If one of them is invalid, none is sent. */
+  async append(
+    events: EventOf<Topic> | readonly EventOf<Topic>[],
+    options?: AppendOptions,
+  ): Promise<readonly AppendedRange[]> {
+    const records = [events].flat().map((event) => encodeRecord(this.topic, event as object));
+    return await this.client.append(this.name, records, options);
+  }
+
+  /** Appends events of one partition atomically, if all conditions hold. Errors: as the client's `transaction` */
+  async transaction(transaction: TopicTransaction<Topic>): Promise<TransactionResult> {
+    return await this.client.transaction(this.name, encodeTransaction(this.topic, transaction));
+  }
+
+  /** Streams events like the client's `tail`. An event that does not fit ends the stream with `invalid-value`. */
+  tail<Types extends EventTypeOf<Topic> = EventTypeOf<Topic>>(
+    options: TypedTailOptions & TypeFilter<Types> = {},
+  ): ItemStream<RecordOf<Topic, Types>> {
+    return tailOf(this.client, this.topic, options) as ItemStream<never>;
+  }
+
+  /** Consumes events like the client's `consume`. An event that does not fit fails without retries. */
+  consume<Types extends EventTypeOf<Topic> = EventTypeOf<Topic>>(
+    options: TypedConsumeOptions & TypeFilter<Types>,
+    handler: (record: RecordOf<Topic, Types>, context: ConsumedRecord) => unknown,
+  ): Promise<void> {
+    return consumeOf(this.client, this.topic, options, handler);
+  }
+}
