@@ -17,4 +17,5 @@ export { topic, type DeclaredTopic, type EventTopic, type TopicOptions, type Val
 export { fold, type Fold, type FoldOptions, type StateOf } from '#views';
 export { DerivedView, Events, Groups, Table, TestViews } from '#views';
 export { avg, count, countDistinct, events, max, min, sum, table, testViews, top } from '#views';
+export { bytesOfKey, groupKey, textOfKey } from '#views';
 export type { Aggregate, DerivedViewOptions, RowOf, ViewDeclaration, WindowOptions } from '#views';

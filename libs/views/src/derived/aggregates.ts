@@ -1,6 +1,6 @@
 import { SORTABLE_NUMBER_CHARS, SortedTexts, numberOfSortable, sortableNumber } from '../projection/sorted-texts.js';
 import { SUMMAND_MAX, addExactly, roundedSum } from './exact-sum.js';
-import { isScalar, shown, textOfRow } from './rows.js';
+import { isLongWholeNumber, isScalar, shown, textOfRow } from './rows.js';
 import type { AggregateCall, AggregateKind } from './steps.js';
 
 export const TOP_ROWS_MAX = 1000;
@@ -13,7 +13,7 @@ export interface Accumulator {
   add(input: Input): void;
   /** Takes back an input that was added. */
   remove(input: Input): void;
-  /** `rows` is the size of the group, at least 1. */
+  /** `rows` is the size of the group, at least 1. It includes the rows that gave no input. */
   result(rows: number): unknown;
 }
 
@@ -21,26 +21,49 @@ export interface Accumulator {
 export interface Aggregator {
   /** Turns the result of the user's function into an input. @throws TypeError or RangeError */
   inputOf(value: unknown, row: unknown): Input;
+  /** The input for null and undefined. Without it they give none. */
+  readonly skipped?: Input;
   accumulator(call: AggregateCall): Accumulator;
-  /** Adds an input to a short list that stands for all earlier inputs, which are never taken back. */
-  condense(inputs: Input[], input: Input, call: AggregateCall): void;
+  /** Adds an input to a short list that stands for all earlier inputs, which are never taken back. Null if no short list can. */
+  readonly condense: ((inputs: Input[], input: Input, call: AggregateCall) => void) | null;
 }
 
 class Sum implements Accumulator {
   private readonly parts = [0];
-
-  constructor(private readonly isAverage: boolean) {}
+  private summands = 0;
 
   add(input: Input): void {
     addExactly(this.parts, input as number);
+    this.summands++;
   }
 
   remove(input: Input): void {
     addExactly(this.parts, -(input as number));
+    this.summands--;
   }
 
-  result(rows: number): number {
-    return roundedSum(this.parts) / (this.isAverage ? rows : 1);
+  result(_rows: number): number | null {
+    return this.summands === 0 ? null : roundedSum(this.parts);
+  }
+}
+
+/** An input that is a text is a number of skipped rows, which must not divide the sum. */
+class Average extends Sum {
+  private skipped = 0;
+
+  override add(input: Input): void {
+    if (typeof input === 'string') this.skipped += Number(input);
+    else super.add(input);
+  }
+
+  override remove(input: Input): void {
+    if (typeof input === 'string') this.skipped -= Number(input);
+    else super.remove(input);
+  }
+
+  override result(rows: number): number | null {
+    const sum = super.result(rows);
+    return sum === null ? null : sum / (rows - this.skipped);
   }
 }
 
@@ -59,15 +82,16 @@ class Distinct implements Accumulator {
   }
 
   result(): unknown {
-    return this.counts.size;
+    // Partial aggregates of the first rule have null among their inputs.
+    return this.counts.size - Number(this.counts.has('null'));
   }
 }
 
 /** Keeps all inputs in order, since the best one may be taken back. */
 class Ranked extends Distinct {
-  private readonly sorted = new SortedTexts();
+  protected readonly sorted = new SortedTexts();
 
-  constructor(private readonly call: AggregateCall) {
+  constructor(protected readonly call: AggregateCall) {
     super();
   }
 
@@ -82,8 +106,7 @@ class Ranked extends Distinct {
   }
 
   override result(): unknown {
-    const { kind, limit = 0 } = this.call;
-    if (kind !== 'top') return valueOfSortable(kind === 'min' ? this.sorted.first! : this.sorted.last!);
+    const { limit = 0 } = this.call;
     const rows: unknown[] = [];
     this.sorted.walk('', (input) => {
       for (let left = this.counts.get(input)!; left > 0 && rows.length < limit; left--)
@@ -105,20 +128,52 @@ const TEXT_MARK = 't';
 const valueOfSortable = (input: string): number | string =>
   input.startsWith(TEXT_MARK) ? input.slice(TEXT_MARK.length) : numberOfSortable(input);
 
-const summing = (kind: 'sum' | 'avg'): Aggregator => ({
-  inputOf: (value) => {
-    if (Math.abs(finite(value, kind)) > SUMMAND_MAX) throw new RangeError(`${kind} takes numbers up to ${SUMMAND_MAX}`);
-    return value as number;
-  },
-  accumulator: () => new Sum(kind === 'avg'),
-  condense: (inputs, input) => addExactly(inputs as number[], input as number),
-});
+/** The sortable forms of ±2^53, between which whole numbers are never given as texts. */
+const [SAFE_MIN, SAFE_MAX] = [sortableNumber(-(2 ** 53)), sortableNumber(2 ** 53)];
+
+/**
+ * Returns the place of an input of `min` or `max`. Of a column of 64-bit ids, some are numbers and some are texts (rows.ts). So a whole number
+ * beyond 2^53 is placed by its double, and then by the distance of its digits from that. The input itself ends such a place.
+ */
+const placeOf = (input: string): string => {
+  if (input > SAFE_MIN && input < SAFE_MAX) return input;
+  const digits = String(valueOfSortable(input));
+  const near = Number(digits);
+  if (!isLongWholeNumber(digits) || Number.isSafeInteger(near) || !Number.isFinite(near)) return input;
+  return sortableNumber(near) + sortableNumber(Number(BigInt(digits) - BigInt(near))) + input;
+};
+
+const inputAt = (place: string): string =>
+  place.startsWith(TEXT_MARK) || place.length === SORTABLE_NUMBER_CHARS
+    ? place
+    : place.slice(2 * SORTABLE_NUMBER_CHARS);
+
+class Extreme extends Ranked {
+  override add(input: Input): void {
+    super.add(placeOf(input as string));
+  }
+
+  override remove(input: Input): void {
+    super.remove(placeOf(input as string));
+  }
+
+  override result(): unknown {
+    const place = this.call.kind === 'min' ? this.sorted.first : this.sorted.last;
+    return place === undefined ? null : valueOfSortable(inputAt(place));
+  }
+}
+
+const summand = (value: unknown, call: string): number => {
+  if (Math.abs(finite(value, call)) > SUMMAND_MAX) throw new RangeError(`${call} takes numbers up to ${SUMMAND_MAX}`);
+  return value as number;
+};
 
 const extreme = (kind: 'min' | 'max'): Aggregator => ({
   inputOf: (value) => (typeof value === 'string' ? TEXT_MARK + value : sortableNumber(finite(value, kind))),
-  accumulator: (call) => new Ranked(call),
+  accumulator: (call) => new Extreme(call),
   condense: (inputs, input) => {
-    if (inputs.length === 0 || (kind === 'min' ? input < inputs[0] : input > inputs[0])) inputs[0] = input;
+    const [place, best] = [placeOf(input as string), placeOf((inputs[0] ??= input) as string)];
+    if (kind === 'min' ? place < best : place > best) inputs[0] = input;
   },
 });
 
@@ -126,8 +181,23 @@ const COUNT: Accumulator = { add: () => undefined, remove: () => undefined, resu
 
 export const AGGREGATORS: Readonly<Record<AggregateKind, Aggregator>> = {
   count: { inputOf: () => 0, accumulator: () => COUNT, condense: () => undefined },
-  sum: summing('sum'),
-  avg: summing('avg'),
+  sum: {
+    inputOf: (value) => summand(value, 'sum'),
+    accumulator: () => new Sum(),
+    condense: (inputs, input) => addExactly(inputs as number[], input as number),
+  },
+  avg: {
+    inputOf: (value) => summand(value, 'avg'),
+    skipped: '1',
+    accumulator: () => new Average(),
+    // The number of skipped rows, if there are any, follows the parts of the sum.
+    condense: (inputs, input) => {
+      let skipped = typeof inputs.at(-1) === 'string' ? Number(inputs.pop()) : 0;
+      if (typeof input === 'string') skipped++;
+      else addExactly(inputs as number[], input);
+      if (skipped > 0) inputs.push(String(skipped));
+    },
+  },
   min: extreme('min'),
   max: extreme('max'),
   countDistinct: {
@@ -137,9 +207,7 @@ export const AGGREGATORS: Readonly<Record<AggregateKind, Aggregator>> = {
       return JSON.stringify(value);
     },
     accumulator: () => new Distinct(),
-    condense: (inputs, input) => {
-      if (!inputs.includes(input)) inputs.push(input);
-    },
+    condense: null,
   },
   top: {
     inputOf: (value, row) => sortableNumber(-finite(value, 'top')) + textOfRow(row),

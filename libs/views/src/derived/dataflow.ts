@@ -1,5 +1,6 @@
 import { asLogTime, asOffset, assert, partitionOf } from '#kernel';
 import { checkedKey, type ProjectionDefinition } from '../projection/definition.js';
+import { bytesOfKey } from '../projection/key-text.js';
 import { resultDefinitionOf } from './chain-checks.js';
 import { DeadRows, type StepFailures } from './dead-rows.js';
 import { DerivedMap, type Ownership } from './derived-map.js';
@@ -120,7 +121,7 @@ export class Dataflow {
   }
 
   private readonly owns = (key: string): boolean =>
-    this.layout.owned.includes(partitionOf(Buffer.from(key), this.layout.partitions));
+    this.layout.owned.includes(partitionOf(bytesOfKey(key), this.layout.partitions));
 
   /** Returns the step's operator. A step that is read twice has one operator. */
   private build(given: ChainStep, place: Scope): Operator {
@@ -182,9 +183,9 @@ export class Dataflow {
 
   private groupBy(step: AggregateStep, scope: Scope): Operator {
     const whole = { ...scope, isOwnedOnly: false };
+    const { partitions, owned } = this.layout;
     const partials = eventsOf(step) && this.read(this.plan.sourceOf(step, scope.view), whole);
     if (partials !== null) {
-      const { partitions, owned } = this.layout;
       const isSelective = scope.isOwnedOnly && partials.sinks.length === 0;
       const window = step.window === undefined ? null : shapeOf(step.window);
       partials.selection = isSelective ? { partitions, owned, window } : null;
@@ -192,7 +193,7 @@ export class Dataflow {
     const rows = partials ?? this.build(step.input, whole);
     const failures = this.failuresOf('aggregate', scope);
     const owns = scope.isOwnedOnly ? this.owns : null;
-    const grouping = new GroupBy({ grouping: new Grouping(step), failures, partials, owns });
+    const grouping = new GroupBy({ grouping: new Grouping(step), failures, partials, owns, partitions });
     this.groupings.push(grouping);
     return this.below(rows, grouping);
   }
@@ -203,6 +204,6 @@ const storedRowOf =
   (definition: ProjectionDefinition) =>
   (row: unknown, key: string): unknown => {
     const stored: unknown = JSON.parse(textOfRow(row));
-    definition.indexedBy(checkedKey(Buffer.from(key)), stored);
+    definition.indexedBy(checkedKey(bytesOfKey(key)), stored);
     return stored;
   };

@@ -1,6 +1,7 @@
 import { JSON_TYPE, asLogTime, asOffset, type Offset } from '#kernel';
 import type { ParkedEvent } from '#wire';
 import { messageOf } from '../projection/definition.js';
+import { bytesOfKey } from '../projection/key-text.js';
 import { SortedTexts, sortableNumber } from '../projection/sorted-texts.js';
 import { hashOfEntry, textBytes } from './rows.js';
 
@@ -79,7 +80,7 @@ export class DeadRows {
         offset,
         logTime: asLogTime(0),
         type: step,
-        key: Buffer.from(key),
+        key: bytesOfKey(key),
         value: value === null ? null : Buffer.from(value),
         contentType: isJson ? JSON_TYPE : null,
         error,
@@ -112,7 +113,7 @@ export class StepFailures {
   add(key: string, thrown: unknown, { row, text }: { readonly row?: unknown; readonly text?: string }): void {
     this.clear(key);
     const { number, step, halts } = this.of;
-    const offset = asOffset(hashOfEntry(Buffer.from(key), Buffer.from(String(number))));
+    const offset = asOffset(hashOfEntry(bytesOfKey(key), Buffer.from(String(number))));
     const id = `${sortableNumber(offset)}${number} ${key}`;
     const whole = text ?? jsonOf(row);
     const value = whole !== undefined && whole.length <= VALUE_CHARS_MAX ? whole : null;

@@ -1,6 +1,7 @@
 import { NO_OFFSET, asLogTime, asOffset, partitionOf } from '#kernel';
 import { MapView } from '../map/map-view.js';
 import { checkedKey, type ProjectionDefinition, type Step } from '../projection/definition.js';
+import { bytesOfKey } from '../projection/key-text.js';
 import { Projection, projectionMapOptions } from '../projection/projection.js';
 import type { Position } from '../state/view-query.js';
 import type { StepFailures } from './dead-rows.js';
@@ -59,7 +60,7 @@ export class DerivedMap extends Operator implements Sink {
   }
 
   put(text: string, row: unknown): void {
-    const key = Buffer.from(text);
+    const key = bytesOfKey(text);
     const partition = this.partitionOf(key);
     if (partition === undefined) return;
     const write = this.writeOf(text, key, row);

@@ -1,7 +1,15 @@
 import type { Accumulator, Input } from './aggregates.js';
 import type { StepFailures } from './dead-rows.js';
 import { Expiries } from './expiries.js';
-import { areSameFields, fieldsKeyOf, groupKeyOf, lowerFields, type Contribution, type Grouping } from './grouping.js';
+import {
+  NO_INPUTS,
+  areSameFields,
+  fieldsKeyOf,
+  groupKeyOf,
+  keysOfNamesakes,
+  type Contribution,
+  type Grouping,
+} from './grouping.js';
 import { Operator, type Sink, type Work } from './operator.js';
 import { MAP_ENTRY_BYTES, textBytes } from './rows.js';
 import type { GroupFields } from './table.js';
@@ -14,14 +22,15 @@ const GROUP_BYTES = 400;
 const ACCUMULATOR_BYTES = 90;
 const RANKED_BYTES = 380;
 
+/** The rows whose fields and window make one key. */
 interface Group {
   readonly key: string;
   /** The start of the window; null without windows. */
   readonly start: number | null;
-  readonly accumulators: readonly Accumulator[];
-  /** There are several if different fields have the same texts. */
+  /** There are several if different fields have the same texts. Each is a row of its own. */
   variants: readonly Variant[];
-  rows: number;
+  /** The number of rows that were last passed on. */
+  emitted: number;
   isExpired: boolean;
 }
 
@@ -29,7 +38,9 @@ interface Group {
 interface Variant {
   readonly group: Group;
   readonly fields: GroupFields;
+  readonly accumulators: readonly Accumulator[];
   members: number;
+  rows: number;
 }
 
 export interface GroupByOptions {
@@ -39,6 +50,8 @@ export interface GroupByOptions {
   readonly partials: { readonly time: number } | null;
   /** Selects the groups that this host keeps; null: all. */
   readonly owns: ((key: string) => boolean) | null;
+  /** The number of the view's partitions. */
+  readonly partitions: number;
 }
 
 /**
@@ -56,17 +69,14 @@ export class GroupBy extends Operator implements Sink {
   private readonly variantsColumn: (Variant | Variant[] | null)[] = [];
   private readonly rowsColumn: number[] = [];
   private readonly inputColumns: (Input | readonly Input[])[][];
-  private readonly groupBytes: number;
+  private readonly variantBytes: number;
 
   constructor(private readonly options: GroupByOptions) {
     super();
     const { calls } = options.grouping;
     this.inputColumns = calls.map(() => []);
     const isSmall = ({ kind }: (typeof calls)[number]): boolean => ['count', 'sum', 'avg'].includes(kind);
-    this.groupBytes = calls.reduce(
-      (sum, call) => sum + (isSmall(call) ? ACCUMULATOR_BYTES : RANKED_BYTES),
-      GROUP_BYTES,
-    );
+    this.variantBytes = calls.reduce((sum, call) => sum + (isSmall(call) ? ACCUMULATOR_BYTES : RANKED_BYTES), 0);
   }
 
   override get rows(): number {
@@ -126,7 +136,7 @@ export class GroupBy extends Operator implements Sink {
   private add(slot: number, variants: Variant | Variant[], { rows, inputs }: Contribution): void {
     this.variantsColumn[slot] = variants;
     this.rowsColumn[slot] = rows;
-    for (let i = 0; i < inputs.length; i++) this.inputColumns[i][slot] = inputs[i];
+    for (let i = 0; i < inputs.length; i++) this.inputColumns[i][slot] = unwrapped(inputs[i]);
     this.count(slot, 1);
   }
 
@@ -139,16 +149,16 @@ export class GroupBy extends Operator implements Sink {
   }
 
   private countIn(variant: Variant, slot: number, sign: 1 | -1): void {
-    const { group } = variant;
+    const { group, accumulators } = variant;
     variant.members += sign;
-    group.rows += sign * this.rowsColumn[slot];
+    variant.rows += sign * this.rowsColumn[slot];
     this.changed.add(group);
-    for (let i = 0; i < group.accumulators.length; i++) {
+    for (let i = 0; i < accumulators.length; i++) {
       const inputs = this.inputColumns[i][slot];
-      if (typeof inputs !== 'object') this.accumulate(group.accumulators[i], inputs, sign);
-      else {
+      if (typeof inputs !== 'object') this.accumulate(accumulators[i], inputs, sign);
+      else if (inputs.length > 0) {
         this.bytes += sign * (ARRAY_BYTES + CELL_BYTES * inputs.length);
-        for (const input of inputs) this.accumulate(group.accumulators[i], input, sign);
+        for (const input of inputs) this.accumulate(accumulators[i], input, sign);
       }
     }
   }
@@ -173,17 +183,18 @@ export class GroupBy extends Operator implements Sink {
     const group = this.groups.get(key) ?? (this.options.owns?.(key) === false ? null : this.newGroup(key, start));
     if (group === null) return null;
     for (const variant of group.variants) if (areSameFields(variant.fields, fields)) return variant;
-    const variant = { group, fields, members: 0 };
+    const { calls, aggregators } = this.options.grouping;
+    const accumulators = calls.map((call, i) => aggregators[i].accumulator(call));
+    const variant = { group, fields, accumulators, members: 0, rows: 0 };
+    this.bytes += this.variantBytes;
     group.variants = group.variants.concat(variant);
     return variant;
   }
 
   private newGroup(key: string, start: number | null): Group {
-    const { calls, aggregators } = this.options.grouping;
-    const accumulators = calls.map((call, i) => aggregators[i].accumulator(call));
-    const group: Group = { key, start, accumulators, variants: [], rows: 0, isExpired: false };
+    const group: Group = { key, start, variants: [], emitted: 0, isExpired: false };
     this.groups.set(key, group);
-    this.bytes += this.groupBytes + 2 * textBytes(key);
+    this.bytes += GROUP_BYTES + 2 * textBytes(key);
     if (this.expiryOf(group) < Infinity) this.expiries.add(key, this.expiryOf(group));
     return group;
   }
@@ -202,27 +213,49 @@ export class GroupBy extends Operator implements Sink {
       yield;
     }
     for (const group of this.changed) {
-      if (group.rows === 0) this.removeGroup(group);
-      this.emit(group.key, group.rows === 0 || group.isExpired ? undefined : this.rowOf(group));
+      this.dropEmptyVariants(group);
+      this.emitRows(group);
       yield;
     }
     this.changed.clear();
   }
 
+  private dropEmptyVariants(group: Group): void {
+    const { variants } = group;
+    if (variants.length === 1 && variants[0].members > 0) return;
+    group.variants = variants.filter(({ members }) => members > 0).sort(byFields);
+    this.bytes -= (variants.length - group.variants.length) * this.variantBytes;
+    if (group.variants.length === 0) this.removeGroup(group);
+  }
+
+  private emitRows(group: Group): void {
+    const shown = group.isExpired ? [] : group.variants;
+    const count = Math.max(shown.length, group.emitted);
+    group.emitted = shown.length;
+    if (count <= 1) return this.emit(group.key, shown[0] && this.rowOf(shown[0]));
+    for (const [i, key] of keysOfNamesakes(group.key, count, this.options.partitions).entries())
+      this.emit(key, shown[i] && this.rowOf(shown[i]));
+  }
+
   private removeGroup(group: Group): void {
     this.groups.delete(group.key);
-    this.bytes -= this.groupBytes + 2 * textBytes(group.key);
+    this.bytes -= GROUP_BYTES + 2 * textBytes(group.key);
     if (!group.isExpired && this.expiryOf(group) < Infinity) this.expiries.remove(group.key, this.expiryOf(group));
   }
 
-  private rowOf(group: Group): unknown {
+  private rowOf({ group, fields, accumulators, rows }: Variant): unknown {
     const { names } = this.options.grouping;
-    if (group.variants.length > 1) group.variants = group.variants.filter(({ members }) => members > 0);
-    let [{ fields }] = group.variants;
-    for (let i = 1; i < group.variants.length; i++) fields = lowerFields(fields, group.variants[i].fields);
     const row: Record<string, unknown> = Object.assign({}, fields);
     if (group.start !== null) row['windowStart'] = startText(group.start);
-    for (let i = 0; i < names.length; i++) row[names[i]] = group.accumulators[i].result(group.rows);
+    for (let i = 0; i < names.length; i++) row[names[i]] = accumulators[i].result(rows);
     return row;
   }
 }
+
+/** An order that does not depend on that of arrival. Numbers, booleans and null come before texts. */
+const byFields = (one: Variant, other: Variant): number =>
+  JSON.stringify(one.fields) > JSON.stringify(other.fields) ? -1 : 1;
+
+/** Most lists of a partial aggregate have one input or none, and need no array of their own. */
+const unwrapped = (inputs: Input | readonly Input[]): Input | readonly Input[] =>
+  typeof inputs !== 'object' || inputs.length > 1 ? inputs : (inputs[0] ?? NO_INPUTS);

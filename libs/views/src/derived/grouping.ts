@@ -1,4 +1,5 @@
-import { KEY_BYTES_MAX } from '#kernel';
+import { KEY_BYTES_MAX, partitionOf } from '#kernel';
+import { bytesOfKey, textOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import { AGGREGATORS, type Aggregator, type Input } from './aggregates.js';
 import { isScalar, shown } from './rows.js';
@@ -17,10 +18,22 @@ export interface Contribution {
   readonly inputs: readonly (Input | readonly Input[])[];
 }
 
+/** The contribution of one row or event. An aggregate that skips it has an empty list. */
+export interface RowContribution extends Contribution {
+  readonly inputs: readonly (Input | readonly never[])[];
+}
+
+export const NO_INPUTS: readonly never[] = [];
 const NO_FIELDS: GroupFields = {};
 /** The rest of a key is left for the start of a window. */
 const FIELDS_BYTES_MAX = KEY_BYTES_MAX - 32;
 const LONE_SURROGATE = /\p{Surrogate}/u;
+/** The other lone surrogates stand for bytes (key-text.ts). */
+const NEITHER_TEXT_NOR_BYTE = /[\ud800-\udc7f\udd00-\udfff]/u;
+/** No entry has an empty key. */
+const EMPTY_TEXT_KEY = '""';
+const FURTHER_MARK = '%~';
+const FURTHER_KEY = /%~\d+$/;
 
 const escaped = (text: string): string =>
   text.includes('/') || text.includes('%') ? text.replaceAll('%', '%25').replaceAll('/', '%2F') : text;
@@ -31,14 +44,33 @@ const escaped = (text: string): string =>
  */
 export const fieldsKeyOf = (fields: GroupFields): string | null => {
   const values = Object.values(fields);
-  if (values.length <= 1) return values.length === 0 ? null : String(values[0]);
-  return values.map((value) => escaped(String(value))).join('/');
+  if (values.length === 0) return null;
+  const key = values.length === 1 ? String(values[0]) : values.map((value) => escaped(String(value))).join('/');
+  return LONE_SURROGATE.test(key) ? textOfKey(bytesOfKey(key)) : key;
 };
 
 /** Returns the key of a group, from the result of `fieldsKeyOf` and the start of its window. */
 export const groupKeyOf = (fieldsKey: string | null, start: number | null): string => {
-  if (start === null) return fieldsKey ?? 'all';
+  if (start === null) return fieldsKey === '' ? EMPTY_TEXT_KEY : (fieldsKey ?? 'all');
   return fieldsKey === null ? startText(start) : `${fieldsKey}/${startText(start)}`;
+};
+
+/** Returns the key of the group with these fields, in the order of `groupBy`, and with this `windowStart` if it has a window. */
+export const groupKey = (fields: GroupFields, windowStart?: string | number): string =>
+  groupKeyOf(fieldsKeyOf(checkedScalars(fields)), windowStart === undefined ? null : new Date(windowStart).getTime());
+
+/**
+ * Different fields can make one key, as 1 and '1' do. Returns the keys of `count` such groups: the key itself, and then the key followed by
+ * `%~` and a number. The numbers are the lowest that give the key's partition, so that one host has all these groups.
+ */
+export const keysOfNamesakes = (key: string, count: number, partitions: number): string[] => {
+  const keys = [key];
+  const partition = partitionOf(bytesOfKey(key), partitions);
+  for (let number = 2; keys.length < count; number++) {
+    const further = key + FURTHER_MARK + number;
+    if (partitionOf(bytesOfKey(further), partitions) === partition) keys.push(further);
+  }
+  return keys;
 };
 
 export const areSameFields = (one: GroupFields, other: GroupFields): boolean => {
@@ -46,9 +78,18 @@ export const areSameFields = (one: GroupFields, other: GroupFields): boolean => 
   return true;
 };
 
-/** Different fields can make one key, as 1 and '1' do. The group shows those with the lowest JSON text, whatever their order of arrival. */
-export const lowerFields = (one: GroupFields, other: GroupFields): GroupFields =>
-  areSameFields(one, other) || JSON.stringify(one) < JSON.stringify(other) ? one : other;
+const checkedScalars = (given: unknown): GroupFields => {
+  if (typeof given !== 'object' || given === null || Array.isArray(given))
+    throw new TypeError(`groupBy returns an object of fields, not ${shown(given)}`);
+  const fields = given as GroupFields;
+  for (const name in fields) {
+    if (!isScalar(fields[name]))
+      throw new TypeError(`${name} is ${shown(fields[name])}; groups are by texts, numbers, booleans and null`);
+    if (typeof fields[name] === 'string' && NEITHER_TEXT_NOR_BYTE.test(fields[name]))
+      throw new RangeError('the key of the group is not valid Unicode');
+  }
+  return fields;
+};
 
 /** Calls the user's functions of an aggregate step, and checks their results. */
 export class Grouping {
@@ -65,28 +106,24 @@ export class Grouping {
   }
 
   /** `context` is the row's key, or its event. @throws the error of a user's function, TypeError or RangeError */
-  contributionOf(row: unknown, context: string | ViewEvent): Contribution & { readonly inputs: readonly Input[] } {
-    const { step, window, calls, aggregators } = this;
-    const fields = step.fields === undefined ? NO_FIELDS : this.checkedFields(step.fields(row, context));
+  contributionOf(row: unknown, context: string | ViewEvent): RowContribution {
+    const { step, window, calls } = this;
+    const fields = step.fields === undefined ? NO_FIELDS : checkedScalars(step.fields(row, context));
+    const key = fieldsKeyOf(fields) ?? 'all';
+    if (key.length > FIELDS_BYTES_MAX / 3 && bytesOfKey(key).length > FIELDS_BYTES_MAX)
+      throw new RangeError(`the key of the group has more than ${FIELDS_BYTES_MAX} bytes`);
+    this.checkKey(key, fields);
     const pane = window && paneOf(window.at ? window.at(row, context) : (context as ViewEvent).timestamp, window);
-    const inputs = calls.map(({ of }, i) => aggregators[i].inputOf(of(row, context), row));
+    const inputs = calls.map(({ of }, i) => this.inputOf(this.aggregators[i], of(row, context), row));
     return { fields, pane, rows: 1, inputs };
   }
 
-  private checkedFields(given: unknown): GroupFields {
-    if (typeof given !== 'object' || given === null || Array.isArray(given))
-      throw new TypeError(`groupBy returns an object of fields, not ${shown(given)}`);
-    const fields = given as GroupFields;
-    for (const name in fields) {
-      if (!isScalar(fields[name]))
-        throw new TypeError(`${name} is ${shown(fields[name])}; groups are by texts, numbers, booleans and null`);
-    }
-    const key = fieldsKeyOf(fields);
-    if (key === null) return fields;
-    if (key === '' && this.window === null) throw new RangeError('the key of the group is empty');
-    if (key.length > FIELDS_BYTES_MAX / 3 && Buffer.byteLength(key) > FIELDS_BYTES_MAX)
-      throw new RangeError(`the key of the group has more than ${FIELDS_BYTES_MAX} bytes`);
-    if (LONE_SURROGATE.test(key)) throw new RangeError('the key of the group is not valid Unicode');
-    return fields;
+  protected checkKey(key: string, _fields: GroupFields): void {
+    if (this.window === null && FURTHER_KEY.test(key))
+      throw new RangeError(`the key of the group ends in ${FURTHER_MARK} and a number, which is reserved`);
+  }
+
+  protected inputOf(aggregator: Aggregator, value: unknown, row: unknown): Input | readonly never[] {
+    return value === null || value === undefined ? (aggregator.skipped ?? NO_INPUTS) : aggregator.inputOf(value, row);
   }
 }

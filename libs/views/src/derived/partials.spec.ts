@@ -4,7 +4,7 @@ import { Projection, projectionMapOptions } from '../projection/projection.js';
 import { BatchSource } from '../testing/index.js';
 import { PlannedViews, viewDefinitionOf } from './plan.js';
 import { events } from './sources.js';
-import { count, max, sum } from './table.js';
+import { count, countDistinct, max, sum } from './table.js';
 
 const view = events<{ group: number | string; amount: number; text: string }>('events')
   .groupBy(({ group }) => ({ group }))
@@ -25,5 +25,31 @@ test('partial aggregates do not depend on where a host pauses, also around an ev
     return projection;
   });
   expect([atOnce.map.digest, atOnce.parkedCount]).toEqual([oneByOne.map.digest, 3]);
-  expect(JSON.parse(atOnce.get(Buffer.from('g0'), atOnce.logTime)!.value.toString())).toMatchObject({ rows: 6 });
+  const partialOf = (key: string): unknown =>
+    JSON.parse(atOnce.get(Buffer.from(key), atOnce.logTime)!.value.toString());
+  expect(['pn\n0', 'pt\n0'].map(partialOf)).toMatchObject([{ rows: 4 }, { rows: 2 }]);
+});
+
+test('countDistinct keeps one small entry for each value, however many and however long they are', () => {
+  const visitors = events<string>('events')
+    .aggregate({ users: countDistinct((user) => user) })
+    .view({ name: 'v', version: 1 });
+  const [definition] = new PlannedViews([viewDefinitionOf(visitors)]).hidden;
+  const projection = new Projection(definition, new MapView(projectionMapOptions(definition)), 0);
+  const source = new BatchSource();
+  const users = Array.from({ length: 3000 }, (_, n) => ({
+    key: null,
+    value: Buffer.from(`"${String(n).padStart(500)}"`),
+  }));
+  for (const records of [users, users.slice(0, 10)]) projection.applyBatches(source.records(records));
+  const all = {
+    prefix: Buffer.alloc(0),
+    after: null,
+    limit: 1e4,
+    bytesMax: 1e9,
+    values: true,
+    time: projection.logTime,
+  };
+  const sizes = projection.scan(all).entries.map(({ key, value }) => key.length + value.length);
+  expect([sizes.length, projection.parkedCount, Math.max(...sizes) < 700]).toEqual([3001, 0, true]);
 });

@@ -1,25 +1,38 @@
-import { murmur2, partitionOf } from '#kernel';
+import { createHash } from 'node:crypto';
+import { CONTENT_TYPE_HEADER, murmur2, partitionOf } from '#kernel';
 import type { FeedSelection } from '#wire';
 import type { DeferredStates } from '../projection/deferred-states.js';
 import { ProjectionDefinition, emptyView, encodeState, messageOf, type Step } from '../projection/definition.js';
+import { bytesOfKey, textOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
+import { parseJson } from '../types/json/json-text.js';
 import type { Input } from './aggregates.js';
-import { Grouping, areSameFields, fieldsKeyOf, groupKeyOf, lowerFields, type Contribution } from './grouping.js';
+import { Grouping, NO_INPUTS, fieldsKeyOf, groupKeyOf, type Contribution, type RowContribution } from './grouping.js';
 import { returned } from './operator.js';
+import { FIRST_GROUP_MARK, FirstGrouping } from './partials-v1.js';
+import { unrounded } from './rows.js';
 import { eventsOf, type AggregateStep, type ChainStep, type RowStep, type ViewStep } from './steps.js';
+import type { GroupFields } from './table.js';
 import { expiryOf, windowsOf } from './windows.js';
 
 /**
  * The first stage of an aggregate over events: a hidden projection that keeps partial aggregates in each partition of the topic.
  *
  *     name   "__tideline." · the view's name · "." · its version · "." · the number of the aggregate in its chain
- *     key    "g" · the key that the group has in the window that starts with the pane
+ *     key    "p" · a letter for the type of each field · "\n" · the key that the group has in the window that starts with the pane
  *     value  a Contribution (grouping.ts) as JSON, whose short lists of inputs stand for all its events (aggregates.ts)
+ *
+ *     key    "d" · the letters · the number of a `countDistinct` · ":" · an input, or "#" and the SHA-256 of a long one · "\n" · the group's key
+ *     value  a Contribution of no rows, with that input alone
  *
  *     key    "late"
  *     value  the number of events that came after their last window had expired
  */
-const GROUP_MARK = 'g';
+const GROUP_MARK = 'p';
+const DISTINCT_MARK = 'd';
+/** Neither letters nor JSON have it. */
+const HEAD_END = '\n';
+const KEY_INPUT_CHARS_MAX = 64;
 export const LATE_KEY = 'late';
 const LATE_KEY_BYTES = Buffer.from(LATE_KEY);
 const NOTHING: Step = { effect: 'none' };
@@ -28,6 +41,7 @@ const SMALL_STATE_CHARS = 64 * 1024;
 const SMALL_INPUT_CHARS = 256;
 
 interface PartialAggregate extends Contribution {
+  rows: number;
   readonly inputs: Input[][];
 }
 
@@ -40,9 +54,34 @@ const shapeIdOf = ({ calls, window }: Grouping, type: string | undefined): strin
   return (murmur2(Buffer.from(JSON.stringify(shape))) >>> 0).toString(16);
 };
 
+const TYPE_LETTERS: Readonly<Record<string, string>> = { string: 't', number: 'n', boolean: 'b', object: 'z' };
+
+/** Tells apart the fields that make one key. */
+const lettersOf = (fields: GroupFields): string => {
+  let letters = '';
+  for (const name in fields) letters += fields[name] === '' ? 'e' : TYPE_LETTERS[typeof fields[name]];
+  return letters;
+};
+
+/** Returns the event with the key and the value that `table` has for its record. A value that is not JSON stays bytes. */
+const asInTable = (event: ViewEvent): ViewEvent => {
+  const { bytes, keyBytes, headers } = event;
+  let { key, value } = event;
+  if (key?.includes('\ufffd') === true) key = textOfKey(keyBytes!);
+  if (value === bytes && !Object.keys(headers).some((name) => name.toLowerCase() === CONTENT_TYPE_HEADER)) {
+    const json = parseJson(bytes!);
+    if ('value' in json) ({ value } = json);
+  }
+  if (value !== bytes) value = unrounded(value, bytes!.toString());
+  return key === event.key && value === event.value ? event : { ...event, key, value };
+};
+
+type Read = (key: Buffer) => string | null;
+
 export class PartialAggregates extends ProjectionDefinition {
   override readonly name: string;
   private readonly grouping: Grouping;
+  private readonly firstGrouping: FirstGrouping;
   private readonly rowSteps: readonly RowStep[];
   private readonly collectsInputs: boolean;
 
@@ -54,64 +93,93 @@ export class PartialAggregates extends ProjectionDefinition {
     this.name = `__tideline.${name}.${version}.${of.number}`;
     this.grouping = grouping;
     this.rowSteps = rowStepsOf(step.input);
-    this.collectsInputs = grouping.calls.some(({ kind }) => kind === 'top' || kind === 'countDistinct');
+    this.firstGrouping = new FirstGrouping(step);
+    this.collectsInputs = grouping.calls.some(({ kind }) => kind === 'top');
   }
 
-  override step(event: ViewEvent, read: (key: Buffer) => string | null, deferred?: DeferredStates): Step {
+  /** An event may change several entries, so they are all given to `deferred`. */
+  override step(event: ViewEvent, read: Read, deferred: DeferredStates): Step {
     if (event.bytes === null) return NOTHING;
+    return this.stepBy(this.grouping, asInTable(event), read, (contribution, ttlMs) =>
+      this.add(contribution, ttlMs, read, deferred),
+    );
+  }
+
+  override readonly firstStep = (event: ViewEvent, read: Read): Step => {
+    const { firstGrouping } = this;
+    if (event.bytes === null) return NOTHING;
+    return this.stepBy(firstGrouping, event, read, (contribution, ttlMs) =>
+      firstGrouping.stepOf(contribution, ttlMs, read),
+    );
+  };
+
+  private stepBy(
+    grouping: Grouping,
+    event: ViewEvent,
+    read: Read,
+    add: (contribution: RowContribution, ttlMs: number | null) => Step,
+  ): Step {
     try {
       let { value } = event;
       for (const { kind, apply } of this.rowSteps) {
         if (kind === 'map') value = returned(apply(value, event), kind);
         else if (!apply(value, event)) return NOTHING;
       }
-      return this.add(value, event, read, deferred);
+      const contribution = grouping.contributionOf(value, event);
+      const { pane } = contribution;
+      const ttlMs = pane === null ? Infinity : expiryOf(pane, grouping.window!) - event.logTime;
+      if (ttlMs > 0) return add(contribution, ttlMs === Infinity ? null : ttlMs);
+      const late = encodeState(Number(read(LATE_KEY_BYTES)) + 1);
+      return { effect: 'put', key: LATE_KEY_BYTES, value: late, ttlMs: null, indexed: [] };
     } catch (thrown) {
       return { effect: 'error', message: messageOf(thrown) };
     }
   }
 
-  private add(value: unknown, event: ViewEvent, read: (key: Buffer) => string | null, deferred?: DeferredStates): Step {
-    const { grouping } = this;
-    const { fields, pane, inputs } = grouping.contributionOf(value, event);
-    const ttlMs = pane === null ? Infinity : expiryOf(pane, grouping.window!) - event.logTime;
-    if (ttlMs <= 0) return putOf(LATE_KEY_BYTES, Number(read(LATE_KEY_BYTES)) + 1, Infinity);
-    const key = GROUP_MARK + groupKeyOf(fieldsKeyOf(fields), pane);
-    const known = deferred?.byKey.get(key)?.state as PartialAggregate | undefined;
+  private add(
+    { fields, pane, inputs }: RowContribution,
+    ttlMs: number | null,
+    read: Read,
+    deferred: DeferredStates,
+  ): Step {
+    const { aggregators, calls } = this.grouping;
+    const [letters, tail] = [lettersOf(fields), HEAD_END + groupKeyOf(fieldsKeyOf(fields), pane)];
+    const key = GROUP_MARK + letters + tail;
+    const known = deferred.byKey.get(key)?.state as PartialAggregate | undefined;
     const isSmall =
       !this.collectsInputs && inputs.every((input) => typeof input === 'number' || input.length < SMALL_INPUT_CHARS);
     // An event that may fail works on a copy.
-    const text = known === undefined ? read(Buffer.from(key)) : isSmall ? null : JSON.stringify(known);
-    const before: PartialAggregate =
+    const text = known === undefined ? read(bytesOfKey(key)) : isSmall ? null : JSON.stringify(known);
+    const partial: PartialAggregate =
       text === null
         ? (known ?? { fields: { ...fields }, pane, rows: 0, inputs: inputs.map(() => []) })
         : (JSON.parse(text) as PartialAggregate);
-    for (let i = 0; i < inputs.length; i++)
-      grouping.aggregators[i].condense(before.inputs[i], inputs[i], grouping.calls[i]);
-    const shown = areSameFields(before.fields, fields) ? before.fields : lowerFields(before.fields, { ...fields });
-    const after = { fields: shown, pane, rows: before.rows + 1, inputs: before.inputs };
-    if (deferred !== undefined && isSmall && (text?.length ?? 0) < SMALL_STATE_CHARS) {
-      deferred.set(key, after, ttlMs === Infinity ? null : ttlMs);
-      return NOTHING;
+    const changed: [string, Contribution][] = [[key, partial]];
+    partial.rows++;
+    for (let i = 0; i < inputs.length; i++) {
+      const [input, { condense }] = [inputs[i], aggregators[i]];
+      if (typeof input === 'object') continue;
+      if (condense !== null) condense(partial.inputs[i], input, calls[i]);
+      else {
+        const own = `${DISTINCT_MARK}${letters}${i}:${shortened(input as string)}${tail}`;
+        if (deferred.byKey.has(own) || read(bytesOfKey(own)) !== null) continue;
+        const alone = inputs.map((_, at) => (at === i ? input : NO_INPUTS));
+        changed.push([own, { fields: partial.fields, pane, rows: 0, inputs: alone }]);
+      }
     }
-    const put = putOf(Buffer.from(key), after, ttlMs);
-    deferred?.byKey.delete(key);
-    return put;
+    if (!isSmall || (text?.length ?? 0) >= SMALL_STATE_CHARS) for (const [, state] of changed) encodeState(state);
+    for (const [each, state] of changed) deferred.set(each, state, ttlMs);
+    return NOTHING;
   }
 }
 
-const putOf = (key: Buffer, state: unknown, ttlMs: number): Step => ({
-  effect: 'put',
-  key,
-  value: encodeState(state),
-  ttlMs: ttlMs === Infinity ? null : ttlMs,
-  indexed: [],
-});
+const shortened = (input: string): string =>
+  input.length <= KEY_INPUT_CHARS_MAX ? input : `#${createHash('sha256').update(input).digest('base64')}`;
 
 /** Whether the entry of a hidden projection contributes to a group in the selected partitions. `key` has one character per byte. */
 export const isSelected = (key: string, { partitions, owned, window }: FeedSelection): boolean => {
-  if (!key.startsWith(GROUP_MARK)) return true;
-  const groupKey = key.slice(GROUP_MARK.length);
+  if (key === LATE_KEY) return true;
+  const groupKey = key.slice(key.startsWith(FIRST_GROUP_MARK) ? FIRST_GROUP_MARK.length : key.indexOf(HEAD_END) + 1);
   const owns = (text: string): boolean => owned.includes(partitionOf(Buffer.from(text, 'latin1'), partitions));
   if (window === null) return owns(groupKey);
   const slash = groupKey.lastIndexOf('/');

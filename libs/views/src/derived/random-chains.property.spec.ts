@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { SeededRng, asLogTime, asOffset, partitionOf, randomBelow } from '#kernel';
 import type { FeedChange } from '#wire';
+import { DeferredStates } from '../projection/deferred-states.js';
 import type { ViewEvent } from '../projection/view-event.js';
 import { Dataflow } from './dataflow.js';
 import { isSelected } from './partials.js';
@@ -180,11 +181,15 @@ const play = (seed: number): number => {
       appended.push(row);
       const partition = below(PARTITIONS);
       for (const hidden of planned.hidden) {
-        const step = hidden.step({ value: row, bytes: key, logTime } as ViewEvent, (state) => {
+        const read = (state: Buffer): string | null => {
           const entry = storeOf(hidden.id, partition).get(state.toString('latin1'));
           return isLive(entry) ? entry!.value : null;
-        });
-        if (step.effect === 'put') write(hidden.id, partition, step.key, step.value.toString(), step.ttlMs);
+        };
+        // Entries of both rules are merged.
+        const [event, deferred] = [{ value: row, bytes: key, logTime } as ViewEvent, new DeferredStates()];
+        const own = round <= seed % 10 ? hidden.firstStep(event, read) : hidden.step(event, read, deferred);
+        for (const [step] of [[own], ...deferred.take()])
+          if (step.effect === 'put') write(hidden.id, partition, step.key, step.value.toString(), step.ttlMs);
       }
     }
     const got: Rows = new Map();

@@ -12,16 +12,31 @@ const SHOWN_CHARS_MAX = 64;
 /** Names a value in an error message. */
 export const shown = (value: unknown): string => {
   if (typeof value === 'string') return JSON.stringify(value.slice(0, SHOWN_CHARS_MAX));
+  if (value instanceof Uint8Array) return 'bytes that are not JSON';
   if (typeof value === 'object' && value !== null) return Array.isArray(value) ? 'an array' : 'an object';
   return typeof value === 'function' ? 'a function' : String(value);
 };
+
+/** Every whole number with fewer digits is a double. */
+const LONG_NUMBER = /(?:^|[^\d."])\d{16}/;
+const TEXTS_AND_NUMBERS = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][-+.\deE]*/g;
+const LONG_WHOLE_NUMBER = /^-?[1-9]\d{15,}$/;
+
+export const isLongWholeNumber = (text: string): boolean => LONG_WHOLE_NUMBER.test(text);
+
+const withDigitsKept = (token: string): string =>
+  isLongWholeNumber(token) && String(Number(token)) !== token ? `"${token}"` : token;
+
+/** Returns `parsed`, the value of this JSON text, with a text in place of each whole number whose digits a double would change. */
+export const unrounded = (parsed: unknown, json: string): unknown =>
+  LONG_NUMBER.test(json) ? JSON.parse(json.replace(TEXTS_AND_NUMBERS, withDigitsKept)) : parsed;
 
 /** @throws TypeError or RangeError. Depth is limited because the depth at which the stack overflows differs from host to host. */
 export const parseRow = (text: string): unknown => {
   if (text.length > 2 * JSON_DEPTH_MAX && depthOfText(Buffer.from(text)) > JSON_DEPTH_MAX)
     throw new RangeError(`the row is nested deeper than ${JSON_DEPTH_MAX}`);
   try {
-    return JSON.parse(text);
+    return unrounded(JSON.parse(text), text);
   } catch {
     throw new TypeError('the row is not JSON');
   }

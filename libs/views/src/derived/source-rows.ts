@@ -1,6 +1,6 @@
-import { isUtf8 } from 'node:buffer';
 import { NO_OFFSET, partitionOf, type Offset } from '#kernel';
 import type { FeedChange, FeedChunk, FeedSelection } from '#wire';
+import { textOfKey } from '../projection/key-text.js';
 import type { StepFailures } from './dead-rows.js';
 import { Expiries } from './expiries.js';
 import { Operator, type Work } from './operator.js';
@@ -13,6 +13,9 @@ const STEP_CHANGES = 16;
 const NEVER = 0;
 const NOT_ASCII = /[\u0080-\u00ff]/;
 const CANDIDATE_BYTES = 300;
+
+/** Returns the key of a row, from the key in a feed, which has one character per byte. */
+const keyOf = (bytes: string): string => (NOT_ASCII.test(bytes) ? textOfKey(Buffer.from(bytes, 'latin1')) : bytes);
 
 export interface SourceLayout {
   readonly partitions: number;
@@ -89,16 +92,8 @@ export class SourceRows extends Operator implements FeedSource {
     return latest[1];
   }
 
-  private emitEntry(bytesOfKey: string, text: string | null): void {
-    const bytes = NOT_ASCII.test(bytesOfKey) ? Buffer.from(bytesOfKey, 'latin1') : null;
-    if (bytes !== null && !isUtf8(bytes)) {
-      // No row has this name, because a key that is decoded from UTF-8 has no lone surrogate.
-      const name = `\ud800${bytes.toString('hex')}`;
-      if (text === null) this.failures.clear(name);
-      else this.failures.add(name, new TypeError('the key is not UTF-8'), { text });
-      return;
-    }
-    const key = bytes?.toString() ?? bytesOfKey;
+  private emitEntry(bytes: string, text: string | null): void {
+    const key = keyOf(bytes);
     let row: unknown;
     this.failures.clear(key);
     try {

@@ -1,3 +1,4 @@
+import { TidelineError } from '#kernel';
 import type { ViewEvent } from '../projection/view-event.js';
 import { checkView } from './chain-checks.js';
 import type {
@@ -168,35 +169,53 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
   }
 }
 
+/** The calls that only tables have. The compiler refuses them on events, but a file of views is loaded without it. */
+const NOT_FOR_EVENTS = {
+  flatMap: 'append one event for each item, or use table() if the records have keys of their own',
+  join: 'aggregate the events by the foreign key first, and join the result',
+  leftJoin: 'aggregate the events by the foreign key first, and join the result',
+  view: 'aggregate the events first, or use table() for the latest value of each key',
+};
+for (const [call, advice] of Object.entries(NOT_FOR_EVENTS)) {
+  const refuse = (): never => {
+    throw new TidelineError('bad-option', `events have no ${call}(): ${advice}`);
+  };
+  Object.defineProperty(Events.prototype, call, { value: refuse });
+}
+
 export const count = (): Aggregate<unknown, number> => ({ kind: 'count', of: () => 0 });
 
-/** The exact sum, rounded once. It does not depend on the order of the rows. */
-export const sum = <Row, Context>(of: (row: Row, context: Context) => number): Aggregate<Row, number, Context> => ({
-  kind: 'sum',
-  of,
-});
+/** Aggregates skip these, as in SQL. */
+type Absent = null | undefined;
+/** The result of an aggregate without any input, if its function can return nothing. A function that returns `any` counts as one that cannot. */
+type NullIfAbsent<Value> = 0 extends 1 & Value ? never : Value extends Absent ? null : never;
+/** An aggregate whose function returns numbers. The first form is for functions that always do. */
+interface NumericAggregate {
+  <Row, Context>(of: (row: Row, context: Context) => number): Aggregate<Row, number, Context>;
+  <Row, Context>(of: (row: Row, context: Context) => number | Absent): Aggregate<Row, number | null, Context>;
+}
 
-export const avg = <Row, Context>(of: (row: Row, context: Context) => number): Aggregate<Row, number, Context> => ({
-  kind: 'avg',
-  of,
-});
+/** The exact sum, rounded once. It does not depend on the order of the rows. */
+export const sum = ((of: RowFunction) => ({ kind: 'sum', of })) as NumericAggregate;
+
+export const avg = ((of: RowFunction) => ({ kind: 'avg', of })) as NumericAggregate;
 
 /** The least number or text. Numbers come before texts. */
-export const min = <Row, Value extends number | string, Context>(
+export const min = <Row, Value extends number | string | Absent, Context>(
   of: (row: Row, context: Context) => Value,
-): Aggregate<Row, Value, Context> => ({ kind: 'min', of });
+): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context> => ({ kind: 'min', of });
 
-export const max = <Row, Value extends number | string, Context>(
+export const max = <Row, Value extends number | string | Absent, Context>(
   of: (row: Row, context: Context) => Value,
-): Aggregate<Row, Value, Context> => ({ kind: 'max', of });
+): Aggregate<Row, Exclude<Value, Absent> | NullIfAbsent<Value>, Context> => ({ kind: 'max', of });
 
-/** The exact number of different values. */
+/** The exact number of different values, without null and undefined. */
 export const countDistinct = <Row, Context>(
-  of: (row: Row, context: Context) => string | number | boolean | null,
+  of: (row: Row, context: Context) => string | number | boolean | Absent,
 ): Aggregate<Row, number, Context> => ({ kind: 'countDistinct', of });
 
 /** The `limit` rows with the highest scores, the highest first. Rows with equal scores are in the order of their JSON texts. */
 export const top = <Row, Context>(
   limit: number,
-  by: (row: Row, context: Context) => number,
+  by: (row: Row, context: Context) => number | Absent,
 ): Aggregate<Row, Row[], Context> => ({ kind: 'top', of: by, limit });

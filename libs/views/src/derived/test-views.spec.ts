@@ -71,7 +71,7 @@ describe('a grouping', () => {
     expect(shop.rows(revenue)['ann'].cents).toBe(0.6);
   });
 
-  test('keeps groups apart whose fields contain slashes, and shows the same fields in any order of rows', () => {
+  test('keeps groups apart whose fields contain slashes, or have the same texts, in any order of rows', () => {
     const view = table<{ a: string | number; b: string }>('t')
       .groupBy(({ a, b }) => ({ a, b }))
       .aggregate({ rows: count() })
@@ -88,7 +88,8 @@ describe('a grouping', () => {
       expect(views.rows(view)).toEqual({
         'x%2Fy/z': { ...rows[0], rows: 1 },
         'x/y%2Fz': { ...rows[1], rows: 1 },
-        '1/': { a: '1', b: '', rows: 2 },
+        '1/': { a: 1, b: '', rows: 1 },
+        '1/%~2': { a: '1', b: '', rows: 1 },
       });
     }
   });
@@ -201,7 +202,7 @@ describe('a bad row', () => {
     [{ ...order('ann', 1), cents: '7' }, 'TypeError: sum takes finite numbers, not "7"'],
     [order('ann', 1e300), 'RangeError: sum takes numbers up to 1e+290'],
     [{ status: 'paid', cents: 1 }, expect.stringContaining('customer is undefined')],
-    [order('', 1), 'RangeError: the key of the group is empty'],
+    [order('1%~2', 1), 'RangeError: the key of the group ends in %~ and a number, which is reserved'],
     [order('\ud800', 1), 'RangeError: the key of the group is not valid Unicode'],
     [order('é'.repeat(2100), 1), 'RangeError: the key of the group has more than 4064 bytes'],
   ])('is a dead letter until it is corrected, and harms no other (%#)', (bad, error) => {
@@ -230,7 +231,7 @@ describe('a bad row', () => {
   test('halts a view that asks for it, for as long as the row exists', () => {
     const strict = byCustomer.view({ ...v1, onError: 'halt' });
     const shop = testViews([strict]);
-    shop.put('orders', 'bad', { ...order('ann', 1), cents: null });
+    shop.put('orders', 'bad', { ...order('ann', 1), cents: 'none' });
     expect(() => shop.rows(strict)).toThrow('view v has halted: aggregate, row "bad": TypeError: sum takes finite');
     shop.delete('orders', 'bad');
     expect(shop.rows(strict)).toEqual({});

@@ -1,8 +1,10 @@
 import { NO_OFFSET, TidelineError, asLogTime, asOffset } from '#kernel';
 import type { FeedChange } from '#wire';
+import { DeferredStates } from '../projection/deferred-states.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { eventAt, type FoldedEvent } from '../projection/fold-view.js';
 import { nameOfTopic, type DeclaredTopic } from '../topics/topic.js';
+import { textOfKey } from '../projection/key-text.js';
 import { Dataflow } from './dataflow.js';
 import { PlannedViews, viewDefinitionOf, type ViewDeclaration } from './plan.js';
 import type { AnyDerivedView, DerivedView } from './table.js';
@@ -66,20 +68,23 @@ export class TestViews {
     const read = eventAt(folded, ++this.offset, asLogTime(this.now));
     if ('problem' in read) throw new TidelineError('bad-request', read.problem);
     const { event } = read;
-    const changes = new Map<string, FeedChange>();
-    if (event.keyBytes !== null) changes.set(topic, this.changeOf(event.keyBytes, event.bytes, event.ttlMs));
+    const changes = new Map<string, FeedChange[]>();
+    if (event.keyBytes !== null) changes.set(topic, [this.changeOf(event.keyBytes, event.bytes, event.ttlMs)]);
     for (const { definition, view, states, deadLetters } of this.projections) {
       if (definition.topic !== topic || !definition.takes(event.type)) continue;
-      const step = definition.step(event, (key) => {
+      const stateOf = (key: Buffer): string | null => {
         const state = states.get(key.toString('latin1'));
         return (state?.expiresAt ?? Infinity) > this.now ? (state?.value ?? null) : null;
-      });
-      if (step.effect === 'error') deadLetters.push({ key: event.key, error: step.message });
-      else if (step.effect !== 'none') {
-        const { key, value = null, ttlMs = null } = step as Extract<typeof step, { effect: 'put' }>;
-        const change = this.changeOf(key, value, ttlMs);
-        states.set(change.key, change);
-        changes.set(view, change);
+      };
+      const deferred = new DeferredStates();
+      for (const [step] of [[definition.step(event, stateOf, deferred)], ...deferred.take()]) {
+        if (step.effect === 'error') deadLetters.push({ key: event.key, error: step.message });
+        else if (step.effect !== 'none') {
+          const { key, value = null, ttlMs = null } = step as Extract<typeof step, { effect: 'put' }>;
+          const change = this.changeOf(key, value, ttlMs);
+          states.set(change.key, change);
+          changes.set(view, [...(changes.get(view) ?? []), change]);
+        }
       }
     }
     this.publish(changes);
@@ -101,7 +106,7 @@ export class TestViews {
     if (reason !== undefined) throw new TidelineError('view-halted', `view ${view.name} has halted: ${reason}`);
     const all = { prefix: NO_BYTES, after: null, limit: ALL, bytesMax: ALL, values: true, time: asLogTime(0) };
     const { entries } = result.partitions.get(0)!.scan(all);
-    return Object.fromEntries(entries.map(({ key, value }) => [key.toString(), JSON.parse(value.toString()) as Row]));
+    return Object.fromEntries(entries.map(({ key, value }) => [textOfKey(key), JSON.parse(value.toString()) as Row]));
   }
 
   /** Returns the events and then the rows that the view has left out. */
@@ -133,14 +138,14 @@ export class TestViews {
     };
   }
 
-  /** `changes` has the change of each source that has one. */
-  private publish(changes: ReadonlyMap<string, FeedChange>): void {
+  /** `changes` has the changes of each source that has any. */
+  private publish(changes: ReadonlyMap<string, FeedChange[]>): void {
     const offset = asOffset(this.offset);
     for (const dataflow of this.dataflows) {
       for (const input of dataflow.inputs) {
         const { view } = input.source.planned;
         const end = { view, offset, commitOffset: offset, logTime: asLogTime(this.now) };
-        Array.from(input.apply({ isFirst: false, changes: changes.has(view) ? [changes.get(view)!] : [], end }));
+        Array.from(input.apply({ isFirst: false, changes: changes.get(view) ?? [], end }));
       }
       Array.from(dataflow.publish());
     }

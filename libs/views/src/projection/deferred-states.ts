@@ -1,4 +1,6 @@
 import { NO_OFFSET, type Offset } from '#kernel';
+import { encodeState, type Step } from './definition.js';
+import { bytesOfKey } from './key-text.js';
 
 interface DeferredState {
   readonly state: unknown;
@@ -17,5 +19,12 @@ export class DeferredStates {
 
   set(key: string, state: unknown, ttlMs: number | null): void {
     this.byKey.set(key, { state, ttlMs, offset: this.offset });
+  }
+
+  /** Yields the step of each state with the offset of its last event, and then forgets them all. */
+  *take(): Generator<readonly [Step, Offset]> {
+    for (const [key, { state, ttlMs, offset }] of this.byKey)
+      yield [{ effect: 'put', key: bytesOfKey(key), value: encodeState(state), ttlMs, indexed: [] }, offset];
+    this.byKey.clear();
   }
 }

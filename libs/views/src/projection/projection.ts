@@ -17,7 +17,7 @@ import type { Entry, Position, ScanPage } from '../state/view-query.js';
 import { ViewState } from '../state/view-state.js';
 import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 import { DeferredStates } from './deferred-states.js';
-import { RESERVED_KEY_PREFIX, encodeState, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
+import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 import {
   PARKED_DIRECTORY_KEY,
   cursorAt,
@@ -192,12 +192,9 @@ export class Projection {
   }
 
   private advance(position: Position, before: Offset | null): void {
-    const { byKey } = this.deferred;
-    for (const [key, { state, ttlMs, offset }] of byKey) {
-      const step = { effect: 'put', key: Buffer.from(key), value: encodeState(state), ttlMs, indexed: [] } as const;
-      this.store(step, offset, position.logTime);
-    }
-    if (byKey.size > 0) byKey.clear();
+    const { deferred } = this;
+    if (deferred.byKey.size > 0)
+      for (const [step, offset] of deferred.take()) this.store(step, offset, position.logTime);
     this.map.advance(position, before);
   }
 

@@ -1,0 +1,25 @@
+import { isUtf8 } from 'node:buffer';
+
+/**
+ * Keys as texts, without loss. A key that is not UTF-8 has one character for each byte: bytes below 0x80 are themselves, and the others are
+ * the lone surrogates U+DC80 to U+DCFF, as in Python's PEP 383. No UTF-8 decodes to those, so different keys have different texts.
+ */
+const ESCAPE_BASE = 0xdc00;
+const HIGH_BYTES = /[\u0080-\u00ff]/g;
+const ESCAPED_BYTE = /([\udc80-\udcff])/u;
+
+/** Returns the text under which derived views know a key. */
+export const textOfKey = (key: Uint8Array): string => {
+  const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
+  if (isUtf8(bytes)) return bytes.toString();
+  return bytes.toString('latin1').replace(HIGH_BYTES, (byte) => String.fromCharCode(ESCAPE_BASE + byte.charCodeAt(0)));
+};
+
+/** Returns the bytes that a key of a derived view stands for. */
+export const bytesOfKey = (key: string): Buffer => {
+  if (!ESCAPED_BYTE.test(key)) return Buffer.from(key);
+  const parts = key.split(ESCAPED_BYTE);
+  return Buffer.concat(
+    parts.map((part, i) => (i % 2 ? Buffer.of(part.charCodeAt(0) - ESCAPE_BASE) : Buffer.from(part))),
+  );
+};
