@@ -96,6 +96,7 @@ const GAUGES = {
   tideline_view_entries: ({ entries }) => entries,
   tideline_view_bytes: ({ bytes }) => bytes,
   tideline_view_dead_letters: ({ parked }) => parked,
+  tideline_view_late_events: ({ lateEvents }) => lateEvents,
   tideline_view_archive_incomplete: ({ archiveIncomplete }) => archiveIncomplete,
 } satisfies Partial<Record<GaugeName, (stats: PartitionStats) => number | null>>;
 

@@ -74,6 +74,7 @@ export const METRICS = {
   tideline_view_entries: gauge('entries in memory', VIEW),
   tideline_view_bytes: gauge('memory used by the view, in bytes', VIEW),
   tideline_view_dead_letters: gauge('events that a projection could not apply', VIEW),
+  tideline_view_late_events: gauge('events that a derived view has dropped because their windows had expired', VIEW),
   tideline_view_expired_total: counter('entries removed after they expired', VIEW),
   tideline_view_evicted_total: counter("entries evicted to stay within the view's entry or byte limit", VIEW),
   tideline_view_defects_total: counter('commands that had no effect because the code of their data type failed', VIEW),

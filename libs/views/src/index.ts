@@ -64,6 +64,7 @@ export { SnapshotEntries, SnapshotReader } from './snapshots/snapshot-reader.js'
 export { SNAPSHOT_BLOCK_BYTES, SnapshotWriter } from './snapshots/snapshot-writer.js';
 export { snapshotVersionAt } from './snapshots/snapshot-v3.js';
 export { Dataflow, OPERATOR_ROWS_MAX, type DataflowLayout } from './derived/dataflow.js';
+export { consumedValueOf } from './map/expiry-record.js';
 export { groupKey } from './derived/grouping.js';
 export { bytesOfKey, textOfKey } from './projection/key-text.js';
 export { type Work } from './derived/operator.js';

@@ -40,6 +40,9 @@ export const derivedStatsOf = (versions: DerivedVersions): ViewStats => {
   };
 };
 
+const lateEventsOf = ({ dataflow: { plan, inputs } }: RunningView): number | null =>
+  plan.sources.some(({ partials }) => partials !== null) ? sumOf(inputs, ({ lateEvents }) => lateEvents) : null;
+
 export const derivedGaugesOf = (versions: DerivedVersions, wallMs: number): PartitionStats[] => {
   const view = versions.serving();
   return partitionsOf(view).map(({ logTime, ...figures }, i) => ({
@@ -47,6 +50,7 @@ export const derivedGaugesOf = (versions: DerivedVersions, wallMs: number): Part
     view: view!.dataflow.plan.definition.id,
     lagSeconds: figures.commitOffset > figures.offset ? Math.max(0, wallMs - logTime) / 1000 : 0,
     parked: i === 0 ? view!.dataflow.deadRows.size : 0,
+    lateEvents: i === 0 ? lateEventsOf(view!) : null,
     archiveIncomplete: null,
   }));
 };
@@ -109,7 +113,7 @@ export const derivedDescriptionOf = (
 export const derivedDigestsOf = ({ name, newest }: DerivedVersions): DerivedDigest[] => {
   if (newest === null || !newest.isSettled || newest.placement.topics.some(({ shared }) => shared)) return [];
   const { dataflow, feeds, placement } = newest;
-  const positions = feeds.map(({ target, sourceId, input }) => [target.id, target.partition, sourceId, input.offset]);
+  const positions = feeds.map(({ target, input }) => [target.id, target.partition, input.sourceId, input.offset]);
   const inputs = JSON.stringify([placement.plan.id, positions, dataflow.nextExpiries]);
   return [...dataflow.result.partitions].map(([partition, { map }]) => ({
     view: name,

@@ -34,6 +34,8 @@ export class DerivedVersions {
   partitions = 1;
   /** The id of the first source's topic. */
   private topicId = '';
+  /** The ids of the topics in which this view has found a key outside its partition. */
+  private readonly scatteredTopics = new Set<string>();
 
   constructor(
     readonly name: string,
@@ -86,7 +88,9 @@ export class DerivedVersions {
     );
     const sources = topics.map((topic, i) => ({
       partitions: topic.partitions,
-      isScattered: plan.sources[i].partials === null && topic.shared?.hasKeysInAnyPartition === true,
+      isScattered:
+        plan.sources[i].partials === null &&
+        (topic.shared?.hasKeysInAnyPartition === true || this.scatteredTopics.has(topic.id)),
     }));
     const target = known.find(({ name }) => name === plan.publishTo) ?? null;
     return { plan, topics, target, layout: { partitions, owned, sources } };
@@ -105,6 +109,17 @@ export class DerivedVersions {
     if (plan.isPartitioned && target.partitions !== partitions)
       return `${named} must have ${partitions} partitions, as the partitioned view has`;
     return '';
+  }
+
+  /** Replaces a version that has found a scattered source. Only such sources get the memory that comparing a key's entries takes. */
+  scatter(view: RunningView): void {
+    const { plan, topics, target } = view.placement;
+    for (const [i, { isLayoutOutdated }] of view.dataflow.sources.entries())
+      if (isLayoutOutdated) this.scatteredTopics.add(topics[i].id);
+    const next = new RunningView({ ...this.layOut(plan, topics), target }, this.host);
+    if (view === this.older) this.older = next;
+    else this.newest = next;
+    view.close(REPLACED);
   }
 
   /** Lets the newest version take over from the older one. */

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { NO_OFFSET, asLogTime, partitionOf, type Clock } from '#kernel';
 import { count, events, sum, table, viewDefinitionOf, type ViewDeclaration } from '#views';
-import { encodeBatch } from '#wire';
+import { encodeBatch, encodeOp } from '#wire';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { ViewHost, type ViewHostOptions } from '../view-host.js';
 
@@ -144,4 +144,50 @@ test('a view of an unknown source is rejected with its name and the cause', asyn
   const message = 'view lost is not hosted: there is no view nothing';
   await expect(get('lost')).rejects.toMatchObject({ code: 'not-ready', message });
   expect(host.hosted.derived.problems()).toMatchObject([{ code: 'view-rejected', detail: message }]);
+});
+
+test('of a key in two partitions the latest entry counts, whenever the view is built', async () => {
+  const { log, time, host, put, get, wait } = open([totalOf(1)]);
+  const putAstray = async (key: string, value: number | null): Promise<void> => {
+    const record = { key: Buffer.from(key), value: value === null ? null : Buffer.from(String(value)) };
+    await wait(5);
+    await time.until(
+      log.append(
+        { topic: 'numbers', partition: 1 - partitionOf(record.key, 2) },
+        encodeBatch([record], { createTime: 1 }),
+      ),
+    );
+    await wait(5);
+  };
+  const keys = ['a', 'b', 'c', 'd', 'e', 'f'];
+  for (const key of keys) await put(key, 1);
+  expect(await get()).toEqual({ total: 6 });
+  for (const key of keys) await putAstray(key, 10);
+  expect(await get()).toEqual({ total: 60 });
+  for (const key of keys.slice(0, 3)) await put(key, 100);
+  await putAstray('a', null);
+  expect(await get()).toEqual({ total: 330 });
+  host.changeProjections([]);
+  host.changeProjections([viewDefinitionOf(totalOf(1))]);
+  expect(await get()).toEqual({ total: 330 });
+});
+
+test('a table has a Redis hash as an object', async () => {
+  const { append, time, get } = open([table('numbers').view({ name: 'copy', version: 1 })]);
+  const op = encodeOp('hset', [Buffer.from('cents'), Buffer.from('5')]);
+  await time.until(append([['order', null]], { value: null, op }));
+  expect(await get('copy', 'order')).toEqual({ cents: '5' });
+});
+
+test('late events are among the figures for the metrics', async () => {
+  const view = events<number>('numbers')
+    .window({ sizeMs: 10, at: (at) => at, keepMs: 0 })
+    .aggregate({})
+    .view({ name: 'late', version: 1 });
+  const { host, put, get, wait } = open([view, totalOf(1)]);
+  await wait(100);
+  for (const key of ['a', 'b', 'c']) await put(key, 1);
+  await get('late');
+  const late = host.hosted.partitionStats().filter(({ lateEvents }) => lateEvents !== null);
+  expect(late).toMatchObject([{ view: 'late@1', lateEvents: 3 }]);
 });

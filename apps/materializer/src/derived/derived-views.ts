@@ -145,6 +145,7 @@ export class DerivedViews {
     const { name, version } = view.placement.plan.definition;
     const versions = this.byName.get(name);
     if (view.failure !== null) return this.drop(view, view.failure.message);
+    if (view.isLayoutOutdated && versions?.running.includes(view) === true) return versions.scatter(view);
     if (view === versions?.newest && view.isLive && !this.served.has(view)) {
       this.served.add(view);
       versions.promote();
@@ -169,7 +170,9 @@ export class DerivedViews {
     this.host.events.next({ type: 'derived-halted', view: name, reason });
   }
 
+  /** Hosts of 0.3.0 compute other rows from the same sources, and their feeds give other rows. So nothing is compared while there are any. */
   digests(): DerivedDigest[] {
+    if (this.parts.hosts.level < LEVEL_OF.derivedRules) return [];
     return [...this.byName.values()].flatMap(derivedDigestsOf);
   }
 

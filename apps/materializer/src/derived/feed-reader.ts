@@ -22,8 +22,6 @@ export class FeedReader {
   problem: TidelineError | null = new TidelineError('not-ready', 'it is being opened');
   /** The highest offset that is known to be committed. */
   commitOffset: Offset = NO_OFFSET;
-  /** The source's name with its version. */
-  sourceId = '';
   /** The end of the last run that has arrived. */
   private offset: Offset = NO_OFFSET;
   /** Whether another Kafka has the topic. Its log can lose committed records, and its offsets then go back. */
@@ -61,6 +59,7 @@ export class FeedReader {
       const request = { view: planned.view, topicId: target.id, partition: target.partition, selection };
       return hosts.feed(this.host, {
         ...request,
+        readsCollections: planned.partials === null,
         partitions: this.topic.partitions,
         minOffset: this.isShared ? NO_OFFSET : this.offset,
       });
@@ -85,7 +84,6 @@ export class FeedReader {
     this.failures = this.stalledChecks = 0;
     if (chunk.end === null) return;
     this.offset = chunk.end.offset;
-    this.sourceId = chunk.end.view;
     this.committed(chunk.end.commitOffset);
   }
 

@@ -1,5 +1,5 @@
 import { TidelineError, asLogTime, type TurnBudget } from '#kernel';
-import { blocksOf, isSelected, type Entry, type ViewChange } from '#views';
+import { blocksOf, consumedValueOf, isSelected, type Entry, type ViewChange } from '#views';
 import type { FeedChange, FeedChunk, FeedRequest } from '#wire';
 import { Observable, type Subscriber } from 'rxjs';
 import type { HostedPartition } from '../partition/hosted-partition.js';
@@ -36,10 +36,11 @@ interface Run {
   readonly bytes: number;
 }
 
-const changeOf = (entry: Entry): FeedChange => ({
+const changeOf = (entry: Entry, { readsCollections }: FeedRequest): FeedChange => ({
   key: entry.key.toString('latin1'),
-  // A large collection is not JSON, and joining its blocks at each change would be slow.
-  value: blocksOf(entry) === undefined ? entry.value.toString() : '',
+  // A collection in blocks is too large for a row, and joining its blocks at each change would be slow.
+  value:
+    blocksOf(entry) === undefined ? (readsCollections === true ? consumedValueOf(entry) : entry).value.toString() : '',
   expiresAt: entry.expiresAt,
   logTime: entry.logTime,
 });
@@ -51,25 +52,25 @@ const removalOf = ({ origin }: HostedPartition, key: string): FeedChange => ({
   logTime: origin?.deletions.get(key) ?? asLogTime(0),
 });
 
-const stateOf = (hosted: HostedPartition, key: Buffer): FeedChange => {
+const stateOf = (hosted: HostedPartition, key: Buffer, request: FeedRequest): FeedChange => {
   const entry = hosted.content.get(key, hosted.view.logTime);
-  return entry === null ? removalOf(hosted, key.toString('latin1')) : changeOf(entry);
+  return entry === null ? removalOf(hosted, key.toString('latin1')) : changeOf(entry, request);
 };
 
 const bytesOf = ({ key, value }: FeedChange): number => CHANGE_BYTES + key.length + (value?.length ?? 0);
 
 /** Reads the entries in hash order, which needs no sorting and finds every key that exists throughout. */
-function* entriesOf(hosted: HostedPartition): Generator<FeedChange> {
+function* entriesOf(hosted: HostedPartition, request: FeedRequest): Generator<FeedChange> {
   const { view, content, origin } = hosted;
   for (let from: number | null = 0; from !== null;) {
     const { keys, next } = view.scanHashes({ from, limit: 4 * CHUNK_CHANGES_MAX, time: view.logTime });
     for (const { key } of keys) {
       const entry = content.get(key, view.logTime);
-      if (entry !== null) yield changeOf(entry);
+      if (entry !== null) yield changeOf(entry, request);
     }
     from = next;
   }
-  for (const key of origin?.deletions.keys() ?? []) yield stateOf(hosted, Buffer.from(key, 'latin1'));
+  for (const key of origin?.deletions.keys() ?? []) yield stateOf(hosted, Buffer.from(key, 'latin1'), request);
 }
 
 class PartitionFeed {
@@ -85,16 +86,18 @@ class PartitionFeed {
 
   constructor(
     private readonly hosted: HostedPartition,
-    private readonly selection: FeedRequest['selection'],
+    private readonly request: FeedRequest,
     private readonly host: FeedHost,
     private readonly subscriber: Subscriber<ReleasedChunk>,
   ) {
     const end = (why: TidelineError): void => subscriber.error(why);
     hosted.watches.add(end);
     const changed = (change: ViewChange): void =>
-      this.take(change.type === 'put' ? changeOf(change.entry) : removalOf(hosted, change.key.toString('latin1')));
+      this.take(
+        change.type === 'put' ? changeOf(change.entry, request) : removalOf(hosted, change.key.toString('latin1')),
+      );
     subscriber.add(hosted.content.onChange(changed));
-    subscriber.add(hosted.origin?.deletionChanges.subscribe((key) => this.take(stateOf(hosted, key))));
+    subscriber.add(hosted.origin?.deletionChanges.subscribe((key) => this.take(stateOf(hosted, key, request))));
     subscriber.add(hosted.applied.subscribe(() => this.send()));
     subscriber.add(() => {
       hosted.watches.delete(end);
@@ -112,7 +115,7 @@ class PartitionFeed {
 
   private startOver(): void {
     this.dropChanges();
-    this.run = { changes: entriesOf(this.hosted), end: null, bytes: 0 };
+    this.run = { changes: entriesOf(this.hosted, this.request), end: null, bytes: 0 };
     this.isFirst = true;
     this.cutOffset = -1;
     this.sendLater();
@@ -168,7 +171,8 @@ class PartitionFeed {
   }
 
   private nextChunk(run: Run): FeedChunk {
-    const { isFirst, selection } = this;
+    const { isFirst } = this;
+    const { selection } = this.request;
     const changes: FeedChange[] = [];
     for (let count = 0, bytes = 0; count < CHUNK_CHANGES_MAX && bytes < CHUNK_BYTES_MAX; count++) {
       const next = run.changes.next();
@@ -196,10 +200,10 @@ export const feedPartition = (
   host: FeedHost,
 ): Observable<ReleasedChunk> =>
   new Observable((subscriber) => {
-    const { view, partition, topicId, minOffset, selection } = request;
+    const { view, partition, topicId, minOffset } = request;
     if (hosted.source.topicId !== topicId || hosted.view.offset < minOffset) {
       const message = `view ${view}, partition ${partition} has not reached offset ${minOffset} on this host`;
       throw hosted.haltedError ?? new TidelineError('not-ready', message);
     }
-    void new PartitionFeed(hosted, selection, host, subscriber);
+    void new PartitionFeed(hosted, request, host, subscriber);
   });

@@ -109,6 +109,11 @@ export class RunningView {
     return this.dataflow.heapBytes + (this.publisher?.bytes ?? 0);
   }
 
+  /** Whether a source has turned out to be scattered. Nothing more is published, and the view must be built again. */
+  get isLayoutOutdated(): boolean {
+    return this.dataflow.sources.some(({ isLayoutOutdated }) => isLayoutOutdated);
+  }
+
   /** Whether the view can answer as well as that of any other host. */
   get isReady(): boolean {
     return this.isLive && this.feeds.every(({ problem }) => problem === null);
@@ -202,9 +207,9 @@ export class RunningView {
         yield* input.apply(chunk);
         chunk.release();
         this.progressMs = this.host.clock.monotonicMs();
-        if (chunk.end !== null) break;
+        if (chunk.end !== null || this.isLayoutOutdated) break;
       }
-      if (input.isWithinRun) return;
+      if (input.isWithinRun || this.isLayoutOutdated) return;
     }
     this.hasNews ||= feeds.some(({ chunks }) => chunks.length > 0);
     if (!dataflow.canPublish) return;

@@ -1,5 +1,5 @@
 import type { ClusterDescription, PartitionDescription } from '#command-log';
-import { TidelineError, type NodeId, type Rng, type Scheduler } from '#kernel';
+import { THIS_PROGRAM, TidelineError, type NodeId, type Rng, type Scheduler } from '#kernel';
 import { ReconnectingPeer, ask, readChunks, type Hello, type Transport } from '#net';
 import { feedServiceV1, type DerivedDigest, type FeedRequest, type PartitionPlace } from '#wire';
 import { Observable, map, throwError } from 'rxjs';
@@ -53,6 +53,20 @@ export class SourceHosts {
     const distance = (id: NodeId): number => Number(id !== node) + Number(regionOf(id) !== regionOf(node));
     const ids = [...new Set([...(place?.hosts ?? []), ...(place?.nextHosts ?? [])])];
     return ids.sort((a, b) => distance(a) - distance(b)).map((id) => (id === node ? HERE : id));
+  }
+
+  /** The last known level of the cluster. */
+  get level(): number {
+    return (this.description ?? THIS_PROGRAM).level;
+  }
+
+  /** Returns a living host of the partition whose program is below this level, if there is one. */
+  hostBelow(level: number, partition: PartitionPlace): NodeId | undefined {
+    if (this.level >= level) return undefined;
+    const hosts = this.of(partition);
+    return this.description!.nodes.find(
+      ({ id, alive, program }) => alive && program.level < level && hosts.includes(id),
+    )?.id;
   }
 
   /** Returns the number of a partition's hosts that come before this node. */

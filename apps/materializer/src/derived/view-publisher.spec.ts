@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { NO_OFFSET, asOffset } from '#kernel';
-import { PlannedViews, table, viewDefinitionOf, type ViewDeclaration } from '#views';
+import { Apply, PlannedViews, View, table, viewDefinitionOf, type ViewDeclaration } from '#views';
 import { decodeRecords, encodeBatch, forEachBatch, batchLength } from '#wire';
 import { MemoryCommandLog, VirtualTime } from '../../../../libs/command-log/src/testing/index.js';
 import { ViewHost } from '../view-host.js';
@@ -25,8 +25,8 @@ const open = (target: object = {}) => {
   closing.push(() => log.close());
   const wait = (ms: number) => time.until(new Promise<void>((resolve) => void time.after(ms, resolve)));
   return {
-    start: (view: ViewDeclaration): ViewHost => {
-      const host = new ViewHost({ log, bookmarks: log, clock: time, scheduler: time, projections: [view] });
+    start: (...projections: ViewDeclaration[]): ViewHost => {
+      const host = new ViewHost({ log, bookmarks: log, clock: time, scheduler: time, projections });
       closing.push(() => host.close());
       return host;
     },
@@ -43,8 +43,10 @@ const open = (target: object = {}) => {
       );
       const texts: string[] = [];
       forEachBatch(batches, (at) => {
-        for (const { key, value } of decodeRecords(batches.subarray(at, at + batchLength(batches, at))))
+        for (const { key, value, timestamp } of decodeRecords(batches.subarray(at, at + batchLength(batches, at)))) {
+          expect(Math.abs(timestamp - time.wallMs())).toBeLessThan(60_000);
           if (key !== null) texts.push(`${key.toString()}=${String(value)}`);
+        }
       });
       return texts;
     },
@@ -73,6 +75,42 @@ test('a host of an older version stops publishing when a newer one has begun, an
   start(multiples(2));
   expect(await published()).toEqual(['a=10', 'a=100']);
   expect(await problemOf(older)).toBe('version 2 of the view has written topic changes');
+});
+
+/** A view that publishes the sum of a projection and of an inner view, each of which has its version as a digit. */
+const layered = (own: number, ofProjection: number, ofInner: number): ViewDeclaration[] => {
+  @View({ topic: 'numbers', name: 'digits', version: ofProjection })
+  class Digits {
+    @Apply()
+    set(): number {
+      return 10 * ofProjection;
+    }
+  }
+  const inner = table<number>('digits')
+    .map((digits) => digits + ofInner)
+    .view({ name: 'inner', version: ofInner });
+  return [Digits, inner.view({ name: 'outer', version: own, publishTo: 'changes' })];
+};
+
+test.each([
+  ['a projection', [1, 1, 1], [1, 2, 1], 'a=21'],
+  ['an inner view', [1, 2, 1], [1, 2, 2], 'a=22'],
+  ['the view itself, with earlier sources', [1, 5, 5], [2, 1, 1], 'a=11'],
+] as const)('no host undoes the rows of one that has a later version of %s', async (_, [a, b, c], [x, y, z], row) => {
+  const { start, put, published } = open();
+  const older = start(...layered(a, b, c));
+  await put('a', 1);
+  start(...layered(x, y, z));
+  expect(await published()).toEqual([`a=${b}${c}`, row]);
+  expect(await problemOf(older)).toMatch(/has written topic changes/);
+});
+
+test('of two hosts that have raised different sources, one prevails', async () => {
+  const { start, put, published } = open();
+  const hosts = [start(...layered(1, 2, 1)), start(...layered(1, 1, 2))];
+  await put('a', 1);
+  expect((await published()).length).toBeLessThanOrEqual(2);
+  expect((await Promise.all(hosts.map(problemOf))).filter(Boolean)).toHaveLength(1);
 });
 
 test('entries that the topic had before are left alone, and later writes of others are undone', async () => {

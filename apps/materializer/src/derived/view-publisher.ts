@@ -1,5 +1,6 @@
 import type { LogTopic } from '#command-log';
 import {
+  LEVEL_OF,
   NO_OFFSET,
   TidelineError,
   murmur2,
@@ -7,14 +8,16 @@ import {
   pause,
   retryDelayMs,
   toTidelineError,
+  type NodeId,
   type Offset,
 } from '#kernel';
 import { TopicDifferences, type Entry, type Projection, type ReadPoint, type Work } from '#views';
-import { NO_BOOKMARK, type Bookmark, type RecordInput } from '#wire';
+import { NO_BOOKMARK, type Bookmark, type PartitionPlace, type RecordInput } from '#wire';
 import { Subscription, concatMap } from 'rxjs';
 import { BookmarkedWriter } from '../partition/bookmarked-writer.js';
 import { PositionWaiters } from '../partition/position-waiters.js';
 import { FeedReader } from './feed-reader.js';
+import { assertMayFollow, positionOf, rankOfBookmark, rankOfRows, type PublisherRank } from './publisher-rank.js';
 import type { Publisher, RunningView, RunningViewHost } from './running-view.js';
 
 /** Time in which changes gather for a batch. */
@@ -35,7 +38,8 @@ const LATEST: ReadPoint = { ...AS_IT_IS, maxLagMs: 0 };
  *
  * Every host follows the topic's map view, and knows in which keys it differs from its own rows. One host appends the differences, fenced
  * by a bookmark. A host that takes over first reads the bookmark, and then brings both the topic and its rows up to date. If its append
- * succeeds, nobody has appended in between, so it repeats no record and sets no key back.
+ * succeeds, nobody has appended in between, so it repeats no record and sets no key back. A host whose code is older than that of
+ * the last batch appends nothing (publisher-rank.ts).
  */
 export class ViewPublisher implements Publisher {
   private readonly partitions = new Map<number, PartitionPublisher>();
@@ -70,6 +74,9 @@ export class ViewPublisher implements Publisher {
 
   /** Why the last attempt to append failed; empty if it succeeded. */
   get problem(): string {
+    const waiting = [...this.partitions.values()].filter(({ differences }) => differences.size > 0);
+    const node = waiting.map(({ earlierHost }) => earlierHost).find((id) => id !== undefined);
+    if (node !== undefined) return `node ${node} publishes until it is upgraded`;
     return [...this.partitions.values()].find(({ problem }) => problem !== null)?.problem!.message ?? '';
   }
 
@@ -120,6 +127,8 @@ class PartitionPublisher {
   readonly feed: FeedReader;
   problem: TidelineError | null = null;
   private readonly writer: BookmarkedWriter;
+  /** The partition whose hosts also host these rows. */
+  private readonly hosted: PartitionPlace;
   /** Waiters for an offset of the topic. */
   private readonly waiters: PositionWaiters;
   /** The bookmark after this host's last batch, once `differences` reflects that batch. */
@@ -136,10 +145,10 @@ class PartitionPublisher {
     this.differences = new TopicDifferences(rows, topic.name, partition);
     this.feed = new FeedReader(this.differences.input, topic, host);
     this.waiters = new PositionWaiters(host.clock, host.scheduler);
-    const hosted = { topic: topics[0].name, partition: plan.isPartitioned ? partition : 0 };
+    this.hosted = { topic: topics[0].name, partition: plan.isPartitioned ? partition : 0 };
     this.writer = new BookmarkedWriter(host, this.feed.target, {
       writer: WRITER_MIN + (murmur2(Buffer.from(plan.definition.name)) >>> 1),
-      hostsBefore: () => host.hosts.hostsBefore(hosted),
+      hostsBefore: () => host.hosts.hostsBefore(this.hosted),
     });
     const applied = this.feed.read().pipe(concatMap(() => inTurns(this.applyChunk(), host, subscription)));
     subscription.add(applied.subscribe());
@@ -157,6 +166,11 @@ class PartitionPublisher {
 
   wake(): void {
     if (!this.isWorking && this.differences.size > 0) void this.work();
+  }
+
+  /** A host of 0.3.0 computes other rows under the same version, and would undo those of this one. So it is left to publish. */
+  get earlierHost(): NodeId | undefined {
+    return this.host.hosts.hostBelow(LEVEL_OF.derivedRules, this.hosted);
   }
 
   private get isPending(): boolean {
@@ -187,20 +201,25 @@ class PartitionPublisher {
 
   private async attempt(): Promise<void> {
     const { writer, host } = this;
-    if (writer.isOwnTurn() && (await this.append())) return;
+    if (this.earlierHost === undefined && writer.isOwnTurn() && (await this.append())) return;
     await pause(host.scheduler, POLL_MS);
     if (this.isPending) await writer.read();
   }
 
   /** Returns false if another host has appended meanwhile. */
   private async append(): Promise<boolean> {
-    const { writer, view, place } = this;
+    const { writer, place, host } = this;
     const isTakeover = this.continuesFrom === null || this.continuesFrom !== writer.bookmark;
     if (isTakeover) await this.takeOver();
-    const records = await this.recordsAt(isTakeover ? LATEST : AS_IT_IS);
+    const { records, rank } = await this.batchAt(isTakeover ? LATEST : AS_IT_IS);
     if (records.length === 0) return true;
-    const position = { time: place.rows.logTime, rank: view.placement.plan.definition.version };
-    if (!(await writer.append(records, position))) return false;
+    const last = rankOfBookmark(writer.bookmark!);
+    assertMayFollow(rank, last, place.topic.name);
+    const hasLevel = last.inner > 0 || host.hosts.level >= LEVEL_OF.derivedRules;
+    const timestamp = place.rows.logTime;
+    const position = positionOf(hasLevel ? rank : { ...rank, inner: 0 }, timestamp);
+    const timed = position.time === timestamp ? records : records.map((record) => ({ ...record, timestamp }));
+    if (!(await writer.append(timed, position))) return false;
     await this.topicAt(writer.lastOffset);
     this.continuesFrom = writer.bookmark;
     return true;
@@ -210,9 +229,8 @@ class PartitionPublisher {
   private async takeOver(): Promise<void> {
     const { writer, feed, host, differences } = this;
     const { topic } = feed.target;
-    const { name, version } = this.view.placement.plan.definition;
-    const { sequence, rank } = await writer.read();
-    if (rank > version) throw new TidelineError('not-ready', `version ${rank} of the view has written topic ${topic}`);
+    const { name } = this.view.placement.plan.definition;
+    const { sequence } = await writer.read();
     await this.topicAt((await host.log.barrier(feed.target, { timeoutMs: WAIT_MS })).offset);
     if (sequence !== NO_BOOKMARK.sequence || differences.isTopicEmpty) return;
     // The entries may be those of another host's first batch.
@@ -230,14 +248,18 @@ class PartitionPublisher {
     });
   }
 
-  private recordsAt(at: ReadPoint): Promise<RecordInput[]> {
+  private batchAt(at: ReadPoint): Promise<{ readonly records: RecordInput[]; readonly rank: PublisherRank }> {
     const { view } = this;
     return new Promise((resolve, reject) => {
-      if (!this.isPending) return resolve([]);
+      if (!this.isPending) return resolve({ records: [], rank: { version: 0, inner: 0 } });
       view.whenReadable(at, WAIT_MS, (error) => {
         const problem = error ?? view.haltedError;
-        if (problem === null) resolve(this.differences.records());
-        else reject(problem);
+        if (problem !== null) return reject(problem);
+        try {
+          resolve({ rank: rankOfRows(view.dataflow), records: this.differences.records() });
+        } catch (thrown) {
+          reject(thrown as Error);
+        }
       });
     });
   }

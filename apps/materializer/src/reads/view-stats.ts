@@ -18,6 +18,8 @@ export interface PartitionStats {
   readonly bytes: number;
   /** The parked events of a projection; null for a map view. */
   readonly parked: number | null;
+  /** The events that came after their windows had expired; null unless the view aggregates events. */
+  readonly lateEvents: number | null;
   /** 1 if the archive lacks entries of other hosts, else 0; null if the view has no archive. */
   readonly archiveIncomplete: number | null;
 }
@@ -34,6 +36,7 @@ export const partitionStatsOf = ({ name, partitions }: HostedView, wallMs: numbe
       entries: content.entries,
       bytes: view.bytes,
       parked: projection?.parkedCount ?? null,
+      lateEvents: null,
       archiveIncomplete: archiver === null ? null : Number(!isArchiveComplete),
     };
   });

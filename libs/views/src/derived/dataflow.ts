@@ -50,9 +50,10 @@ export class Dataflow {
   ) {
     const { step: view, result } = plan.definition;
     const scope = { view, isOwnedOnly: layout.owned.length < layout.partitions };
-    this.sources = plan.sources.map((source, i) =>
-      this.add(new SourceRows(source, layout.sources[i], this.failuresOf(`table ${source.view}`, scope))),
-    );
+    this.sources = plan.sources.map((source, i) => {
+      const [unread, misplaced] = [0, 1].map(() => this.failuresOf(`table ${source.view}`, scope));
+      return this.add(new SourceRows(source, layout.sources[i], { unread, misplaced }));
+    });
     const rows = this.build(view.input, scope);
     this.result = this.below(rows, new DerivedMap(result, layout, this.failuresOf('view', scope)));
     this.inputs = this.sources.flatMap(({ partitions }) => partitions);
@@ -79,6 +80,7 @@ export class Dataflow {
     };
     for (const operator of this.operators) if (operator.isDirty) yield* operator.flush();
     result.publish();
+    for (const input of inputs) input.publishedSourceId = input.sourceId;
   }
 
   /** The next expiry of each input and each grouping. Hosts with equal offsets and equal next expiries have retracted the same rows. */

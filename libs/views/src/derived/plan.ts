@@ -57,7 +57,8 @@ export class DerivedPlan {
   readonly isPartitioned: boolean;
   readonly publishTo: string | null;
   private readonly visited = new Set<ChainStep>();
-  private readonly viewIds: string[] = [];
+  /** The ids of the view, and then of the derived views in its chain. */
+  readonly viewIds: string[] = [];
 
   /** @throws TidelineError `bad-option` */
   constructor(

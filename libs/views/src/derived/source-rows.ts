@@ -19,7 +19,7 @@ const keyOf = (bytes: string): string => (NOT_ASCII.test(bytes) ? textOfKey(Buff
 
 export interface SourceLayout {
   readonly partitions: number;
-  /** Whether a key may have entries in several partitions, as in a topic that other programs write. */
+  /** Whether a key may have entries in several partitions, since producers choose partitions in other ways. */
   readonly isScattered: boolean;
 }
 
@@ -38,13 +38,15 @@ export class SourceRows extends Operator implements FeedSource {
   readonly partitions: SourcePartition[] = [];
   /** The partial aggregates that this host needs; null: all. */
   selection: FeedSelection | null = null;
+  /** Set when all partitions are read and a key is outside its own, which the layout does not allow for. The rows may then be wrong. */
+  isLayoutOutdated = false;
   /** A scattered source may have a key in several partitions, so each key's entries are kept by partition. */
   private readonly candidates = new Map<string, Map<number, FeedChange>>();
 
   constructor(
     readonly planned: PlannedSource,
     readonly layout: SourceLayout,
-    private readonly failures: StepFailures,
+    private readonly failures: Readonly<Record<'unread' | 'misplaced', StepFailures>>,
   ) {
     super();
   }
@@ -69,11 +71,25 @@ export class SourceRows extends Operator implements FeedSource {
   }
 
   take(from: SourcePartition, key: string, change: FeedChange | null): void {
-    if (this.planned.partials === null) {
-      const latest = this.layout.isScattered ? this.latestOf(from.partition, key, change) : change;
-      this.emitEntry(key, latest?.value ?? null);
-    } else if (key === LATE_KEY) from.lateEvents = Number(change?.value ?? 0);
+    if (this.planned.partials === null) this.takeEntry(from.partition, key, change);
+    else if (key === LATE_KEY) from.lateEvents = Number(change?.value ?? 0);
     else this.emit(`${from.partition}${key}`, change === null ? undefined : JSON.parse(change.value!));
+  }
+
+  private takeEntry(partition: number, key: string, change: FeedChange | null): void {
+    const { partitions, isScattered } = this.layout;
+    if (isScattered) return this.emitEntry(key, this.latestOf(partition, key, change)?.value ?? null);
+    const usual = partitions === 1 ? 0 : partitionOf(Buffer.from(key, 'latin1'), partitions);
+    if (partition === usual) this.emitEntry(key, change?.value ?? null);
+    else if (this.partitions.length === partitions) this.isLayoutOutdated = true;
+    else if (change === null) this.failures.misplaced.clear(keyOf(key));
+    else {
+      // The hosts of the key's own partition do not read this one, and cannot learn that they should.
+      const error = new RangeError(
+        `the key belongs in partition ${usual}, where a partitioned view reads it, and is in ${partition}`,
+      );
+      this.failures.misplaced.add(keyOf(key), error, { text: change.value! });
+    }
   }
 
   /** The key's row is its latest record, and the usual partition wins a tie, as for a read of the source. */
@@ -95,11 +111,11 @@ export class SourceRows extends Operator implements FeedSource {
   private emitEntry(bytes: string, text: string | null): void {
     const key = keyOf(bytes);
     let row: unknown;
-    this.failures.clear(key);
+    this.failures.unread.clear(key);
     try {
       if (text !== null) row = parseRow(text);
     } catch (thrown) {
-      this.failures.add(key, thrown, { text: text! });
+      this.failures.unread.add(key, thrown, { text: text! });
     }
     this.emit(key, row);
   }
@@ -109,6 +125,10 @@ export class SourceRows extends Operator implements FeedSource {
 export class SourcePartition {
   /** The end of the last whole run. */
   offset: Offset = NO_OFFSET;
+  /** The name and version of the source that gave the last whole run. */
+  sourceId = '';
+  /** The same for the last publication. */
+  publishedSourceId = '';
   /** Rows that have expired by this log time are retracted before the view is published. */
   time = 0;
   /** Whether a run has begun and not ended. Nothing may be published meanwhile. */
@@ -157,6 +177,7 @@ export class SourcePartition {
     for (const keys of this.unseen) for (const key of keys.keys()) yield this.set(key, null);
     this.unseen = [];
     this.offset = end.offset;
+    this.sourceId = end.view;
     this.advance(end.logTime);
     this.isWithinRun = false;
     this.isLoaded = true;

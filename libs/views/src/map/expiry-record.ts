@@ -8,7 +8,10 @@ const COLLECTION_TYPE_PREFIX = 'application/vnd.tideline.';
 const header = (name: string, value: string | number): RecordHeader => ({ name, value: Buffer.from(String(value)) });
 
 /** Returns the value as consumers get it: a collection as JSON where that is possible, and anything else as it is stored. */
-const valueOf = ({ value, contentType }: EntryToArchive): Pick<EntryToArchive, 'value' | 'contentType'> => {
+export const consumedValueOf = ({
+  value,
+  contentType,
+}: Pick<EntryToArchive, 'value' | 'contentType'>): Pick<EntryToArchive, 'value' | 'contentType'> => {
   if (contentType?.startsWith(COLLECTION_TYPE_PREFIX) !== true || value.length > VALUE_BYTES_MAX)
     return { value, contentType };
   try {
@@ -22,7 +25,7 @@ const valueOf = ({ value, contentType }: EntryToArchive): Pick<EntryToArchive, '
 
 /** Returns the record that reports an expired or evicted entry of `topic` in the topic of `expiredTo`. */
 export const expiryRecordOf = (entry: EntryToArchive, topic: string): RecordInput & { readonly value: Buffer } => {
-  const { value, contentType } = valueOf(entry);
+  const { value, contentType } = consumedValueOf(entry);
   const cause = entry.evicted ? 'evicted' : 'expired';
   const headers = [
     header('tideline-cause', cause),

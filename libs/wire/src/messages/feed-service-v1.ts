@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '#kernel';
 import {
   bool,
   joined,
@@ -7,6 +8,7 @@ import {
   nothing,
   offset,
   optional,
+  optionalField,
   text,
   u64,
   varint,
@@ -59,7 +61,10 @@ const feedFields = message({
   selection: optional(selection),
 });
 
-const feedRequest = joined(feedFields, statedPartitions);
+/** True asks for hashes, lists and sets as JSON. A reader of 0.3.0 must get the same from hosts of both releases, and does not ask. */
+const readsCollections = optionalField(LEVEL_OF.derivedRules, 'readsCollections', bool);
+
+const feedRequest = joined(joined(feedFields, statedPartitions), readsCollections);
 export type FeedRequest = Decoded<typeof feedRequest>;
 
 /** `inputs` identifies the view's code and the positions of its sources. Equal inputs must give equal digests. */
