@@ -5,7 +5,7 @@ import { PeerHosts } from '../../apps/materializer/src/other-hosts/peer-hosts.js
 import { serveViewQuery } from '../../apps/materializer/src/serve-view-query.js';
 import { SnapshotStore } from '../../apps/materializer/src/snapshots/snapshot-store.js';
 import { ViewHost } from '../../apps/materializer/src/view-host.js';
-import { DERIVED_VIEWS } from './checkers/derived-views.js';
+import { derivedViewsOn } from './checkers/derived-views.js';
 import { OffsetSums } from './checkers/same-outcomes.js';
 import { enterCluster } from '../../apps/raft-log/src/enter-cluster.js';
 import type { LocalLogNode } from '../../apps/raft-log/src/local-log-node.js';
@@ -337,7 +337,7 @@ export class Machine {
       ...(archive && { archive }),
       projections: [
         ...(swarm.hasProjection && this.runsProjection ? [OffsetSums] : []),
-        ...(swarm.hasDerivedViews ? DERIVED_VIEWS : []),
+        ...(swarm.hasDerivedViews ? derivedViewsOn(swarm, id) : []),
       ],
       network: { transport, rng },
       ...(swarm.snapshotEveryMs > 0 && { snapshots: this.snapshots(environment) }),

@@ -133,6 +133,10 @@ export const MUTANTS = {
       replace: 'AS_IT_IS',
     },
   ],
+  /** Hosts are ranked by the version of the publishing view alone. */
+  'rank-without-inner-versions': [
+    { file: 'apps/materializer/src/derived/publisher-rank.js', find: 'raises === 0', replace: 'true' },
+  ],
   'rejected-reaches-projection': [
     {
       file: 'apps/materializer/src/projections/projection-input.js',

@@ -30,6 +30,8 @@ export interface Swarm {
   readonly hasProjection: boolean;
   /** Whether they run derived views of `things`. */
   readonly hasDerivedViews: boolean;
+  /** Whether every second node has a later version of a view inside the one that publishes. */
+  readonly hasMixedVersions: boolean;
   /** Whether a further topic is split during the run. */
   readonly hasSplits: boolean;
   /** Whether that topic keeps all its records, for a tail and a consumer group. */
@@ -160,6 +162,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     isUpgraded: false,
     hasProjection: false,
     hasDerivedViews: false,
+    hasMixedVersions: false,
     hasSplits: false,
     hasSplitReaders: false,
     hasCompaction: false,
@@ -262,6 +265,7 @@ const withScripts = (swarm: Swarm, rng: Rng): Swarm => ({
   hasProjection: randomChance(rng, 0.25),
   hasDerivedViews: randomChance(rng, 0.15),
   hasCompaction: randomChance(rng, 0.6) && swarm.snapshotEveryMs > 0 && swarm.copies !== 'all',
+  hasMixedVersions: randomChance(rng, 0.3),
 });
 
 /** A split needs snapshots, and is refused with copies in other regions. Gateways remember an old count by their wall clocks. */
@@ -393,6 +397,8 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
     case 'join-running-round':
     case 'offset-before-flush':
       return { ...base, hasDerivedViews: true, partitions: Math.max(2, swarm.partitions), clients: 1 };
+    case 'rank-without-inner-versions':
+      return { ...base, hasDerivedViews: true, hasMixedVersions: true, isUpgraded: false, copies: 3, clients: 1 };
     case 'publish-half-run':
     case 'no-sweep-after-reconnect':
     case 'feed-from-lagging-host':

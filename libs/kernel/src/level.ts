@@ -75,7 +75,7 @@ export const LEVEL_OF = {
   nodeProblems: 6,
   /** 0.4.0: keys that follow another key's partition, and that no scan, tail or projection sees. */
   hiddenKeys: 6,
-  /** 0.4.0: the second rule of partial aggregates, feeds that have collections as JSON, and publishers' ranks with inner versions. */
+  /** 0.4.0: feeds that have collections as JSON, and publishers' ranks with inner versions. */
   derivedRules: 6,
   /** 0.4.0: the call that creates a declared topic unless it was deleted. */
   declaredTopics: 6,

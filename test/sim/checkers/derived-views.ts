@@ -1,5 +1,5 @@
 import { JSON_TYPE, NO_OFFSET, randomBelow, type Rng } from '#kernel';
-import { count, events, sum, table, top } from '#views';
+import { count, events, sum, table, top, type ViewDeclaration } from '#views';
 import { SYSTEM_USER } from '../../../apps/gateway/src/access/user.js';
 import type { RunningView } from '../../../apps/materializer/src/derived/running-view.js';
 import type { ViewHost } from '../../../apps/materializer/src/view-host.js';
@@ -29,7 +29,7 @@ const totals = rows
   .aggregate({ total: sum(({ amount }) => amount) })
   .view({ name: 'totals', version: 1 });
 
-export const DERIVED_VIEWS = [
+const SHARED_VIEWS = [
   totals,
   totals.aggregate({ best: top(3, ({ total }) => total) }).view({ name: 'best', version: 1 }),
   rows
@@ -44,17 +44,31 @@ export const DERIVED_VIEWS = [
     .window({ ...WINDOW, at: (_, { logTime }) => logTime })
     .aggregate({ events: count() })
     .view({ name: 'windows', version: 1 }),
-  // The number of writes to each live row, which only grows.
+];
+
+/** What version 2 of the inner view adds to each published row. No row gets this many writes. */
+export const SECOND_VERSION_ADDS = 1e6;
+
+/** The number of writes to each live row, which only grows, also from one version of its inner view to the next. */
+const writesOf = (version: number): ViewDeclaration =>
   events(THINGS)
     .filter((_, { key }) => key?.startsWith(PREFIX))
     .groupBy((_, { key }) => ({ key }))
     .aggregate({ writes: count() })
     .join(
-      rows,
+      rows.map(() => (version - 1) * SECOND_VERSION_ADDS).view({ name: 'added', version }),
       (_, key) => key,
-      ({ writes }) => writes,
+      ({ writes }, added) => writes + added,
     )
-    .view({ name: 'writes', version: 1, publishTo: PUBLISHED }),
+    .view({ name: 'writes', version: 1, publishTo: PUBLISHED });
+
+/** Returns the version of the inner view on a node. Until the cluster has its level, only a view's own version ranks its hosts. */
+export const innerVersionOn = ({ hasMixedVersions, isUpgraded }: World['swarm'], node: number): number =>
+  hasMixedVersions && !isUpgraded && node % 2 === 0 ? 2 : 1;
+
+export const derivedViewsOn = (swarm: World['swarm'], node: number): ViewDeclaration[] => [
+  ...SHARED_VIEWS,
+  writesOf(innerVersionOn(swarm, node)),
 ];
 
 /** Runs a check whose violation `must` keeps until the end of the step. */

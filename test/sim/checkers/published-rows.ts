@@ -5,7 +5,7 @@ import { EVENTS } from '../place.js';
 import type { ShadowEntry } from '../shadow-log.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
-import { PUBLISHED } from './derived-views.js';
+import { PUBLISHED, SECOND_VERSION_ADDS, innerVersionOn } from './derived-views.js';
 
 const SET_UP_EVERY_MS = 300;
 const ARRIVAL_MS = 30_000;
@@ -49,10 +49,12 @@ export class PublishedRowsChecker implements Checker {
     }
   };
 
-  /** The cluster must have converged. */
+  /** The cluster must have converged. Hosts of version 1 of the inner view have stopped publishing if one of version 2 has begun. */
   end(): void {
     const differs = (): boolean =>
-      this.world.up.some(({ views }) => {
+      this.world.up.some(({ id, views }) => {
+        const isSuperseded = [...this.highest.values()].some((row) => row > SECOND_VERSION_ADDS);
+        if (isSuperseded && innerVersionOn(this.world.swarm, id) === 1) return false;
         const view = views?.hosted.derived.byName.get('writes')?.newest;
         const rows = view?.isLive === true ? view.dataflow.result.partitions.get(0)! : null;
         const has = ([key, row]: [string, number]): boolean =>

@@ -32,7 +32,7 @@ const open = (target: object = {}) => {
     },
     put: async (key: string, value: number | null, topic = 'numbers') => {
       const record = { key: Buffer.from(key), value: value === null ? null : Buffer.from(String(value)) };
-      await time.until(log.append({ topic, partition: 0 }, encodeBatch([record], { createTime: 1 })));
+      await time.until(log.append({ topic, partition: 0 }, encodeBatch([record], { createTime: time.wallMs() })));
       await wait(3000);
     },
     published: async (): Promise<string[]> => {
@@ -55,7 +55,7 @@ const open = (target: object = {}) => {
 };
 
 const problemOf = async (host: ViewHost): Promise<string | undefined> =>
-  (await host.projections())[0].derived?.publishTo?.problem;
+  (await host.projections()).at(-1)!.derived?.publishTo?.problem;
 
 test('two hosts publish each change once, and a restart appends only what changed meanwhile', async () => {
   const { start, put, published } = open();

@@ -12,8 +12,8 @@ import type { AggregateCall } from './steps.js';
 import type { GroupFields } from './table.js';
 
 /**
- * The first rule of partial aggregates, which is that of 0.3.0. Hosts of both releases must compute the same entries until the rule changes
- * (state/partials-rule.ts), so nothing here may be corrected. The entries stay after the change, and are merged with the later ones.
+ * The first rule of partial aggregates, which is that of 0.3.0. Hosts of both releases must compute the same entries by it,
+ * so nothing here may be corrected. Its entries stay, and are merged with the later ones.
  *
  *     key    "g" · the key that the group has in the window that starts with the pane
  *     value  a Contribution (grouping.ts) as JSON, whose lists of inputs stand for all its events

@@ -3,7 +3,7 @@ import { partitionOf } from '#kernel';
 import { bytesOfKey, textOfKey } from '../projection/key-text.js';
 import { groupKey, keysOfNamesakes } from './grouping.js';
 import { events, table } from './sources.js';
-import { avg, count, countDistinct, max, min, sum, top, type RowOf } from './table.js';
+import { avg, count, countDistinct, max, min, sum, top, type RowOf, type Table } from './table.js';
 import { testViews } from './test-views.js';
 
 interface Row {
@@ -16,7 +16,7 @@ const longKey = (id: number): Buffer => Buffer.from(id.toString(16).padStart(16,
 /** Tables and events offer the same calls for groups. */
 const SOURCES = [
   ['a table', <Value>() => table<Value>('t')],
-  ['events', <Value>() => events<Value>('t') as unknown as ReturnType<typeof table<Value>>],
+  ['events', <Value>() => events<Value>('t') as unknown as Table<Value>],
 ] as const;
 
 describe.each(SOURCES)('an aggregate over %s', (_, source) => {

@@ -185,7 +185,7 @@ export class ProjectionDefinition {
   readonly sortedNames: readonly string[];
   /** Whether the view has a `key` function, so that states have other keys than their records. */
   readonly rekeyed: boolean;
-  /** Takes the place of `step` under the rule of an earlier release (state/partials-rule.ts); null if the rule never changed. */
+  /** `step` by the rule of an earlier release; null if the rule never changed. */
   readonly firstStep: ((event: ViewEvent, read: (key: Buffer) => string | null) => Step) | null = null;
   private readonly instance: object;
   private readonly methods = new Map<string, Method>();
