@@ -35,7 +35,10 @@ export interface RecordToAppend {
 export interface AppendOptions {
   /** Default `quorum`: durable on a majority. */
   readonly acks?: ProducerAcks;
-  /** Default: the hash of each record's key. Keyless records use the hash of the idempotency key, or else go round robin by call. */
+  /**
+   * Default: the hash of each record's key. Keyless records use the hash of the idempotency key, or else go round robin by call.
+   * A topic with a map view refuses a key that belongs in another partition.
+   */
   readonly partition?: number;
   /** A call that is repeated with the same key takes effect once and gets the same answer, also through REST. */
   readonly idempotencyKey?: string;

@@ -6,6 +6,7 @@ export {
   type GivenTopicSettings,
   type Outcome,
   type Retention,
+  type GivenTopicChanges,
   type TopicChanges,
 } from '#kernel';
 export { ItemStream } from '#net';

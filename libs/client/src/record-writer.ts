@@ -3,7 +3,9 @@ import {
   REQUEST_BYTES_MAX,
   THIS_PROGRAM,
   TidelineError,
+  assertKeyBelongs,
   assertLevel,
+  layoutOf,
   isErrorCode,
   partitionOf,
   recentSplits,
@@ -25,6 +27,7 @@ import {
   type GatewayAppendResponse,
   type RecordInput,
   type Result,
+  type TopicDescriptionMessage,
 } from '#wire';
 import type {
   AppendOptions,
@@ -140,6 +143,7 @@ export class RecordWriter {
     if (only !== undefined && !(Number.isInteger(only) && only >= 0)) throw unknownPartition(topic, only, length);
     if (only !== undefined && (only >= length || this.partitionLookUps.has(`${topic}/${only}`)))
       return this.afterLookUp(topic, () => this.append(topic, records, options), only);
+    if (only !== undefined) for (const { key } of inputs) checkNamedPartition(description, key, only);
     const signed = inputs.map((record) => this.prepare(record));
     if (idempotencyKey !== undefined) return this.appendOnce(topic, signed, { acks, idempotencyKey, only });
     const keyless = only ?? this.partitionFor(null, length);
@@ -265,6 +269,7 @@ export class RecordWriter {
   ): void {
     const description = this.router.topicIfKnown(topic);
     if (description === undefined) throw new TidelineError('unknown-topic', `topic ${topic} is not known yet`);
+    if (options.partition !== undefined) checkNamedPartition(description, record.key, options.partition);
     const partition = options.partition ?? this.partitionFor(record.key, description.partitions.length);
     const target = { topic, partition };
     this.producer.send(target, this.prepare(record), options.acks ?? 'quorum', (error, receipt, index) => {
@@ -411,6 +416,13 @@ export class RecordWriter {
     return topic ? { topic: view, partition: this.partitionFor(key, topic.partitions.length) } : null;
   }
 }
+
+/** The gateway checks this too, but would refuse the records of all calls that share the batch. It alone knows of the newest partitions. */
+const checkNamedPartition = (topic: TopicDescriptionMessage, key: RecordInput['key'], partition: number): void => {
+  const { length } = topic.partitions;
+  if (key && topic.view.kind === 'map' && partition < length && partitionOf(key, length) !== partition)
+    assertKeyBelongs({ name: topic.name, ...layoutOf(topic) }, key, partition);
+};
 
 const unknownPartition = (topic: string, partition: number, partitions: number): TidelineError =>
   new TidelineError('unknown-partition', `topic ${topic} has no partition ${partition}`, { details: { partitions } });

@@ -17,9 +17,9 @@ import {
   unknownTopic,
   type Clock,
   type Rng,
+  type GivenTopicChanges,
   type GivenTopicSettings,
   type Scheduler,
-  type TopicChanges,
 } from '#kernel';
 import { tcpTransport, tcpTransportWith, type ItemStream, type Transport } from '#net';
 import { isDeclaredTopic, isDerivedView, isReadCommand, isView, nameOfView } from '#views';
@@ -498,11 +498,15 @@ export class TidelineClient {
   }
 
   /**
-   * Changes a topic's settings. A setting that is left out keeps its value. With `partitions` it resolves when the topic has them, however
-   * long that takes. Errors: `unknown-topic` · `bad-request` · `no-room`
+   * Changes a topic's settings. A setting that is left out keeps its value. A retention replaces the whole old one: `{ ms }` removes a limit
+   * of bytes. With `partitions` it resolves when the topic has them, however long that takes.
+   * Errors: `unknown-topic` · `bad-request` · `no-room`
    */
-  async alterTopic(name: string, changes: TopicChanges): Promise<TopicDescriptionMessage> {
-    const { copies = null, retention = null, regions = null, spread = null, reads = null } = changes;
+  async alterTopic(name: string, changes: GivenTopicChanges): Promise<TopicDescriptionMessage> {
+    const { copies = null, regions = null, spread = null, reads = null } = changes;
+    const given = changes.retention ? topicSettingsOf({ retention: changes.retention }) : null;
+    if (typeof given === 'string') throw new TidelineError('bad-request', given);
+    const retention = given?.retention ?? null;
     if (changes.compact) await this.untilLevel(LEVEL_OF.compaction, 'compacted topics');
     if (changes.expiredTo) await this.untilLevel(LEVEL_OF.expiredTo, 'expiredTo');
     if (changes.partitions !== undefined) await this.untilLevel(LEVEL_OF.splits, 'topics that gain partitions');

@@ -80,6 +80,11 @@ export interface TopicChanges {
   readonly unordered?: boolean;
 }
 
+/** The changes as a user gives them. A retention replaces the whole old one, so a limit that it leaves out is none. */
+export type GivenTopicChanges = Omit<TopicChanges, 'retention'> & {
+  readonly retention?: GivenTopicSettings['retention'] | null;
+};
+
 /** The changes that Kafka's admin calls can make. A new retention comes with the configs that it follows from. */
 export interface ConfiguredTopicChanges extends TopicChanges {
   /** Whether `partitions` is only validated, and nothing is changed. */

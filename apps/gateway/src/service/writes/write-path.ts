@@ -46,6 +46,7 @@ import {
   checkHasKeys,
   checkHasView,
   checkHiddenKeys,
+  checkKeysBelong,
   checkNoRuleChange,
   checkUnguarded,
   mayWriteAnything,
@@ -363,6 +364,7 @@ export class WritePath {
     checkHasView(topic, () => (conditionalBatches(batch, false).range === null ? [] : decodeRecords(batch)));
     checkHasKeys(topic, () => decodeRecords(batch));
     if (isScattered(topic)) await this.places.assertIn(topic, target.partition, decodeRecords(batch));
+    else checkKeysBelong(topic, target.partition, batch);
     this.parts.growth.allowBatch(target, batch);
     const deadlineMs = this.deadlineMs(options.timeoutMs);
     const stated = options.partitions ? { partitions: options.partitions } : {};
