@@ -231,3 +231,42 @@ tests:
               summary: The database of the archive does not answer, so expired entries wait in memory
       - eval_time: 20m
         alertname: TidelineProblem
+
+  - name: dead letters are one alert for each view, under its name, until they are gone
+    interval: 1m
+    input_series:
+      - {
+          series: 'tideline_view_dead_letters{job="tideline", instance="a", view="totals@2", partition="0"}',
+          values: 3x20 0x5,
+        }
+      - {
+          series: 'tideline_view_dead_letters{job="tideline", instance="b", view="totals@2", partition="1"}',
+          values: 1x20 0x5,
+        }
+      - {
+          series: 'tideline_view_dead_letters{job="tideline", instance="a", view="__tideline.per.day.1.0@1+a1", partition="0"}',
+          values: 1x20 0x5,
+        }
+      - {
+          series: 'tideline_view_dead_letters{job="tideline", instance="a", view="per.day@1", partition="0"}',
+          values: 0x25,
+        }
+      - {
+          series: 'tideline_view_dead_letters{job="tideline", instance="a", view="clean@1", partition="0"}',
+          values: 0x25,
+        }
+      - { series: 'tideline_cluster_problems{job="tideline", instance="a", code="view-dead-letters"}', values: 2x20 }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: TidelineDeadLetters
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tideline, view: totals }
+            exp_annotations:
+              summary: View totals leaves out rows or events that it cannot compute
+              description: '`tideline view dead-letters totals` lists them. Correct them, or replay or discard the events.'
+          - exp_labels: { severity: warning, job: tideline, view: per.day }
+            exp_annotations:
+              summary: View per.day leaves out rows or events that it cannot compute
+              description: '`tideline view dead-letters per.day` lists them. Correct them, or replay or discard the events.'
+      - { eval_time: 18m, alertname: TidelineProblem, exp_alerts: [] }
+      - { eval_time: 23m, alertname: TidelineDeadLetters, exp_alerts: [] }

@@ -26,7 +26,7 @@ groups:
           description: '`tideline cluster status` lists the affected nodes and partitions, and how to fix them.'
 
       - alert: TidelineProblem
-        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(halted|rejected|stalled|unbuildable)|catalog-down|memory-full"}) > 0
+        expr: max by (job, code) (tideline_cluster_problems{code!~"node-away|copy-missing|copy-lost|disk-.*|view-(dead-letters|halted|rejected|stalled|unbuildable)|catalog-down|memory-full"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -60,6 +60,21 @@ groups:
         annotations:
           summary: 'View {{ $labels.view }} does not answer as it should ({{ $labels.code }})'
           description: 'The nodes stay ready for their other views. `tideline cluster status` says why.'
+
+      # The label becomes the name by which the view is read, also for a version (totals@2) or the first stage of an aggregate of events.
+      - alert: TidelineDeadLetters
+        expr: |
+          max by (job, view) (
+            label_replace(
+              label_replace(tideline_view_dead_letters, "id", "$1", "view", "(.*)"),
+              "view", "$1$2", "id", `(?:__tideline\.(.+)\.\d+\.\d+|([^@]+))(?:@.*)?`
+            )
+          ) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'View {{ $labels.view }} leaves out rows or events that it cannot compute'
+          description: '`tideline view dead-letters {{ $labels.view }}` lists them. Correct them, or replay or discard the events.'
 
       - alert: TidelineDatabaseDown
         expr: max by (job) (tideline_cluster_problems{code="catalog-down"}) > 0

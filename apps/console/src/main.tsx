@@ -9,6 +9,7 @@ import { ClusterPage } from './pages/cluster';
 import { GroupPage, Groups } from './pages/groups';
 import { Login } from './pages/login';
 import { Overview } from './pages/overview';
+import { DeadLettersPage } from './pages/dead-letters';
 import { Projections } from './pages/projections';
 import { Snapshots } from './pages/snapshots';
 import { TopicPage, Topics } from './pages/topics';
@@ -34,6 +35,7 @@ const Page = (): JSX.Element => {
       return name === undefined ? <Topics /> : <TopicPage name={name} {...(tab && { tab })} />;
     case 'views':
       if (name === undefined) return <Views />;
+      if (tab === 'dead-letters') return <DeadLettersPage key={name} name={name} />;
       return tab === 'snapshots' ? <Snapshots name={name} /> : <ViewPage key={name} name={name} />;
     case 'projections':
       return <Projections />;

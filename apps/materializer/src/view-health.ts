@@ -1,3 +1,4 @@
+import { Logger } from '@nestjs/common';
 import type { Catalog } from '#catalog';
 import { takeoverCheck } from '#cluster';
 import type { LogPorts } from '#command-log';
@@ -7,11 +8,13 @@ import type { PartitionHealth } from '#views';
 import type { NodeProblem } from '#wire';
 import type { ArchiveCopy } from './archive/archive-copy.js';
 import type { HostedViews } from './hosted-views.js';
+import { LeftOutLog, leftOutOf, leftOutProblem } from './left-out-rows.js';
 
 /** A view this far behind its log, in records, is a problem. */
 const LAG_RECORDS_MAX = 100_000;
 /** The catalog is asked this often, and has failed if an answer takes longer. */
 const PING_EVERY_MS = 2_000;
+const LEFT_OUT_EVERY_MS = 1_000;
 
 const healthText = ({ view, partition, restoring, problem }: PartitionHealth): string => {
   if (problem !== null) return problem;
@@ -33,6 +36,8 @@ export class ViewHealth {
   private catalogError: string | null = null;
   private isPinging = false;
   private cancelPing: () => void = () => undefined;
+  private readonly leftOutLog = new LeftOutLog(systemClock, (line) => new Logger('Views').warn(line));
+  private cancelLeftOut: () => void = () => undefined;
 
   constructor(
     private readonly views: HostedViews,
@@ -56,6 +61,12 @@ export class ViewHealth {
       health.register('replicas', () => takeoverCheck(beats, cluster.describe().nodes));
     beats?.problemSources.add(() => this.problems);
     this.ping();
+    this.logLeftOut();
+  }
+
+  private logLeftOut(): void {
+    this.cancelLeftOut = systemScheduler.after(LEFT_OUT_EVERY_MS, () => this.logLeftOut());
+    this.leftOutLog.note(leftOutOf(this.views));
   }
 
   private checkLag(): CheckResult {
@@ -95,6 +106,7 @@ export class ViewHealth {
           : []),
       ...(isLagging ? of('view-lag', `a view is more than ${LAG_RECORDS_MAX} records behind its log`) : []),
       ...views.problems,
+      ...leftOutOf(views).map(leftOutProblem),
     ];
   }
 
@@ -117,5 +129,6 @@ export class ViewHealth {
 
   close(): void {
     this.cancelPing();
+    this.cancelLeftOut();
   }
 }

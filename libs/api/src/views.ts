@@ -63,6 +63,8 @@ export interface DeadLetter extends KeyAndValue {
   readonly type: string | null;
   readonly error: string;
   readonly attempts: number;
+  /** Present for a row of a table, which is neither replayed nor discarded. */
+  readonly isRow?: true;
 }
 
 export interface DeadLetterPage {

@@ -79,6 +79,8 @@ export const LEVEL_OF = {
   derivedRules: 6,
   /** 0.4.0: the call that creates a declared topic unless it was deleted. */
   declaredTopics: 6,
+  /** 0.4.0: records that discard a projection's dead letters. */
+  discards: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

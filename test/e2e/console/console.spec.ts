@@ -419,6 +419,21 @@ withBrowser('the console', () => {
     await page.getByText('was replayed').waitFor();
   });
 
+  test('is not green while a view has dead letters, leads to their list, and discards them after asking', async () => {
+    const page = await open('');
+    await page.getByRole('link', { name: /^pieces leaves out \d+$/ }).waitFor();
+    expect(await page.getByRole('region', { name: 'Now' }).locator('.good').count()).toBe(0);
+    await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Views' }).click();
+    await page.locator('a[href="#/views/pieces/dead-letters"]').click();
+    await page.getByText('many is no quantity').waitFor();
+    await page.getByRole('button', { name: 'Discard all' }).click();
+    await page.getByRole('button', { name: 'Discard for good' }).click();
+    await page.getByText('all were discarded').waitFor();
+    await page.getByText('None.').waitFor();
+    await page.getByRole('link', { name: 'Overview' }).click();
+    await page.getByRole('region', { name: 'Now' }).locator('.good').waitFor();
+  });
+
   test('keeps its data and shows a notice when the node does not answer or the login has ended', async () => {
     const page = await open('#/topics');
     const row = page.getByRole('link', { name: 'orders' });

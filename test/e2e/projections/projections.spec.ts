@@ -356,7 +356,7 @@ test('the checks, the status and a metric report a halted view and a wrongly key
     expect(metrics).toMatch(/^tideline_view_problems\{view="by-customer",code="view-rejected".*\} 1$/m);
     const codes = async () =>
       (await request(server).get('/v1/cluster')).body.problems.map(({ code }: { code: string }) => code).sort();
-    await until(async () => String(await codes()) === 'view-halted,view-rejected');
+    await until(async () => String(await codes()) === 'view-dead-letters,view-halted,view-rejected');
     const refused = await request(server).get('/v1/views/by-customer/entries/c').expect(503);
     expect(refused.body.detail).toContain('which has 2 partitions');
   } finally {

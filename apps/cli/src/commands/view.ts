@@ -84,6 +84,30 @@ const positionOption = (text: string): string => {
   return position;
 };
 
+interface WhichOptions {
+  readonly offset?: string;
+  readonly all?: boolean;
+}
+
+/** Returns the position of one dead letter, or null for all. */
+const whichOption = ({ offset, all }: WhichOptions): string | null => {
+  if ((offset === undefined) === (all !== true)) throw new UsageError('say which: --offset PARTITION:OFFSET, or --all');
+  return offset === undefined ? null : positionOption(offset);
+};
+
+/** Replays or discards all dead letters, and prints how many are left. */
+const sendForAll = async (command: Command, view: string, action: 'replay' | 'discard'): Promise<number> => {
+  const format = formatOf(command);
+  const path = pathOf(view, `dead-letters/${action}`);
+  const done = await asWrite(restJson<{ deadLetters: number; more: boolean }>(command, 'POST', path));
+  printObject(
+    format,
+    format === 'json' ? done : { 'dead letters left': `${done.deadLetters}${done.more ? ' or more' : ''}` },
+  );
+  if (done.deadLetters > 0) process.exitCode = ExitCode.Failed;
+  return done.deadLetters;
+};
+
 const registerDeadLetterCommands = (view: Command): void => {
   view
     .command('dead-letters')
@@ -119,31 +143,43 @@ const registerDeadLetterCommands = (view: Command): void => {
     .argument('<view>')
     .option('--offset <partition:offset>', 'retry only this event; a bare number is an offset in partition 0')
     .option('--all', 'retry all dead letters')
-    .action(async (name: string, options: { offset?: string; all?: boolean }, command: Command) => {
-      if ((options.offset === undefined) === (options.all !== true))
-        throw new UsageError('say which: --offset PARTITION:OFFSET, or --all');
-      const format = formatOf(command);
-      if (options.offset !== undefined) {
-        const path = pathOf(name, `dead-letters/${positionOption(options.offset)}/replay`);
-        const done = await asWrite(restJson<{ applied: boolean; error?: string }>(command, 'POST', path));
-        printObject(format, done);
-        if (!done.applied) process.exitCode = ExitCode.Failed;
+    .action(async (name: string, options: WhichOptions, command: Command) => {
+      const position = whichOption(options);
+      if (position === null) {
+        await sendForAll(command, name, 'replay');
         return;
       }
-      const path = pathOf(name, 'dead-letters/replay');
-      const done = await asWrite(restJson<{ deadLetters: number; more: boolean }>(command, 'POST', path));
-      printObject(
-        format,
-        format === 'json' ? done : { 'dead letters left': `${done.deadLetters}${done.more ? ' or more' : ''}` },
-      );
-      if (done.deadLetters > 0) process.exitCode = ExitCode.Failed;
+      const path = pathOf(name, `dead-letters/${position}/replay`);
+      const done = await asWrite(restJson<{ applied: boolean; error?: string }>(command, 'POST', path));
+      printObject(formatOf(command), done);
+      if (!done.applied) process.exitCode = ExitCode.Failed;
+    });
+
+  view
+    .command('discard')
+    .description("give up a view's dead letters for good; their records stay in the log")
+    .argument('<view>')
+    .option('--offset <partition:offset>', 'discard only this event; a bare number is an offset in partition 0')
+    .option('--all', 'discard all events that have failed so far; a view that has halted with too many goes on')
+    .action(async (name: string, options: WhichOptions, command: Command) => {
+      const position = whichOption(options);
+      if (position === null) {
+        if ((await sendForAll(command, name, 'discard')) > 0)
+          process.stderr.write(
+            'tideline: those are newer events, or rows of tables, which stay listed until they are corrected\n',
+          );
+        return;
+      }
+      const done = await asWrite(restJson<object>(command, 'POST', pathOf(name, `dead-letters/${position}/discard`)));
+      const format = formatOf(command);
+      printObject(format, format === 'json' ? { ...done } : { discarded: position });
     });
 };
 
 export const registerViewCommands = (program: Command): void => {
   const view = program
     .command('view')
-    .description('map views, projections and derived views: list, describe, dead-letters, replay');
+    .description('map views, projections and derived views: list, describe, dead-letters, replay, discard');
   view
     .command('list')
     .description('list all views with their kind, version, state, entries, lag and build progress')

@@ -12,6 +12,7 @@ import { Command, Dialog, Problems, State, ErrorNotice, Trend } from '../parts/b
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { go, link } from '../route';
+import { deadLettersLink } from './dead-letters';
 
 const { origin, hostname, port } = location;
 
@@ -66,6 +67,43 @@ const Connect = ({ onClose }: { onClose: () => void }): JSX.Element => {
   );
 };
 
+/** Shows the node's checks. A ready node is not green while a view leaves something out. */
+const Readiness = (): JSX.Element | null => {
+  if (!checks.value) return null;
+  const failed = checks.value.filter(({ ok }) => !ok);
+  const leaving = (views.value ?? []).filter(({ deadLetters = 0 }) => deadLetters > 0);
+  if (failed.length > 0)
+    return (
+      <div>
+        <b>
+          <State is="bad">{failed.length === 1 ? 'One check fails' : `${failed.length} checks fail`}</State>
+        </b>
+        {failed.map(({ name, detail }) => (
+          <span key={name}>{`${name}: ${detail ?? 'fails'}`}</span>
+        ))}
+      </div>
+    );
+  if (leaving.length > 0)
+    return (
+      <div>
+        <b>
+          <State is="bad">Ready, with dead letters</State>
+        </b>
+        {leaving.map(({ view, deadLetters = 0 }) => (
+          <a key={view} href={deadLettersLink(view)}>{`${view} leaves out ${countText(deadLetters)}`}</a>
+        ))}
+      </div>
+    );
+  return (
+    <div>
+      <b>
+        <State is="good">Ready</State>
+      </b>
+      {`all ${checks.value.length} checks pass`}
+    </div>
+  );
+};
+
 export const Overview = (): JSX.Element => {
   const [connecting, setConnecting] = useState(false);
   const write = useWrite();
@@ -77,7 +115,6 @@ export const Overview = (): JSX.Element => {
       go(to);
     };
   const list = topics.value ?? [];
-  const failedChecks = (checks.value ?? []).filter(({ ok }) => !ok);
   const ratesOf = useRates();
   const histories = useHistories('of=');
   const history = mergeHistories(histories.data?.nodes ?? []);
@@ -93,24 +130,7 @@ export const Overview = (): JSX.Element => {
       <h1>Overview</h1>
       <ErrorNotice problem={problems.value.topics ?? problems.value.views ?? null} />
       <section class="facts" aria-label="Now">
-        {checks.value && (
-          <div>
-            {failedChecks.length === 0 ? (
-              <b>
-                <State is="good">Ready</State>
-              </b>
-            ) : (
-              <b>
-                <State is="bad">
-                  {failedChecks.length === 1 ? 'One check fails' : `${failedChecks.length} checks fail`}
-                </State>
-              </b>
-            )}
-            {failedChecks.length === 0
-              ? `all ${checks.value.length} checks pass`
-              : failedChecks.map(({ name, detail }) => <span key={name}>{`${name}: ${detail ?? 'fails'}`}</span>)}
-          </div>
-        )}
+        <Readiness />
         <div>
           <b>{countText(entries)}</b> entries in views
         </div>

@@ -8,8 +8,14 @@ import { State, ErrorNotice } from '../parts/basics';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
 
-export const ViewTabs = ({ name, shown }: { name: string; shown: 'entries' | 'snapshots' }): JSX.Element => {
-  const topic = views.value?.find(({ view }) => view === name)?.topic;
+export const ViewTabs = ({
+  name,
+  shown,
+}: {
+  name: string;
+  shown: 'entries' | 'snapshots' | 'dead-letters';
+}): JSX.Element => {
+  const { topic, kind, derived, deadLetters = 0 } = views.value?.find(({ view }) => view === name) ?? {};
   const current = (tab: typeof shown) => (tab === shown ? 'page' : undefined);
   return (
     <header class="title">
@@ -21,9 +27,16 @@ export const ViewTabs = ({ name, shown }: { name: string; shown: 'entries' | 'sn
           Entries
         </a>
         {topic && <a href={link(['topics', topic])}>Log</a>}
-        <a href={link(['views', name, 'snapshots'])} aria-current={current('snapshots')}>
-          Snapshots
-        </a>
+        {kind === 'projection' && (
+          <a href={link(['views', name, 'dead-letters'])} aria-current={current('dead-letters')}>
+            Dead letters{deadLetters > 0 && ` (${countText(deadLetters)})`}
+          </a>
+        )}
+        {!derived && (
+          <a href={link(['views', name, 'snapshots'])} aria-current={current('snapshots')}>
+            Snapshots
+          </a>
+        )}
         <a href={link(['archive'], { view: name })}>Archive</a>
       </nav>
     </header>

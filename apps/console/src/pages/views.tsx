@@ -10,6 +10,7 @@ import { useLoaded } from '../loaded';
 import { Command, Sparkline, State, ErrorNotice } from '../parts/basics';
 import { Rows, tabIndexOf } from '../parts/rows';
 import { go, link, linkWith, route } from '../route';
+import { DeadLetterCount } from './dead-letters';
 import { EntryPanel } from './entry-panel';
 import { IndexFields, indexQueryOf } from './index-fields';
 import { VIEW_STATES } from './projections';
@@ -47,6 +48,7 @@ export const Views = (): JSX.Element => (
             <th class="number">Entries</th>
             <th class="number">Memory</th>
             <th class="number">Lag</th>
+            <th class="number">Dead letters</th>
             <th>State</th>
           </tr>
         </thead>
@@ -66,6 +68,9 @@ export const Views = (): JSX.Element => (
               <td class="number">{sizeText(view.bytes ?? 0)}</td>
               <td class="number">
                 {countText(view.lag ?? 0)} <Sparkline values={lags.value.get(view.view) ?? []} />
+              </td>
+              <td class="number">
+                <DeadLetterCount of={view} />
               </td>
               <td>
                 {(view.restoring ?? []).length > 0 ? (

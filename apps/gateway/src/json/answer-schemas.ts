@@ -196,7 +196,10 @@ export const components = {
   }),
   DeadLetter: object(
     { ...place, ...all(string, 'position', 'error'), type: orNull(string), attempts: integer },
-    keyAndValue,
+    {
+      ...keyAndValue,
+      isRow: { ...boolean, description: 'True for a row of a table, which is neither replayed nor discarded' },
+    },
   ),
   Snapshot: object({
     host: { ...string, description: 'View service address of the node that stores the snapshot' },

@@ -1,6 +1,6 @@
 import { cursorOf } from '#view-reads';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { ApplyResult, ArchivePage, ParkedEvent } from '#views';
+import type { ApplyResult, ArchivePage } from '#views';
 import type { HistoryPage } from '../service/history/entry-history.js';
 import { recordToJson, resultToJson } from '#wire';
 import type { GatewayServices } from '../service/gateway-services.js';
@@ -10,6 +10,7 @@ import {
   entryToJson,
   keyToJson,
   parkedEventToJson,
+  type ListedDeadLetter,
   versionToJson,
 } from '../service/records/record-json.js';
 import type { RecordPage } from '../service/records/record-reader.js';
@@ -114,7 +115,7 @@ export const archiveToJson = async ({ entries, cursor }: ArchivePage, services: 
   `{"entries":${await arrayToJson(entries, (entry) => removedEntryToJson(entry, services.isJson))},"cursor":${JSON.stringify(cursor)}}`;
 
 export const deadLettersToJson = async (
-  events: readonly ParkedEvent[],
+  events: readonly ListedDeadLetter[],
   cursor: string | null,
   services: GatewayServices,
 ): Promise<string> =>

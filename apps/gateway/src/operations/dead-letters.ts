@@ -1,4 +1,4 @@
-import { NO_OFFSET, TidelineError, asOffset, type Offset } from '#kernel';
+import { NO_OFFSET, type Offset } from '#kernel';
 import {
   array,
   boolean,
@@ -14,6 +14,7 @@ import {
 import { deadLettersToJson } from '../json/answers.js';
 import { parameters, reject, wholeNumberOr } from '../json/request-schema.js';
 import { cursor } from '../json/requests.js';
+import { discardAll, discardOne, knownDeadLetter, deadLetterAt } from '../service/dead-letters.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { formatPosition, parsePosition } from '../service/streams/stream-position.js';
 import { operation } from './operation.js';
@@ -26,7 +27,7 @@ const positionOf = (text: string, name: string): { readonly partition: number; r
   return more.length > 0 ? reject(name, 'is one position, such as 0:12') : { partition, offset };
 };
 
-/** Operations that list and replay dead letters: events that a projection could not apply. */
+/** Operations that list, replay and discard dead letters: events that a projection could not apply. */
 export const deadLetterOperations = (services: GatewayServices) => {
   const { reads, writes, topics, limits } = services;
   return [
@@ -81,16 +82,42 @@ export const deadLetterOperations = (services: GatewayServices) => {
       run: async ({ view, position }, { user }) => {
         user.allowAll('admin', view);
         const { partition, offset } = positionOf(position, 'position');
-        const find = async () => {
-          const after = { partition, offset: asOffset(offset - 1) };
-          const [event] = (await reads.parked(user, view, { after, limit: 1 })).events;
-          return event?.partition === partition && event.offset === offset ? event : null;
-        };
-        if ((await find()) === null) throw new TidelineError('unknown-entry', `no dead letter is at ${position}`);
+        await knownDeadLetter(services, { user, view }, { partition, offset });
         const write = await writes.replay(user, view, { partition, offset });
-        const left = await find();
+        const left = await deadLetterAt(services, { user, view }, { partition, offset });
         const answer = { partition, offset: write.offset, applied: left === null };
         return { json: left === null ? answer : { ...answer, error: left.error }, reflects: write };
+      },
+    }),
+    operation({
+      id: 'discardDeadLetters',
+      route: 'POST /v1/views/:view/dead-letters/discard',
+      summary:
+        'Discards all dead letters, and so ends a halt that they have caused; rows that a derived view leaves out remain listed',
+      answers: {
+        200: json(
+          'The offsets at which every node discards them, and the number of dead letters left',
+          object({ discards: array(object(integers('partition', 'offset'))), deadLetters: integer, more: boolean }),
+        ),
+      },
+      run: async ({ view }, { user }) => {
+        user.allowAll('admin', view);
+        const discards = await discardAll(services, { user, view });
+        const { events, more } = await reads.parked(user, view, { after: FROM_START, limit: LIMIT_MAX });
+        return { json: { discards, deadLetters: events.length, more } };
+      },
+    }),
+    operation({
+      id: 'discardDeadLetter',
+      route: 'POST /v1/views/:view/dead-letters/:position/discard',
+      summary: 'Discards one dead letter; its record stays in the log',
+      answers: {
+        200: json('The offset at which every node discards it', object(integers('partition', 'offset')), dataHeaders),
+      },
+      run: async ({ view, position }, { user }) => {
+        user.allowAll('admin', view);
+        const write = await discardOne(services, { user, view }, positionOf(position, 'position'));
+        return { json: { partition: write.partition, offset: write.offset }, reflects: write };
       },
     }),
   ];

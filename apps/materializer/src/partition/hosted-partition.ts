@@ -10,9 +10,10 @@ import {
   type Offset,
   type Scheduler,
 } from '#kernel';
-import type { MapView, Position, Projection } from '#views';
-import { Subject, Subscription } from 'rxjs';
+import { isHaltForRoom, type MapView, type Position, type Projection } from '#views';
+import { Subject, Subscription, filter, startWith, switchMap, take } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
+import { discardAhead } from '../projections/discard-ahead.js';
 import { ProjectionInput, type MapViews } from '../projections/projection-input.js';
 import { ARCHIVE_QUEUE_BYTES_MAX, ArchiveWriter } from '../archive/archive-writer.js';
 import { RecentChanges } from '../reads/recent-changes.js';
@@ -157,8 +158,30 @@ export class HostedPartition implements LogReader {
 
   /** Begins to apply the log. */
   open(): void {
-    this.subscriptions.add(applyLog(this, { ...this.host, log: this.origin ?? this.host.log }).subscribe(this.applied));
+    this.follow();
     void this.input?.changeRule();
+  }
+
+  /** Applies the log. A projection that halts for lack of room waits for a discard, and then reads the log again from its halt on. */
+  private follow(): void {
+    const { host, projection, target, subscriptions } = this;
+    const applying = applyLog(this, { ...host, log: this.origin ?? host.log }).subscribe(this.applied);
+    subscriptions.add(applying);
+    if (projection === null) return;
+    const { definition } = projection;
+    const discards = this.applied.pipe(
+      startWith(null),
+      filter(() => projection.halt !== null && isHaltForRoom(projection.halt)),
+      take(1),
+      switchMap(() => discardAhead({ target, definition, offset: projection.halt!.offset }, host)),
+    );
+    const resume = (discardOffset: Offset): void => {
+      applying.unsubscribe();
+      projection.resume(discardOffset);
+      this.backlog.resume('halt');
+      this.follow();
+    };
+    subscriptions.add(discards.subscribe(resume));
   }
 
   get isQueueFull(): boolean {

@@ -1,4 +1,15 @@
-import { JSON_TYPE, TidelineError, asLogTime, asOffset, assert, isHiddenKey, type LogTime, type Offset } from '#kernel';
+import {
+  JSON_TYPE,
+  NO_OFFSET,
+  TidelineError,
+  asLogTime,
+  asOffset,
+  assert,
+  isHiddenKey,
+  viewNameOf,
+  type LogTime,
+  type Offset,
+} from '#kernel';
 import {
   BATCH_HEADER_BYTES,
   RecordCursor,
@@ -18,6 +29,7 @@ import { ViewState } from '../state/view-state.js';
 import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 import { DeferredStates } from './deferred-states.js';
 import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
+import { DISCARD_TYPE, discardAt } from './discard-command.js';
 import {
   PARKED_DIRECTORY_KEY,
   cursorAt,
@@ -50,11 +62,17 @@ export const projectionMapOptions = (definition: Pick<ProjectionDefinition, 'arc
   resultsMax: 1,
 });
 
-/** The offset at which a view stopped, and the reason. It stays stopped until it is restarted with other code. */
+/** The offset at which a view stopped, and the reason. It stays stopped until it is restarted with other code, or `resume`d. */
 export interface Halt {
   readonly offset: Offset;
   readonly reason: string;
 }
+
+const NO_ROOM = 'dead letters are kept already';
+
+/** Whether the view has stopped only because it can park no more events. Descriptions of views carry nothing but the reason's text. */
+export const isHaltForRoom = ({ reason }: Pick<Halt, 'reason'>): boolean =>
+  new RegExp(`^(version \\d+: )?\\d+ ${NO_ROOM}`).test(reason);
 
 export interface LookupRequest {
   readonly index: string;
@@ -82,6 +100,8 @@ export class Projection {
   /** Offsets of the parked events, ascending. */
   private parked: Offset[] = [];
   private parkedBytes = 0;
+  /** Offset of a record ahead that discards all parked events. Events before it that find no room are dropped. */
+  private discardAhead: Offset = NO_OFFSET;
 
   /** `map` must be made with `projectionMapOptions`. If it comes from a snapshot, call `buildIndexes` next. */
   constructor(
@@ -205,6 +225,7 @@ export class Projection {
     if (cursor.opStart >= 0 || isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd)) return false;
     const { type = null } = cursor;
     if (type === REPLAY_TYPE) return this.replay(logTime);
+    if (type === DISCARD_TYPE) return this.discard(logTime);
     if (!definition.takes(type)) return false;
     const read = eventOf(cursor, { partition: this.partition, logTime });
     const error = 'problem' in read ? read.problem : this.apply(read.event, cursor.offset, logTime);
@@ -250,7 +271,9 @@ export class Projection {
     }
     const value = encodeParked(cursor, { error, attempts: 1, logTime });
     if (this.parked.length >= PARKED_EVENTS_MAX || this.parkedBytes + value.length > PARKED_BYTES_MAX) {
-      this.halt = { offset, reason: `${this.parked.length} dead letters are kept already; ${error}` };
+      if (offset < this.discardAhead) return;
+      const remedy = `to go on without them and all that have failed since: tideline view discard ${viewNameOf(definition.name)} --all`;
+      this.halt = { offset, reason: `${this.parked.length} ${NO_ROOM}; ${error}; ${remedy}` };
       return;
     }
     this.parkedBytes += value.length;
@@ -297,6 +320,37 @@ export class Projection {
       );
     }
     return wanted.length > 0;
+  }
+
+  /** Forgets parked events, as the discard record at the cursor requests. */
+  private discard(logTime: LogTime): boolean {
+    const command = discardAt(this.cursor, this.definition);
+    if (command === null) return false;
+    const { offset } = this.cursor;
+    const kept: Offset[] = [];
+    for (const one of this.parked) {
+      if (command.offset !== null && one !== command.offset) {
+        kept.push(one);
+        continue;
+      }
+      this.parkedBytes -= this.parkedValue(one).length;
+      this.map.set(parkedKey(one), null, { offset, logTime });
+    }
+    if (kept.length === this.parked.length) return false;
+    this.storeDirectory(kept, offset, logTime);
+    return true;
+  }
+
+  /** Ends a halt for lack of room. `discardOffset` is that of `nextDiscardOfAll`. The caller then passes the log again from `offset` on. */
+  resume(discardOffset: Offset): void {
+    assert(this.halt !== null && discardOffset > this.halt.offset, 'a view resumes by a discard before its halt');
+    this.discardAhead = discardOffset;
+    this.halt = null;
+  }
+
+  /** The error of the oldest parked event; null if there is none. */
+  get firstParkedError(): string | null {
+    return this.parkedEvents({ after: NO_OFFSET, limit: 1 }).events[0]?.error ?? null;
   }
 
   private parkedValue(offset: Offset): Buffer {

@@ -28,7 +28,11 @@
     - /url: "#/users"
 - main:
   - heading "Overview" [level=1]
-  - region "Now": Ready all # checks pass # entries in views – records/s – highest lag of a view
+  - region "Now":
+    - text: Ready, with dead letters
+    - link "pieces leaves out #":
+      - /url: "#/views/pieces/dead-letters"
+    - text: # entries in views – records/s – highest lag of a view
   - region "The last hour":
     - heading "The last hour" [level=2]
     - button "As a table"

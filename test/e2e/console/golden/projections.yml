@@ -23,7 +23,9 @@
           - cell "#"
           - cell "#"
           - cell "#"
-          - cell "#"
+          - cell "#":
+            - link "#":
+              - /url: "#/views/pieces/dead-letters"
           - cell "live"
   - 'heading "pieces: dead letters" [level=2]':
     - link "pieces":
@@ -31,19 +33,20 @@
     - text: ": dead letters"
   - paragraph:
     - button "Replay all"
-  - region "Dead letters":
+    - button "Discard all"
+  - region "Dead letters of pieces":
     - table:
       - rowgroup:
-        - row "Position Type Key Error Value Attempts Replay":
+        - row "Position Type Key Error Value Attempts Actions":
           - columnheader "Position"
           - columnheader "Type"
           - columnheader "Key"
           - columnheader "Error"
           - columnheader "Value"
           - columnheader "Attempts"
-          - columnheader "Replay"
+          - columnheader "Actions"
       - rowgroup:
-        - 'row "# placed order-bad RangeError: many is no quantity {\"qty\":\"many\"} # Replay"':
+        - 'row "# placed order-bad RangeError: many is no quantity {\"qty\":\"many\"} # Replay Discard"':
           - rowheader "#":
             - link "#":
               - /url: "#/topics/orders?open=#%#A#"
@@ -52,5 +55,6 @@
           - 'cell "RangeError: many is no quantity"'
           - 'cell "{\"qty\":\"many\"}"'
           - cell "#"
-          - cell "Replay":
+          - cell "Replay Discard":
             - button "Replay"
+            - button "Discard"

@@ -4,16 +4,17 @@
   - region "Views":
     - table:
       - rowgroup:
-        - row "View Kind Of topic Entries Memory Lag State":
+        - row "View Kind Of topic Entries Memory Lag Dead letters State":
           - columnheader "View"
           - columnheader "Kind"
           - columnheader "Of topic"
           - columnheader "Entries"
           - columnheader "Memory"
           - columnheader "Lag"
+          - columnheader "Dead letters"
           - columnheader "State"
       - rowgroup:
-        - row "default map default # # # live":
+        - row "default map default # # # – live":
           - rowheader "default":
             - link "default":
               - /url: "#/views/default"
@@ -24,8 +25,9 @@
           - cell "#"
           - cell "#"
           - cell "#"
+          - cell "–"
           - cell "live"
-        - row "orders map orders # # # live":
+        - row "orders map orders # # # – live":
           - rowheader "orders":
             - link "orders":
               - /url: "#/views/orders"
@@ -36,8 +38,9 @@
           - cell "#"
           - cell "#"
           - cell "#"
+          - cell "–"
           - cell "live"
-        - row "sessions map sessions # # # live":
+        - row "sessions map sessions # # # – live":
           - rowheader "sessions":
             - link "sessions":
               - /url: "#/views/sessions"
@@ -48,8 +51,9 @@
           - cell "#"
           - cell "#"
           - cell "#"
+          - cell "–"
           - cell "live"
-        - row "pieces projection orders # # # live":
+        - row "pieces projection orders # # # # live":
           - rowheader "pieces":
             - link "pieces":
               - /url: "#/views/pieces"
@@ -60,4 +64,7 @@
           - cell "#"
           - cell "#"
           - cell "#"
+          - cell "#":
+            - link "#":
+              - /url: "#/views/pieces/dead-letters"
           - cell "live"

@@ -35,7 +35,6 @@ import {
   type Entry,
   type HashScanPage,
   type KeyCommand,
-  type ParkedEvent,
   type Position,
   type ProjectionDescription,
   type ReadPoint,
@@ -43,6 +42,7 @@ import {
   type ViewStats,
 } from '#views';
 import { COPY_ENTRY, writeNotAnswered } from '#wire';
+import type { ListedDeadLetter } from '../records/record-json.js';
 import { defer, filter, map, type Observable } from 'rxjs';
 import type { ClusterLevel } from '../cluster-level.js';
 import { checkCommandCount } from '../records/commands.js';
@@ -436,11 +436,11 @@ export class ReadPath {
     user: User,
     viewName: string,
     request: { readonly after: { readonly partition: number; readonly offset: Offset }; readonly limit: number },
-  ): Promise<{ readonly events: readonly ParkedEvent[]; readonly more: boolean }> {
+  ): Promise<{ readonly events: readonly ListedDeadLetter[]; readonly more: boolean }> {
     user.allowAll('read', viewName);
     const places = await this.parts.topics.deadLetterPlaces(viewName);
     const deadlineMs = this.points.deadlineMs(undefined);
-    const events: ParkedEvent[] = [];
+    const events: ListedDeadLetter[] = [];
     for (let number = request.after.partition; number < places.length; number++) {
       const { view, topic, partition } = places[number];
       if (events.length === request.limit) return { events, more: true };
@@ -457,7 +457,7 @@ export class ReadPath {
         if (!isTidelineError(error, 'view-halted')) throw error;
         return this.parts.views.parked({ ...asked, at: { offset: NO_OFFSET, time: null } });
       });
-      events.push(...page.events.map((event) => ({ ...event, partition: number })));
+      events.push(...page.events.map((event) => ({ ...event, partition: number, isRow: Boolean(topic.derived) })));
       if (page.more) return { events, more: true };
     }
     return { events, more: false };

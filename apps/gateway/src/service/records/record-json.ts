@@ -270,14 +270,17 @@ export const removedEntryToJson = (entry: RemovedEntry, isJson: JsonCheck): stri
   return `${entryToJson(entry, isJson).slice(0, -1)},${more}}`;
 };
 
+/** `isRow` marks a row of a table that a derived view leaves out. It has no place in a log. */
+export type ListedDeadLetter = ParkedEvent & { readonly isRow: boolean };
+
 /** Formats a projection's dead letter: its position, its content and the error. */
-export const parkedEventToJson = (event: ParkedEvent, isJson: JsonCheck): string => {
+export const parkedEventToJson = (event: ListedDeadLetter, isJson: JsonCheck): string => {
   const { partition, offset, logTime, type, key, value, contentType, error, attempts } = event;
   let text = `{"position":"${partition}:${offset}","partition":${partition},"offset":${offset},"logTime":${logTime}`;
   text += `,"type":${JSON.stringify(type)}`;
   text += key === null ? ',"key":null' : `,${bytesMember('key', key)}`;
   text += value === null ? ',"value":null' : `,${valueMember(value, contentType, isJson)}`;
-  return `${text},"error":${JSON.stringify(error)},"attempts":${attempts}}`;
+  return `${text},"error":${JSON.stringify(error)},"attempts":${attempts}${event.isRow ? ',"isRow":true' : ''}}`;
 };
 
 /** The largest time that a Date can hold. Later times are clamped to it. */

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
-import { TidelineError, asOffset } from '#kernel';
+import { LEVEL_OF, TidelineError, asOffset, partitionOf } from '#kernel';
 import { encodeBatch } from '#wire';
 import type { ViewQuery } from '#views';
 import { MemoryCommandLog } from '../../../../../libs/command-log/src/testing/index.js';
@@ -136,5 +136,31 @@ test('a corrupted batch is rejected as corrupt, not for an invalid record', asyn
     expect(error).toMatchObject({ outcome: 'rejected' });
     expect(['malformed-batch', 'unsupported-version']).toContain((error as { code: string }).code);
   }
+  await log.close();
+});
+
+test("a native client's batch is refused if a map view would not find one of its keys", async () => {
+  const { log, services } = gatewayOver({});
+  const [{ key }] = records;
+  const own = partitionOf(key, 4);
+  const batch = (): Buffer => encodeBatch([{ key: null, value: key }, records[0]], { createTime: 1 });
+  const append = (partition: number) =>
+    services.writes.appendBatch(SYSTEM_USER, { topic: 't', partition }, batch(), { acks: 'quorum', timeoutMs: 0 });
+  await expect(append((own + 1) % 4)).rejects.toThrow(`key "k0" belongs in partition ${own} of topic t`);
+  expect(log.node.calls.append).toBe(0);
+  await append(own);
+  await log.close();
+});
+
+test('dead letters are not discarded before all nodes know how', async () => {
+  const log = new MemoryCommandLog({ topics: [{ name: 't', partitions: 1 }] });
+  const cluster = Object.create(log.ports.cluster!) as NonNullable<typeof log.ports.cluster>;
+  cluster.describe = () => ({ ...log.describe(), level: LEVEL_OF.discards - 1 });
+  const views = { projections: () => Promise.resolve([]) } as unknown as ViewQuery;
+  const services = new GatewayServices({ ...log.ports, cluster, views });
+  running.push(services);
+  const discard = services.writes.discard(SYSTEM_USER, 't', { partition: 0, offset: null }, 1);
+  await expect(discard).rejects.toThrow('not all nodes of the cluster know the discarding of dead letters yet');
+  expect(log.node.calls.append).toBe(0);
   await log.close();
 });

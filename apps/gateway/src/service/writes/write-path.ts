@@ -1,6 +1,7 @@
 import { partsByPartition } from '#client';
 import {
   CONTENT_TYPE_HEADER,
+  LEVEL_OF,
   REQUEST_BYTES_MAX,
   TidelineError,
   asOffset,
@@ -40,7 +41,7 @@ import {
   type Target,
 } from '#command-log';
 import { KeyPlaces, isScattered, checkPartition, partitionOfKeys, partitionsOf } from '#view-reads';
-import { encodeReplay, type ApplyResult, type ViewQuery } from '#views';
+import { encodeDiscard, encodeReplay, type ApplyResult, type ViewQuery } from '#views';
 import {
   allowRecords,
   checkHasKeys,
@@ -127,6 +128,19 @@ export interface EntryWrite extends PartitionLeader {
   /** The view's result, or null if it was not requested. */
   readonly result: ApplyResult | null;
 }
+
+/** One dead letter of a view, or with offset null all of a partition. */
+export interface DeadLetters {
+  readonly partition: number;
+  readonly offset: Offset | null;
+}
+
+export const rowsStayListed = (view: string): TidelineError =>
+  new TidelineError(
+    'bad-request',
+    `rows that view ${view} leaves out are neither replayed nor discarded, since it computes them from what its tables have now: ` +
+      "correct or delete the row, or change the view's code",
+  );
 
 export interface WriteOptions {
   readonly acks: WriteAcks;
@@ -386,23 +400,31 @@ export class WritePath {
   }
 
   /** Appends a record that makes a projection retry one dead letter, or all of a partition. Returns that record's offset. */
-  async replay(
+  replay(user: User, viewName: string, { partition, offset }: DeadLetters): Promise<EntryWrite> {
+    return this.commandDeadLetters(user, viewName, partition, (view) => encodeReplay({ view, offset }));
+  }
+
+  /** Appends a record that makes the view's versions up to `version` forget dead letters. @throws (rejects) `unsupported-version` … */
+  discard(user: User, viewName: string, { partition, offset }: DeadLetters, version: number): Promise<EntryWrite> {
+    return this.commandDeadLetters(user, viewName, partition, (view) => {
+      this.parts.level.assert(LEVEL_OF.discards, 'the discarding of dead letters');
+      return encodeDiscard({ view, version, offset });
+    });
+  }
+
+  private async commandDeadLetters(
     user: User,
     viewName: string,
-    { partition: number, offset }: { readonly partition: number; readonly offset: Offset | null },
+    number: number,
+    recordFor: (projection: string) => RecordInput,
   ): Promise<EntryWrite> {
     user.allowAll('admin', viewName);
     const places = await this.parts.topics.deadLetterPlaces(viewName);
     checkPartition({ ...places[0].topic, partitions: places.length }, number);
     const { view, topic, partition } = places[number];
-    if (topic.derived)
-      throw new TidelineError(
-        'bad-request',
-        `rows of view ${view} are not replayed: correct the row or the view's code`,
-      );
-    const record = user.sign(encodeReplay({ view, offset }));
+    if (topic.derived) throw rowsStayListed(view);
     const target = { topic: topic.name, partition };
-    const { lastOffset } = await this.parts.producer.append(target, [record], 'quorum');
+    const { lastOffset } = await this.parts.producer.append(target, [user.sign(recordFor(view))], 'quorum');
     return { partition: number, offset: lastOffset, ...this.parts.topics.leaderOf(target), result: null };
   }
 

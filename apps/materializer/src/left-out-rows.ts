@@ -1,0 +1,71 @@
+import { NO_OFFSET, viewNameOf, type Clock } from '#kernel';
+import type { NodeProblem } from '#wire';
+import type { HostedViews } from './hosted-views.js';
+
+/** A view has at most one log line in this time. */
+const LINE_EVERY_MS = 10 * 60_000;
+const ERROR_CHARS_SHOWN = 200;
+
+/** The dead letters of one view on this host. */
+export interface LeftOut {
+  readonly view: string;
+  readonly count: number;
+  /** The error of one of them. */
+  readonly error: string;
+}
+
+/** Returns the served views that have dead letters. Those of a hidden projection count for its derived view. */
+export const leftOutOf = ({ projected, derived }: Pick<HostedViews, 'projected' | 'derived'>): LeftOut[] => {
+  const found = new Map<string, LeftOut>();
+  const add = (view: string, count: number, error: string): void => {
+    const known = found.get(view);
+    found.set(view, { view, count: count + (known?.count ?? 0), error: known?.error ?? error });
+  };
+  for (const name of projected.names) {
+    for (const hosted of projected.serving(name)?.partitions ?? []) {
+      const projection = hosted?.projection;
+      if (projection?.parkedCount) add(viewNameOf(name), projection.parkedCount, projection.firstParkedError!);
+    }
+  }
+  for (const [name, versions] of derived.byName) {
+    const rows = versions.serving()?.dataflow.deadRows;
+    if (rows?.size)
+      add(name, rows.size, rows.page({ partition: 0, after: NO_OFFSET, limit: 1 }).events[0]?.error ?? '');
+  }
+  return [...found.values()];
+};
+
+const textOf = ({ view, error }: LeftOut, what: string): string =>
+  `view ${view} leaves out ${what} that it cannot compute (${error.slice(0, ERROR_CHARS_SHOWN)}): tideline view dead-letters ${view}`;
+
+/** The problem has no count, because the status shows one node's words for all, and a node may have only some partitions. */
+export const leftOutProblem = (leftOut: LeftOut): NodeProblem => ({
+  code: 'view-dead-letters',
+  view: leftOut.view,
+  detail: textOf(leftOut, 'rows or events'),
+});
+
+/** Logs a view's first dead letters at once, and further ones seldom. */
+export class LeftOutLog {
+  /** For each view, the time of its last line, and the lowest count since. */
+  private readonly logged = new Map<string, { readonly atMs: number; count: number }>();
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly write: (line: string) => void,
+  ) {}
+
+  /** Takes the present counts of all views that have dead letters. */
+  note(all: readonly LeftOut[]): void {
+    const nowMs = this.clock.monotonicMs();
+    for (const [view, last] of this.logged)
+      last.count = Math.min(last.count, all.find((each) => each.view === view)?.count ?? 0);
+    for (const leftOut of all) {
+      const { view, count } = leftOut;
+      const last = this.logged.get(view);
+      if (last !== undefined && (count <= last.count || nowMs - last.atMs < LINE_EVERY_MS)) continue;
+      this.logged.set(view, { atMs: nowMs, count });
+      this.write(textOf(leftOut, count === 1 ? '1 row or event' : `${count} rows or events`));
+    }
+  }
+}
