@@ -105,7 +105,8 @@ export const discardAll = async (services: Services, asked: Asked): Promise<Plac
       const first = await nextIn(services, asked, { partition, offset: NO_OFFSET });
       if (first !== null && first.offset < offset) return false;
     }
-    return true;
+    // A derived view refuses reads until it has reopened its feed from the projection that had halted.
+    return servedHalts(await describe(services, asked)).every(isHaltForRoom);
   });
   return discards;
 };
