@@ -78,7 +78,7 @@ export class GrowingReaders {
   }
 
   /** Reads a page of each partition, the children first, and commits. After any failure the member joins again. */
-  private consume({ generation, partitions }: GroupAssignment): void {
+  private consume({ generation, partitions }: Pick<GroupAssignment, 'generation' | 'partitions'>): void {
     const page = { limit: 1 + randomBelow(this.rng, RECORDS_AT_ONCE_MAX), maxBytes: 65_536, waitMs: 0 };
     this.ask(
       MEMBER_OWNER,

@@ -39,5 +39,5 @@ test('a cart that is left for 30 minutes brings one reminder, and one that is or
   await node.advance('30m');
   await node.caughtUp('reminders');
   const { records } = await node.client.fetch('reminders', { from: 0 });
-  expect(records.filter(({ type }) => type === 'reminder').map(({ key }) => String(key))).toEqual(['bob']);
+  expect(records.map(({ key }) => String(key))).toEqual(['bob']);
 });

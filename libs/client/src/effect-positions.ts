@@ -1,44 +1,65 @@
-import { TidelineError, isTidelineError, partitionOf } from '#kernel';
+import { LEVEL_OF, TidelineError, hiddenKey, isTidelineError, partitionOf } from '#kernel';
+import { isDeclaredTopic, nameOfTopic, type DeclaredTopic } from '#views';
 import type { Transaction, TransactionResult } from './client-requests.js';
 import type { TailRecord } from './record-tail.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import type { TidelineClient } from './tideline-client.js';
+import { encodeTransaction, type TopicTransaction } from './topic-records.js';
 import { keyBytes } from './values.js';
 import { toBuffer } from './record-inputs.js';
 
 /**
  * Runs a transaction exactly once for a consumed record, however often and to whichever consumer the record is delivered. The record's
- * offset is stored atomically with the effect, in the view's entry `consumed/GROUP/TOPIC ID/PARTITION/…`. Resolves with null if the effect
- * has been applied already. A record may have one transaction for each partition of a view.
+ * offset is stored atomically with the effect, in an entry of the view that no reader sees. Resolves with null if the effect has been
+ * applied already. A record may have one transaction for each partition of a view.
  */
-export type RecordTransaction = (view: string, transaction: Transaction) => Promise<TransactionResult | null>;
+export type RecordTransaction = <View extends string | DeclaredTopic>(
+  view: View,
+  transaction: View extends string ? Transaction : TopicTransaction<View>,
+) => Promise<TransactionResult | null>;
 
-/** A consumer's progress in one source partition, as stored in one partition of a view. */
-interface Position {
-  readonly key: string;
-  /** The view's count of partitions, by which the key was chosen. */
-  readonly partitions: number;
-  /** Offset of the last record whose effect has been applied; 0 if none. */
-  consumed: number;
+/** One of the two entries that may hold a position. */
+interface PositionEntry {
+  readonly key: Buffer;
   /** The offset at which the entry was written; null if the entry does not exist. */
   writtenAt: number | null;
 }
 
+/**
+ * A consumer's progress in one source partition, as stored in one partition of a view. Releases before 0.4.0 know only the visible entry,
+ * `consumed/GROUP/TOPIC ID/PARTITION/…`. So that entry is written while a node or a member of the group is of such a release, and is
+ * deleted by the first transaction afterwards. The higher offset of the two entries counts.
+ */
+interface Position {
+  readonly visible: PositionEntry;
+  /** The hidden key whose owner is the visible one, so that both have the same partition and access rules. */
+  readonly hidden: PositionEntry;
+  /** The view's count of partitions, by which the keys were chosen. */
+  readonly partitions: number;
+  /** Offset of the last record whose effect has been applied; 0 if none. */
+  consumed: number;
+}
+
 interface Parts {
   readonly client: Pick<TidelineClient, 'get' | 'transaction'>;
-  readonly router: Pick<GatewayRouter, 'topic'>;
+  readonly router: Pick<GatewayRouter, 'topic' | 'describe' | 'description'>;
 }
 
 /** Returns a key with this prefix in the partition, since the entry has to be in that of the effect. */
-const keyIn = (prefix: string, partition: number, partitions: number): string => {
-  let key = prefix;
-  for (let n = 1; partitionOf(Buffer.from(key), partitions) !== partition; n++) key = `${prefix}/${n}`;
+const keyIn = (prefix: string, partition: number, partitions: number): Buffer => {
+  let key = Buffer.from(prefix);
+  for (let n = 1; partitionOf(key, partitions) !== partition; n++) key = Buffer.from(`${prefix}/${n}`);
   return key;
 };
+
+const unchanged = ({ key, writtenAt }: PositionEntry) =>
+  writtenAt === null ? { key, ifAbsent: true } : { key, ifOffset: writtenAt };
 
 /** Caches the positions of one consumer, and stores the new position in the same transaction as each effect. */
 export class EffectPositions {
   private readonly known = new Map<string, Position>();
+  /** Whether the group's present generation may have a member that reads only visible positions. */
+  hasEarlierMembers = true;
 
   constructor(
     private readonly parts: Parts,
@@ -47,7 +68,11 @@ export class EffectPositions {
 
   transactionOf(record: TailRecord, topic: string): RecordTransaction {
     const used = new Set<Position>();
-    return async (view, transaction) => {
+    return async (target, given) => {
+      const view = nameOfTopic(target);
+      const transaction = isDeclaredTopic(target)
+        ? encodeTransaction<DeclaredTopic>(target, given as TopicTransaction<DeclaredTopic>)
+        : (given as Transaction);
       for (;;) {
         const position = await this.positionFor(record, topic, view, transaction);
         if (used.has(position))
@@ -72,23 +97,41 @@ export class EffectPositions {
   ): Promise<TransactionResult | null> {
     for (;;) {
       if (position.consumed >= offset) return null;
-      const { key, writtenAt } = position;
-      const unchanged = writtenAt === null ? { key, ifAbsent: true } : { key, ifOffset: writtenAt };
+      const { visible, hidden } = position;
+      const entries = this.entriesOf(position);
+      const written = entries.includes(hidden) && !this.hasEarlierMembers ? hidden : visible;
+      const isMoving = written === hidden && visible.writtenAt !== null;
+      const own = [
+        { key: written.key, value: String(offset) },
+        ...(isMoving ? [{ key: visible.key, value: null }] : []),
+      ];
+      const before = [visible.writtenAt, hidden.writtenAt].join();
       try {
         const result = await this.parts.client.transaction(view, {
           ...rest,
-          conditions: [...conditions, unchanged],
-          commands: [...commands, { key, value: String(offset) }],
+          conditions: [...conditions, ...entries.map(unchanged)],
+          commands: [...own, ...commands],
         });
-        Object.assign(position, { consumed: offset, writtenAt: result.lastOffset });
-        return result;
+        position.consumed = offset;
+        visible.writtenAt = null;
+        written.writtenAt = result.firstOffset;
+        return { ...result, firstOffset: result.firstOffset + own.length, results: result.results.slice(own.length) };
       } catch (error) {
         if (!isTidelineError(error, 'condition-failed')) throw error;
         await this.refresh(view, position);
         // One of the caller's own conditions does not hold.
-        if (position.writtenAt === writtenAt) throw error;
+        if ([visible.writtenAt, hidden.writtenAt].join() === before) throw error;
       }
     }
+  }
+
+  private get knowsHiddenKeys(): boolean {
+    return (this.parts.router.description?.level ?? 0) >= LEVEL_OF.hiddenKeys;
+  }
+
+  /** The visible entry comes first, so that a reader cannot miss a position that is moving to the hidden one. */
+  private entriesOf({ visible, hidden }: Position): PositionEntry[] {
+    return this.knowsHiddenKeys ? [visible, hidden] : [visible];
   }
 
   private async positionFor(
@@ -110,7 +153,8 @@ export class EffectPositions {
     let position: Position | undefined;
     for (const count of counts) {
       const key = keyIn(position === undefined ? prefix : `${prefix}/of-${count}`, target % count, count);
-      position = { key, partitions: count, consumed: position?.consumed ?? 0, writtenAt: null };
+      const [visible, hidden] = [key, hiddenKey('position', key)].map((each) => ({ key: each, writtenAt: null }));
+      position = { visible, hidden, partitions: count, consumed: position?.consumed ?? 0 };
       await this.refresh(view, position);
     }
     this.known.set(name, position!);
@@ -118,8 +162,12 @@ export class EffectPositions {
   }
 
   private async refresh(view: string, position: Position): Promise<void> {
-    const entry = await this.parts.client.get(view, position.key);
-    if (entry !== null) position.consumed = Number(entry.value.toString());
-    position.writtenAt = entry?.offset ?? null;
+    // Another member may have learned of the level earlier, and have moved the position.
+    if (!this.knowsHiddenKeys) await this.parts.router.describe();
+    for (const each of this.entriesOf(position)) {
+      const entry = await this.parts.client.get(view, each.key);
+      if (entry !== null) position.consumed = Math.max(position.consumed, Number(entry.value.toString()));
+      each.writtenAt = entry?.offset ?? null;
+    }
   }
 }

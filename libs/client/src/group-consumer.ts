@@ -1,7 +1,9 @@
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { hostname } from 'node:os';
 import { isTidelineError, toTidelineError, type Clock } from '#kernel';
-import { asEvent, gatewayServiceV1, type GroupAssignment } from '#wire';
+import { isObservable, lastValueFrom } from 'rxjs';
+import { MEMBER_ID_ENDING, asEvent, gatewayServiceV1, type GroupAssignment } from '#wire';
 import { EffectPositions, type RecordTransaction } from './effect-positions.js';
 import { HandlerFailures, pauseUnlessAborted, type FailureOptions } from './handler-failures.js';
 import type { TailRecord } from './record-tail.js';
@@ -31,7 +33,10 @@ export interface ConsumedRecord {
   readonly transaction: RecordTransaction;
 }
 
-/** Handles one record. The records of one partition are handled in sequence, and different partitions concurrently. */
+/**
+ * Handles one record. A promise or an Observable that it returns is awaited. The records of one partition are handled in sequence, and
+ * different partitions concurrently.
+ */
 export type RecordHandler = (record: TailRecord, context: ConsumedRecord) => unknown;
 
 export interface ConsumerParts {
@@ -55,6 +60,7 @@ interface Round {
   readonly generation: number;
   /** Stops the partition readers. */
   readonly ending: AbortController;
+  /** Resolves once `ending` has aborted and the running handlers have finished. */
   readonly ended: Promise<unknown>;
   /** The next offset to commit, by partition. */
   readonly done: Map<number, number>;
@@ -63,12 +69,12 @@ interface Round {
 /**
  * One member of a consumer group:
  *
- *     join ──► read its partitions, commit, heartbeat ──rebalance──► let the handlers finish, commit ──► join …
+ *     join ──► read its partitions, commit, heartbeat ──rebalance──► heartbeat until the handlers finish, commit ──► join …
  *
  * An offset is committed after its record has been handled. After a crash, records may be delivered again, but none is skipped.
  */
 export class GroupConsumer {
-  private readonly member = randomUUID();
+  private readonly member = randomUUID() + MEMBER_ID_ENDING;
   private readonly positions: EffectPositions;
   private readonly failures: HandlerFailures;
   private failure: { readonly error: unknown } | null = null;
@@ -85,10 +91,12 @@ export class GroupConsumer {
 
   /** Resolves when the signal aborts or the client is closed. Rejects with the handler's error, or with a non-retriable error. */
   async run(): Promise<void> {
+    if (this.isOver) return;
     let round: Round | null = null;
     try {
       while (!this.isOver) {
-        const { generation, partitions } = await this.join();
+        const { generation, partitions, hasEarlierMembers } = await this.join();
+        this.positions.hasEarlierMembers = hasEarlierMembers;
         round = this.begin(generation, partitions);
         const ownsPartitions = await this.commitAndHeartbeat(round);
         round.ending.abort();
@@ -125,7 +133,7 @@ export class GroupConsumer {
       } catch (thrown) {
         const error = toTidelineError(thrown);
         // The join is retried while other members are still joining or the group has no coordinator.
-        if (this.isOver) return { generation: 0, partitions: [] };
+        if (this.isOver) return { generation: 0, partitions: [], hasEarlierMembers: true };
         if (error.code !== 'rebalancing' && !error.retriable) throw error;
       }
     }
@@ -143,7 +151,9 @@ export class GroupConsumer {
         ending.abort();
       }),
     );
-    const ended = Promise.all(readers).finally(() => this.options.signal?.removeEventListener('abort', stop));
+    const ended = Promise.all([...readers, once(ending.signal, 'abort')]).finally(() =>
+      this.options.signal?.removeEventListener('abort', stop),
+    );
     return { generation, ending, ended, done };
   }
 
@@ -159,8 +169,14 @@ export class GroupConsumer {
       try {
         for await (const record of client.tail(topic, { partition, from, signal, effects: this.options.effects })) {
           const event = asEvent(record);
-          const attempt = (): unknown =>
-            handle(event, { topic, signal, transaction: this.positions.transactionOf(record, topic) });
+          const attempt = async (): Promise<void> => {
+            const result = await handle(event, {
+              topic,
+              signal,
+              transaction: this.positions.transactionOf(record, topic),
+            });
+            if (isObservable(result)) await lastValueFrom(result, { defaultValue: undefined });
+          };
           if (!(await this.failures.settle(event, signal, attempt))) return;
           done.set(partition, (from = record.offset + 1));
           if (signal.aborted) return;
@@ -175,16 +191,19 @@ export class GroupConsumer {
     }
   }
 
-  /** Commits and sends heartbeats until the round ends. Resolves with whether this consumer still owns its partitions. */
+  /** Commits and sends heartbeats until the round has ended. Resolves with whether this consumer still owns its partitions. */
   private async commitAndHeartbeat(round: Round): Promise<boolean> {
     const { clock, router } = this.parts;
     const { group, sessionTimeoutMs = 10_000 } = this.options;
-    const { signal } = round.ending;
+    const finished = new AbortController();
+    void round.ended.then(() => finished.abort());
     const heartbeat = { group, member: this.member, generation: round.generation };
     let confirmedMs = clock.monotonicMs();
     let committed = new Map<number, number>();
-    for (let heartbeatMs = confirmedMs; !signal.aborted && !this.isOver;) {
-      await pauseUnlessAborted(router, COMMIT_EVERY_MS, signal);
+    for (let heartbeatMs = confirmedMs; !router.isClosed;) {
+      if (this.isOver) round.ending.abort();
+      await pauseUnlessAborted(router, COMMIT_EVERY_MS, finished.signal);
+      if (finished.signal.aborted) break;
       const nowMs = clock.monotonicMs();
       try {
         if ([...round.done].some(([partition, offset]) => committed.get(partition) !== offset)) {
@@ -199,7 +218,12 @@ export class GroupConsumer {
         heartbeatMs = confirmedMs = nowMs;
       } catch (thrown) {
         const error = toTidelineError(thrown);
-        if (error.code === 'rebalancing') return true;
+        if (error.code === 'rebalancing') {
+          // The group waits for this member's handlers only while it sends heartbeats.
+          round.ending.abort();
+          heartbeatMs = confirmedMs = nowMs;
+          continue;
+        }
         if (PARTITIONS_LOST_CODES.includes(error.code)) return false;
         if (!error.retriable) throw error;
         // The session has expired, so other members own the partitions by now.

@@ -28,7 +28,13 @@ export {
 } from './messages/recovery-service-v1.js';
 export { scriptServiceV1, type ScriptRunRequest } from './messages/script-service-v1.js';
 export * from './messages/roster-service-v1.js';
-export { groupServiceV1, type GroupAssignment, type GroupJoinRequest } from './messages/group-service-v1.js';
+export {
+  MEMBER_ID_ENDING,
+  groupServiceV1,
+  isEarlierMember,
+  type GroupAssignment,
+  type GroupJoinRequest,
+} from './messages/group-service-v1.js';
 export {
   logServiceV1,
   type Appended,

@@ -12,7 +12,7 @@ import type { Release, Rows } from './part.js';
 const CAUGHT_UP_MS_MAX = 90_000;
 const POLL_MS = 200;
 const PAGE_ENTRIES = 1000;
-/** The prefix of the positions that a consumer's `transaction` stores beside its effects. */
+/** The prefix of the positions that a consumer's `transaction` stores visibly, until the run has upgraded its nodes. */
 const POSITIONS = 'consumed/';
 
 /** Repeats a check until it finds nothing or the time is over, and resolves with its last findings. */

@@ -8,7 +8,7 @@ import {
   type TopicPartitions,
 } from '#kafka';
 import { TidelineError } from '#kernel';
-import type { GroupAssignment, GroupJoinRequest } from '#wire';
+import { isEarlierMember, type GroupAssignment, type GroupJoinRequest } from '#wire';
 import type { Joined, GroupCoordinator } from '#groups';
 import type { GatewayTime } from '../service/gateway-options.js';
 import { positionOf, type GroupOffsets, type TopicOffset } from './group-offsets.js';
@@ -88,7 +88,9 @@ export class TopicConsumers implements GroupCalls {
       partitions.map((partition) => ({ topic, partition })),
     );
     const committed = await offsets.at(group, places);
-    return { generation, partitions: places.map((place, i) => ({ ...place, offset: positionOf(committed[i]) })) };
+    const partitions = places.map((place, i) => ({ ...place, offset: positionOf(committed[i]) }));
+    const hasEarlierMembers = (await coordinator.live(group))?.record.members.some(({ id }) => isEarlierMember(id));
+    return { generation, partitions, hasEarlierMembers: hasEarlierMembers ?? true };
   }
 
   private async assign({ members }: Joined) {

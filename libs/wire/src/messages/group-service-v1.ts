@@ -1,10 +1,28 @@
-import { list, message, nothing, optional, text, u32, u64, varint, type Decoded, type FieldValues } from '../codec.js';
+import { LEVEL_OF } from '#kernel';
+import {
+  bool,
+  list,
+  message,
+  nothing,
+  optional,
+  since,
+  text,
+  u32,
+  u64,
+  varint,
+  type Decoded,
+  type FieldValues,
+} from '../codec.js';
 import { requestCall } from '../service-call.js';
 
 /**
  * Consumer groups for native clients, version 1. The leader of the groups topic serves it on the port of the log service; other nodes
  * answer `not-leader`. A member joins and gets its partitions in one call. Kafka's clients use the same groups.
  */
+
+/** Members of releases before 0.4.0 have a bare UUID as their id. Later ones add this ending, and Kafka's clients have a prefix. */
+export const MEMBER_ID_ENDING = `-${LEVEL_OF.hiddenKeys}`;
+export const isEarlierMember = (id: string): boolean => /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(id);
 
 const member = {
   group: text,
@@ -32,7 +50,12 @@ const assignedPartition = message({
   offset: optional(u64),
 });
 
-const groupAssignment = message({ generation: u32, partitions: list(assignedPartition) });
+const groupAssignment = message({
+  generation: u32,
+  partitions: list(assignedPartition),
+  /** Whether the generation may have a member that knows no hidden keys. */
+  hasEarlierMembers: since(LEVEL_OF.hiddenKeys, bool, true),
+});
 export type GroupAssignment = Decoded<typeof groupAssignment>;
 
 const generation = { ...member, generation: u32 };
