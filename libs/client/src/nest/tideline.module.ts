@@ -6,22 +6,24 @@ import {
   type ModuleMetadata,
   type OnApplicationShutdown,
 } from '@nestjs/common';
-import { DiscoveryModule } from '@nestjs/core';
 import type { TidelineClientOptions } from '../client-options.js';
 import { TidelineClient } from '../tideline-client.js';
-import { RecordConsumers } from './on-record.js';
+import { RecordConsumers, RecordConsumersModule } from './record-consumers.js';
 
 const CLIENT_OPTIONS = Symbol('TidelineClientOptions');
+const INHERIT_APP_CONFIG = Symbol('inheritAppConfig');
 
 export interface TidelineModuleOptions extends TidelineClientOptions {
   /** Every module may inject the client without importing this one. Default true. */
   readonly isGlobal?: boolean;
+  /** Global guards, pipes, interceptors and filters also apply to `@OnRecord` methods. Default true. */
+  readonly inheritAppConfig?: boolean;
 }
 
-export interface TidelineModuleAsyncOptions extends Pick<ModuleMetadata, 'imports'> {
+export interface TidelineModuleAsyncOptions
+  extends Pick<ModuleMetadata, 'imports'>, Pick<TidelineModuleOptions, 'isGlobal' | 'inheritAppConfig'> {
   readonly useFactory: (...args: never[]) => TidelineClientOptions | Promise<TidelineClientOptions>;
   readonly inject?: FactoryProvider['inject'];
-  readonly isGlobal?: boolean;
 }
 
 const clientProvider: FactoryProvider<TidelineClient> = {
@@ -39,24 +41,29 @@ const clientProvider: FactoryProvider<TidelineClient> = {
  */
 @Module({})
 export class TidelineModule implements OnApplicationShutdown {
-  constructor(@Inject(TidelineClient) private readonly client: TidelineClient) {}
-
-  static forRoot({ isGlobal = true, ...options }: TidelineModuleOptions): DynamicModule {
-    return {
-      module: TidelineModule,
-      global: isGlobal,
-      imports: [DiscoveryModule],
-      providers: [{ provide: CLIENT_OPTIONS, useValue: options }, clientProvider, RecordConsumers],
-      exports: [TidelineClient],
-    };
+  constructor(
+    @Inject(TidelineClient) private readonly client: TidelineClient,
+    @Inject(RecordConsumers) consumers: RecordConsumers,
+    @Inject(INHERIT_APP_CONFIG) inheritAppConfig: boolean,
+  ) {
+    consumers.sources.push({ client, inheritAppConfig });
   }
 
-  static forRootAsync({ isGlobal = true, imports, useFactory, inject }: TidelineModuleAsyncOptions): DynamicModule {
+  static forRoot({ isGlobal = true, inheritAppConfig = true, ...options }: TidelineModuleOptions): DynamicModule {
+    return TidelineModule.forRootAsync({ isGlobal, inheritAppConfig, useFactory: () => options });
+  }
+
+  static forRootAsync(options: TidelineModuleAsyncOptions): DynamicModule {
+    const { isGlobal = true, inheritAppConfig = true, imports = [], useFactory, inject = [] } = options;
     return {
       module: TidelineModule,
       global: isGlobal,
-      imports: [DiscoveryModule, ...(imports ?? [])],
-      providers: [{ provide: CLIENT_OPTIONS, useFactory, inject: inject ?? [] }, clientProvider, RecordConsumers],
+      imports: [RecordConsumersModule, ...imports],
+      providers: [
+        { provide: CLIENT_OPTIONS, useFactory, inject },
+        { provide: INHERIT_APP_CONFIG, useValue: inheritAppConfig },
+        clientProvider,
+      ],
       exports: [TidelineClient],
     };
   }
