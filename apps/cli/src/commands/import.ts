@@ -3,6 +3,7 @@ import { LEVEL_OF, assertLevel } from '#kernel';
 import { Option, type Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';
 import { AppendedBatches, ImportPosition } from '../import/appended-batches.js';
+import { FileTypes, columnOptions } from '../import/file-types.js';
 import { ImportSource } from '../import/import-source.js';
 import { entriesInFile, recordsInFile, type FileOptions } from '../import/records-in-file.js';
 import { NotUtf8Error, WESTERN, looksWestern } from '../import/text-reader.js';
@@ -16,6 +17,8 @@ interface ImportOptions {
   readonly type?: string;
   readonly format?: keyof typeof FORMATS;
   readonly header?: boolean;
+  readonly column?: readonly string[];
+  readonly infer?: boolean;
   readonly encoding?: string;
   readonly batch: string;
   readonly resume?: string;
@@ -49,6 +52,12 @@ export const registerImportCommand = (program: Command): void => {
     .option('-k, --key <member>', 'JSON field (id, user.id) or CSV column to use as the record key')
     .option('--header', 'the first row of a CSV file names the columns, even if it looks like data')
     .option('--no-header', 'the first row of a CSV file is data; the columns are called 1, 2, …')
+    .option(
+      '--column <name=type>',
+      'read a CSV column as number, boolean, json or string; may be repeated',
+      (text: string, earlier: readonly string[] = []) => [...earlier, text],
+    )
+    .option('--infer', "detect the types of CSV columns, store empty cells as null, and unwrap MongoDB's Extended JSON")
     .option('--encoding <name>', 'such as windows-1250; by default UTF-8, UTF-16 or Windows-1252 is detected')
     .option('--type <type>', 'event type for records that have none')
     .addOption(
@@ -64,12 +73,16 @@ export const registerImportCommand = (program: Command): void => {
       const { view, topic } = options;
       if (view !== undefined && options.resume !== undefined)
         throw new UsageError('--resume is for records; the entries of a view may be imported again as they are');
+      const stated = columnOptions(options.column ?? []);
+      if (view !== undefined && (stated.size > 0 || options.infer))
+        throw new UsageError('--column and --infer are for records; the entries of a view keep their values');
+      let types = new FileTypes(stated, options.infer);
       const source = await ImportSource.open(file);
       const large = { leftOut: new Set<string>(), inRecords: new Map<string, number>() };
       let { encoding } = options;
       const read = (): AsyncIterable<readonly (RecordToAppend | null)[]> =>
         view === undefined
-          ? recordsInFile(source, { ...fileOptions(options), encoding })
+          ? recordsInFile(source, { ...fileOptions(options), encoding, types })
           : entriesInFile(source, large);
       const note = (text: string): void => void process.stderr.write(`tideline: ${source.name}: ${text}\n`);
       try {
@@ -78,8 +91,14 @@ export const registerImportCommand = (program: Command): void => {
             const mayGuess = error instanceof NotUtf8Error && encoding === undefined;
             if (!mayGuess || !(await looksWestern(source.bytes()))) throw error;
             encoding = WESTERN;
+            types = new FileTypes(stated, options.infer);
             note('it is not UTF-8, and is read as Windows-1252; --encoding names another encoding');
             return countRecords(read());
+          })
+          .then((count) => {
+            for (const text of types.settle()) note(text);
+            // Inferred types change the records, so these are checked again.
+            return types.infers ? countRecords(read()) : count;
           })
           .catch((error: unknown) => {
             if (!(error instanceof UsageError)) throw error;

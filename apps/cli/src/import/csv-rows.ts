@@ -7,6 +7,8 @@ export interface CsvRow {
   /** The line on which the row begins, from 1. */
   readonly line: number;
   readonly cells: readonly string[];
+  /** The indexes of the cells that were in quotes. */
+  readonly quoted: readonly number[];
 }
 
 /** A streaming CSV parser (RFC 4180): a cell that holds a delimiter, a quote or a line end is quoted. */
@@ -37,9 +39,10 @@ export class CsvRows {
     let start = 0;
     while (start < this.text.length) {
       const cells: string[] = [];
-      const end = this.readRow(start, cells, isLast);
+      const quoted: number[] = [];
+      const end = this.readRow(start, { cells, quoted }, isLast);
       if (end < 0) break;
-      rows.push({ line: this.line, cells });
+      rows.push({ line: this.line, cells, quoted });
       this.line += lineEndsIn(this.text, start, end);
       start = end;
     }
@@ -50,13 +53,14 @@ export class CsvRows {
   }
 
   /** Returns the position after the row, or −1 if the row is incomplete. */
-  private readRow(start: number, cells: string[], isLast: boolean): number {
+  private readRow(start: number, { cells, quoted }: { cells: string[]; quoted: number[] }, isLast: boolean): number {
     const { text, delimiter } = this;
     let at = start;
     for (;;) {
       if (text[at] === '"') {
         const quote = closingQuote(text, at);
         if (quote < 0 || (quote === text.length - 1 && !isLast)) return -1;
+        quoted.push(cells.length);
         cells.push(text.slice(at + 1, quote).replaceAll('""', '"'));
         at = quote + 1;
         if (at < text.length && text[at] !== delimiter && text[at] !== '\r' && text[at] !== '\n') {

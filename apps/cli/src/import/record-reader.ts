@@ -2,6 +2,8 @@ import { toUSVString } from 'node:util';
 import { TypedValue, decodeOp, type RecordToAppend, type ValueInput } from '#client';
 import { CONTENT_TYPE_HEADER, JSON_TYPE, isJsonType } from '#kernel';
 import { UsageError } from '../exit-code.js';
+import { DOUBLE_DIGITS, plainJson } from './extended-json.js';
+import type { FileTypes } from './file-types.js';
 import type { Row } from './json-values.js';
 import { memberPath } from './member-path.js';
 import { isObject } from './odd-rows.js';
@@ -16,6 +18,7 @@ export interface RecordOptions {
   readonly key?: string;
   /** Event type of records that have none. */
   readonly type?: string;
+  readonly types?: FileTypes;
 }
 
 type Members = Readonly<Record<string, unknown>>;
@@ -71,8 +74,9 @@ export class RecordReader {
 
   private read(row: Row, shape: RowShape): RecordToAppend {
     if (shape === 'values') {
-      const { key } = this.options;
-      return { ...(key !== undefined && { key: memberKey(row, key) }), value: compactJson(row.json) };
+      const { key, types } = this.options;
+      const text = compactJson(row.json);
+      return { ...(key !== undefined && { key: memberKey(row, key) }), value: types?.jsonOfValue(text) ?? text };
     }
     if (!isObject(row.value)) throw new UsageError('it is not an object, as the records before it are');
     return shape === 'kcat' ? kcatRecord(row, row.value) : loggedRecord(row, row.value);
@@ -82,6 +86,11 @@ export class RecordReader {
 const memberKey = ({ json, value }: Row, name: string): string => {
   const path = memberPath(value, name);
   const member = path?.reduce((parent, step) => (parent as Members)[step], value);
+  if (isObject(member)) {
+    const wrapped = JSON.stringify(member);
+    const plain = plainJson(wrapped);
+    if (plain !== wrapped && !plain.startsWith('{') && plain !== 'null') return wellFormed(String(JSON.parse(plain)));
+  }
   if (typeof member === 'number') {
     if (Number.isSafeInteger(member) && member !== 0) return String(member);
     return numberKey(path!.reduce((text, step) => memberTexts(text).get(step)!, json));
@@ -225,8 +234,6 @@ const wellFormed = (text: string): string => {
 const STRING_OR_SPACE = /"[^"\\]*(?:\\[^][^"\\]*)*"|[ \t\r\n]+/g;
 /** A string, a bracket, a separator, or a number or word. */
 const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"|[{}[\]:,]|[^\s"{}[\]:,]+/g;
-/** A double holds this many digits of any decimal number. */
-const DOUBLE_DIGITS = 15;
 
 /** Valid JSON text without spaces between its parts, and with escapes only where they are needed. Numbers stay as they are written. */
 const compactJson = (json: string): string =>

@@ -1,7 +1,8 @@
 import { UsageError } from '../exit-code.js';
+import type { FileTypes } from './file-types.js';
 import { JsonValues, type Row } from './json-values.js';
 import { memberPath } from './member-path.js';
-import { wrappedMemberOf } from './odd-rows.js';
+import { isDataFrame, wrappedMemberOf } from './odd-rows.js';
 import { TableRows, delimiterOf } from './table-rows.js';
 
 /** Characters by which the shape of a file is recognised. */
@@ -14,6 +15,7 @@ export interface RowOptions {
   readonly hasHeader?: boolean;
   /** The member that is to become the key. An object that has it is a record, whatever arrays it holds. */
   readonly key?: string;
+  readonly types?: FileTypes;
 }
 
 /**
@@ -44,7 +46,11 @@ export class RowReader {
     const first = this.rows === null ? this.begin(`${this.beginning}\n`) : [];
     const rows = this.withoutWrapper([...first, ...this.rows!.end()]);
     if (this.wrapper === null) return rows;
-    const member = wrappedMemberOf(this.wrapper.value)!;
+    const member = wrappedMemberOf(this.wrapper.value);
+    if (member === null)
+      throw new UsageError(
+        "it is one object that holds a whole table, as pandas' to_json writes it; to_json(orient='records', lines=True) writes its rows, and --format values appends the object as one record",
+      );
     const filter = /^[a-z_]\w*$/i.test(member) ? `.${member}` : '.MEMBER';
     throw new UsageError(
       `it is one object that wraps the array ${JSON.stringify(member)}; jq ${filter} FILE | tideline import - appends its elements, and --format values the object as one record`,
@@ -63,23 +69,30 @@ export class RowReader {
   private mayWrap({ value }: Row): boolean {
     const { key } = this.options;
     if (this.isTable !== null || !(this.rows instanceof JsonValues) || this.rows.isArray) return false;
-    return wrappedMemberOf(value) !== null && (key === undefined || memberPath(value, key) === null);
+    const path = key === undefined ? null : memberPath(value, key);
+    if (wrappedMemberOf(value) !== null) return path === null;
+    // In a data frame, the name of the key leads to a whole column, or to nothing.
+    const isWrappedKey =
+      path?.length === 1 && JSON.stringify((value as Record<string, unknown>)[path[0]]).startsWith('{"$');
+    return (path?.length ?? 0) <= 1 && !isWrappedKey && isDataFrame(value, key !== undefined);
   }
 
   private begin(beginning: string): Row[] {
     this.beginning = '';
-    const { hasHeader } = this.options;
+    const { hasHeader, types } = this.options;
     // A single column of numbers is JSON too, unless the user speaks of a header.
     const isJson = hasHeader === undefined ? startsAsJson(beginning) : /^\s*[[{]/.test(beginning);
     const isTable = this.isTable ?? !isJson;
-    if (!isTable) this.rows = new JsonValues();
-    else {
+    if (!isTable) {
+      types?.expectColumns([]);
+      this.rows = new JsonValues();
+    } else {
       const delimiter = TITLED_JSON.test(beginning) ? null : delimiterOf(beginning);
       if (delimiter === null && this.isTable === null && hasHeader === undefined) {
         const line = JSON.stringify(firstLine(beginning).slice(0, SHOWN_CHARS));
         throw new UsageError(`line 1 is neither JSON nor the header of a CSV table: ${line}`);
       }
-      this.rows = new TableRows(delimiter ?? ',', { hasHeader, takesTotal: this.isTable === true });
+      this.rows = new TableRows(delimiter ?? ',', { hasHeader, types, takesTotal: this.isTable === true });
     }
     return this.rows.push(beginning);
   }

@@ -72,7 +72,6 @@ describe('a CSV table', () => {
       ['// orders, by day\n[{"id":1}]', /^line 1 is not JSON: it has a comment/],
       ['{"count":1,"data":[{"id":1}]}', /one object that wraps the array "data"; jq .data FILE/],
       ['```json\n[\n{\n"id": 1,\n"n": 2\n}\n]\n```\n', /^line 1 is neither JSON nor/],
-      ['id,id\n1,2\n', /two columns are called "id"/],
       ['a,b;c\n1,2;3\n', /"," and ";"; a first line sep=,/],
       ['id,name\n1,"Ann\n', /^line 2: a quote opens a cell that does not end/],
       ['id,name\n1,"Ann" B\n', /^line 2: " " follows the quote/],

@@ -1,5 +1,6 @@
 import { UsageError } from '../exit-code.js';
 import { CsvRows, type CsvRow } from './csv-rows.js';
+import { FileTypes } from './file-types.js';
 import type { Row } from './json-values.js';
 import { dataCellOf, isTotal } from './odd-rows.js';
 import { isRecordTable, recordOfCells } from './record-table.js';
@@ -47,24 +48,26 @@ export interface TableOptions {
   readonly hasHeader?: boolean | undefined;
   /** Whether a last row that looks like a total is read as any other. By default it is refused. */
   readonly takesTotal?: boolean;
+  readonly types?: FileTypes | undefined;
 }
 
 /**
- * Reads a table into objects of strings: the meaning of a cell (01234, 1,50 or 1.234) is not guessed. An exported table of records gives
- * those records.
+ * Reads a table into objects. Cells stay strings unless `types` says otherwise. An exported table of records gives those records.
  */
 export class TableRows {
   private readonly csv: CsvRows;
+  private readonly types: FileTypes;
   private header: Header | null = null;
   private last: CsvRow | null = null;
   private isFirstPiece = true;
   private linesBefore = 0;
 
   constructor(
-    delimiter: string,
+    private readonly delimiter: string,
     private readonly options: TableOptions = {},
   ) {
     this.csv = new CsvRows(delimiter);
+    this.types = options.types ?? new FileTypes();
   }
 
   /** Returns the rows that this piece completes. The first piece has the header. @throws UsageError */
@@ -88,14 +91,18 @@ export class TableRows {
     // Spreadsheets save empty rows, too.
     const filled = given
       .filter(({ cells }) => cells.some((cell) => cell.trim() !== ''))
-      .map(({ line, cells }) => ({ line: line + this.linesBefore, cells }));
+      .map((row) => ({ ...row, line: row.line + this.linesBefore }));
     if (filled.length === 0) return [];
     const { hasHeader } = this.options;
     if (this.header === null && hasHeader === undefined) assertHeader(filled.slice(0, ROWS_COMPARED));
-    const header = (this.header ??= hasHeader === false ? numberedHeader(filled[0]) : headerOf(filled.shift()!));
+    const header = (this.header ??=
+      hasHeader === false ? numberedHeader(filled[0]) : headerOf(filled.shift()!, this.types));
+    this.types.expectColumns(header.isOfRecords ? [] : header.names);
     this.last = filled.at(-1) ?? this.last;
     // Tables that were joined end to end repeat their header.
-    return filled.filter((row) => hasHeader === false || !repeats(header, row)).map((row) => rowOf(header, row));
+    return filled
+      .filter((row) => hasHeader === false || !repeats(header, row))
+      .map((row) => rowOf(header, row, this.types, this.delimiter));
   }
 }
 
@@ -113,6 +120,8 @@ const repeats = ({ cells: names }: Header, { cells }: CsvRow): boolean =>
   names.length > 1 && names.every((name, i) => name === cells[i]?.replace(/^\ufeff/, '').trim());
 
 interface Header extends CsvRow {
+  /** The member that each column becomes; empty for a column that must have no content. */
+  readonly names: readonly string[];
   readonly isOfRecords: boolean;
   /** True if the table is written as `a, b, c`, where the space belongs to the delimiter. */
   readonly isSpaced: boolean;
@@ -121,42 +130,58 @@ interface Header extends CsvRow {
 const isSpacedRow = (cells: readonly string[]): boolean =>
   cells.length > 1 && cells.slice(1).every((cell) => cell.startsWith(' '));
 
-const numberedHeader = ({ line, cells }: CsvRow): Header => ({
-  line,
-  cells: cells.map((_, i) => String(i + 1)),
-  isOfRecords: false,
-  isSpaced: isSpacedRow(cells),
-});
-
-const headerOf = ({ line, cells: given }: CsvRow): Header => {
-  const cells = given.map((name) => name.trim());
-  const names = new Set<string>();
-  for (const name of cells) {
-    if (name !== '' && names.has(name))
-      throw new UsageError(`line ${line}: two columns are called ${JSON.stringify(name)}`);
-    names.add(name);
-  }
-  return { line, cells, isOfRecords: isRecordTable(cells), isSpaced: isSpacedRow(given) };
+const numberedHeader = ({ line, cells, quoted }: CsvRow): Header => {
+  const names = cells.map((_, i) => String(i + 1));
+  return { line, cells: names, names, quoted, isOfRecords: false, isSpaced: isSpacedRow(cells) };
 };
 
-const rowOf = (header: Header, { line, cells: given }: CsvRow): Row => {
+/**
+ * Columns without a name in front, such as the index of pandas and R, are called by their number. Elsewhere they are the sign of a title.
+ * A repeated name gets `.1`, `.2` and so on, as those programs read it.
+ */
+const headerOf = ({ line, cells: given, quoted }: CsvRow, types: FileTypes): Header => {
+  const cells = given.map((name) => name.trim());
+  const firstNamed = cells.findIndex((name) => name !== '');
+  const taken = new Set(cells);
+  const names = cells.map((cell, i) => {
+    if (cell === '' ? i > firstNamed : cells.indexOf(cell) === i) return cell;
+    const base = cell || String(i + 1);
+    let name = base;
+    for (let n = 1; taken.has(name); n++) name = `${base}.${n}`;
+    taken.add(name);
+    types.remark(
+      `column ${i + 1} has ${cell === '' ? 'no name' : "an earlier column's name"}, and is called ${JSON.stringify(name)}`,
+    );
+    return name;
+  });
+  return { line, cells, names, quoted, isOfRecords: isRecordTable(cells), isSpaced: isSpacedRow(given) };
+};
+
+const rowOf = (header: Header, { line, cells: given, quoted }: CsvRow, types: FileTypes, delimiter: string): Row => {
   const cells = header.isSpaced ? given.map((cell) => cell.replace(/^ /, '')) : given;
-  const names = header.cells;
+  const { names } = header;
+  const quotesTexts = header.quoted.length === names.length;
   const nameless = cells.findIndex((cell, i) => cell !== '' && (names[i] ?? '') === '');
   if (nameless >= 0 || cells.length < names.length) {
     const problem =
       nameless < 0
         ? `there are ${cells.length} cells, and ${names.length} in the header`
         : `cell ${nameless + 1} has no name in the header`;
-    const help = 'if that is a title, remove what stands above the header';
+    const ofR = quotesTexts && cells.length === names.length + 1 ? "; R's write.table needs col.names = NA" : '';
+    const help = `if that is a title, remove what stands above the header${ofR}`;
     throw new UsageError(`line ${line}: ${problem} (line ${header.line}); ${help}`);
   }
   if (header.isOfRecords) {
     const value = recordOfCells(cells, line);
     return { line, json: JSON.stringify(value), value };
   }
-  const columns = names.flatMap((name, i) => (name === '' ? [] : [[name, cells[i]] as const]));
+  const members = names.flatMap((name, i) => {
+    const text = cells[i];
+    if (header.cells[i] === '' && text === '') return [];
+    const isBareNa = text === 'NA' && quotesTexts && !quoted.includes(i);
+    return `${JSON.stringify(name)}:${types.jsonOfCell(name, { text, line, isBareNa }, delimiter)}`;
+  });
   // The JSON is written by hand, because an object would put columns called 2025 and 2026 in front.
-  const json = `{${columns.map(([name, cell]) => `${JSON.stringify(name)}:${JSON.stringify(cell)}`).join(',')}}`;
-  return { line, json, value: Object.fromEntries(columns) };
+  const json = `{${members.join(',')}}`;
+  return { line, json, value: JSON.parse(json) as unknown };
 };
