@@ -337,6 +337,7 @@ export class Machine {
       ...(archive && { archive }),
       projections: [
         ...(swarm.hasProjection && this.runsProjection ? [OffsetSums] : []),
+        ...(swarm.moreViews ?? []),
         ...(swarm.hasDerivedViews ? derivedViewsOn(swarm, id) : []),
       ],
       network: { transport, rng },

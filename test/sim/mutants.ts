@@ -457,6 +457,20 @@ export const MUTANTS = {
   'moves-take-the-last-view': [
     { file: 'libs/cluster/src/moves.js', find: 'if (partition.holdsLastView)', replace: 'if (false)' },
   ],
+  'discards-cover-later-events': [
+    {
+      file: 'libs/views/src/projection/projection.js',
+      find: 'const value = encodeParked(',
+      replace: 'if (this.discardAhead > 0) return; const value = encodeParked(',
+    },
+  ],
+  'discard-of-one-takes-all': [
+    {
+      file: 'libs/views/src/projection/projection.js',
+      find: 'command.offset !== null && one !== command.offset',
+      replace: 'false',
+    },
+  ],
   'may-stop-trusts-leases': [
     { file: 'libs/cluster/src/node-requests.js', find: 'beat !== earlier.get(node)', replace: 'true' },
   ],
@@ -529,6 +543,8 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'lagging-replicas-end-pages': 'slow-leader',
   'moves-leave-projections': 'moved-projection',
   'moves-take-the-last-view': 'last-projection',
+  'discards-cover-later-events': 'discards',
+  'discard-of-one-takes-all': 'discards',
   'may-stop-trusts-leases': 'hasty-restarts',
   'heirs-are-ready-at-once': 'takeover',
   'markers-before-parts': 'split-stale-producer',

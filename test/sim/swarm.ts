@@ -28,6 +28,8 @@ export interface Swarm {
   readonly isUpgraded: boolean;
   /** Whether the hosts run a projection of `things`. */
   readonly hasProjection: boolean;
+  /** The projections of a scenario's own topics. */
+  readonly moreViews?: readonly (new () => object)[];
   /** Whether they run derived views of `things`. */
   readonly hasDerivedViews: boolean;
   /** Whether every second node has a later version of a view inside the one that publishes. */

@@ -3,6 +3,7 @@ import { EPOCH_MS } from '../machine.js';
 import type { Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
+import { DISCARDS } from './discards.js';
 import { LAST_PROJECTION, MOVED_PROJECTION } from './moved-projection.js';
 import { HASTY_RESTARTS, TAKEOVER } from './second-day.js';
 import { SLOW_LEADER } from './slow-leader.js';
@@ -37,6 +38,7 @@ export const SCENARIOS = {
   'last-projection': LAST_PROJECTION,
   'hasty-restarts': HASTY_RESTARTS,
   takeover: TAKEOVER,
+  discards: DISCARDS,
   'slow-leader': SLOW_LEADER,
   'split-crashes': CRASH_AFTER_EACH_STEP,
   'split-readers': CRASH_BESIDE_READERS,

@@ -11,7 +11,7 @@ import { elected, withAutomaticPlacement } from './stage.js';
 
 /* Writes that span the partitions of a topic while it is split. */
 
-const TOPIC = 'spanned';
+export const TOPIC = 'spanned';
 const PARTITIONS = 4;
 /** The owner of the writer's events. */
 const OWNER = 750;
@@ -23,7 +23,7 @@ const BATCHES = 12;
 const swarm: Script['swarm'] = (given) => ({ ...withAutomaticPlacement(3)(given), clients: 1, snapshotEveryMs: 1500 });
 
 /** Creates the topic, and returns the group of its only partition. */
-const createTopic = (world: World): GroupId => {
+export const createTopic = (world: World): GroupId => {
   elected(world);
   const view = { kind: 'map', ...VIEW_DEFAULTS, archive: false } as const;
   const { leader } = world.leader(META_GROUP)!;
@@ -43,7 +43,7 @@ const announceSplit = (world: World, group: GroupId): void => {
 };
 
 /** Repeats a request at random nodes until it succeeds. */
-const answerOf = <T>(world: World, run: (gateway: GatewayServices) => Promise<T>): T => {
+export const answerOf = <T>(world: World, run: (gateway: GatewayServices) => Promise<T>): T => {
   const answers: T[] = [];
   const asker = { world, owner: OWNER, rng: world.rng, patienceMs: PATIENCE_MS };
   const attempt = (): void =>
