@@ -1,0 +1,133 @@
+import { describe, expect, test } from '@jest/globals';
+import { type } from 'arktype';
+import * as v from 'valibot';
+import { z } from 'zod';
+import { count, events, fold, sum, table, topic, type RowOf, type Schema } from '#views';
+import type { TidelineClient } from './tideline-client.js';
+import { encodeValue, type RecordOf } from './topic-records.js';
+
+const KEY = { key: 'acme', type: null };
+const storedBy = (value: Schema, given: unknown) =>
+  Buffer.from(encodeValue(topic('t', { value }), KEY, given).stored.bytes).toString();
+
+const TENANTS = {
+  zod: z.object({ plan: z.enum(['free', 'pro']).default('free'), seats: z.array(z.object({ n: z.int() })) }),
+  valibot: v.object({
+    plan: v.optional(v.picklist(['free', 'pro']), 'free'),
+    seats: v.array(v.object({ n: v.pipe(v.number(), v.integer()) })),
+  }),
+  arktype: type({ plan: "'free' | 'pro' = 'free'", seats: type({ n: 'number.integer' }).array() }),
+};
+
+describe.each(Object.entries(TENANTS))('a schema of %s', (_, schema) => {
+  test('fills in defaults before the value is stored', () => {
+    expect(JSON.parse(storedBy(schema, { seats: [] }))).toEqual({ plan: 'free', seats: [] });
+  });
+
+  test('refuses a value with the key and the field', () => {
+    expect(() => storedBy(schema, { seats: [{ n: 1 }, { n: 'two' }] })).toThrow(
+      expect.objectContaining({
+        code: 'invalid-value',
+        message: expect.stringMatching(/^topic t, key "acme", field seats\.1\.n: ./),
+        details: { topic: 't', key: 'acme', field: 'seats.1.n' },
+      }),
+    );
+  });
+});
+
+test('a schema may trim and coerce, because it then keeps its own output', () => {
+  const schema = z.object({ name: z.string().trim(), n: z.coerce.number(), at: z.coerce.date() });
+  expect(storedBy(schema, { name: ' a ', n: '5', at: 0, more: 1 })).toBe(
+    '{"name":"a","n":5,"at":"1970-01-01T00:00:00.000Z"}',
+  );
+});
+
+test.each([
+  ['scales', z.number().transform((n) => n * 100), 5, /changes its own output/],
+  ['wants a Date', z.object({ at: z.date() }), { at: new Date() }, /field at: .*once it is stored as JSON/],
+  ['is asynchronous', z.number().refine(async () => true), 5, /asynchronous/],
+  ['gives a bigint', z.bigint(), 5n, /has no JSON/],
+  ['gives null', z.null(), null, /null stands for a missing entry/],
+  ['throws', v.custom(() => JSON.parse('{')), 5, /has thrown/],
+])('a value is refused if its schema %s', (_, schema, value, message) => {
+  expect(() => storedBy(schema, value)).toThrow(message);
+});
+
+type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
+const same = <A, B>(proof: Same<A, B>) => proof;
+
+/** The compiler checks this function, which never runs. */
+export const typesFollowFromDeclarations = async (client: TidelineClient) => {
+  const byZod = topic('a', { value: TENANTS.zod });
+  const byValibot = topic('b', { value: TENANTS.valibot });
+  const byArk = topic('c', { value: TENANTS.arktype });
+  for (const tenant of [
+    await client.topic(byZod).get('k'),
+    await client.topic(byValibot).get('k'),
+    await client.topic(byArk).get('k'),
+  ])
+    same<NonNullable<typeof tenant>['plan'], 'free' | 'pro'>(true);
+  await client.topic(byValibot).set('k', { seats: [] });
+  await client.topic(byArk).update('k', (old) => old && { ...old, plan: 'pro' });
+  // @ts-expect-error There is no such plan.
+  await client.topic(byZod).set('k', { plan: 'gold', seats: [] });
+  // @ts-expect-error There is no such plan.
+  await client.topic(byValibot).set('k', { plan: 'gold', seats: [] });
+  // @ts-expect-error There is no such plan.
+  await client.topic(byArk).set('k', { plan: 'gold', seats: [] });
+  // @ts-expect-error The function is synchronous.
+  await client.topic(byZod).update('k', async (old) => old);
+  // @ts-expect-error A topic of values has no events.
+  await client.topic(byZod).append({ key: 'k', value: {} });
+  // @ts-expect-error The output is no valid input.
+  topic('d', { value: z.string().transform(Number) });
+  // @ts-expect-error The output is no valid input.
+  topic('d', { events: { e: z.string().transform(Number) } });
+
+  const usage = topic('usage', { events: { used: z.object({ units: z.int() }), reset: v.object({ by: v.string() }) } });
+  // @ts-expect-error The value is that of another type.
+  await client.topic(usage).append({ key: 'k', type: 'reset', value: { units: 1 } });
+  // @ts-expect-error A topic of events has no entries.
+  await client.topic(usage).set('k', { units: 1 });
+  await client.topic(usage).consume({ group: 'g', types: ['used'] }, ({ value }) => value.units);
+  // @ts-expect-error Without a filter, the type must be narrowed.
+  await client.topic(usage).consume({ group: 'g' }, ({ value }) => value.units);
+  // @ts-expect-error There is no such event.
+  client.topic(usage).tail({ types: ['usde'] });
+  same<RecordOf<typeof usage, 'reset'>['value'], { by: string }>(true);
+
+  const balances = fold(usage, {
+    name: 'balances',
+    version: 1,
+    initial: { units: 0 },
+    on: { used: (state, { units }) => ({ units: state.units + units }), reset: () => null },
+    sorted: { units: (state) => state.units },
+  });
+  // @ts-expect-error The next state has another shape.
+  fold(usage, { name: 'x', version: 1, initial: { units: 0 }, on: { used: () => ({ units: 'many' }) } });
+  // @ts-expect-error There is no such event.
+  fold(usage, { name: 'x', version: 1, initial: 0, on: { usde: () => 1 } });
+  await client.view(balances).decide('k', ({ units }) => (units < 5 ? { type: 'used', value: { units } } : undefined));
+  // @ts-expect-error The value is that of another type.
+  await client.view(balances).decide('k', () => ({ type: 'used', value: { by: 'ann' } }));
+
+  const totals = table(balances)
+    .join(
+      table(byZod),
+      (_, id) => id,
+      ({ units }, { plan }) => ({ units, plan }),
+    )
+    .view({ name: 'totals', version: 1 });
+  same<RowOf<typeof totals>, { units: number; plan: 'free' | 'pro' }>(true);
+  const { entries } = await client.view(totals).page();
+  same<(typeof entries)[0]['value'], RowOf<typeof totals>>(true);
+  // @ts-expect-error A derived view has no events.
+  await client.view(totals).decide('k', () => undefined);
+  events(usage, 'used').aggregate({ calls: count(), units: sum((used) => used.units) });
+  // @ts-expect-error That event has no units.
+  events(usage, 'reset').aggregate({ units: sum((reset) => reset.units) });
+
+  const open = fold(usage, { name: 'open', version: 1, initial: null as { by: string } | null, on: {} });
+  const rows = table(open);
+  same<RowOf<typeof rows>, { by: string }>(true);
+};
