@@ -1,6 +1,7 @@
 import { Command, CommanderError, Option } from 'commander';
 import { VERSION, isTidelineError } from '#kernel';
 import { ExitCode, UsageError, exitCodeOf } from './exit-code.js';
+import { registerApplyCommand } from './commands/apply.js';
 import { registerArchiveCommand } from './commands/archive.js';
 import { registerBackupCommands } from './commands/backup.js';
 import { registerClusterCommands } from './commands/cluster.js';
@@ -44,6 +45,7 @@ export const buildProgram = (): Command => {
   registerStartCommand(program);
   registerClusterCommands(program);
   registerTopicCommands(program);
+  registerApplyCommand(program);
   registerRecordCommands(program);
   registerEntryCommands(program);
   registerGroupCommands(program);

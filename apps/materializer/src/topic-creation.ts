@@ -11,7 +11,7 @@ import {
   type TopicSettings,
 } from '#kernel';
 import type { TidelineOptions } from '#platform';
-import type { DeclaredTopic, DeclaredTopics } from '#views';
+import { inOrderOfCreation, type DeclaredTopic, type DeclaredTopics } from '#views';
 import type { NodeProblem } from '#wire';
 
 /** The pause between two looks at the topics. It is shorter at the start, since the node's readiness waits. */
@@ -89,18 +89,12 @@ export class TopicCreation {
     return [...declared.byName.values()].filter(({ name }) => !options.kafkaTopics.includes(name));
   }
 
-  /** The topics to create. Each comes after the one that its expired entries go to. */
+  /** The topics to create. */
   private get missing(): DeclaredTopic[] {
-    const { topics } = this.parts.cluster.describe();
-    const waiting = new Map(this.own.map((declared) => [declared.name, declared]));
-    for (const { name } of topics) waiting.delete(name);
-    for (const [name, obstacle] of this.obstacles) if (obstacle === DELETED) waiting.delete(name);
-    const withTargets = (name: string): DeclaredTopic[] => {
-      const declared = waiting.get(name);
-      waiting.delete(name);
-      return declared === undefined ? [] : [...withTargets(declared.settings.expiredTo ?? ''), declared];
-    };
-    return [...waiting.keys()].flatMap(withTargets);
+    const existing = new Set(this.parts.cluster.describe().topics.map(({ name }) => name));
+    return inOrderOfCreation(this.own).filter(
+      ({ name }) => !existing.has(name) && this.obstacles.get(name) !== DELETED,
+    );
   }
 
   private async round(): Promise<void> {

@@ -23,7 +23,7 @@ const SEPARATE = {
   typescript: './typescript.cjs',
 };
 /** The command line loads these from the server's bundle; src/node.ts exports what it needs of them. */
-const LOADED_BY_COMMANDS = ['#apps/standalone', '#storage', '#backup', '#catalog', '#platform'];
+const LOADED_BY_COMMANDS = ['#apps/standalone', '#storage', '#backup', '#catalog', '#platform', '#view-files'];
 const NEST = ['@nestjs/*', ...RXJS];
 /** Emulates `import.meta` in CommonJS. A name such as #catalog/archive-thread resolves to a file of the package. */
 const BANNER = [

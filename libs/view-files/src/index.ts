@@ -1,1 +1,1 @@
-export { ViewFiles } from './view-files.js';
+export { ViewFiles, topicsInFiles } from './view-files.js';

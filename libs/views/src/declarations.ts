@@ -44,7 +44,10 @@ export const joinedDeclarations = (one: Declarations, other: Declarations | null
 const topicsOfView = (definition: ViewDefinition): DeclaredTopic[] => {
   const steps = new Set<ChainStep>(definition instanceof DerivedDefinition ? [definition.step] : []);
   for (const step of steps) for (const input of inputsOf(step)) steps.add(input);
-  return [definition, ...steps].map((part) => 'declared' in part && part.declared).filter(isDeclaredTopic);
+  const ofSteps = [...steps].flatMap((step) =>
+    step.kind === 'table' || step.kind === 'events' ? (step.declared ?? []) : [],
+  );
+  return definition instanceof DerivedDefinition ? ofSteps : definition.declared ? [definition.declared] : [];
 };
 
 const schemasOf = (declared: DeclaredTopic): Readonly<Record<string, unknown>> =>
@@ -98,4 +101,19 @@ export class DeclaredTopics {
     const declared = this.byName.get(name);
     return declared?.check === 'node' ? declared : undefined;
   }
+
+  get checkedNames(): string[] {
+    return [...this.byName.keys()].filter((name) => this.checked(name));
+  }
 }
+
+/** Returns the topics so that each comes after the one that its expired entries go to. */
+export const inOrderOfCreation = (topics: Iterable<DeclaredTopic>): DeclaredTopic[] => {
+  const waiting = new Map(Array.from(topics, (declared) => [declared.name, declared]));
+  const withTargets = (name: string): DeclaredTopic[] => {
+    const declared = waiting.get(name);
+    waiting.delete(name);
+    return declared === undefined ? [] : [...withTargets(declared.settings.expiredTo ?? ''), declared];
+  };
+  return [...waiting.keys()].flatMap(withTargets);
+};

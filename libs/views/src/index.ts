@@ -85,3 +85,5 @@ export { isLasting, lastingRefusal } from './lasting-refusal.js';
 export type { InputOf, OutputOf, Schema } from './topics/schema.js';
 export * from './topics/topic.js';
 export * from './topics/topic-values.js';
+export * from './topics/topic-writes.js';
+export * from './topics/invalid-records.js';

@@ -28,6 +28,7 @@ import { scale } from './scale.js';
 import { snapshot } from './snapshot.js';
 import { split } from './split.js';
 import { tail } from './tail.js';
+import { validation } from './validation.js';
 import { viewMap } from './view-map.js';
 
 export const benchmarks: readonly Benchmark[] = [
@@ -51,6 +52,7 @@ export const benchmarks: readonly Benchmark[] = [
   replay,
   memory,
   viewMap,
+  validation,
   archive,
   archiveTurn,
   snapshot,

@@ -12,6 +12,7 @@ const NUMBERS: Partial<Record<ErrorCode, number>> = {
   'offset-out-of-range': KafkaError.offsetOutOfRange,
   'malformed-batch': KafkaError.corruptMessage,
   'key-too-large': KafkaError.invalidRecord,
+  'invalid-value': KafkaError.invalidRecord,
   'record-too-large': KafkaError.messageTooLarge,
   'request-too-large': KafkaError.messageTooLarge,
   'topic-exists': KafkaError.topicAlreadyExists,

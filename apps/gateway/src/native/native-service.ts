@@ -1,4 +1,4 @@
-import { LEVEL_OF, NO_NODE, asOffset, toTidelineError } from '#kernel';
+import { LEVEL_OF, NO_NODE, asOffset, isTidelineError, toTidelineError } from '#kernel';
 import {
   parseAddress,
   sendChunks,
@@ -23,7 +23,7 @@ import type { Access } from '../access/access.js';
 import { backupSourceFor } from '../service/backup-source.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import type { User } from '../access/user.js';
-import { ReleasedClients } from './released-clients.js';
+import { ReleasedClients, wholeBatchRefusal } from './released-clients.js';
 
 /** Bytes that a tail reads ahead while its reader has no credit. */
 const TAIL_READ_AHEAD_BYTES = 256 * 1024;
@@ -51,9 +51,10 @@ const readOf = ({
 
 /**
  * Answers a user's requests over the native protocol (libs/wire gateway-service-v1.ts). Batches pass through as they were encoded.
- * `released` is set for clients before 0.3.0.
+ * `level` is that of the client, and `released` serves those before 0.3.0.
  */
-const serveUser = (services: GatewayServices, user: User, released: ReleasedClients | null): ConnectionHandler => {
+const serveUser = (services: GatewayServices, user: User, level: number, older: ReleasedClients): ConnectionHandler => {
+  const released = level < LEVEL_OF.splits ? older : null;
   const { groups, limits, reads, records, writes, topics, streams } = services;
   const entriesOf = async (
     request: GatewayRead & Pick<GatewayScanRequest, 'seen'> & Omit<ScanRequest, 'index'> & { readonly view: string },
@@ -76,7 +77,12 @@ const serveUser = (services: GatewayServices, user: User, released: ReleasedClie
       deleteTopic: ({ name }) => topics.delete(user, name),
       append: ({ topic, partition, batch, ...options }) => {
         const appended = writes.appendBatch(user, { topic, partition }, batch, options);
-        return released === null ? appended : appended.catch((error: unknown) => released.refuse(error, batch));
+        if (level >= LEVEL_OF.declaredTopics) return appended;
+        return appended.catch((error: unknown) => {
+          if (isTidelineError(error, 'invalid-value')) throw wholeBatchRefusal(error, batch);
+          if (released === null) throw error;
+          return released.refuse(error, batch);
+        });
       },
       get: (request) => reads.get(user, request.view, request.key, readOf(request), request.timeoutMs || undefined),
       getMany: (request) => {
@@ -158,16 +164,14 @@ export const serveGateway = (
     );
   };
   const released = new ReleasedClients(services.topics);
-  const handlersByAge = {
-    current: new WeakMap<User, ConnectionHandler>(),
-    released: new WeakMap<User, ConnectionHandler>(),
-  };
+  const handlersByLevel = new Map<number, WeakMap<User, ConnectionHandler>>();
   const handlerOf = (connection: Connection): ConnectionHandler => {
     const user = users.get(connection)!;
-    const isReleased = connection.level < LEVEL_OF.splits;
-    const handlers = handlersByAge[isReleased ? 'released' : 'current'];
+    const { level } = connection;
+    let handlers = handlersByLevel.get(level);
+    if (handlers === undefined) handlersByLevel.set(level, (handlers = new WeakMap()));
     let handler = handlers.get(user);
-    if (handler === undefined) handlers.set(user, (handler = serveUser(services, user, isReleased ? released : null)));
+    if (handler === undefined) handlers.set(user, (handler = serveUser(services, user, level, released)));
     return handler;
   };
   const logIn = async (payload: Buffer, connection: Connection): Promise<string> => {

@@ -1,7 +1,7 @@
 import { tap, type Observable } from 'rxjs';
 import type { TailChunk } from '#command-log';
 import { TidelineError, newCountIn } from '#kernel';
-import { batchPayloadCrc, batchSequence, batchSessionLow, fencedCountIn } from '#wire';
+import { batchPayloadCrc, batchRecordCount, batchSequence, batchSessionLow, fencedCountIn } from '#wire';
 import { TopicDirectory } from '../service/topic-directory.js';
 
 /** The most refused batches that are remembered. */
@@ -43,3 +43,11 @@ const gained = (partitions: number): TidelineError =>
     `the topic has ${partitions} partitions now, and this client has used the old count: try again`,
     { details: { partitions } },
   );
+
+/** Clients before 0.4.0 do not know the code `invalid-value`, and give a batch's error to every call in it. */
+export const wholeBatchRefusal = ({ message, details }: TidelineError, batch: Buffer): TidelineError => {
+  const { records: _records, ...first } = details;
+  const others =
+    batchRecordCount(batch) > 1 ? '; nothing of its batch is stored, which concurrent calls may share' : '';
+  return new TidelineError('bad-request', message + others, { details: first });
+};

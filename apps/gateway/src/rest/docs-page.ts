@@ -1,9 +1,11 @@
 import swagger from '@fastify/swagger';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { probeSchema } from '#platform';
+import type { DeclaredTopic, DeclaredTopics } from '#views';
 import { components, ref } from '../json/answer-schemas.js';
 import { registerConsole } from './console-files.js';
 import { useRouteSchemas } from './route-schema.js';
+import { checkText, componentOf, schemasOf } from './topic-schemas.js';
 
 /** The parts of a route's description that the page shows. */
 interface Operation {
@@ -54,8 +56,21 @@ const operationSection = (path: string, method: string, operation: Operation): s
   );
 };
 
+const topicSection = (declared: DeclaredTopic): string => {
+  const parts = schemasOf(declared).map(({ type, schema }) => {
+    const title = type === null ? 'Values' : `Events of type <code>${escape(type)}</code>`;
+    const body =
+      typeof schema === 'string' ? `<p>${escape(schema)}</p>` : `<pre>${escape(JSON.stringify(schema, null, 2))}</pre>`;
+    return `<h4>${title}</h4>${body}`;
+  });
+  return `<section><h3><code>${escape(declared.name)}</code></h3>${parts.join('')}<p>${checkText(declared)}</p></section>`;
+};
+
 /** The document as one page that loads nothing from elsewhere and needs no script. */
-const render = (paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>): string => {
+const render = (
+  paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>,
+  topics: readonly DeclaredTopic[],
+): string => {
   const operations = Object.entries(paths).flatMap(([path, item]) =>
     Object.entries(item).map(([method, operation]) => ({ path, method, operation })),
   );
@@ -64,6 +79,7 @@ const render = (paths: Readonly<Record<string, Readonly<Record<string, Operation
     const shown = ofTag.map(({ path, method, operation }) => operationSection(path, method, operation));
     return `<h2>${escape(name)}</h2><p>${escape(description)}</p>${shown.join('')}`;
   });
+  if (topics.length > 0) sections.unshift(`<h2>Declared topics</h2>${topics.map(topicSection).join('')}`);
   const details = Object.entries(components).map(
     ([name, schema]) =>
       `<details id="${escape(name)}"><summary>${escape(name)}</summary><pre>${escape(JSON.stringify(schema, null, 2))}</pre></details>`,
@@ -116,7 +132,9 @@ const FRONT_PAGE = `This is a node of Tideline, a replicated append log with mat
 `;
 
 /** Serves the OpenAPI document, built from the schemas of the routes registered after this call, and its HTML version. */
-export const registerDocs = (fastify: FastifyInstance): void => {
+export const registerDocs = (fastify: FastifyInstance, declared: DeclaredTopics): void => {
+  const topicsFor = ({ user }: FastifyRequest): DeclaredTopic[] =>
+    [...declared.byName.values()].filter(({ name }) => user.mayKnow(name));
   void fastify.register(swagger, {
     openapi: {
       openapi: '3.1.0',
@@ -133,9 +151,14 @@ export const registerDocs = (fastify: FastifyInstance): void => {
   });
   void fastify.register(async (plain: FastifyInstance) => {
     const scope = useRouteSchemas(plain);
-    scope.get('/openapi.json', { schema: probeSchema('This API description as OpenAPI 3.1 JSON') }, () =>
-      fastify.swagger(),
-    );
+    scope.get('/openapi.json', { schema: probeSchema('This API description as OpenAPI 3.1 JSON') }, (request) => {
+      const document = fastify.swagger() as { readonly components: { readonly schemas: object } };
+      const topics = Object.fromEntries(topicsFor(request).map((each) => [`topic.${each.name}`, componentOf(each)]));
+      return {
+        ...document,
+        components: { ...document.components, schemas: { ...document.components.schemas, ...topics } },
+      };
+    });
     const sendConsole = registerConsole(plain);
     scope.get(
       '/',
@@ -157,15 +180,11 @@ export const registerDocs = (fastify: FastifyInstance): void => {
           .send(`<!doctype html><html lang="en"><title>Tideline</title><pre>${linked}</pre></html>`);
       },
     );
-    let page: string | undefined;
-    scope.get(
-      '/docs',
-      { schema: probeSchema('This API description as an HTML page', 'text/html') },
-      (_request, reply) =>
-        reply
-          .type('text/html; charset=utf-8')
-          .header('content-security-policy', "default-src 'none'; style-src 'unsafe-inline'")
-          .send((page ??= render(fastify.swagger().paths as never))),
+    scope.get('/docs', { schema: probeSchema('This API description as an HTML page', 'text/html') }, (request, reply) =>
+      reply
+        .type('text/html; charset=utf-8')
+        .header('content-security-policy', "default-src 'none'; style-src 'unsafe-inline'")
+        .send(render(fastify.swagger().paths as never, topicsFor(request))),
     );
   });
 };

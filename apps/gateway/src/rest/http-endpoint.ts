@@ -44,7 +44,7 @@ export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
     const fastify = this.host.httpAdapter.getInstance<FastifyInstance>();
     identifyRequests(fastify, this.access);
     countAnswers(fastify, services);
-    registerDocs(fastify);
+    registerDocs(fastify, services.declared);
     acceptWebSockets(fastify);
     const operations = operationsOf(services, this.users);
     for (const kind of ['value', 'records', 'members'] as const)

@@ -13,6 +13,7 @@ import { checkCommand, rejectionOf } from './records/commands.js';
 import { EntryHistory } from './history/entry-history.js';
 import { DEFAULT_LIMITS, SYSTEM_TIME, type GatewayLimits, type GatewayTime } from './gateway-options.js';
 import { GatewayPeers } from '../groups/gateway-peers.js';
+import { DeclaredWrites } from './writes/declared-writes.js';
 import { GatewayProducer } from './writes/gateway-producer.js';
 import { GrowthLimit, type HostMemory } from './writes/growth-limit.js';
 import { Groups } from '../groups/groups.js';
@@ -88,6 +89,7 @@ export class GatewayServices {
   readonly rng: Rng;
   readonly topics: TopicDirectory;
   readonly declared: DeclaredTopics;
+  readonly schemas: DeclaredWrites;
   readonly growth: GrowthLimit;
   readonly writes: WritePath;
   readonly reads: ReadPath;
@@ -138,6 +140,7 @@ export class GatewayServices {
     const memoryParts = { limits: this.limits, time: this.time, warn };
     this.memory = new RequestMemory(memoryParts);
     this.arrivals = new ArrivingRequests(this.memory, memoryParts);
+    this.schemas = new DeclaredWrites(declared, this.topics);
     const parts = {
       memory: this.memory,
       growth: this.growth,
@@ -150,7 +153,7 @@ export class GatewayServices {
       rng,
       topics: this.topics,
       level,
-      declared,
+      schemas: this.schemas,
     };
     this.producer = new GatewayProducer({ ...parts, cluster });
     this.writes = new WritePath({ ...parts, producer: this.producer });

@@ -2,12 +2,14 @@ import { TidelineError, assert, isRegionUnreachable, toTidelineError, type Clock
 import {
   BATCH_HEADER_BYTES,
   BatchBuilder,
+  batchCreateTime,
+  encodeBatch,
   recordInputsOf,
   setBatchSession,
   type BatchMemory,
   type RecordInput,
 } from '#wire';
-import { hasLongResult } from '#views';
+import { errorsOfRecords, hasLongResult } from '#views';
 import type { AppendPort, AppendReceipt, AppendTarget, BatchAcks } from './append-port.js';
 import { ReturningCallers } from './returning-callers.js';
 
@@ -60,6 +62,8 @@ interface Session {
   lastSequence: number;
   /** True once a batch of the session has failed. A retired session gets no more batches. */
   retired: boolean;
+  /** True if a batch was refused for invalid records. The batches behind it are not to blame, and may try again however often. */
+  hasInvalid?: boolean;
 }
 
 interface Batch<Receipt> {
@@ -351,13 +355,15 @@ export class ProducerLane<Receipt extends AppendReceipt> {
       this.options.changed();
       return;
     }
+    const invalid = errorsOfRecords(error);
+    if (invalid.size > 0) return this.failInvalid(batch, invalid);
     const notAppended = error.outcome === 'rejected';
     const anotherSessionHelps = error.code === 'session-expired' || error.code === 'sequence-gap';
     if (
       this.exactlyOnce &&
       notAppended &&
       anotherSessionHelps &&
-      batch.sessionsTried < SESSIONS_TRIED_MAX &&
+      (batch.sessionsTried < SESSIONS_TRIED_MAX || this.session?.hasInvalid) &&
       this.remainingMs(batch) > 0
     ) {
       this.resend.push(batch);
@@ -365,6 +371,37 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     } else {
       this.fail(batch, error);
     }
+    if (!this.empty) this.schedule();
+  }
+
+  /** Fails the calls that have an invalid record, each with its own error. The other calls of the batch are sent again in their place. */
+  private failInvalid(batch: Batch<Receipt>, invalid: ReadonlyMap<number, TidelineError>): void {
+    if (this.session) this.session.hasInvalid = true;
+    const all = recordInputsOf(batch.bytes);
+    const kept: RecordInput[] = [];
+    const rest = { completions: [] as AppendCompletion<Receipt>[], indexes: [] as number[] };
+    const failures: (() => void)[] = [];
+    for (const [call, done] of batch.completions.entries()) {
+      const start = batch.indexes[call];
+      const records = all.slice(start, batch.indexes[call + 1]);
+      const at = records.findIndex((_, i) => invalid.has(start + i));
+      if (at >= 0) {
+        failures.push(() => done(invalid.get(start + at)!, null, 0));
+        continue;
+      }
+      rest.completions.push(done);
+      rest.indexes.push(kept.length);
+      for (const record of records) kept.push(record);
+    }
+    const bytes = kept.length === 0 ? null : encodeBatch(kept, { createTime: batchCreateTime(batch.bytes) });
+    if (bytes !== null) {
+      const next = { ...batch, ...rest, bytes, records: kept.length, sessionsTried: 0, released: false };
+      if (this.exactlyOnce) this.resend.push(next);
+      else this.sealed.unshift(next);
+    }
+    this.options.ended(batch.records - kept.length, batch.bytes.length - (bytes?.length ?? BATCH_HEADER_BYTES));
+    for (const failure of failures) this.options.scheduler.defer(failure);
+    this.options.changed();
     if (!this.empty) this.schedule();
   }
 

@@ -71,7 +71,7 @@ const beginAppends = async (
   records: Buffer | null,
   { server, client, clientId }: KafkaCall,
 ): Promise<BegunAppends> => {
-  const { topics, limits, memory, producers, time } = server.services;
+  const { topics, limits, memory, producers, schemas, time } = server.services;
   const batches = [...readBatches(records ?? NO_BYTES)];
   if (batches.length === 0) throw new TidelineError('bad-request', 'no whole batch of records');
   client.user.allowSome('write', name);
@@ -87,6 +87,7 @@ const beginAppends = async (
       server.misplacedKeys.check(topic, partition, given, clientId);
       return { batch, ...producedBatch(batch, given, { topic, limits, nowMs: time.clock.wallMs() }) };
     });
+    for (const { records: given } of decoded) schemas.check(name, given);
     appends = decoded.map(({ batch, records: given, createTime }) => {
       const { producerId, producerEpoch: epoch, baseSequence: firstNumber } = batch;
       const packs = compresses(topic, batch.codec !== 'none');

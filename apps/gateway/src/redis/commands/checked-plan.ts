@@ -34,7 +34,7 @@ export const trackedCommandOf = (plans: readonly Plan[], session: RedisSession):
   return tracked;
 };
 
-/** Returns the plan if the user's rights and the limits allow it. @throws TidelineError `forbidden` … · RedisError `CROSSSLOT` */
+/** Returns the plan if the user's rights, the limits and the topic's schema allow it. @throws TidelineError `forbidden` … · RedisError `CROSSSLOT` */
 export const checked = <P extends Plan>(plan: P, session: RedisSession): P => {
   const { user, server } = session;
   const { limits } = server.services;
@@ -58,6 +58,7 @@ export const checked = <P extends Plan>(plan: P, session: RedisSession): P => {
       checkRecordKey(record as KeyedRecord, limits);
       checkRecordBytes(key.length + (value?.length ?? 0) + (op?.length ?? 0) + RECORD_FRAME_BYTES, limits);
     }
+    server.services.schemas.check(view, plan.records);
     if (plan.inOnePartition) server.onePartition(keysOf(plan), session);
   }
   return plan;

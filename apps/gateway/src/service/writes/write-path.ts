@@ -56,6 +56,7 @@ import { AwaitedResults } from './awaited-results.js';
 import { checkCommand, recordsOfCommand, rejectionOf, type EntryCommand } from '../records/commands.js';
 import type { ClusterLevel } from '../cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
+import type { DeclaredWrites } from './declared-writes.js';
 import type { GrowthLimit } from './growth-limit.js';
 import { checkKey, checkRecordBytes, checkRecordKey } from '../records/record-json.js';
 import { RecordAppends, allProduced, type ProducedPart } from './record-appends.js';
@@ -155,6 +156,7 @@ export interface WritePathParts {
   readonly level: ClusterLevel;
   readonly producer: RecordProducer;
   readonly growth: GrowthLimit;
+  readonly schemas: DeclaredWrites;
   readonly limits: GatewayLimits;
   readonly time: GatewayTime;
   readonly rng: Rng;
@@ -199,6 +201,7 @@ export class WritePath {
   ): Promise<AppendAnswer> {
     allowRecords(user, topicName, given);
     for (const { op } of given) if (op) checkUnguarded(op);
+    this.parts.schemas.check(topicName, given);
     this.parts.level.assertKnowsAll(given);
     const records = given.map((record) => this.parts.level.withLevelFlags(user.sign(record)));
     const { acks, idempotencyKey } = options;
@@ -316,6 +319,7 @@ export class WritePath {
       user.allow('write', viewName, key);
       user.allow('read', viewName, key);
     }
+    this.parts.schemas.check(viewName, transaction.commands);
     const topic = await topics.view(viewName);
     // A retry of a transaction from before a split gets its first answer, even if its keys are apart by now.
     const mayRepeat = idempotencyKey !== null && topic.splits !== undefined;
@@ -372,6 +376,7 @@ export class WritePath {
     if (batchHasBookmark(batch))
       throw new TidelineError('bad-request', 'a batch with an idempotency key has sequence 1');
     if (isIdempotencyKey(batchSessionHigh(batch))) this.appends.assertRepeatable();
+    this.parts.schemas.checkBatch(target, batch);
     const applied = options.acks === 'applied';
     const topic = applied ? await topics.view(target.topic) : await topics.topic(target.topic);
     checkPartition(topic, target.partition);
@@ -429,7 +434,8 @@ export class WritePath {
   }
 
   /**
-   * Appends records to one partition in one step. It also fetches the view's result for each if `wantsResults` is set.
+   * Appends records to one partition in one step. It also fetches the view's result for each if `wantsResults` is set. The records
+   * may be those of many commands, so the caller checks each against the topic's schema.
    * @throws (rejects) `cross-partition` if a split has parted their keys …
    */
   async appendTo(
@@ -480,6 +486,7 @@ export class WritePath {
     options: WriteOptions,
   ): Promise<EntryWrite> {
     allowRecords(user, viewName, [given]);
+    this.parts.schemas.check(viewName, [given]);
     this.parts.level.assertKnowsAll([given]);
     const record = this.parts.level.withLevelFlags(user.sign(given));
     const { topics, producer } = this.parts;

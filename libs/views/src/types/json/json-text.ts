@@ -24,9 +24,9 @@ export const parseJson = (bytes: Buffer): { readonly value: Json } | { readonly 
   } catch {
     return { problem: 'is not JSON text (text is written with its quotes)' };
   }
-  if (hasAny(value, (one) => isObject(one) && !Object.keys(one).every(isSafeMember)))
-    return { problem: `has a member named one of ${[...UNSAFE].join(', ')}` };
-  if (hasAny(value, (one) => one === Infinity || one === -Infinity)) return { problem: 'has a number beyond a double' };
+  const flaws = flawsOf(value);
+  if (flaws & UNSAFE_MEMBER) return { problem: `has a member named one of ${[...UNSAFE].join(', ')}` };
+  if (flaws & INFINITE_NUMBER) return { problem: 'has a number beyond a double' };
   return { value };
 };
 
@@ -50,8 +50,17 @@ export const depthOfText = (bytes: Buffer): number => {
 export const isObject = (value: Json | undefined): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-const hasAny = (value: Json, test: (one: Json) => boolean): boolean =>
-  test(value) || (typeof value === 'object' && value !== null && Object.values(value).some((one) => hasAny(one, test)));
+const UNSAFE_MEMBER = 1;
+const INFINITE_NUMBER = 2;
+
+/** Returns the flags of all that a parsed value must not have. It allocates nothing, since it runs for every record of a declared topic. */
+const flawsOf = (value: Json): number => {
+  if (typeof value !== 'object') return value === Infinity || value === -Infinity ? INFINITE_NUMBER : 0;
+  let flaws = 0;
+  if (Array.isArray(value)) for (const element of value) flaws |= flawsOf(element);
+  else for (const name in value) flaws |= (UNSAFE.has(name) ? UNSAFE_MEMBER : 0) | flawsOf(value![name]);
+  return flaws;
+};
 
 export const depthOfValue = (value: Json): number =>
   typeof value !== 'object' || value === null

@@ -1,0 +1,80 @@
+import type { Target } from '#command-log';
+import { TidelineError, isTidelineError } from '#kernel';
+import {
+  InvalidRecords,
+  REPLAY_TYPE,
+  checkWrite,
+  type DeclaredTopic,
+  type DeclaredTopics,
+  type WrittenRecord,
+} from '#views';
+import { RecordCursor, batchSequence, batchSessionHigh, batchSessionLow } from '#wire';
+import type { TopicDirectory } from '../topic-directory.js';
+
+/** The most sessions with a refused batch that are remembered. */
+const SESSIONS_MAX = 10_000;
+
+/** Consumers before 0.4.0 store their offset beside the effect of a record, under such a key. */
+const POSITION_KEY = /^consumed\/.+\/\d+\/\d+(\/of-\d+)?(\/\d+)?$/;
+
+const isPosition = ({ key, value, op }: RecordCursor): boolean =>
+  op === undefined && POSITION_KEY.test(key?.toString() ?? '') && /^\d+$/.test(value?.toString() ?? '');
+
+const checkRecord = (declared: DeclaredTopic, record: WrittenRecord): void => {
+  if (record.key || record.op || record.type !== REPLAY_TYPE) checkWrite(declared, record);
+};
+
+/** Checks the writes to declared topics against their schemas. It never changes a record. */
+export class DeclaredWrites {
+  /** The number of the refused batch, by its session. */
+  private readonly refused = new Map<string, number>();
+
+  constructor(
+    private readonly declared: DeclaredTopics,
+    private readonly topics: Pick<TopicDirectory, 'known'>,
+  ) {}
+
+  /** @throws TidelineError `invalid-value` */
+  check(topic: string, records: readonly WrittenRecord[]): void {
+    const declared = this.declared.checked(topic);
+    if (declared !== undefined) for (const record of records) checkRecord(declared, record);
+  }
+
+  /**
+   * Checks a well-formed batch of a native client. The log would wait in vain for the number of a refused batch, so the batches behind it
+   * are told that their session has ended, and the client sends them again in a new one.
+   * @throws TidelineError `invalid-value`, as InvalidRecords makes it · `session-expired`
+   */
+  checkBatch({ topic, partition }: Target, batch: Buffer): void {
+    const declared = this.declared.checked(topic);
+    if (declared === undefined) return;
+    const { refused } = this;
+    const error = errorOfBatch(declared, batch);
+    if (error === null && refused.size === 0) return;
+    const isNumbered = batchSessionLow(batch) !== 0 && batchSessionHigh(batch) === 0;
+    const session = `${this.topics.known(topic)?.id ?? topic}/${partition}/${batchSessionLow(batch)}`;
+    const isBehind = isNumbered && batchSequence(batch) > (refused.get(session) ?? Infinity);
+    if (error === null) {
+      if (isBehind) throw new TidelineError('session-expired', 'an earlier batch of the session was refused');
+      return;
+    }
+    if (isNumbered && !isBehind) refused.set(session, batchSequence(batch));
+    if (refused.size > SESSIONS_MAX) refused.delete(refused.keys().next().value!);
+    throw error;
+  }
+}
+
+const errorOfBatch = (declared: DeclaredTopic, batch: Buffer): TidelineError | null => {
+  const invalid = new InvalidRecords();
+  const cursor = new RecordCursor().reset(batch);
+  while (cursor.next()) {
+    const { key, value, type, op } = cursor;
+    try {
+      checkRecord(declared, { key, value, type, op });
+    } catch (error) {
+      if (!isTidelineError(error, 'invalid-value')) throw error;
+      if (!isPosition(cursor) && !invalid.add(cursor.index, error)) break;
+    }
+  }
+  return invalid.error;
+};
