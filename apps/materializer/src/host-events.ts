@@ -1,5 +1,5 @@
 import type { RefusedEntry } from '#catalog';
-import type { Offset, TidelineError } from '#kernel';
+import { viewNameOf, viewVersionOf, type Offset, type TidelineError } from '#kernel';
 
 /** A data type threw on a command, here as on every host. */
 export interface Defect {
@@ -54,6 +54,10 @@ export type HostEvent =
     })
   /** A new version of a projection serves from now on. */
   | { readonly type: 'version-served'; readonly view: string; readonly version: number }
+  /** The newest version of a projection, or of an aggregate of events, cannot begin. An earlier one serves on, if it is registered. */
+  | { readonly type: 'version-rejected'; readonly view: string; readonly reason: string }
+  /** Other code of the same version has made some of the states. `view` is the version's id. */
+  | { readonly type: 'code-changed'; readonly view: string }
   /** A projection is not hosted. `missingTopic` is set if that is only because its topic does not exist. */
   | {
       readonly type: 'view-rejected';
@@ -65,3 +69,7 @@ export type HostEvent =
   | { readonly type: 'derived-halted'; readonly view: string; readonly reason: string }
   | Defect
   | DigestMismatch;
+
+export const codeChangeText = (id: string): string =>
+  `the code of view ${viewNameOf(id)} has changed under version ${viewVersionOf(id)}, and its earlier states stay as the old code made them. ` +
+  'If the same events give other states now, raise its version';

@@ -30,10 +30,10 @@ export class HostedViews extends Map<string, HostedView> {
   /** Returns the view, or the served version of the projection, with this name. @throws TidelineError `unknown-view` | `not-ready` */
   named(name: string): HostedView {
     const found = this.get(name) ?? this.projected.serving(name);
-    if (found !== null) return found;
+    if (found !== null && !this.projected.isRefused(found)) return found;
     if (this.log.topics.length === 0) throw new TidelineError('not-ready', 'the views are not known yet');
     const rejection = this.projected.rejectionOf(name);
-    if (rejection !== null) throw lastingRefusal(`view ${name} is not hosted: ${rejection}`);
+    if (rejection !== null) throw rejection;
     throw new TidelineError('unknown-view', `no view named ${JSON.stringify(name)}`, { details: { view: name } });
   }
 
@@ -110,9 +110,11 @@ export class HostedViews extends Map<string, HostedView> {
 
   /** The views that do not answer as they should, each with its first fault. */
   get problems(): NodeProblem[] {
-    const ofStarts = this.starts.flatMap(({ fault, source }) =>
-      fault === null ? [] : [{ ...fault, view: viewNameOf(source.view) }],
-    );
+    const ofStarts = [...this.values()]
+      .filter((view) => !this.projected.isRefused(view))
+      .flatMap(({ name, starts }) =>
+        [...starts.values()].flatMap(({ fault }) => (fault === null ? [] : [{ ...fault, view: viewNameOf(name) }])),
+      );
     const all = [...this.projected.problems(), ...this.derived.problems(), ...ofStarts];
     const firsts = new Map(all.toReversed().map((problem) => [`${problem.code}/${problem.view}`, problem]));
     return [...firsts.values()].toReversed();

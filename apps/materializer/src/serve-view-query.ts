@@ -7,11 +7,13 @@ import {
   memoryServiceV1,
   projectionServiceV1,
   snapshotServiceV1,
+  versionServiceV1,
   viewBackupServiceV1,
   viewServiceV1,
 } from '#wire';
 import type { DerivedViews } from './derived/derived-views.js';
 import type { HostUpkeep } from './maintenance/host-upkeep.js';
+import type { HeldVersions } from './projections/held-versions.js';
 import type { ViewMemoryMax } from './view-memory-max.js';
 
 const { watch, resumableWatch, ...reads } = viewServiceV1;
@@ -28,6 +30,7 @@ export const serveViewQuery = (
     readonly upkeep?: HostUpkeep;
     readonly hosted?: { readonly derived: DerivedViews };
     readonly memoryMax?: ViewMemoryMax;
+    readonly held?: HeldVersions;
   },
 ): ConnectionHandler =>
   serveCalls('materializer', [
@@ -46,5 +49,8 @@ export const serveViewQuery = (
     ...(query.upkeep === undefined ? [] : servedCalls({ ...snapshotServiceV1, ...archiveServiceV1 }, query.upkeep)),
     ...(query.backups === undefined ? [] : servedCalls(viewBackupServiceV1, query.backups)),
     ...(query.hosted === undefined ? [] : servedFeeds(query.hosted.derived)),
+    ...(query.held === undefined
+      ? []
+      : servedCalls(versionServiceV1, { heldVersions: (part) => query.held!.here(part) })),
     ...servedCalls(memoryServiceV1, { fullness: async () => query.memoryMax?.fullness() ?? null }),
   ]);

@@ -19,7 +19,6 @@ import {
   TurnBudget,
   asPartitionId,
   assert,
-  birthOf,
   toTidelineError,
   unknownTopic,
   ownerOfPartials,
@@ -38,7 +37,7 @@ import {
   type ViewDeclaration,
   type ViewDefinition,
 } from '#views';
-import type { SplitObstacle, ViewReport } from '#wire';
+import type { SplitObstacle, ViewPart, ViewReport } from '#wire';
 import { Subject, Subscription } from 'rxjs';
 import { ArchiveCopy } from './archive/archive-copy.js';
 import { ArchiveReader } from './archive/archive-reader.js';
@@ -59,7 +58,6 @@ import { closePartition, closeView, type HostedView } from './partition/hosted-v
 import { forgetDeletions } from './partition/key-places.js';
 import { MemoryLimit } from './partition/memory-limit.js';
 import { PartitionStart } from './partition/partition-start.js';
-import { StartSources } from './partition/start-sources.js';
 import type { PeerHosts } from './other-hosts/peer-hosts.js';
 import { ProjectionVersions, type VersionHost } from './projections/projection-versions.js';
 import { ViewReader } from './reads/view-reader.js';
@@ -69,7 +67,9 @@ import { archiveNameOf, type SnapshotSource, type SnapshotStore } from './snapsh
 import type { HostEvent } from './host-events.js';
 import { viewReportOf } from './reads/view-stats.js';
 import { awaitsChildren, crossFences, prepareShares, splitObstaclesOf } from './split/host-splits.js';
-import { Inheritance } from './split/inheritance.js';
+import { SourceFactory } from './source-factory.js';
+import { followStartRecords } from './maintenance/start-upkeep.js';
+import { HeldVersions, type PartitionHosts } from './projections/held-versions.js';
 
 /**
  * The budget per turn of the event loop for background work: applying, expiring and sorting keys. All views share it, so a request waits at
@@ -122,13 +122,13 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   readonly memoryMax: ViewMemoryMax;
   readonly viewBytesMax: number | undefined;
   readonly backups: HostBackups;
+  readonly held: HeldVersions;
   private readonly subscription: Subscription;
   private readonly digestCheck: DigestCheck | null;
   private readonly parts: PartitionHost;
   private readonly conversions: ConversionQueue;
   private readonly rounds: SnapshotRounds | null;
-  /** Snapshots are loaded one after the other. */
-  private readonly loads = new ConcurrencyLimit(1);
+  private readonly sources: SourceFactory;
   /** Pages of archives are copied one after the other. */
   private readonly pages = new ConcurrencyLimit(1);
   /** Topics of the cluster, by their ids. */
@@ -172,6 +172,9 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
       ...(archive && { archive }),
     };
     this.parts = parts;
+    const store = snapshots?.store ?? null;
+    this.held = new HeldVersions({ views, store, peers, hostsOf: (part) => this.hostsOf(part) });
+    this.sources = new SourceFactory({ views, store, peers, held: this.held });
     this.conversions = new ConversionQueue({ scheduler, events, views, bytesMax: this.viewBytesMax ?? Infinity });
     this.rounds = snapshots
       ? new SnapshotRounds({
@@ -192,6 +195,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     served.subscribe((partition) => {
       if (partition.projection === null && partition.shared === null)
         outcomes.follow(partition, views.named(partition.source.view).settings);
+      if (partition.codeChange !== null) events.next({ type: 'code-changed', view: partition.source.view });
       expiry.follow(partition);
       if (partition.origin !== null)
         partition.subscriptions.add(forgetDeletions(partition, views.named(partition.source.view), parts).subscribe());
@@ -398,6 +402,15 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     return this.nodes.flatMap(({ id, addresses }) => (others.has(id) ? (addresses['view'] ?? []) : []));
   }
 
+  private hostsOf({ topicId, partition }: ViewPart): PartitionHosts {
+    const { node } = this.options;
+    const hosts = this.described.get(topicId)?.partitions[partition]?.hosts;
+    if (node === undefined || hosts === undefined) return { count: 1, hasThisOne: true, addresses: [] };
+    const others = this.nodes.filter(({ id }) => id !== node && hosts.includes(id));
+    const addresses = others.flatMap(({ addresses: { view } }) => view ?? []);
+    return { count: hosts.length, hasThisOne: hosts.includes(node), addresses };
+  }
+
   /** Removes the snapshots of a partition that has moved to another host. */
   private async discardMoved(source: SnapshotSource): Promise<void> {
     const key = keyOf(source);
@@ -412,11 +425,11 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   }
 
   private openPartition(hosted: HostedView, partition: number): void {
-    const { name, topic, settings, shared } = hosted;
+    const { name, settings } = hosted;
     const source = { topicId: hosted.topicId, view: name, partition: asPartitionId(partition) };
     if (this.discarding.has(keyOf(source))) return;
     const { store = null, peers = null } = this.options.snapshots ?? {};
-    const { parts, loads } = this;
+    const { parts } = this;
     const { events } = parts;
     const mapOptions: MapViewOptions = {
       ...settings,
@@ -426,22 +439,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     };
     const report = (error: TidelineError): void =>
       events.next({ type: 'snapshot-failed', view: name, partition, error });
-    const birth = birthOf(hosted.layout, partition);
-    const inheritance =
-      birth &&
-      new Inheritance(hosted, partition, birth, { host: parts, views: this.hosted, sources: { store, peers, loads } });
-    const sources = new StartSources({
-      ...parts,
-      topic,
-      shared,
-      source,
-      mapOptions,
-      store,
-      peers,
-      loads,
-      report,
-      inheritance,
-    });
+    const sources = this.sources.of(hosted, partition, parts, { mapOptions, report });
     const { archive, ...rest } = parts;
     const hosts = (): string[] => this.otherHostsOf([this.described.get(source.topicId)!.partitions[partition]]);
     const copy =
@@ -452,6 +450,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     start.isMovingHere = this.placeOf(source) === 'coming';
     if (hosted.definition === null) convertWhenCompacted(start, parts, this.conversions);
     followLogChanges(start);
+    followStartRecords(start, parts, this.rounds);
     crossFences(start, hosted, parts);
     const forwarding = new ExpiryForwarding(start, parts);
     forwarding.forwardTo(this.expiryTargetOf(hosted, partition));
@@ -502,9 +501,17 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     for (const id of new Set([...ids, ...editions.map(({ view }) => view)])) {
       for (const partition of by.partitions.keys()) {
         if (this.closed || this.hosted.has(id)) return;
-        await snapshots.store.discardAll(sourceOf(topic, id, partition));
+        // The earlier version's states stay until the served one has a snapshot, since the log may lack their events.
+        if (!by.starts.has(partition) || snapshots.store.newest(by.starts.get(partition)!.source) !== null)
+          await snapshots.store.discardAll(sourceOf(topic, id, partition));
       }
     }
+  }
+
+  async discardMigrated(view: HostedView): Promise<void> {
+    const migrated = view.partitions.filter((hosted) => hosted?.projection!.start.migrates && hosted.startOffset === 0);
+    await this.rounds?.settled();
+    for (const hosted of migrated) await this.options.snapshots?.store.discardAll(hosted!.source);
   }
 
   /** Whether this host has the partition and can answer as well as any other. */

@@ -2,7 +2,7 @@ import { Logger } from '@nestjs/common';
 import { LATE_COMPACTION_NOTICE, systemClock } from '#kernel';
 import type { GaugeName, Metrics } from '#platform';
 import { DefectLog } from './defect-log.js';
-import type { DigestMismatch, HostEvent } from './host-events.js';
+import { codeChangeText, type DigestMismatch, type HostEvent } from './host-events.js';
 import { LimitedLines } from './limited-lines.js';
 import type { PartitionStats } from './reads/view-stats.js';
 import type { ViewHost } from './view-host.js';
@@ -27,11 +27,19 @@ export const logEvent = (isCreatedHere: (topic: string) => boolean): ((event: Ho
     (line) => views.warn(line),
     (count) => `${count} entries more are nearly full`,
   );
+  const changed = new Set<string>();
   return (event) => {
     const where = 'partition' in event ? `view ${event.view}, partition ${event.partition}` : `view ${event.view}`;
     switch (event.type) {
       case 'version-served':
         new Logger('Projections').log(`${where}: version ${event.version} is served`);
+        break;
+      case 'version-rejected':
+        new Logger('Projections').error(`${where} is rejected: ${event.reason}`);
+        break;
+      case 'code-changed':
+        if (!changed.has(event.view)) new Logger('Projections').warn(codeChangeText(event.view));
+        changed.add(event.view);
         break;
       case 'derived-halted':
         views.error(`${where} has halted: ${event.reason}`);

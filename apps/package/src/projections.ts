@@ -8,6 +8,7 @@ export {
   type FoldedView,
   type IndexFunction,
   type IndexValue,
+  type Migration,
   type Next,
   type ViewEvent,
   type ViewOptions,

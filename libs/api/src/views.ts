@@ -36,6 +36,8 @@ export interface View {
     }[];
   };
   readonly rejection?: string;
+  /** The log time from which the view has every event; absent if it has the whole history. */
+  readonly eventsSince?: number;
 }
 
 export interface ViewList {

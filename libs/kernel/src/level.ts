@@ -77,6 +77,8 @@ export const LEVEL_OF = {
   hiddenKeys: 6,
   /** 0.4.0: feeds that have collections as JSON, and publishers' ranks with inner versions. */
   derivedRules: 6,
+  /** 0.4.0: start records, the call that lists the versions which a host holds, and the time since which a projection has its events. */
+  startRecords: 6,
   /** 0.4.0: the call that creates a declared topic unless it was deleted. */
   declaredTopics: 6,
   /** 0.4.0: records that discard a projection's dead letters. */

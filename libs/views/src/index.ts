@@ -37,11 +37,16 @@ export {
   type Expiring,
   type IndexFunction,
   type IndexValue,
+  type Migration,
   type Next,
   type ViewOptions,
+  type ViewStart,
   type ViewType,
 } from './projection/definition.js';
 export * from './projection/fold.js';
+export { noteCode, type CodeChange } from './projection/code-hash.js';
+export { migrateStates } from './projection/migration.js';
+export { noteStart, shareNotes, startOf, type VersionStart } from './projection/version-start.js';
 export { foldView, type FoldedEvent, type FoldedView } from './projection/fold-view.js';
 export {
   PARKED_BYTES_MAX,
@@ -81,7 +86,7 @@ export { TopicDifferences } from './derived/topic-differences.js';
 export type { SharedRecords } from './map/map-view.js';
 export { type SharePlace, ViewShares, sharePartitionOf } from './map/view-shares.js';
 export * from './declarations.js';
-export { isLasting, lastingRefusal } from './lasting-refusal.js';
+export { isLasting, isRejection, lastingRefusal, versionRejection } from './lasting-refusal.js';
 export type { InputOf, OutputOf, Schema } from './topics/schema.js';
 export * from './topics/topic.js';
 export * from './topics/topic-values.js';

@@ -5,3 +5,9 @@ export const lastingRefusal = (message: string): TidelineError =>
   new TidelineError('not-ready', message, { details: { lasting: true } });
 
 export const isLasting = ({ details }: TidelineError): boolean => details['lasting'] === true;
+
+/** The lasting refusal of a version that cannot begin as its code says. Only other code helps. */
+export const versionRejection = (message: string): TidelineError =>
+  new TidelineError('not-ready', message, { details: { lasting: true, rejected: true } });
+
+export const isRejection = ({ details }: TidelineError): boolean => details['rejected'] === true;

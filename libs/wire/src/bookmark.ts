@@ -15,6 +15,7 @@ import {
   batchSessionHigh,
   batchSessionLow,
   encodeBatch,
+  type BatchSession,
   type RecordInput,
 } from './record-batch-v1.js';
 import { IDEMPOTENCY_HIGH_MIN, isIdempotencyKey } from './session.js';
@@ -49,10 +50,13 @@ export const batchBookmark = (header: Uint8Array): Bookmark => ({
 
 /** Encodes a batch that moves the writer's bookmark to `to`. `writer` is below 2^32. */
 export const encodeBookmarkedBatch = (records: readonly RecordInput[], writer: number, to: Bookmark): Buffer =>
-  encodeBatch(records, {
-    createTime: to.time,
-    session: { low: WRITER_LOW_MIN + writer, high: IDEMPOTENCY_HIGH_MIN + to.rank, sequence: to.sequence },
-  });
+  encodeBatch(records, { createTime: to.time, session: bookmarkSession(writer, to) });
+
+export const bookmarkSession = (writer: number, { rank, sequence }: Bookmark): BatchSession => ({
+  low: WRITER_LOW_MIN + writer,
+  high: IDEMPOTENCY_HIGH_MIN + rank,
+  sequence,
+});
 
 /** Returns the refusal of a batch that does not directly follow the bookmark, or null. A repeated batch is refused too. */
 export const bookmarkRefusal = (batch: Uint8Array, current: Bookmark): TidelineError | null =>

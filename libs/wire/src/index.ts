@@ -90,3 +90,4 @@ export * from './outcome-batches.js';
 export * from './batch-parts.js';
 export * from './effect-batches.js';
 export * from './split-batches.js';
+export * from './start-record.js';

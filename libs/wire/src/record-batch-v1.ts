@@ -78,6 +78,8 @@ export const ControlKind = {
   Fence: 6,
   Birth: 7,
   Forwarded: 8,
+  /** Says where a version of a projection begins: see start-record.ts. */
+  Start: 9,
 } as const;
 export type ControlKind = (typeof ControlKind)[keyof typeof ControlKind];
 

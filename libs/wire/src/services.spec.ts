@@ -27,6 +27,7 @@ import {
   rosterServiceV1,
   scriptServiceV1,
   snapshotServiceV1,
+  versionServiceV1,
   viewServiceV1,
 } from './index.js';
 
@@ -43,6 +44,7 @@ const calls: object[] = [
   rosterServiceV1,
   scriptServiceV1,
   snapshotServiceV1,
+  versionServiceV1,
   viewServiceV1,
 ].flatMap((service) => Object.values(service));
 

@@ -1,5 +1,5 @@
 import { META_GROUP } from '#kernel';
-import { batchHasBookmark, decodeRecords } from '#wire';
+import { batchHasBookmark, batchIsStart, decodeRecords } from '#wire';
 import type { Checker, GroupRecord } from '../observer.js';
 import { EVENTS } from '../place.js';
 import type { ShadowEntry } from '../shadow-log.js';
@@ -32,7 +32,7 @@ export class PublishedRowsChecker implements Checker {
   }
 
   committed = (record: GroupRecord, entry: ShadowEntry): void => {
-    if (!this.world.swarm.hasDerivedViews || !batchHasBookmark(entry.bytes!)) return;
+    if (!this.world.swarm.hasDerivedViews || !batchHasBookmark(entry.bytes!) || batchIsStart(entry.bytes!)) return;
     for (const { controller } of this.world.up)
       this.groups = controller?.metadata.topics.get(PUBLISHED)?.partitions ?? this.groups;
     if (!this.groups.includes(record.id)) return;

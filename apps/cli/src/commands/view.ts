@@ -59,6 +59,7 @@ const objectOf = (view: ViewDescription): Record<string, unknown> => {
     building: projection?.building ?? null,
     halted: projection?.halted ?? [],
     rejection: projection?.rejection || null,
+    ...(projection?.eventsSince && { eventsSince: projection.eventsSince }),
     indexes: projection?.indexes ?? [],
     ...(projection?.sorted && { sorted: projection.sorted }),
     ...(projection?.derived && { derived: projection.derived }),
@@ -215,6 +216,7 @@ export const registerViewCommands = (program: Command): void => {
           ...(projection !== null && { indexes: projection.indexes.join(', ') || null, archive: projection.archive }),
           ...(projection?.sorted && { sorted: projection.sorted.join(', ') }),
           ...(projection?.derived && flowsOf(projection.derived)),
+          ...(projection?.eventsSince && { eventsSince: new Date(projection.eventsSince).toISOString() }),
           ...(projection?.rejection && { rejection: projection.rejection }),
         });
         for (const { partition, offset, reason } of projection?.halted ?? [])

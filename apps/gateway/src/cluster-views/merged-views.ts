@@ -1,4 +1,4 @@
-import { encodeCursor, keyDigest } from '#kernel';
+import { asLogTime, encodeCursor, keyDigest } from '#kernel';
 import type { ArchivedEntry, ArchivePage, ProjectionBuilding, ProjectionDescription, ViewStats } from '#views';
 
 /** Each host reports on its own partitions, and each partition is in one answer. The functions of this file merge the answers. */
@@ -38,7 +38,14 @@ const joined = (one: ProjectionDescription, other: ProjectionDescription): Proje
   deadLetters: one.deadLetters + other.deadLetters,
   ...(one.derived && other.derived && joinedDerived(one, other)),
   missedOutcomes: one.missedOutcomes || other.missedOutcomes,
+  ...latestSince([one, other]),
 });
+
+/** A view has every event only from the time at which the last of its parts began. */
+export const latestSince = (parts: readonly ProjectionDescription[]): Pick<ProjectionDescription, 'eventsSince'> => {
+  const times = parts.flatMap(({ eventsSince }) => eventsSince ?? []);
+  return times.length === 0 ? {} : { eventsSince: asLogTime(Math.max(...times)) };
+};
 
 /** The hosts of a derived view may all read the same source partitions, so the figures of the worst host count. */
 const joinedDerived = (one: ProjectionDescription, other: ProjectionDescription): Partial<ProjectionDescription> => {

@@ -146,6 +146,10 @@ export const components = {
       halted: array(object({ ...integers('partition', 'offset'), reason: string })),
     },
     {
+      eventsSince: {
+        ...integer,
+        description: "Present if it lacks the topic's earlier events: the log time from which it has them all",
+      },
       derived: {
         ...object({
           isPartitioned: boolean,

@@ -60,7 +60,8 @@ export const derivedDescriptionOf = (
   versions: DerivedVersions,
   places?: readonly PartitionPlace[],
 ): ProjectionDescription => {
-  const { name, plans, rejection, newest } = versions;
+  const { name, plans, newest } = versions;
+  const rejection = versions.rejection || versions.refusal;
   const topic = firstTopicOf(plans[0]);
   const isAsked = (partition: number): boolean =>
     places?.some((place) => place.topic === topic && place.partition === partition) !== false;
@@ -69,7 +70,7 @@ export const derivedDescriptionOf = (
   const plan = served?.placement.plan ?? plans[0];
   const { lookupNames, sortedNames } = plan.definition.result;
   const reason = versions.halt?.reason ?? view?.haltedError?.message.replace(/^.*? has halted: /, '');
-  const isBuilding = view !== null && newest !== null && !newest.isLive;
+  const isBuilding = view !== null && newest !== null && !newest.isLive && rejection === '';
   const offset = sumOf(newest?.feeds ?? [], ({ input }) => input.offset);
   const target = offset + lagOf(newest?.feeds ?? []);
   const percent = target === 0 ? 0 : Math.floor((offset / target) * 1000) / 10;

@@ -44,6 +44,12 @@ export class DerivedVersions {
     private readonly host: RunningViewHost,
   ) {}
 
+  /** Why the newest version cannot be built, although its sources exist; empty if it can. The older one serves on. */
+  get refusal(): string {
+    const message = this.newest?.rejectedSource?.message ?? '';
+    return message.replace(`view ${this.name} is not hosted: `, '');
+  }
+
   get running(): RunningView[] {
     return [this.older, this.newest].filter((each) => each !== null);
   }
@@ -52,7 +58,8 @@ export class DerivedVersions {
   serving(partition?: number): RunningView | null {
     const has = ({ placement }: RunningView): boolean =>
       partition === undefined || placement.layout.owned.includes(partition);
-    return this.running.find(has) ?? null;
+    const versions = this.running.filter(has);
+    return versions.find(({ rejectedSource }) => rejectedSource === null) ?? versions.at(-1) ?? null;
   }
 
   /** Starts and stops versions to match the topics and their hosts. `rejection` is a reason that applies to all derived views. */

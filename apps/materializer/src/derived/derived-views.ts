@@ -6,6 +6,7 @@ import { Subject, Subscription, concatMap, defer, repeat, type Observable } from
 import type { HostEvent } from '../host-events.js';
 import type { HostedViews } from '../hosted-views.js';
 import { after } from '../partition/scheduled.js';
+import { rejectionProblem } from '../projections/projection-versions.js';
 import { assertCount } from '../reads/readable.js';
 import { DerivedLimits, bytesOf, type DerivedLimitsOptions } from './derived-limits.js';
 import { derivedDescriptionOf, derivedDigestsOf } from './derived-reports.js';
@@ -125,9 +126,9 @@ export class DerivedViews {
   problems(): NodeProblem[] {
     if (this.topics.length === 0) return [];
     return [...this.byName.values()].flatMap((versions) => {
-      const { view, rejection, halted } = derivedDescriptionOf(versions);
+      const { view, version, rejection, halted } = derivedDescriptionOf(versions);
       if (rejection !== '' && rejection !== NOT_UPGRADED)
-        return [{ code: 'view-rejected', view, detail: `view ${view} is not hosted: ${rejection}` }];
+        return [rejectionProblem(view, versions.older === null ? null : version, rejection)];
       return halted.map(({ reason }) => ({ code: 'view-halted', view, detail: `view ${view} has halted: ${reason}` }));
     });
   }

@@ -1,6 +1,6 @@
 import type { BookmarkedLog, CommandLog, LogTopic } from '#command-log';
 import { TidelineError, toTidelineError, type Clock, type MsLeft, type Scheduler, type TurnBudget } from '#kernel';
-import { Dataflow, type DataflowLayout, type DerivedPlan, type ReadPoint, type Work } from '#views';
+import { Dataflow, isRejection, type DataflowLayout, type DerivedPlan, type ReadPoint, type Work } from '#views';
 import { Subscription, merge, type Observable, type Subject } from 'rxjs';
 import type { HostEvent } from '../host-events.js';
 import type { PositionCallback } from '../partition/position-waiters.js';
@@ -104,6 +104,12 @@ export class RunningView {
     return this.feeds.find(({ problem }) => problem?.code === 'view-halted')?.problem ?? null;
   }
 
+  /** The error of a source whose version cannot begin, and without which this view is never built; null if there is none. */
+  get rejectedSource(): TidelineError | null {
+    if (this.isLive) return null;
+    return this.feeds.find(({ problem }) => problem !== null && isRejection(problem))?.problem ?? null;
+  }
+
   /** An estimate of the heap that the view holds. */
   get heapBytes(): number {
     return this.dataflow.heapBytes + (this.publisher?.bytes ?? 0);
@@ -121,7 +127,7 @@ export class RunningView {
 
   /** Whether the view is being built, and makes progress. */
   isBuildingAt(nowMs: number): boolean {
-    return !this.isLive && nowMs - this.progressMs < BUILD_STALLED_MS;
+    return !this.isLive && this.rejectedSource === null && nowMs - this.progressMs < BUILD_STALLED_MS;
   }
 
   /** Whether everything that has arrived is published. */
@@ -131,12 +137,13 @@ export class RunningView {
 
   /** Calls back, at once if possible, at a moment when the rows are whole and as fresh as the read point demands. */
   whenReadable({ offset, time, maxLagMs }: ReadPoint, timeoutMs: number, done: PositionCallback): void {
-    const { dataflow, rounds, haltedSource } = this;
+    const { dataflow, rounds, haltedSource, rejectedSource } = this;
     const [{ offset: published }] = dataflow.result.partitions.values();
     const ageMs = this.host.clock.monotonicMs() - rounds.coveredAskedMs;
     // Offsets of a derived view are sums, which another version need never reach. So a higher one is served as a default read.
     const needsRound = time !== null || offset > published || maxLagMs === 0 || ageMs > (maxLagMs ?? Infinity);
-    if (haltedSource !== null && (needsRound || !this.isLive)) done(this.haltedError);
+    if (rejectedSource !== null) done(rejectedSource);
+    else if (haltedSource !== null && (needsRound || !this.isLive)) done(this.haltedError);
     else if (needsRound) rounds.wait(timeoutMs, done);
     else if (!this.isLive) done(new TidelineError('not-ready', `view ${dataflow.plan.definition.name} is being built`));
     else {
@@ -158,8 +165,9 @@ export class RunningView {
 
   /** Called once a second. Rows also expire while nothing is written or read, and only a barrier tells the log's time then. */
   maintain(): void {
-    const { dataflow, haltedSource } = this;
+    const { dataflow, haltedSource, rejectedSource } = this;
     if (haltedSource !== null) this.rounds.waiters.failAll(this.haltedError!);
+    if (rejectedSource !== null) this.rounds.waiters.failAll(rejectedSource);
     if (!this.isLive || dataflow.nextExpiries.some((time) => time <= this.host.clock.wallMs())) this.askItself();
     for (const feed of this.feeds) feed.checkHost();
     this.publisher?.maintain();

@@ -10,7 +10,7 @@ import {
   type Offset,
   type Scheduler,
 } from '#kernel';
-import { isHaltForRoom, type MapView, type Position, type Projection } from '#views';
+import { isHaltForRoom, noteCode, type CodeChange, type MapView, type Position, type Projection } from '#views';
 import { Subject, Subscription, filter, startWith, switchMap, take } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
 import { discardAhead } from '../projections/discard-ahead.js';
@@ -75,8 +75,10 @@ export class HostedPartition implements LogReader {
   /** Null for a topic of this cluster. */
   readonly origin: SharedOrigin | null;
   readonly split: PartitionSplit;
-  /** Offset of the snapshot that the view started from; 0: the beginning of the log. */
-  readonly startOffset: Offset;
+  /** Offset of the snapshot that the view started from; 0: it started from no snapshot. */
+  startOffset: Offset;
+  /** Null unless other code of the same version has made some of a projection's states. */
+  readonly codeChange: CodeChange | null;
   /** The end of the log according to the first barrier; null before that. */
   logEnd: Offset | null = null;
   /** Offset of the newest good snapshot. */
@@ -122,6 +124,7 @@ export class HostedPartition implements LogReader {
     this.partition = source.partition;
     this.view = view;
     this.content = projection ?? view;
+    this.codeChange = projection && noteCode(view, projection.definition);
     const hasMap = host.log.topics.some(({ id, view: { kind } }) => id === target.id && kind === 'map');
     this.input = projection !== null && shared === null && hasMap ? new ProjectionInput(this, host) : null;
     if (projection === null) this.followCompaction();

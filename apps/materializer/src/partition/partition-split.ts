@@ -1,5 +1,13 @@
 import { childrenOf, pause, repeatWithin, ownerOfPartials } from '#kernel';
-import { ViewShares, ViewState, isReservedKey, sharePartitionOf, type MapViewOptions, type SharePlace } from '#views';
+import {
+  ViewShares,
+  ViewState,
+  isReservedKey,
+  shareNotes,
+  sharePartitionOf,
+  type MapViewOptions,
+  type SharePlace,
+} from '#views';
 import type { SplitCounts } from '#wire';
 import type { HostedPartition, PartitionHost } from './hosted-partition.js';
 
@@ -84,6 +92,7 @@ export class PartitionSplit {
     hosted.projection?.shareParked(states, (key) =>
       key === null || this.keepsAll ? partition : sharePartitionOf(partition, fence, key),
     );
+    if (hosted.projection !== null) shareNotes({ partition, notes: hosted.view.notes }, states);
     return states;
   }
 

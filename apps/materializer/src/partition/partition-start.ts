@@ -3,6 +3,7 @@ import {
   Projection,
   ViewState,
   isLasting,
+  isRejection,
   type MapViewOptions,
   type PartitionHealth,
   type ProjectionDefinition,
@@ -10,6 +11,7 @@ import {
 import type { SharedTopic } from '#command-log';
 import { Subject } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
+import { codeChangeText } from '../host-events.js';
 import { Build } from './build.js';
 import { REPLACED, HostedPartition, type PartitionHost } from './hosted-partition.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -115,13 +117,21 @@ export class PartitionStart {
     const { sources, store, hosted } = this.options;
     const build = this.begin();
     try {
-      if (store === null && hosted.shared === null && wanted.after === undefined && sources.inheritance === null)
+      const { inheritance, version } = sources;
+      const needsRecord = version !== null && (version.beginsAtRecord || version.isRecordKnown);
+      if (
+        store === null &&
+        hosted.shared === null &&
+        wanted.after === undefined &&
+        inheritance === null &&
+        !needsRecord
+      )
         return this.feed(build, sources.empty(), null);
       await this.prepare(build, await sources.best(wanted, build));
     } catch (error) {
       if (build.cancelled) return;
       const problem = toTidelineError(error);
-      if (this.problem?.message !== problem.message) this.report(error);
+      if (this.problem?.message !== problem.message && !isRejection(problem)) this.report(error);
       this.problem = problem;
       this.scheduler.after(RETRY_MS, () => {
         if (!build.cancelled) void this.open(wanted);
@@ -204,13 +214,14 @@ export class PartitionStart {
     if (!build.cancelled) this.feed(build, start, projection);
   }
 
-  private feed(build: Build, { view, name, isShare }: Start, prepared: Projection | null): void {
+  private feed(build: Build, { view, name, isShare, isNew }: Start, prepared: Projection | null): void {
     const { host, hosted, source, copy } = this.options;
     const projection = prepared ?? (hosted.definition && new Projection(hosted.definition, view, source.partition));
     const target = { topic: hosted.topic, id: hosted.topicId, partition: source.partition };
     const partition = new HostedPartition(host, target, source, view, projection, copy, hosted.shared);
     this.problem = null;
-    if (isShare) partition.snapshotOffset = asOffset(0);
+    if (isShare || isNew) partition.snapshotOffset = asOffset(0);
+    if (isNew) partition.startOffset = asOffset(0);
     build.feeding(name, partition);
     partition.applied.subscribe(() => this.applied(partition));
     this.opened.next(partition);
@@ -272,13 +283,20 @@ export class PartitionStart {
     return this.served === null && this.problem !== null && isLasting(this.problem);
   }
 
-  /** The reason why the view is not served or does not follow its log, with a code for the cluster's status. */
+  /** Why the projection's version cannot begin in this partition as its code says; null if it can, or has begun. */
+  get rejection(): string | null {
+    return this.lacksSource && isRejection(this.problem!) ? this.problem!.message : null;
+  }
+
+  /** The reason why the view is not served, does not follow its log or may be wrong, with a code for the cluster's status. */
   get fault(): { readonly code: string; readonly detail: string } | null {
     const { served, problem, sources } = this;
     if (served === null && problem !== null) return { code: 'view-unbuildable', detail: problem.message };
     const stall =
       (this.build?.partition ?? served)?.memoryError?.message ?? served?.lastingStall ?? served?.conversionWait ?? null;
-    return stall === null ? null : { code: 'view-stalled', detail: `${sources.name}: ${stall}` };
+    if (stall !== null) return { code: 'view-stalled', detail: `${sources.name}: ${stall}` };
+    const change = served?.codeChange;
+    return change?.isNew ? { code: 'view-code-changed', detail: codeChangeText(this.source.view) } : null;
   }
 
   /** A number that changes while the view is loaded or catches up. Attempts that keep failing do not count. */

@@ -16,6 +16,7 @@ import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 import type { Inheritance } from '../split/inheritance.js';
+import type { PartitionHistory, VersionBeginning } from '../projections/version-beginning.js';
 import { outdatedBy } from './shared-origin.js';
 import { fastestFirst, type ChosenSnapshot } from './snapshot-choice.js';
 
@@ -31,7 +32,7 @@ export interface Wanted {
   readonly after?: Offset;
   /** Upper bound, because later snapshots may contain a fault. With it, the whole log is preferred, then the oldest snapshot. */
   readonly notAfter?: Offset;
-  /** Exclusive upper bound, because the view is to stop at a fence there. */
+  /** Exclusive upper bound, because the view is to stop before that offset. */
   readonly below?: Offset;
   /** True takes only a snapshot that has what a compacted topic needs. */
   readonly isConverted?: true;
@@ -46,6 +47,8 @@ export interface Start {
   readonly archiveIncomplete: boolean;
   /** True for a view that was made at a fence, and so is in no snapshot yet. */
   readonly isShare?: true;
+  /** True for a view that begins at its version's start record, and so is in no snapshot yet. */
+  readonly isNew?: true;
 }
 
 /** The caller of a start, which receives its progress and may cancel it. */
@@ -82,11 +85,13 @@ export interface StartSourcesOptions {
   readonly loads: ConcurrencyLimit;
   readonly report: (error: TidelineError) => void;
   /** Present for a partition that a split has made. */
-  readonly inheritance?: Inheritance | null;
+  readonly inheritance: Inheritance | null;
+  /** Null for a map view. */
+  readonly version: VersionBeginning | null;
 }
 
-/** Finds where a view of a partition can begin: at a snapshot on this host, at one on another, or at the beginning of the log. */
-export class StartSources {
+/** Finds where a view of a partition can begin: at a snapshot on this host, at one on another, or in the log. */
+export class StartSources implements PartitionHistory {
   /** The first offset of the log, as it was when the log refused a tail. */
   private logStartOffset = asOffset(1);
 
@@ -102,7 +107,11 @@ export class StartSources {
   }
 
   get inheritance(): Inheritance | null {
-    return this.options.inheritance ?? null;
+    return this.options.inheritance;
+  }
+
+  get version(): VersionBeginning | null {
+    return this.options.version;
   }
 
   ofShare(share: ViewState): Start {
@@ -134,12 +143,21 @@ export class StartSources {
     const share =
       this.inheritance?.isImminent && wanted.after === undefined ? await this.inheritance.awaited(request) : null;
     if (share !== null) return this.ofShare(share);
-    if (wanted.notAfter !== undefined && (await this.isLogWhole(wanted))) return this.beginning(wanted, request);
+    const { version } = this;
+    if (wanted.notAfter !== undefined) {
+      const whole = await (version?.whole(this, wanted, request) ?? this.whole(wanted, request));
+      if (whole !== null) return whole;
+    }
     const candidates = await this.candidates();
-    const start = await this.snapshot(wanted, request, candidates);
+    const start =
+      (await this.snapshot(wanted, request, candidates)) ??
+      (await (version?.find(this, wanted, request) ?? this.whole(wanted, request)));
     if (start !== null) return start;
-    if (await this.isLogWhole(wanted)) return this.beginning(wanted, request);
     throw this.cannotBeBuilt(candidates);
+  }
+
+  async whole(wanted: Wanted, request: StartRequest): Promise<Start | null> {
+    return (await this.isLogWhole(wanted)) ? this.beginning(wanted, request) : null;
   }
 
   /** Returns the start for a topic that has become compacted: the whole log, or the snapshot of a host that has read it. Null: neither. */
@@ -184,7 +202,7 @@ export class StartSources {
   }
 
   /** Whether a tail may begin at this offset. A log that does not answer counts as yes. */
-  private async logHas(offset: number): Promise<boolean> {
+  async logHas(offset: number): Promise<boolean> {
     const error = await this.options.log
       .fetch(this.target, asOffset(offset), { maxBytes: 1, maxWaitMs: 0 })
       .then(() => null, toTidelineError);
@@ -200,7 +218,8 @@ export class StartSources {
     const message =
       `${this.name} cannot be built: its log begins at offset ${this.logStartOffset} and ${best}, here or on the ` +
       `${connected} of ${count} other hosts that answer; a host with a newer snapshot makes it possible`;
-    return lastingRefusal(message);
+    const anew = ", and a higher version with from: 'retained' begins without the lost events";
+    return lastingRefusal(this.version === null ? message : message + anew);
   }
 
   /** Returns the usable snapshots, cheapest first. */

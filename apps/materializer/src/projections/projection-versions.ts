@@ -1,6 +1,8 @@
-import { TidelineError, pause, ownerOfPartials, type Clock, type Offset, type Scheduler } from '#kernel';
-import type { CommandLog, LogTopic } from '#command-log';
+import { TidelineError, asLogTime, pause, ownerOfPartials, viewNameOf, viewVersionOf, type Offset } from '#kernel';
+import type { LogTopic } from '#command-log';
 import {
+  lastingRefusal,
+  versionRejection,
   type PartitionPlace,
   type ProjectionBuilding,
   type ProjectionDefinition,
@@ -8,13 +10,16 @@ import {
 } from '#views';
 import type { NodeProblem } from '#wire';
 import type { Subject } from 'rxjs';
-import type { HostedPartition } from '../partition/hosted-partition.js';
+import { canBeginElsewhere } from './other-partitions.js';
+import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { HostEvent } from '../host-events.js';
 
 /** A version takes over when it lags by at most this many records. A linearizable read waits for the rest as usual. */
 export const SWAP_LAG_RECORDS_MAX = 1000;
 const PROGRESS_MS = 100;
+/** The interval at which a version that has caught up asks about the partitions of other hosts. */
+const ELSEWHERE_POLL_MS = 1000;
 /** Number of earlier versions whose snapshots are removed. */
 const DISCARDED_VERSIONS_BACK = 8;
 
@@ -27,12 +32,17 @@ export interface VersionHost {
   closeVersion(view: HostedView, hasSuccessor: boolean): void;
   /** Removes this host's snapshots of versions that are no longer served, after a snapshot of the served view `by`. */
   discardSnapshots(ids: readonly string[], by: HostedView, topic: LogTopic): Promise<void>;
+  /** Removes the snapshots of the states that a version has just migrated, so that corrected code migrates them again. */
+  discardMigrated(view: HostedView): Promise<void>;
 }
 
 interface ProjectedView {
   readonly name: string;
   /** Newest first. */
   definitions: readonly ProjectionDefinition[];
+  /** The id of the topic for which the versions were opened; null while none is. */
+  topicId: string | null;
+  /** Null also after its refusal, if an earlier version is hosted. */
   newest: HostedView | null;
   /** A registered version that serves until the newest has caught up. */
   older: HostedView | null;
@@ -41,14 +51,18 @@ interface ProjectedView {
   targets: ReadonlyMap<number, Offset> | null;
   /** Time and total offset at which the newest version was open in all partitions, from which its speed is computed. */
   began: { readonly ms: number; readonly offset: number } | null;
+  /** Why no version is hosted; empty if one is. */
   rejection: string;
+  /** Why the newest version cannot begin; empty if it can. The older one serves on. */
+  refusal: string;
   /** The rejection that the host's events have told of. */
   announced: string;
 }
 
 /**
- * Decides which version of each projection is served. A new version is built beside the old one, from its own snapshot or the start of the
- * log. Each host switches by itself, in one turn, once it has caught up. Until then the old version serves, if it is registered.
+ * Decides which version of each projection is served. A new version is built beside the old one, from its own snapshot or its beginning
+ * (version-beginning.ts). Each host switches by itself, in one turn, once it has caught up. Until then the old version serves, if it is
+ * registered, and it does so for good if the new one is rejected.
  */
 export class ProjectionVersions {
   private views: readonly ProjectedView[];
@@ -58,7 +72,7 @@ export class ProjectionVersions {
   constructor(
     definitions: readonly ProjectionDefinition[],
     private readonly host: VersionHost,
-    private readonly options: { readonly log: CommandLog; readonly clock: Clock; readonly scheduler: Scheduler },
+    private readonly options: Pick<PartitionHost, 'log' | 'bookmarks' | 'clock' | 'scheduler'>,
   ) {
     this.views = [...versionsByName(definitions)].map(([name, versions]) => projectedView(name, versions));
   }
@@ -73,7 +87,7 @@ export class ProjectionVersions {
       if (byName.get(view.name)?.[0].topic !== view.definitions[0].topic) this.closeVersions(view);
     this.views = [...byName].map(([name, versions]) => {
       const view = this.views.find((each) => each.name === name);
-      if (view === undefined || view.newest === null) return projectedView(name, versions);
+      if (view === undefined || (view.newest ?? view.older) === null) return projectedView(name, versions);
       if (view.definitions[0].id !== versions[0].id) this.buildSuccessor(view, versions);
       return view;
     });
@@ -85,8 +99,9 @@ export class ProjectionVersions {
     const { host } = this;
     const served = view.caughtUp ? view.newest : view.older;
     view.definitions = versions;
+    view.refusal = '';
     if (served === null) return this.closeVersions(view);
-    if (served !== view.newest) host.closeVersion(view.newest!, true);
+    if (served !== view.newest && view.newest !== null) host.closeVersion(view.newest, true);
     view.caughtUp = served.name === versions[0].id;
     view.newest = served;
     view.older = view.targets = view.began = null;
@@ -106,9 +121,10 @@ export class ProjectionVersions {
       if (topics.length > 0) this.announce(view, rejection, topic === undefined ? definition.topic : null);
       view.rejection = rejection;
       // A topic that was deleted and made again is another one.
-      if (rejection !== '' || (view.newest !== null && view.newest.topicId !== topic!.id)) this.closeVersions(view);
+      if (rejection !== '' || (view.topicId !== null && view.topicId !== topic!.id)) this.closeVersions(view);
       if (rejection !== '') continue;
-      if (view.newest === null) {
+      if (view.topicId === null) {
+        view.topicId = topic!.id;
         view.newest = this.host.openVersion(definition, topic!);
         if (previous !== undefined) view.older = this.host.openVersion(previous, topic!);
         void this.catchUp(view, topic!);
@@ -130,7 +146,8 @@ export class ProjectionVersions {
     const { host } = this;
     if (view.newest) host.closeVersion(view.newest, false);
     if (view.older) host.closeVersion(view.older, false);
-    view.newest = view.older = view.began = null;
+    view.topicId = view.newest = view.older = view.began = null;
+    view.refusal = '';
     view.caughtUp = false;
     view.targets = null;
   }
@@ -146,6 +163,7 @@ export class ProjectionVersions {
         ({ partition, view: map }) => map.offset + lag >= (view.targets?.get(partition) ?? Number.POSITIVE_INFINITY),
       );
     for (;;) {
+      if (!this.followRefusals(view)) return;
       // Once the previous targets are reached, the log ends are polled again.
       const hasReachedTargets = view.targets !== null && reached(0);
       if (partitions().length === newest.starts.size && (view.targets === null || hasReachedTargets)) {
@@ -160,7 +178,12 @@ export class ProjectionVersions {
         if (barriers !== null) {
           view.targets = new Map(barriers);
           for (const hosted of partitions()) hosted.logEnd ??= view.targets.get(hosted.partition) ?? null;
-          if (hasReachedTargets && reached(SWAP_LAG_RECORDS_MAX)) break;
+          if (hasReachedTargets && reached(SWAP_LAG_RECORDS_MAX)) {
+            const mayTakeOver = view.older === null || (await canBeginElsewhere(newest, this.options));
+            if (this.closed || view.newest !== newest) return;
+            if (mayTakeOver) break;
+            await pause(scheduler, ELSEWHERE_POLL_MS);
+          }
         }
       }
       await pause(scheduler, PROGRESS_MS);
@@ -171,9 +194,40 @@ export class ProjectionVersions {
     view.older = null;
     if (older) host.closeVersion(older, true);
     const [{ name, version }] = view.definitions;
-    const below = versionsBelow(version).map((one) => `${name}@${one}`);
-    void host.discardSnapshots(below, newest, topic);
     host.events.next({ type: 'version-served', view: name, version });
+    while (version > 1 && older === null && !(await canBeginElsewhere(newest, this.options))) {
+      await pause(scheduler, ELSEWHERE_POLL_MS);
+      if (this.closed || view.newest !== newest) return;
+    }
+    await host.discardSnapshots(
+      versionsBelow(version).map((one) => `${name}@${one}`),
+      newest,
+      topic,
+    );
+  }
+
+  /** Acts on versions that cannot begin in one of their partitions. Returns false if it has closed the newest. */
+  private followRefusals(view: ProjectedView): boolean {
+    const { host } = this;
+    const newest = view.newest!;
+    if (view.older !== null && refusalOf(view.older) !== '') {
+      host.closeVersion(view.older, true);
+      view.older = null;
+    }
+    const refusal = refusalOf(newest);
+    if (refusal !== '' && view.refusal === '')
+      host.events.next({ type: 'version-rejected', view: viewNameOf(newest.name), reason: refusal });
+    view.refusal = refusal;
+    const isOther = ({ name, topicId }: HostedView): boolean =>
+      topicId === newest.topicId &&
+      viewNameOf(name) === viewNameOf(newest.name) &&
+      viewVersionOf(name) !== viewVersionOf(newest.name);
+    // Without another version the refused one stays open. That holds the log, from which its predecessor's snapshots go on.
+    if (refusal === '' || (view.older === null && ![...host.hosted.values()].some(isOther))) return true;
+    void host.discardMigrated(newest);
+    host.closeVersion(newest, false);
+    view.newest = view.targets = view.began = null;
+    return false;
   }
 
   get names(): string[] {
@@ -184,13 +238,20 @@ export class ProjectionVersions {
   serving(name: string): HostedView | null {
     const view = this.views.find((each) => each.name === name);
     if (view === undefined || view.rejection !== '') return null;
+    if (view.refusal !== '') return view.older;
     return view.caughtUp ? view.newest : (view.older ?? view.newest);
   }
 
-  /** Returns the reason why the projection is not hosted, or null if it is hosted or unknown. */
-  rejectionOf(name: string): string | null {
-    const view = this.views.find((each) => each.name === name);
-    return view === undefined || view.rejection === '' ? null : view.rejection;
+  /** Returns the error for reads of a projection that is not hosted, or null if it is hosted or unknown. Feeds name hidden ones by id. */
+  rejectionOf(name: string): TidelineError | null {
+    const view = this.views.find((each) => each.name === name || each.definitions[0].id === name);
+    if (view?.refusal) return versionRejection(`view ${viewNameOf(name)} is not hosted: ${view.refusal}`);
+    return view?.rejection ? lastingRefusal(`view ${name} is not hosted: ${view.rejection}`) : null;
+  }
+
+  /** Whether this version is open only to hold the log. */
+  isRefused(hosted: HostedView): boolean {
+    return this.views.some((view) => view.newest === hosted && view.refusal !== '');
   }
 
   /** Whether the partition has applied only part of its log, and no older version can serve instead. */
@@ -219,12 +280,14 @@ export class ProjectionVersions {
       const halted = [view.older, view.newest].flatMap((hosted) =>
         hosted === null ? [] : haltsOf(hosted, partitionsOf(hosted)),
       );
+      const rejection = view.rejection || view.refusal;
+      const since = served === null ? 0 : sinceOf(partitionsOf(served));
       return {
         view: view.name,
         topic: definition.topic,
         version: served === null ? definition.version : versionOf(served),
         state:
-          view.rejection !== ''
+          rejection !== ''
             ? 'rejected'
             : halted.length > 0
               ? 'halted'
@@ -234,10 +297,14 @@ export class ProjectionVersions {
         indexes: definition.lookupNames,
         ...(definition.sortedNames.length > 0 && { sorted: definition.sortedNames }),
         archive: definition.archive,
-        building: view.caughtUp || view.newest === null ? null : this.progressOf(view, partitionsOf(view.newest)),
+        building:
+          view.caughtUp || view.newest === null || rejection !== ''
+            ? null
+            : this.progressOf(view, partitionsOf(view.newest)),
         halted,
         deadLetters: served === null ? 0 : parkedBy(partitionsOf(served)),
-        rejection: view.rejection,
+        rejection,
+        ...(since > 0 && { eventsSince: asLogTime(since) }),
         missedOutcomes: served !== null && partitionsOf(served).some((hosted) => this.missedOutcomes(hosted)),
       };
     });
@@ -252,15 +319,15 @@ export class ProjectionVersions {
   /** The faults of projections. Those of hidden ones are faults of their derived views. */
   problems(): NodeProblem[] {
     if (this.topics.length === 0) return [];
-    return this.descriptions().flatMap(({ view, rejection, halted }) => {
+    return this.descriptions().flatMap(({ view, version, rejection, halted }) => {
       if (ownerOfPartials(view) !== null) return [];
-      if (rejection !== '')
-        return [{ code: 'view-rejected', view, detail: `view ${view} is not hosted: ${rejection}` }];
-      return halted.map(({ partition, offset, reason }) => ({
+      const halts = halted.map(({ partition, offset, reason }) => ({
         code: 'view-halted',
         view,
         detail: `view ${view} halted at ${partition}:${offset}: ${reason}`,
       }));
+      if (rejection === '') return halts;
+      return [rejectionProblem(view, this.serving(view) === null ? null : version, rejection), ...halts];
     });
   }
 
@@ -286,15 +353,31 @@ export class ProjectionVersions {
   }
 }
 
+/** `served` is the version that answers reads instead of the rejected one; null: none does. */
+export const rejectionProblem = (view: string, served: number | null, reason: string): NodeProblem => ({
+  code: 'view-rejected',
+  view,
+  detail: `view ${view} ${served === null ? 'is not hosted' : `stays at version ${served}`}: ${reason}`,
+});
+
+const refusalOf = ({ starts }: HostedView): string =>
+  [...starts.values()].find(({ rejection }) => rejection !== null)?.rejection ?? '';
+
+/** Returns the log time from which all these partitions have every event; 0: they have their whole history. */
+const sinceOf = (partitions: readonly HostedPartition[]): number =>
+  partitions.reduce((latest, { projection }) => Math.max(latest, projection!.start.since ?? 0), 0);
+
 const projectedView = (name: string, definitions: readonly ProjectionDefinition[]): ProjectedView => ({
   name,
   definitions,
+  topicId: null,
   newest: null,
   older: null,
   caughtUp: false,
   targets: null,
   began: null,
   rejection: 'the topics are not known yet',
+  refusal: '',
   announced: '',
 });
 
@@ -302,7 +385,7 @@ const projectedView = (name: string, definitions: readonly ProjectionDefinition[
 const versionsBelow = (version: number): number[] =>
   Array.from({ length: Math.min(version - 1, DISCARDED_VERSIONS_BACK) }, (_, i) => version - 1 - i);
 
-/** Groups definitions by name, newest version first. @throws TidelineError `bad-option` */
+/** Groups definitions by name, newest version first. The version that the newest migrates from is registered with it. @throws TidelineError `bad-option` */
 export const versionsByName = (
   definitions: readonly ProjectionDefinition[],
 ): Map<string, readonly ProjectionDefinition[]> => {
@@ -319,6 +402,8 @@ export const versionsByName = (
   }
   for (const [name, versions] of byName) {
     versions.sort((a, b) => b.version - a.version);
+    const from = versions[0].migration?.from;
+    if (from !== undefined && !versions.some(({ version }) => version === from.version)) versions.push(from);
     if (versions.length > 2) {
       throw new TidelineError(
         'bad-option',

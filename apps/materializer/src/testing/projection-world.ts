@@ -89,6 +89,7 @@ export class World {
     });
     const host = new ViewHost({
       log: this.log,
+      bookmarks: this.log,
       cluster: { changes: NEVER, describe: () => ({ ...this.log.describe(), level: this.level }) },
       archive: this.archive,
       snapshots: { store, intervalMs: 1_000_000 },

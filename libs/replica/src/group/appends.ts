@@ -15,7 +15,9 @@ import {
   batchFirstOffset,
   batchIsContinued,
   batchIsControl,
+  batchHasBookmark,
   batchIsForwarded,
+  batchIsStart,
   batchRecordCount,
   batchSessionHigh,
   batchesOfTransaction,
@@ -161,7 +163,10 @@ export class Appends {
       if (error instanceof TidelineError) return error;
       throw error;
     }
-    if (batchIsControl(batch) && !(batchIsForwarded(batch) && isProducer(batchSessionHigh(batch))))
+    const mayBeGiven = batchIsStart(batch)
+      ? batchHasBookmark(batch)
+      : batchIsForwarded(batch) && isProducer(batchSessionHigh(batch));
+    if (batchIsControl(batch) && !mayBeGiven)
       return new TidelineError('bad-request', 'control batches are written by the log itself');
     return null;
   }

@@ -1,7 +1,7 @@
 import type { ByteReader, ByteWriter } from '#kernel';
 import { NO_BOOKMARK, batchBookmark, batchWriter, type Bookmark } from '#wire';
 
-/** Beyond this number, the bookmark that has not moved for longest is dropped. Only the writers of deleted topics can add up to it. */
+/** Beyond this number, the bookmark that has not moved for longest is dropped. Only writers that are gone can add up to it. */
 const BOOKMARKS_MAX = 100_000;
 
 /**

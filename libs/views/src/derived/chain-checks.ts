@@ -4,6 +4,9 @@ import { AGGREGATORS, TOP_ROWS_MAX } from './aggregates.js';
 import { eventsOf, inputsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
 import { windowProblem } from './windows.js';
 
+const NO_MIGRATION =
+  "migrate is for projections: an aggregate of events has no state of your own to carry over, and a view of tables is computed anew. Use from: 'retained', or fold the events in a projection";
+
 export const wrongView = (name: string, problem: string): TidelineError =>
   new TidelineError('bad-option', `view ${name}: ${problem}`, { details: { view: name } });
 
@@ -18,6 +21,7 @@ export const resultDefinitionOf = ({ options }: ViewStep, edition = ''): Project
 /** Checks what the compiler does not, since a view's file is loaded without type checking. @throws TidelineError `bad-option` */
 export const checkView = (view: ViewStep): void => {
   if (typeof view.options?.name !== 'string') throw new TidelineError('bad-option', 'a derived view needs a name');
+  if ('migrate' in view.options) throw wrongView(view.options.name, NO_MIGRATION);
   const { name } = resultDefinitionOf(view);
   if (![undefined, true, false].includes(view.options.partitioned)) throw wrongView(name, 'partitioned is a boolean');
   const { publishTo } = view.options;
@@ -29,6 +33,8 @@ export const checkView = (view: ViewStep): void => {
     if (problem !== null) throw wrongView(name, problem);
     if (step.kind !== 'view') for (const input of inputsOf(step)) steps.add(input);
   }
+  if (view.options.from !== undefined && ![...steps].some(({ kind }) => kind === 'events'))
+    throw wrongView(name, 'from is for aggregates of events; a view of tables always has all their rows');
 };
 
 const isName = (name: unknown): boolean =>

@@ -80,21 +80,30 @@ type Read = (key: Buffer) => string | null;
 
 export class PartialAggregates extends ProjectionDefinition {
   override readonly name: string;
+  override readonly isDraft: boolean;
+  override readonly code: readonly unknown[];
   private readonly grouping: Grouping;
   private readonly firstGrouping: FirstGrouping;
   private readonly rowSteps: readonly RowStep[];
   private readonly collectsInputs: boolean;
 
   constructor(step: AggregateStep, of: { readonly view: ViewStep; readonly number: number; readonly edition: string }) {
-    const { name, version, onError = 'dead-letter' } = of.view.options;
+    const { name, version, onError = 'dead-letter', from } = of.view.options;
     const { topic, type } = eventsOf(step)!;
     const grouping = new Grouping(step);
-    super(emptyView({ name, version, onError, topic }, type), shapeIdOf(grouping, type) + of.edition);
+    super(
+      emptyView({ name, version, onError, ...(from && { from }), topic }, type),
+      shapeIdOf(grouping, type) + of.edition,
+    );
     this.name = `__tideline.${name}.${version}.${of.number}`;
     this.grouping = grouping;
     this.rowSteps = rowStepsOf(step.input);
     this.firstGrouping = new FirstGrouping(step);
     this.collectsInputs = grouping.calls.some(({ kind }) => kind === 'top');
+    this.isDraft = of.edition !== '';
+    const { fields, window, aggregates } = step;
+    const inputs = Object.values(aggregates).map((call) => call.of);
+    this.code = [...this.rowSteps.map(({ apply }) => apply), fields, window?.at, window?.keepMs, ...inputs];
   }
 
   /** An event may change several entries, so they are all given to `deferred`. */

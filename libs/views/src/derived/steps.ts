@@ -1,4 +1,4 @@
-import type { IndexFunction } from '../projection/definition.js';
+import type { IndexFunction, ViewStart } from '../projection/definition.js';
 import type { SortFunction } from '../projection/sorted-range.js';
 import type { DeclaredTopic } from '../topics/topic.js';
 
@@ -73,6 +73,8 @@ export interface DerivedViewOptions<Row = unknown> {
   readonly name: string;
   /** A whole number from 1. Raise it whenever the same sources give different rows. */
   readonly version: number;
+  /** Where the view's aggregates of events begin, as for a projection. */
+  readonly from?: ViewStart;
   /** Secondary lookups by name. */
   readonly indexes?: Readonly<Record<string, IndexFunction<Row>>>;
   readonly sorted?: Readonly<Record<string, SortFunction<Row>>>;

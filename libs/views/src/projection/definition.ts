@@ -17,13 +17,30 @@ import { declaredValueOf, type ViewEvent } from './view-event.js';
 export type IndexValue = string | number | boolean;
 export type IndexFunction<State> = (state: State, key: string) => IndexValue | readonly IndexValue[] | null | undefined;
 
-export interface ViewOptions<State = unknown> {
+/**
+ * Where a new version begins. `retained`: at the start of the retained log, even if an earlier version has counted events before that.
+ * `latest`: with the events that are appended once it is registered.
+ */
+export type ViewStart = 'retained' | 'latest';
+
+/** How a new version takes over the states of an earlier one, instead of reading its events again. */
+export interface Migration<Old, State> {
+  /** The earlier version of the same view. It serves until the new one has taken over. */
+  readonly from: ViewType & { readonly initial?: Old };
+  /** Returns the new state, which expires when the old one would have, or null to drop it. It must be deterministic. */
+  state(old: NonNullable<Old>, key: string): State | Expiring<State> | null;
+}
+
+export interface ViewOptions<State = unknown, Old = unknown> {
   /** The topic whose records the view is built from. With a declaration, methods get the values that its schemas have parsed. */
   readonly topic: string | DeclaredTopic;
   /** Name of the view. It must differ from those of other views, and of topics that have a map view. */
   readonly name: string;
   /** A whole number from 1. Raise it whenever the same events give different states. Hosts of one version must run the same code. */
   readonly version: number;
+  /** Where the version begins. By default it reads the retained log, and is rejected if it would forget what an earlier one has counted. */
+  readonly from?: ViewStart;
+  readonly migrate?: Migration<Old, State>;
   /** Lifetime of a state, ms from the log time of the event that made it, unless `expiring` gives another. Default: for ever. */
   readonly ttlMs?: number;
   /** States that expire go to the archive first. */
@@ -116,7 +133,7 @@ const ANY = '';
 
 /** Marks a class as a projection. Its methods marked with `Apply` say what events do to a state. */
 export const View =
-  <State = never>(options: ViewOptions<State>) =>
+  <State = never, Old = unknown>(options: ViewOptions<State, Old>) =>
   (type: ViewType): void => {
     optionsOf.set(type, options as unknown as ViewOptions);
   };
@@ -187,6 +204,15 @@ export class ProjectionDefinition {
   readonly rekeyed: boolean;
   /** `step` by the rule of an earlier release; null if the rule never changed. */
   readonly firstStep: ((event: ViewEvent, read: (key: Buffer) => string | null) => Step) | null = null;
+  readonly from: ViewStart | null;
+  readonly migration: {
+    readonly from: ProjectionDefinition;
+    readonly state: Migration<unknown, unknown>['state'];
+  } | null;
+  /** Whether the author is changing the code, so that each edition of it is built anew. */
+  readonly isDraft: boolean;
+  /** The functions and settings that make states of events. See `codeHashOf`. */
+  readonly code: readonly unknown[];
   private readonly instance: object;
   private readonly methods = new Map<string, Method>();
   private readonly indexes: readonly IndexFunction<unknown>[];
@@ -253,6 +279,36 @@ export class ProjectionDefinition {
       }
     }
     if (this.methods.size === 0) throw rejected(`${what}: no method is marked with @Apply`);
+    const { from = null, functions = [...this.methods].flat() } = options;
+    if (![null, 'retained', 'latest'].includes(from)) throw rejected(`${what}: from is 'retained' or 'latest'`);
+    this.from = from;
+    this.migration = this.migrationOf(options, what);
+    this.isDraft = edition !== '';
+    this.code = [...functions, key, ttlMs];
+  }
+
+  private migrationOf({ migrate, from }: ViewOptions, what: string): ProjectionDefinition['migration'] {
+    if (migrate === undefined) return null;
+    if (from !== undefined) throw rejected(`${what}: it has either from or migrate`);
+    const { from: type, state } = { ...migrate };
+    if (!isView(type) || typeof state !== 'function' || state.constructor.name !== 'Function')
+      throw rejected(`${what}: migrate is { from: the earlier version's class or fold, state: (old, key) => next }`);
+    const earlier = new ProjectionDefinition(type, this.edition);
+    if (earlier.name !== this.name || earlier.topic !== this.topic || earlier.version >= this.version)
+      throw rejected(
+        `${what}: migrate.from must be a lower version of the same view and topic, not version ${earlier.version} of ${earlier.name}`,
+      );
+    return { from: earlier, state };
+  }
+
+  /** Returns what becomes of a state of the version in `migration`. `ttlMs` is the rest of its lifetime. Throws nothing. */
+  migrate(key: Buffer, text: string, ttlMs: number | null): Step {
+    try {
+      const next = this.migration!.state(JSON.parse(text) as object, key.toString());
+      return next === null ? { effect: 'none' } : this.putOf(key, next, ttlMs);
+    } catch (thrown) {
+      return { effect: 'error', message: messageOf(thrown) };
+    }
   }
 
   /** The identity of the view's snapshots: name, version, and the edition if there is one. */
@@ -296,9 +352,13 @@ export class ProjectionDefinition {
     const next = method.call(this.instance, state, event);
     if (next === undefined) return { effect: 'none' };
     if (next === null) return before === null ? { effect: 'none' } : { effect: 'delete', key };
+    return this.putOf(key, next, this.ttlMs);
+  }
+
+  private putOf(key: Buffer, next: unknown, defaultTtlMs: number | null): Step {
     const expires = isExpiring(next);
     const after: unknown = expires ? next.state : next;
-    const ttlMs = expires ? next.ttlMs : this.ttlMs;
+    const ttlMs = expires ? next.ttlMs : defaultTtlMs;
     if (ttlMs !== null && !isTtl(ttlMs)) throw new RangeError(`a lifetime of ${String(ttlMs)} ms`);
     const value = encodeState(after);
     // Indexes see the state as parsed from its text, as after a restart: a Date is a string, and undefined fields are absent.

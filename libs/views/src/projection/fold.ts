@@ -13,8 +13,8 @@ export type FoldHandlers<Events extends EventSchemas, State> = {
   ) => Next<State>;
 };
 
-export interface FoldOptions<Events extends EventSchemas, State> extends Omit<
-  ViewOptions<NonNullable<NoInfer<State>>>,
+export interface FoldOptions<Events extends EventSchemas, State, Old = unknown> extends Omit<
+  ViewOptions<NonNullable<NoInfer<State>>, Old>,
   'topic'
 > {
   /** What the handlers get for a key that has no state. It is JSON, and may be null. */
@@ -46,9 +46,9 @@ const problemOf = (topic: unknown, { initial, on }: { initial?: unknown; on?: un
  * Makes a projection of a declared topic's events, with one state for each key. The types of the handlers follow from the topic and from
  * `initial`. @throws TidelineError `bad-option`
  */
-export const fold = <Events extends EventSchemas, State>(
+export const fold = <Events extends EventSchemas, State, Old = unknown>(
   topic: EventTopic<Events>,
-  given: FoldOptions<Events, State>,
+  given: FoldOptions<Events, State, Old>,
 ): Fold<State, Events> => {
   const problem = problemOf(topic, given);
   if (problem !== null) throw new TidelineError('bad-option', `view ${given.name}: ${problem}`);

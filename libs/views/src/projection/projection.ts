@@ -14,9 +14,11 @@ import {
   BATCH_HEADER_BYTES,
   RecordCursor,
   batchFirstOffset,
+  batchIsStart,
   batchLastOffset,
   batchLength,
   batchLogTime,
+  startRecordAt,
   type ParkedEvent,
   type PlacedEntry,
   type EntryToArchive,
@@ -43,6 +45,7 @@ import {
 import { REPLAY_TYPE, decodeReplay } from './replay-command.js';
 import { walkRange, type SortedRange } from './sorted-range.js';
 import { StateIndexes, keyOfItem } from './state-index.js';
+import { isOverruledBy, startOf, type VersionStart } from './version-start.js';
 import { eventOf, type ViewEvent } from './view-event.js';
 
 /** Events of one partition that may wait for a replay; one more halts the view. */
@@ -93,6 +96,11 @@ export type RangeRequest = Omit<LookupRequest, 'value'> & SortedRange;
  */
 export class Projection {
   halt: Halt | null = null;
+  readonly start: VersionStart;
+  /** Set once the view has met a start record by which its version begins elsewhere. It applies nothing more, and must be built anew. */
+  isOverruled = false;
+  /** No batch after this offset is applied. */
+  lastOffsetMax = Infinity;
   private readonly cursor = new RecordCursor();
   private readonly parkedCursor = new RecordCursor();
   private readonly indexes: StateIndexes;
@@ -109,6 +117,7 @@ export class Projection {
     readonly map: MapView,
     private readonly partition: number,
   ) {
+    this.start = startOf(map);
     this.indexes = new StateIndexes(definition.indexNames);
     if (definition.indexNames.length > 0) {
       map.onChange((change) => {
@@ -182,7 +191,7 @@ export class Projection {
       assert(length >= BATCH_HEADER_BYTES && at + length <= batches.length, 'a run of batches ends within a batch');
       const lastOffset = batchLastOffset(batches, at);
       if (lastOffset > map.offset) {
-        if (this.halt || map.stopsAt(batches, at)) return true;
+        if (this.halt || lastOffset > this.lastOffsetMax || this.stopsAt(batches, at)) return true;
         const logTime = asLogTime(Math.max(batchLogTime(batches, at), map.logTime));
         let offset = asOffset(batchFirstOffset(batches, at) - 1);
         try {
@@ -209,6 +218,12 @@ export class Projection {
       at += length;
     }
     return true;
+  }
+
+  private stopsAt(batches: Buffer, at: number): boolean {
+    const record = batchIsStart(batches, at) ? startRecordAt(batches, at, this.definition.id) : null;
+    this.isOverruled ||= record !== null && isOverruledBy(this.start, record);
+    return this.isOverruled || this.map.stopsAt(batches, at);
   }
 
   private advance(position: Position, before: Offset | null): void {

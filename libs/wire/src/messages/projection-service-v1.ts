@@ -103,7 +103,11 @@ const publishTo = message({ topic: text, lag: u64, problem: text });
 /** A derived view is described as a projection of its first source's topic, with these fields. */
 const derived = message({ isPartitioned: bool, sources: list(derivedSource), publishTo: optional(publishTo) });
 
-const projection = joined(withSorted, optionalField(LEVEL_OF.derivedViews, 'derived', derived));
+const projection = joined(
+  joined(withSorted, optionalField(LEVEL_OF.derivedViews, 'derived', derived)),
+  /** The log time from which the served version has every event. It is absent if the version has the topic's whole history. */
+  optionalField(LEVEL_OF.startRecords, 'eventsSince', logTime),
+);
 export type ProjectionMessage = Decoded<typeof projection>;
 
 export const projections = list(projection);

@@ -103,6 +103,23 @@ export type PartitionHealth = Decoded<typeof partitionHealth>;
 const snapshotRestored = message({ partition: varint, source: text, offset });
 export type SnapshotRestored = Decoded<typeof snapshotRestored>;
 
+/** A version of a view, of which a host has snapshots or which it runs. */
+const heldVersion = message({
+  /** Such as totals@2, or the id of a hidden projection. */
+  id: text,
+  /** The highest offset from which the host can go on; 0: none. */
+  offset,
+  /** Damaged snapshots count too. */
+  hasSnapshots: bool,
+});
+export type HeldVersion = Decoded<typeof heldVersion>;
+
+/** Calls that hosts make before a version begins; since LEVEL_OF.startRecords. */
+export const versionServiceV1 = {
+  /** Lists what a host has of one partition of a view, in all versions. `view` is the name that users know. */
+  heldVersions: requestCall(0x0347, message(viewPart), list(heldVersion)),
+} as const;
+
 export const SNAPSHOT_PIECE_BYTES_MAX = 1024 * 1024;
 
 export const snapshotServiceV1 = {

@@ -1,5 +1,6 @@
 import { ownerOfPartials } from '#kernel';
 import { type ProjectionDescription } from '#views';
+import { latestSince } from '../../cluster-views/merged-views.js';
 
 /** Leaves out the hidden projections that aggregate events, and shows their dead letters and halts under their derived views. */
 export const withPartials = (all: readonly ProjectionDescription[]): ProjectionDescription[] =>
@@ -12,6 +13,7 @@ export const withPartials = (all: readonly ProjectionDescription[]): ProjectionD
       const halted = hidden.flatMap((each) => each.halted);
       return {
         ...own,
+        ...latestSince([own, ...all.filter(({ view }) => own.derived?.sources.some((it) => it.view === view))]),
         deadLetters: hidden.reduce((sum, { deadLetters }) => sum + deadLetters, own.deadLetters),
         ...(halted.length > 0 && own.state !== 'rejected' && { state: 'halted', halted }),
       };

@@ -1,0 +1,58 @@
+import { TidelineError, viewNameOf, NO_OFFSET, asOffset } from '#kernel';
+import { versionServiceV1, type HeldVersion, type ViewPart } from '#wire';
+import type { PeerHosts } from '../other-hosts/peer-hosts.js';
+import type { HostedView } from '../partition/hosted-view.js';
+import type { SnapshotStore } from '../snapshots/snapshot-store.js';
+
+/** The hosts of one partition. */
+export interface PartitionHosts {
+  readonly count: number;
+  readonly hasThisOne: boolean;
+  /** The view services of the others. */
+  readonly addresses: readonly string[];
+}
+
+export interface HeldVersionsOptions {
+  readonly views: ReadonlyMap<string, HostedView>;
+  readonly store: SnapshotStore | null;
+  readonly peers: PeerHosts | null;
+  hostsOf(part: ViewPart): PartitionHosts;
+}
+
+/** Finds out what the hosts of a partition have of a view, in any version, registered or not. */
+export class HeldVersions {
+  constructor(private readonly options: HeldVersionsOptions) {}
+
+  async here({ topicId, view, partition }: ViewPart): Promise<HeldVersion[]> {
+    const { views, store } = this.options;
+    const isVersion = (id: string): boolean => id !== view && viewNameOf(id) === view;
+    const held: HeldVersion[] = [];
+    for (const source of store?.sources() ?? []) {
+      if (source.topicId !== topicId || source.partition !== partition || !isVersion(source.view)) continue;
+      const entries = await store!.list(source);
+      const offset = entries.find(({ verified }) => verified)?.offset ?? NO_OFFSET;
+      if (entries.length > 0) held.push({ id: source.view, offset, hasSnapshots: true });
+    }
+    for (const { name: id, topicId: ofView, partitions } of views.values()) {
+      const running = ofView === topicId && isVersion(id) ? partitions[partition] : null;
+      if (running) held.push({ id, offset: asOffset(running.view.offset), hasSnapshots: false });
+    }
+    return held;
+  }
+
+  /**
+   * Asks all hosts. A log is trimmed only as far as most hosts' snapshots reach, so the answers of most hosts miss no version that has
+   * counted trimmed events. @throws (rejects) TidelineError `not-ready` if too few answer
+   */
+  async anywhere(part: ViewPart): Promise<HeldVersion[]> {
+    const answers = (await this.options.peers?.askAll(versionServiceV1.heldVersions, part)) ?? [];
+    const { count, hasThisOne, addresses } = this.options.hostsOf(part);
+    const answered = Number(hasThisOne) + answers.filter(({ address }) => addresses.includes(address)).length;
+    if (2 * answered <= count)
+      throw new TidelineError(
+        'not-ready',
+        `view ${part.view}, partition ${part.partition} waits to learn what the other hosts have of it: ${answered} of ${count} answer`,
+      );
+    return [...(await this.here(part)), ...answers.flatMap(({ answer }) => answer)];
+  }
+}

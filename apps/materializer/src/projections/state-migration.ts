@@ -1,0 +1,109 @@
+import { asOffset, repeatWithin, toTidelineError, type ConcurrencyLimit } from '#kernel';
+import {
+  MapView,
+  ViewState,
+  isLasting,
+  lastingRefusal,
+  migrateStates,
+  noteStart,
+  projectionMapOptions,
+  startOf,
+  versionRejection,
+  type MapViewOptions,
+  type ProjectionDefinition,
+} from '#views';
+import { REPLACED, type PartitionHost } from '../partition/hosted-partition.js';
+import type { HostedView } from '../partition/hosted-view.js';
+import { Replay, silently, type ReplayParts } from '../partition/replay.js';
+import type { StartRequest } from '../partition/start-sources.js';
+import type { LocatedStart } from './start-records.js';
+
+export interface StateMigrationOptions {
+  readonly host: PartitionHost;
+  /** The new version. */
+  readonly view: HostedView;
+  readonly partition: number;
+  readonly mapOptions: MapViewOptions;
+  readonly replays: ReplayParts;
+  /** Lets one partition migrate at a time, because that takes a second copy of its old states. */
+  readonly turns: ConcurrencyLimit;
+}
+
+/**
+ * Makes the first states of a version that has `migrate`. The earlier version is replayed from a snapshot up to the start record, beside
+ * the view that serves it. So the result depends only on the log, and an interrupted migration leaves nothing behind.
+ */
+export class StateMigration {
+  private readonly definition: ProjectionDefinition;
+  private readonly from: ProjectionDefinition;
+
+  constructor(private readonly options: StateMigrationOptions) {
+    this.definition = options.view.definition!;
+    this.from = this.definition.migration!.from;
+  }
+
+  private replay(): Replay {
+    const { host, view, partition, replays } = this.options;
+    const { from } = this;
+    const settings = { ...view.settings, ...projectionMapOptions(from) };
+    const earlier = { ...view, name: from.id, definition: from, settings, starts: new Map(), shares: new Map() };
+    return new Replay(earlier, partition, host, replays);
+  }
+
+  /** Makes sure that the earlier version can be built, so that a start record is not appended in vain. @throws (rejects) TidelineError */
+  async prepare(request: StartRequest): Promise<void> {
+    const { definition, from } = this;
+    await this.options.turns
+      .take(async () => request.cancelled || this.replay().sources.best({}, silently(request)))
+      .catch((thrown: unknown) => {
+        const error = toTidelineError(thrown);
+        if (!isLasting(error)) throw error;
+        throw lastingRefusal(
+          `view ${definition.id} cannot migrate without the states of version ${from.version}: ${error.message}`,
+        );
+      });
+  }
+
+  /** Returns the new version's view at its start. Returns null if the earlier version cannot be replayed up to there. */
+  at(start: LocatedStart, request: StartRequest): Promise<MapView | null> {
+    return this.options.turns.take(async () => {
+      const old = request.cancelled ? null : await this.earlierAt(start, request);
+      return old && this.migrated(old, start, request);
+    });
+  }
+
+  private async earlierAt({ firstOffset }: LocatedStart, request: StartRequest): Promise<MapView | null> {
+    const replay = this.replay();
+    const start = await replay.sources.best({ below: firstOffset }, silently(request)).catch((error: unknown) => {
+      if (isLasting(toTidelineError(error))) return null;
+      throw error;
+    });
+    if (start === null) return null;
+    const hosted = await replay.until(asOffset(firstOffset - 1), start.view, request);
+    hosted.close(REPLACED);
+    const { haltedError } = hosted;
+    if (haltedError !== null)
+      throw versionRejection(`version ${this.definition.version} cannot migrate, because ${haltedError.message}`);
+    return hosted.view;
+  }
+
+  private async migrated(old: MapView, start: LocatedStart, request: StartRequest): Promise<MapView | null> {
+    const { definition, from } = this;
+    const { host, mapOptions, partition } = this.options;
+    const state = new ViewState({ ...mapOptions, partitions: old.partitions });
+    state.isSplit = old.isSplit;
+    const view = new MapView(mapOptions, state);
+    const steps = migrateStates(definition, old, view);
+    let step = steps.next();
+    while (step.done !== true) {
+      repeatWithin(await host.share.next(), () => (step = steps.next()).done !== true);
+      if (request.cancelled) return null;
+    }
+    if (step.value !== null)
+      throw versionRejection(
+        `version ${definition.version} cannot migrate a state of version ${from.version} in partition ${partition}, ${step.value}`,
+      );
+    noteStart(view, { ...start, since: startOf(old).since });
+    return view;
+  }
+}

@@ -1,0 +1,362 @@
+import { afterEach, describe, expect, test } from '@jest/globals';
+import { LEVEL_OF, asOffset } from '#kernel';
+import {
+  Apply,
+  View,
+  count,
+  events,
+  expiring,
+  sum,
+  viewDefinitionOf,
+  type ViewDeclaration,
+  type ViewEvent,
+  type ViewOptions,
+  type ViewType,
+} from '#views';
+import { batchIsStart, decodeRecords } from '#wire';
+import { VIEW, diskOf, put, startHosts, type Host, type Name } from '../testing/hosts-with-archives.js';
+import { Counts, CountsByTen, World, errorOf, event } from '../testing/projection-world.js';
+import { StartRecords } from './start-records.js';
+
+const cleanups: (() => Promise<void> | void)[] = [];
+afterEach(async () => {
+  for (const close of cleanups.splice(0).toReversed()) await close();
+});
+
+/** Returns a version of a view that adds up the values of each key, times `factor`. */
+const totals = (version: number, options: Partial<ViewOptions<number, number>> = {}, factor = 1): ViewType => {
+  @View<number, number>({ topic: VIEW, name: 'totals', version, ...options })
+  class Totals {
+    @Apply()
+    add(total: number | null, { bytes, ttlMs }: ViewEvent) {
+      const amount = Number(String(bytes));
+      if (Number.isNaN(amount)) throw new RangeError('no amount');
+      return expiring((total ?? 0) + amount * factor, ttlMs);
+    }
+  }
+  return Totals;
+};
+const inCents = (state: (old: number, key: string) => number | null = (old) => old * 100): ViewType =>
+  totals(2, { migrate: { from: totals(1), state } }, 100);
+
+const NAMES: readonly Name[] = ['one', 'two', 'three'];
+
+/** Three hosts of one partition, which have counted 1 and 2 under the key a. The log is trimmed, and then has a 4. */
+const trimmedUnder = async (...projections: ViewDeclaration[]) => {
+  const world = await startHosts(cleanups);
+  const { time, log } = world;
+  const hosts = {} as Record<Name, Host>;
+  const restart = async (name: Name, ...views: ViewDeclaration[]): Promise<void> => {
+    await hosts[name]?.crash();
+    hosts[name] = await world.host(name, { projections: views, settleMs: 5000 });
+  };
+  const snapshotAll = async (): Promise<void> => {
+    await time.advance(100);
+    for (const { views } of Object.values(hosts))
+      for (const view of views.hosted.keys()) await time.until(views.upkeep.createSnapshots({ view, partition: null }));
+  };
+  for (const name of NAMES) await restart(name, ...projections);
+  await world.append(put('a', '1'));
+  const end = await world.append(put('a', '2'));
+  await snapshotAll();
+  await world.trim(end + 1);
+  await time.advance(1000);
+  await world.append(put('a', '4'));
+  const target = { topic: VIEW, partition: 0 };
+  const read = async (name: Name, key = 'a', view = 'totals'): Promise<unknown> => {
+    const at = await time.until(log.barrier(target));
+    const request = { view, partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 };
+    const { entry } = await time.until(hosts[name].views.get(request));
+    return entry && JSON.parse(entry.value.toString());
+  };
+  return {
+    ...world,
+    hosts,
+    restart,
+    snapshotAll,
+    read,
+    readAll: async () => [await read('one'), await read('two'), await read('three')],
+    described: async (name: Name, view = 'totals') =>
+      (await hosts[name].views.projections()).find((each) => each.view === view)!,
+    digests: () => new Set(NAMES.map((name) => hosts[name].views.hosted.named('totals').partitions[0]!.view.digest)),
+    records: (id: string) => new StartRecords({ log, bookmarks: log }, target, id),
+    trimAll: () => world.trim(log.cluster.log(VIEW, 0).lastOffset + 1),
+    heldOn: async (name: Name) => {
+      const part = { topicId: log.topics[0].id, view: 'totals', partition: 0 };
+      const held = await time.until(hosts[name].views.held.here(part));
+      return held.filter(({ hasSnapshots }) => hasSnapshots).map(({ id }) => id);
+    },
+  };
+};
+
+describe('a new view on a trimmed topic', () => {
+  test('is built from the retained log, says from when, and shows no reader its start record', async () => {
+    const world = await trimmedUnder();
+    const { batches } = world.log.cluster.log(VIEW, 0);
+    const [{ logTime }] = decodeRecords(batches[0]);
+    await world.restart('one', totals(1));
+    expect(await world.read('one')).toBe(4);
+    expect(await world.described('one')).toMatchObject({ state: 'live', eventsSince: logTime });
+    expect(batches.filter((batch) => batchIsStart(batch)).map((batch) => decodeRecords(batch))).toEqual([[]]);
+  });
+
+  test('is the same on a host that begins when more is trimmed, or that has lost its data', async () => {
+    const world = await trimmedUnder();
+    await world.restart('one', totals(1));
+    await world.append(put('a', '8'));
+    await world.restart('two', totals(1));
+    await world.snapshotAll();
+    await world.trimAll();
+    await world.restart('three', totals(1));
+    await world.snapshotAll();
+    world.disks.one = diskOf(world.time);
+    await world.restart('one', totals(1));
+    expect([await world.readAll(), world.digests().size]).toEqual([[12, 12, 12], 1]);
+    expect((await world.described('one')).eventsSince).toBe((await world.described('two')).eventsSince);
+  });
+
+  test('begins again if the log was trimmed beyond its start before any host had read it', async () => {
+    const world = await trimmedUnder();
+    const record = { stage: 'named', firstOffset: asOffset(2), partitions: 1, migrates: false } as const;
+    await world.time.until(world.records('totals@1').append(null, record));
+    await world.restart('one', totals(1));
+    expect(await world.read('one')).toBe(4);
+  });
+
+  test('is built anew by a host that has begun elsewhere than the start record says', async () => {
+    const world = await trimmedUnder(totals(1));
+    const firstOffset = asOffset((await world.append(put('a', '8'))) + 1);
+    const records = world.records('totals@1');
+    await world.time.until(records.append(null, { stage: 'named', firstOffset, partitions: 1, migrates: false }));
+    await world.append(put('a', '16'));
+    await world.time.advance(5000);
+    expect([await world.readAll(), world.digests().size]).toEqual([[16, 16, 16], 1]);
+  });
+
+  test('waits while most hosts cannot say whether they have its earlier events', async () => {
+    const world = await trimmedUnder(totals(1));
+    await world.hosts.two.crash();
+    await world.hosts.three.crash();
+    world.disks.one = diskOf(world.time);
+    await world.restart('one', totals(1));
+    expect((await errorOf(world.read('one'))).message).toContain('1 of 3 answer');
+    await world.restart('two', totals(1));
+    expect(await world.read('one')).toBe(7);
+  });
+
+  test('does not begin again in silence when all its snapshots are lost', async () => {
+    const world = await trimmedUnder(totals(1));
+    await world.time.advance(31_000);
+    for (const name of NAMES) await world.hosts[name].crash();
+    for (const name of NAMES) world.disks[name] = diskOf(world.time);
+    for (const name of NAMES) await world.restart(name, totals(1));
+    expect((await errorOf(world.read('one'))).message).toMatch(/cannot be built.*a higher version with from: 'retained'/);
+  });
+
+  test("has only later events with from: 'latest', also on a host that begins later", async () => {
+    const world = await trimmedUnder();
+    await world.restart('one', totals(1, { from: 'latest' }));
+    await world.append(put('a', '8'));
+    for (const name of ['two', 'three'] as const) await world.restart(name, totals(1, { from: 'latest' }));
+    expect([await world.readAll(), world.digests().size]).toEqual([[8, 8, 8], 1]);
+  });
+
+  test('waits for the level of start records, and a whole log needs none', async () => {
+    const world = new World([{ name: 'events' }]);
+    const { batches } = world.log.cluster.log('events', 0);
+    const { lastOffset } = await world.append(0, event('a', 'x'));
+    const whole = world.host([Counts]);
+    await world.time.advance(40_000);
+    expect([await world.get(whole, 'a'), batches.some((batch) => batchIsStart(batch))]).toMatchObject([{ count: 1 }, false]);
+    const { offset } = (await world.time.until(whole.upkeep.createSnapshots({ view: 'events', partition: 0 })))[0];
+    whole.close();
+    world.log.cluster.log('events', 0).trimBefore(asOffset(Math.max(offset, lastOffset) + 1));
+    await world.append(0, event('a', 'y'));
+    world.level = LEVEL_OF.startRecords - 1;
+    const host = world.host([CountsByTen]);
+    await world.time.advance(5000);
+    expect(batches.some((batch) => batchIsStart(batch))).toBe(false);
+    expect((await errorOf(world.get(host, 'a'))).message).toContain('not all nodes of the cluster know');
+  });
+});
+
+describe('a new version on a trimmed topic', () => {
+  const WAYS_ON = /version 2 would forget what version 1 has counted.*retention.*from: 'retained'.*migrate/;
+
+  test('is rejected while its predecessor serves, and does not hold the log', async () => {
+    const world = await trimmedUnder(totals(1));
+    await world.restart('one', totals(1), totals(2, {}, 100));
+    const { views } = world.hosts.one;
+    expect(await world.read('one')).toBe(7);
+    expect(await world.described('one')).toMatchObject({ state: 'rejected', version: 1, building: null });
+    expect(views.hosted.problems).toEqual([{ code: 'view-rejected', view: 'totals', detail: expect.stringMatching(WAYS_ON) }]);
+    expect(views.viewCopies().map(({ name }) => name)).toEqual([VIEW, 'totals@1']);
+    expect(views.hosted.lagRecords).toBe(0);
+  });
+
+  test('refuses reads at once if its predecessor is not registered, and keeps the way back', async () => {
+    const world = await trimmedUnder(totals(1));
+    for (const name of NAMES) await world.restart(name, totals(2, {}, 100));
+    const { views } = world.hosts.one;
+    expect(await errorOf(world.read('one'))).toMatchObject({ message: expect.stringMatching(WAYS_ON), details: { lasting: true } });
+    expect(views.hosted.problems.map(({ code }) => code)).toEqual(['view-rejected']);
+    expect(views.viewCopies().at(-1)).toMatchObject({ name: 'totals@2', copies: [{ state: 'building', offset: 0 }] });
+    expect(views.hosted.lagRecords).toBe(0);
+    await world.restart('one', totals(1));
+    expect(await world.read('one')).toBe(7);
+  });
+
+  test('is rejected also by a host that never had its predecessor', async () => {
+    const world = await trimmedUnder(totals(1));
+    world.disks.one = diskOf(world.time);
+    await world.restart('one', totals(2));
+    expect((await world.described('one')).rejection).toMatch(WAYS_ON);
+  });
+
+  test("counts the retained events with from: 'retained', and its predecessor's snapshots go", async () => {
+    const world = await trimmedUnder(totals(1));
+    for (const name of NAMES) await world.restart(name, totals(1), totals(2, { from: 'retained' }, 100));
+    expect([await world.readAll(), await world.heldOn('one')]).toEqual([[400, 400, 400], ['totals@2']]);
+    await world.restart('one', totals(1), totals(2, { from: 'retained' }, 100));
+    expect([await world.read('one'), world.hosts.one.views.hosted.problems]).toEqual([400, []]);
+  });
+
+  test('needs no option if the log has all that its predecessor has counted', async () => {
+    const world = await trimmedUnder();
+    await world.restart('one', totals(1));
+    await world.restart('one', totals(1), totals(2, {}, 100));
+    expect(await world.read('one')).toBe(400);
+  });
+
+  test('of an aggregate of events is rejected, and the earlier rows are served', async () => {
+    const amounts = events<Buffer>(VIEW).map((bytes) => Number(String(bytes)));
+    const first = amounts.aggregate({ total: sum((n) => n) }).view({ name: 'all', version: 1 });
+    const second = (from?: 'retained') =>
+      amounts.aggregate({ total: sum((n) => n), calls: count() }).view({ name: 'all', version: 2, ...(from && { from }) });
+    const world = await trimmedUnder(first);
+    await world.restart('one', first, second());
+    expect(await world.read('one', 'all', 'all')).toEqual({ total: 7 });
+    expect(await world.described('one', 'all')).toMatchObject({ state: 'rejected', version: 1, rejection: expect.stringMatching(WAYS_ON) });
+    await world.restart('one', second());
+    expect((await errorOf(world.read('one', 'all', 'all'))).message).toMatch(WAYS_ON);
+    await world.restart('one', first, second('retained'));
+    expect(await world.read('one', 'all', 'all')).toEqual({ total: 4, calls: 1 });
+  });
+
+  test('of --watch is built from the retained log at each edit', async () => {
+    const world = await trimmedUnder(totals(1));
+    for (const [edition, factor] of [['a', 10], ['b', 100], ['a', 10]] as const) {
+      world.hosts.one.views.changeProjections([viewDefinitionOf(totals(1, {}, factor), edition)]);
+      await world.time.advance(40_000);
+      expect(await world.read('one')).toBe(4 * factor);
+    }
+    expect((await world.described('one')).eventsSince).toBeDefined();
+  });
+});
+
+describe('migrate', () => {
+  test('carries states, expiries and dead letters over, while the hosts change one by one', async () => {
+    const world = await trimmedUnder(totals(1));
+    await world.append(put('short', '5', 60_000), put('gone', '6', 1), put('dropped', '7'), put('a', 'many'));
+    const second = inCents((old, key) => (key === 'dropped' ? null : old * 100));
+    const expiryOfShort = () => {
+      const { projection } = world.hosts.one.views.hosted.named('totals').partitions[0]!;
+      return projection!.get(Buffer.from('short'), projection!.logTime)!.expiresAt;
+    };
+    await world.time.advance(100);
+    const expiresAt = expiryOfShort();
+    for (const name of NAMES) {
+      await world.restart(name, second);
+      // The hosts of the old code pass the start record, and keep no snapshot from before it.
+      for (const _ of [1, 2]) {
+        await world.append(put('a', '1'));
+        await world.snapshotAll();
+      }
+    }
+    expect([await world.readAll(), world.digests().size]).toEqual([[1300, 1300, 1300], 1]);
+    expect([await world.read('two', 'short'), await world.read('two', 'gone'), await world.read('two', 'dropped')]).toEqual([500, null, null]);
+    expect(expiryOfShort()).toBe(expiresAt);
+    const described = await world.described('three');
+    expect([described.version, described.deadLetters, described.eventsSince]).toEqual([2, 1, undefined]);
+    await world.trimAll();
+    await world.restart('one', totals(2, {}, 100));
+    await world.restart('two', second);
+    expect([await world.readAll(), await world.heldOn('two')]).toEqual([[1300, 1300, 1300], ['totals@2']]);
+  });
+
+  test.each([0, 1, 2, 3, 5, 8, 13, 25, 50, 110, 220])('goes on after a crash %i ms after the start', async (settleMs) => {
+    const world = await trimmedUnder(totals(1));
+    await world.hosts.one.crash();
+    await (await world.host('one', { projections: [inCents()], settleMs })).crash();
+    for (const name of NAMES) {
+      await world.append(put('a', '1'));
+      await world.snapshotAll().catch(() => undefined);
+      await world.restart(name, inCents());
+    }
+    expect([await world.readAll(), world.digests().size]).toEqual([[1000, 1000, 1000], 1]);
+  });
+
+  test('begins again if the only host that has migrated is away, and that host follows when it returns', async () => {
+    const world = await trimmedUnder(totals(1));
+    await world.restart('one', inCents());
+    await world.hosts.one.crash();
+    for (const _ of [1, 2]) {
+      await world.append(put('a', '1'));
+      await world.snapshotAll();
+    }
+    await world.time.advance(100);
+    for (const name of ['two', 'three', 'one'] as const) await world.restart(name, inCents());
+    expect([await world.readAll(), world.digests().size]).toEqual([[900, 900, 900], 1]);
+  });
+
+  test('is rejected if a state throws, and corrected code then migrates', async () => {
+    const world = await trimmedUnder(totals(1));
+    await world.restart(
+      'one',
+      inCents(() => {
+        throw new TypeError('no cents');
+      }),
+    );
+    expect(await world.read('one')).toBe(7);
+    expect(await world.described('one')).toMatchObject({
+      state: 'rejected',
+      version: 1,
+      rejection: expect.stringContaining('key "a": TypeError: no cents'),
+    });
+    for (const _ of [1, 2]) {
+      await world.append(put('a', '1'));
+      await world.snapshotAll();
+    }
+    await world.trimAll();
+    await world.restart('one', inCents());
+    expect([await world.read('one'), (await world.described('one')).state]).toEqual([900, 'live']);
+  });
+
+  test.each([
+    [{ migrate: { from: Counts, state: () => 0 } }, 'a lower version of the same view'],
+    [{ migrate: { from: totals(2), state: () => 0 } }, 'a lower version of the same view'],
+    [{ migrate: { from: totals(1) } }, 'migrate is { from'],
+    [{ migrate: { from: totals(1), state: () => 0 }, from: 'retained' }, 'either from or migrate'],
+    [{ from: 'earliest' }, "from is 'retained' or 'latest'"],
+  ])('refuses wrong options (%#)', (options, message) => {
+    expect(() => viewDefinitionOf(totals(2, options as never))).toThrow(message);
+  });
+
+  test('is refused for an aggregate of events', () => {
+    const options = { name: 'all', version: 2, migrate: {} };
+    expect(() => events(VIEW).aggregate({ calls: count() }).view(options)).toThrow('migrate is for projections');
+  });
+});
+
+test('changed code under the same version is a problem until the next start, and is logged at each', async () => {
+  const world = await trimmedUnder(totals(1));
+  const changed = totals(1, { ttlMs: 1_000_000 });
+  const codes = () => world.hosts.one.views.hosted.problems.map(({ code }) => code);
+  await world.restart('one', totals(1));
+  expect(codes()).toEqual([]);
+  await world.restart('one', changed);
+  expect([codes(), await world.read('one')]).toEqual([['view-code-changed'], 7]);
+  await world.snapshotAll();
+  await world.restart('one', changed);
+  expect([codes(), world.hosts.one.views.hosted.named('totals').partitions[0]!.codeChange]).toMatchObject([[], { isNew: false }]);
+});

@@ -1,0 +1,242 @@
+import type { LogExtent, Target } from '#command-log';
+import {
+  LEVEL_OF,
+  THIS_PROGRAM,
+  TidelineError,
+  asLogTime,
+  asOffset,
+  assertLevel,
+  birthOf,
+  ownerOfPartials,
+  viewNameOf,
+  viewVersionOf,
+  type Layout,
+  type Offset,
+  type Retention,
+} from '#kernel';
+import {
+  MapView,
+  ViewState,
+  lastingRefusal,
+  noteStart,
+  versionRejection,
+  type MapViewOptions,
+  type ProjectionDefinition,
+} from '#views';
+import type { HeldVersion, StartRecord } from '#wire';
+import type { PartitionHost } from '../partition/hosted-partition.js';
+import type { HostedView } from '../partition/hosted-view.js';
+import type { Start, StartRequest, Wanted } from '../partition/start-sources.js';
+import type { HeldVersions } from './held-versions.js';
+import type { StateMigration } from './state-migration.js';
+import { StartRecords, type LocatedStart } from './start-records.js';
+
+/** The answer to a request for a view below an offset, if the version begins after that offset. */
+const BEGINS_LATER = lastingRefusal('the version begins later in the log');
+
+/** The part of StartSources that reads the log. */
+export interface PartitionHistory {
+  /** Returns the start for the partition's whole history, or null if its log is trimmed. */
+  whole(wanted: Wanted, request: StartRequest): Promise<Start | null>;
+  logHas(offset: number): Promise<boolean>;
+}
+
+export interface VersionBeginningOptions {
+  readonly host: PartitionHost;
+  readonly view: HostedView;
+  readonly partition: number;
+  readonly mapOptions: MapViewOptions;
+  readonly views: ReadonlyMap<string, HostedView>;
+  readonly held: HeldVersions;
+  /** Null unless the version has `migrate`. */
+  readonly migration: StateMigration | null;
+}
+
+/**
+ * Decides where a partition of a projection begins if it has no snapshot. A version that can read the whole history just does. Otherwise
+ * the log's start record decides, and the first host appends one.
+ *
+ * A record is replaced only if no host can go on from it, as when the log was trimmed before it was held. A host that has begun elsewhere
+ * meets the record in the log, and begins again. So all hosts end up with the same states, whatever their own logs have kept.
+ */
+export class VersionBeginning {
+  readonly records: StartRecords;
+  /** Set once a view of this partition has met a start record, which a whole log does not make obsolete. */
+  isRecordKnown = false;
+  private readonly definition: ProjectionDefinition;
+  private readonly target: Required<Target>;
+
+  constructor(private readonly options: VersionBeginningOptions) {
+    const { host, view, partition } = options;
+    this.definition = view.definition!;
+    this.target = { topic: view.topic, id: view.topicId, partition };
+    this.records = new StartRecords(host, this.target, this.definition.id);
+  }
+
+  /** Whether the version begins at its start record, whatever the log has kept. */
+  get beginsAtRecord(): boolean {
+    return this.definition.migration !== null || this.definition.from === 'latest';
+  }
+
+  private get layout(): Layout {
+    return this.options.host.log.topics.find(({ id }) => id === this.target.id) ?? this.options.view.layout;
+  }
+
+  /** Returns the start that needs no start record in this partition, if there is one. A child may inherit from a parent that has one. */
+  async whole(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null> {
+    const isChild = birthOf(this.layout, this.target.partition) !== null;
+    if (this.isRecordKnown || (this.beginsAtRecord && !isChild)) return null;
+    return this.inherited(history, wanted, request);
+  }
+
+  private inherited(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null> {
+    return history.whole(wanted, request).catch((error: unknown) => {
+      if (error === BEGINS_LATER) return null;
+      throw error;
+    });
+  }
+
+  /** Returns null if only a snapshot can help. @throws (rejects) TidelineError `not-ready`, also as a `versionRejection` */
+  async find(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null> {
+    const { host, view } = this.options;
+    if (view.shared !== null && this.beginsAtRecord) throw this.needsOwnLog();
+    const whole = await this.whole(history, wanted, request);
+    if (whole !== null || request.cancelled) return whole;
+    if (host.bookmarks === undefined) {
+      if (this.beginsAtRecord) throw this.needsOwnLog();
+      return null;
+    }
+    const cluster = host.cluster?.describe() ?? { level: THIS_PROGRAM.level, nodes: [] };
+    assertLevel(cluster, LEVEL_OF.startRecords, `where view ${this.name} begins on a trimmed log or by an option`);
+    for (let hasAppended = false; !request.cancelled;) {
+      const last = await this.records.last();
+      const start = await this.follow(last, history, wanted, request);
+      if (start !== null || hasAppended || request.cancelled) return start;
+      const next = await this.nextRecord(last, history, request);
+      if (next === null || request.cancelled) return null;
+      hasAppended = await this.records.append(last, next);
+    }
+    return null;
+  }
+
+  private get name(): string {
+    return viewNameOf(this.definition.id);
+  }
+
+  private needsOwnLog(): TidelineError {
+    const { migration, version, topic } = this.definition;
+    const option = migration === null ? "from: 'latest'" : 'migrate';
+    return versionRejection(
+      `version ${version} has ${option}, which needs a start record, and topic ${topic} is of another Kafka, to which no node appends`,
+    );
+  }
+
+  /** Returns the start that the record names, or null if it is out of reach. */
+  private async follow(
+    record: StartRecord | null,
+    history: PartitionHistory,
+    wanted: Wanted,
+    request: StartRequest,
+  ): Promise<Start | null> {
+    const { below = Infinity, after = -1 } = wanted;
+    if (record === null && this.beginsAtRecord && below < Infinity) throw BEGINS_LATER;
+    if (record === null) return null;
+    if (record.firstOffset === 1 && record.stage !== 'here') return this.inherited(history, wanted, request);
+    const located = await this.records.locate(record);
+    if ((located ?? record).firstOffset > below) throw BEGINS_LATER;
+    if (located === null || located.firstOffset - 1 <= after) return null;
+    const view = record.migrates ? await this.options.migration?.at(located, request) : this.emptyAt(located);
+    const name = record.migrates ? 'the states of the version before' : `the log from offset ${located.firstOffset}`;
+    return view ? { view, name, archiveIncomplete: false, isNew: true } : null;
+  }
+
+  private emptyAt(start: LocatedStart): MapView {
+    const { mapOptions } = this.options;
+    const state = new ViewState({ ...mapOptions, partitions: start.partitions });
+    state.isSplit = start.partitions > mapOptions.partitions!;
+    const view = new MapView(mapOptions, state);
+    view.advance({ offset: asOffset(start.firstOffset - 1), logTime: asLogTime(0) }, null);
+    noteStart(view, { ...start, since: start.logTime });
+    return view;
+  }
+
+  /** Returns the record by which the version begins, or begins again. Returns null if it has begun for good. */
+  private async nextRecord(
+    last: StartRecord | null,
+    history: PartitionHistory,
+    request: StartRequest,
+  ): Promise<Omit<StartRecord, 'sequence'> | null> {
+    const { definition, target } = this;
+    const { host, held, migration } = this.options;
+    const versions = await held.anywhere({ topicId: target.id, view: this.name, partition: target.partition });
+    const own = versions.filter(({ id }) => id === definition.id);
+    const predecessors = this.predecessorsAmong(versions);
+    for (const { offset } of own) if (await history.logHas(offset + 1)) return null;
+    const mayForget = definition.from !== null || migration !== null;
+    if (last?.stage === 'final' || (!mayForget && !definition.isDraft && own.some(({ hasSnapshots }) => hasSnapshots)))
+      return null;
+    await migration?.prepare(request);
+    const extent = await host.log.extent(target);
+    const { layout } = this;
+    if (this.beginsAtRecord) {
+      const firstOffset = asOffset(extent.lastOffset + 1);
+      return { stage: 'here', firstOffset, partitions: layout.partitions, migrates: migration !== null };
+    }
+    const birth = birthOf(layout, target.partition);
+    const firstOffset = asOffset(Math.max(extent.firstOffset, (birth?.fence ?? 0) + 1));
+    if (firstOffset === 1 || firstOffset === last?.firstOffset) return null;
+    for (const id of mayForget ? [] : predecessors)
+      if (await this.hasCountedMore(id, extent, birth !== null)) throw this.wouldForget(id, firstOffset);
+    return { stage: 'named', firstOffset, partitions: countAt(layout, target.partition, firstOffset), migrates: false };
+  }
+
+  /** Returns the ids of the version that was served last. @throws a `versionRejection` if this one is not needed any more */
+  private predecessorsAmong(versions: readonly HeldVersion[]): string[] {
+    const { id: ownId, name, version, isDraft } = this.definition;
+    const isLater = (id: string): boolean => viewNameOf(id) === this.name && viewVersionOf(id) > version;
+    const hasSuccessor = [...this.options.views.keys()].some(isLater);
+    if (hasSuccessor && !isDraft && versions.some(({ id, hasSnapshots }) => hasSnapshots && isLater(id)))
+      throw versionRejection(`version ${version} has given way to a later one`);
+    const isOther = (id: string): boolean =>
+      viewVersionOf(id) < version ||
+      // Aggregates of one version differ in their names, and the shapes of one aggregate only in their ids.
+      (!isDraft && (isLater(id) ? !hasSuccessor : id !== ownId && id.startsWith(`${name}@`)));
+    const ids = [...new Set(versions.map(({ id }) => id))].filter(isOther);
+    const newest = Math.max(...ids.map(viewVersionOf));
+    return ids.filter((id) => viewVersionOf(id) === newest);
+  }
+
+  /** Whether the version with this id has counted events that the log no longer has. */
+  private async hasCountedMore(id: string, extent: LogExtent, isChild: boolean): Promise<boolean> {
+    const record = await new StartRecords(this.options.host, this.target, id).last();
+    const { firstOffset = 1, migrates = false } = record ?? {};
+    return migrates || (isChild && firstOffset === 1) || firstOffset < (extent.trimmedRecordsEnd ?? extent.firstOffset);
+  }
+
+  private wouldForget(predecessor: string, firstOffset: Offset): TidelineError {
+    const { id, version, topic } = this.definition;
+    const retention = this.options.host.cluster?.describe().topics.find(({ name }) => name === topic)?.retention;
+    const before = viewVersionOf(predecessor);
+    const migrate =
+      ownerOfPartials(id) === null
+        ? `or carry the states over with migrate: { from: the class of version ${before}, state: (old) => next }`
+        : 'since migrate, which carries states over, is for projections only';
+    return versionRejection(
+      `version ${version} would forget what ${before === version ? 'its earlier code' : `version ${before}`} has counted, because topic ${topic} ` +
+        `(retention: ${retentionText(retention)}) is trimmed up to offset ${firstOffset} of partition ${this.target.partition}. ` +
+        `Give it from: 'retained' to count only the retained events, ${migrate}`,
+    );
+  }
+}
+
+/** Returns the topic's count of partitions that holds at this offset of a partition. */
+const countAt = ({ partitions, splits = [] }: Layout, partition: number, offset: Offset): number =>
+  splits.find(({ from, fences }) => partition < from && offset <= fences[partition])?.from ?? partitions;
+
+const retentionText = (retention: Retention | undefined): string => {
+  if (retention === undefined || retention === 'state') return retention ?? 'unknown';
+  const { ms, bytes } = retention;
+  return (
+    [ms === null ? [] : `${ms} ms`, bytes === null ? [] : `${bytes} bytes`].flat().join(' and ') || 'unlimited now'
+  );
+};

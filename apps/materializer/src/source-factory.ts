@@ -1,0 +1,69 @@
+import { ConcurrencyLimit, asPartitionId, birthOf, type TidelineError } from '#kernel';
+import type { MapViewOptions } from '#views';
+import type { HostedViews } from './hosted-views.js';
+import { Expiry } from './maintenance/expiry.js';
+import type { HostedPartition, PartitionHost } from './partition/hosted-partition.js';
+import type { HostedView } from './partition/hosted-view.js';
+import { replayOptionsOf, type ReplayParts } from './partition/replay.js';
+import { StartSources, type StartSourcesOptions } from './partition/start-sources.js';
+import type { HeldVersions } from './projections/held-versions.js';
+import { StateMigration } from './projections/state-migration.js';
+import { VersionBeginning } from './projections/version-beginning.js';
+import { Inheritance } from './split/inheritance.js';
+
+interface SourceFactoryOptions extends Pick<StartSourcesOptions, 'store' | 'peers'> {
+  readonly views: HostedViews;
+  readonly held: HeldVersions;
+}
+
+interface ServedView {
+  readonly mapOptions: MapViewOptions;
+  readonly report: (error: TidelineError) => void;
+}
+
+/** Puts together the sources from which a partition of a view is built: snapshots, the log, a parent, and an earlier version. */
+export class SourceFactory implements ReplayParts {
+  /** Snapshots are loaded one after the other. */
+  private readonly loads = new ConcurrencyLimit(1);
+  private readonly migrations = new ConcurrencyLimit(1);
+
+  constructor(private readonly options: SourceFactoryOptions) {}
+
+  /** `served` is null for a view that serves nothing. */
+  of(view: HostedView, partition: number, host: PartitionHost, served: ServedView | null): StartSources {
+    const { store, peers, views, held } = this.options;
+    const { topic, topicId, name, shared, definition } = view;
+    const { mapOptions, report } = served ?? { mapOptions: replayOptionsOf(view), report: () => undefined };
+    const birth = birthOf(view.layout, partition);
+    const inheritance =
+      birth && new Inheritance(view, partition, birth, { host, views, replays: this }, served !== null);
+    // A replay may be a part of a migration that has the turn.
+    const turns = served === null ? new ConcurrencyLimit(1) : this.migrations;
+    const parts = { host, view, partition, mapOptions };
+    const migration = definition?.migration ? new StateMigration({ ...parts, replays: this, turns }) : null;
+    const version = definition && new VersionBeginning({ ...parts, views, held, migration });
+    const source = { topicId, view: name, partition: asPartitionId(partition) };
+    const { loads } = this;
+    return new StartSources({
+      ...host,
+      topic,
+      shared,
+      source,
+      mapOptions,
+      store,
+      peers,
+      loads,
+      report,
+      inheritance,
+      version,
+    });
+  }
+
+  unserved(view: HostedView, partition: number, host: PartitionHost): StartSources {
+    return this.of(view, partition, host, null);
+  }
+
+  expire(hosted: HostedPartition, host: PartitionHost): void {
+    new Expiry(host).follow(hosted);
+  }
+}

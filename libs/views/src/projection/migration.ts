@@ -1,0 +1,42 @@
+import { JSON_TYPE } from '#kernel';
+import type { MapView } from '../map/map-view.js';
+import { isReservedKey, type ProjectionDefinition } from './definition.js';
+
+/** Keys that are carried over in one step. */
+const STEP_KEYS = 100;
+const KEY_CHARS_SHOWN = 100;
+
+/**
+ * Fills the empty map of a new version with the states that are live in `old`, each with its offset and its expiry, and with the dead
+ * letters. `old` must not change meanwhile. Returns null, or else what went wrong with the first state that cannot be carried over.
+ */
+export function* migrateStates(
+  definition: ProjectionDefinition,
+  old: MapView,
+  map: MapView,
+): Generator<void, string | null, undefined> {
+  const { logTime } = old;
+  for (let from: number | null = 0; from !== null;) {
+    const page = old.scanHashes({ from, limit: STEP_KEYS, time: logTime });
+    for (const { key } of page.keys) {
+      const { value, offset, expiresAt } = old.get(key, logTime)!;
+      if (isReservedKey(key)) {
+        map.set(key, { value, isComputed: false }, { offset, logTime });
+        continue;
+      }
+      const step = definition.migrate(key, value.toString(), expiresAt === null ? null : expiresAt - logTime);
+      if (step.effect === 'error')
+        return `key ${JSON.stringify(key.toString().slice(0, KEY_CHARS_SHOWN))}: ${step.message}`;
+      if (step.effect === 'put')
+        map.set(
+          key,
+          { value: step.value, ttlMs: step.ttlMs, contentType: JSON_TYPE, isComputed: true },
+          { offset, logTime },
+        );
+    }
+    from = page.next;
+    yield;
+  }
+  map.advance({ offset: old.offset, logTime }, null);
+  return null;
+}
