@@ -150,7 +150,9 @@ describe('a new view on a trimmed topic', () => {
     for (const name of NAMES) await world.hosts[name].crash();
     for (const name of NAMES) world.disks[name] = diskOf(world.time);
     for (const name of NAMES) await world.restart(name, totals(1));
-    expect((await errorOf(world.read('one'))).message).toMatch(/cannot be built.*a higher version with from: 'retained'/);
+    expect((await errorOf(world.read('one'))).message).toMatch(
+      /cannot be built.*a higher version with from: 'retained'/,
+    );
   });
 
   test("has only later events with from: 'latest', also on a host that begins later", async () => {
@@ -167,7 +169,10 @@ describe('a new view on a trimmed topic', () => {
     const { lastOffset } = await world.append(0, event('a', 'x'));
     const whole = world.host([Counts]);
     await world.time.advance(40_000);
-    expect([await world.get(whole, 'a'), batches.some((batch) => batchIsStart(batch))]).toMatchObject([{ count: 1 }, false]);
+    expect([await world.get(whole, 'a'), batches.some((batch) => batchIsStart(batch))]).toMatchObject([
+      { count: 1 },
+      false,
+    ]);
     const { offset } = (await world.time.until(whole.upkeep.createSnapshots({ view: 'events', partition: 0 })))[0];
     whole.close();
     world.log.cluster.log('events', 0).trimBefore(asOffset(Math.max(offset, lastOffset) + 1));
@@ -189,7 +194,9 @@ describe('a new version on a trimmed topic', () => {
     const { views } = world.hosts.one;
     expect(await world.read('one')).toBe(7);
     expect(await world.described('one')).toMatchObject({ state: 'rejected', version: 1, building: null });
-    expect(views.hosted.problems).toEqual([{ code: 'view-rejected', view: 'totals', detail: expect.stringMatching(WAYS_ON) }]);
+    expect(views.hosted.problems).toEqual([
+      { code: 'view-rejected', view: 'totals', detail: expect.stringMatching(WAYS_ON) },
+    ]);
     expect(views.viewCopies().map(({ name }) => name)).toEqual([VIEW, 'totals@1']);
     expect(views.hosted.lagRecords).toBe(0);
   });
@@ -198,7 +205,10 @@ describe('a new version on a trimmed topic', () => {
     const world = await trimmedUnder(totals(1));
     for (const name of NAMES) await world.restart(name, totals(2, {}, 100));
     const { views } = world.hosts.one;
-    expect(await errorOf(world.read('one'))).toMatchObject({ message: expect.stringMatching(WAYS_ON), details: { lasting: true } });
+    expect(await errorOf(world.read('one'))).toMatchObject({
+      message: expect.stringMatching(WAYS_ON),
+      details: { lasting: true },
+    });
     expect(views.hosted.problems.map(({ code }) => code)).toEqual(['view-rejected']);
     expect(views.viewCopies().at(-1)).toMatchObject({ name: 'totals@2', copies: [{ state: 'building', offset: 0 }] });
     expect(views.hosted.lagRecords).toBe(0);
@@ -232,11 +242,17 @@ describe('a new version on a trimmed topic', () => {
     const amounts = events<Buffer>(VIEW).map((bytes) => Number(String(bytes)));
     const first = amounts.aggregate({ total: sum((n) => n) }).view({ name: 'all', version: 1 });
     const second = (from?: 'retained') =>
-      amounts.aggregate({ total: sum((n) => n), calls: count() }).view({ name: 'all', version: 2, ...(from && { from }) });
+      amounts
+        .aggregate({ total: sum((n) => n), calls: count() })
+        .view({ name: 'all', version: 2, ...(from && { from }) });
     const world = await trimmedUnder(first);
     await world.restart('one', first, second());
     expect(await world.read('one', 'all', 'all')).toEqual({ total: 7 });
-    expect(await world.described('one', 'all')).toMatchObject({ state: 'rejected', version: 1, rejection: expect.stringMatching(WAYS_ON) });
+    expect(await world.described('one', 'all')).toMatchObject({
+      state: 'rejected',
+      version: 1,
+      rejection: expect.stringMatching(WAYS_ON),
+    });
     await world.restart('one', second());
     expect((await errorOf(world.read('one', 'all', 'all'))).message).toMatch(WAYS_ON);
     await world.restart('one', first, second('retained'));
@@ -245,7 +261,11 @@ describe('a new version on a trimmed topic', () => {
 
   test('of --watch is built from the retained log at each edit', async () => {
     const world = await trimmedUnder(totals(1));
-    for (const [edition, factor] of [['a', 10], ['b', 100], ['a', 10]] as const) {
+    for (const [edition, factor] of [
+      ['a', 10],
+      ['b', 100],
+      ['a', 10],
+    ] as const) {
       world.hosts.one.views.changeProjections([viewDefinitionOf(totals(1, {}, factor), edition)]);
       await world.time.advance(40_000);
       expect(await world.read('one')).toBe(4 * factor);
@@ -274,7 +294,11 @@ describe('migrate', () => {
       }
     }
     expect([await world.readAll(), world.digests().size]).toEqual([[1300, 1300, 1300], 1]);
-    expect([await world.read('two', 'short'), await world.read('two', 'gone'), await world.read('two', 'dropped')]).toEqual([500, null, null]);
+    expect([
+      await world.read('two', 'short'),
+      await world.read('two', 'gone'),
+      await world.read('two', 'dropped'),
+    ]).toEqual([500, null, null]);
     expect(expiryOfShort()).toBe(expiresAt);
     const described = await world.described('three');
     expect([described.version, described.deadLetters, described.eventsSince]).toEqual([2, 1, undefined]);
@@ -284,17 +308,20 @@ describe('migrate', () => {
     expect([await world.readAll(), await world.heldOn('two')]).toEqual([[1300, 1300, 1300], ['totals@2']]);
   });
 
-  test.each([0, 1, 2, 3, 5, 8, 13, 25, 50, 110, 220])('goes on after a crash %i ms after the start', async (settleMs) => {
-    const world = await trimmedUnder(totals(1));
-    await world.hosts.one.crash();
-    await (await world.host('one', { projections: [inCents()], settleMs })).crash();
-    for (const name of NAMES) {
-      await world.append(put('a', '1'));
-      await world.snapshotAll().catch(() => undefined);
-      await world.restart(name, inCents());
-    }
-    expect([await world.readAll(), world.digests().size]).toEqual([[1000, 1000, 1000], 1]);
-  });
+  test.each([0, 1, 2, 3, 5, 8, 13, 25, 50, 110, 220])(
+    'goes on after a crash %i ms after the start',
+    async (settleMs) => {
+      const world = await trimmedUnder(totals(1));
+      await world.hosts.one.crash();
+      await (await world.host('one', { projections: [inCents()], settleMs })).crash();
+      for (const name of NAMES) {
+        await world.append(put('a', '1'));
+        await world.snapshotAll().catch(() => undefined);
+        await world.restart(name, inCents());
+      }
+      expect([await world.readAll(), world.digests().size]).toEqual([[1000, 1000, 1000], 1]);
+    },
+  );
 
   test('begins again if the only host that has migrated is away, and that host follows when it returns', async () => {
     const world = await trimmedUnder(totals(1));
@@ -358,5 +385,8 @@ test('changed code under the same version is a problem until the next start, and
   expect([codes(), await world.read('one')]).toEqual([['view-code-changed'], 7]);
   await world.snapshotAll();
   await world.restart('one', changed);
-  expect([codes(), world.hosts.one.views.hosted.named('totals').partitions[0]!.codeChange]).toMatchObject([[], { isNew: false }]);
+  expect([codes(), world.hosts.one.views.hosted.named('totals').partitions[0]!.codeChange]).toMatchObject([
+    [],
+    { isNew: false },
+  ]);
 });

@@ -106,7 +106,10 @@ export const startHosts = async (cleanups: (() => Promise<void> | void)[]) => {
     describe: () => described(log.describe(), members.value),
   };
 
-  const host = async (name: Name, { settleMs = 1500, projections = [] as readonly ViewDeclaration[] } = {}): Promise<Host> => {
+  const host = async (
+    name: Name,
+    { settleMs = 1500, projections = [] as readonly ViewDeclaration[] } = {},
+  ): Promise<Host> => {
     const { fileSystem, catalog, archive } = disks[name];
     const store = new SnapshotStore({
       fileSystem,
@@ -122,7 +125,17 @@ export const startHosts = async (cleanups: (() => Promise<void> | void)[]) => {
     const rng = new SeededRng(7);
     const peers = new PeerHosts({ transport, clock: time, scheduler: time, rng, own: store.host, host: store.host });
     const snapshots = { store, peers, intervalMs: HOUR };
-    const views = new ViewHost({ log, bookmarks: log, projections, cluster, node: idOf(name), archive, clock: time, scheduler: time, snapshots });
+    const views = new ViewHost({
+      log,
+      bookmarks: log,
+      projections,
+      cluster,
+      node: idOf(name),
+      archive,
+      clock: time,
+      scheduler: time,
+      snapshots,
+    });
     cleanups.push(() => views.close());
     const archiveMessages: string[] = [];
     views.events.subscribe((event) => event.type === 'archive-copying' && archiveMessages.push(event.text));
