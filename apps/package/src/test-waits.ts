@@ -49,7 +49,7 @@ export class TestWaits {
       const [problem] = this.creation.problems.filter(({ code }) => code === 'topic-missing');
       if (problem !== undefined) throw new TidelineError('bad-option', problem.detail);
       const { checks: failed = [] } = (await this.health.ready({ verbose: false })).body;
-      if (failed.length === 0) return null;
+      if (failed.length === 0) return hasTopics ? null : 'the node has not created its topics';
       const details = failed.map(({ name, detail = name }) => detail).join('; ');
       if (hasTopics && failed.every(({ name }) => name === 'projections'))
         throw new TidelineError('bad-option', details);
