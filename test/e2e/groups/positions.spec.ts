@@ -6,7 +6,7 @@ import type { ConsumeOptions, RecordHandler, TailRecord } from '#client';
 import { LEVEL_OF } from '#kernel';
 import { gatewayServiceV1 } from '#wire';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
-import { EffectPositions } from '../../../libs/client/src/effect-positions.js';
+import { EffectPositions } from '../../../libs/client/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
 
 const TIMEOUT_MS = 60_000;

@@ -1,3 +1,4 @@
+export { EffectPositions } from '../effect-positions.js';
 export * from './fake-gateway.js';
 export * from './fake-partition.js';
 export { VirtualTime } from '../../../kernel/src/testing/index.js';
