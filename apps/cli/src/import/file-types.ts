@@ -5,6 +5,8 @@ import { plainJson } from './extended-json.js';
 /** The most columns that a note names, and the most characters of a cell. */
 const NAMES_SHOWN = 10;
 const CELL_CHARS_SHOWN = 40;
+/** Cells that their writer may have meant as numbers, such as 1,5 or $3. */
+const NUMBER_LIKE = /^[-+]?\p{Sc}?(?:\p{Nd}[\p{Nd}.,\s]*|inf)[%\p{Sc}]?$/iu;
 
 export interface Cell {
   readonly text: string;
@@ -84,8 +86,7 @@ export class FileTypes {
     if (survey === undefined) this.surveys.set(name, (survey = { type: null, odd: null }));
     if (survey.type === 'string' || isMissing(cell.text)) return;
     const type = typeOfCell(cell.text, delimiter);
-    const looksNumeric =
-      survey.type === 'number' || (survey.type === null && /^[-+]?(?:[\d.,]+|inf)$/i.test(cell.text));
+    const looksNumeric = survey.type === 'number' || (survey.type === null && NUMBER_LIKE.test(cell.text));
     survey.type = survey.type === null || survey.type === type ? type : 'string';
     if (survey.type === 'string' && looksNumeric) survey.odd = cell;
   }
