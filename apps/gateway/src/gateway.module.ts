@@ -25,6 +25,7 @@ import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
 import { Doors } from './doors.js';
 import { HttpEndpoint } from './rest/http-endpoint.js';
 import { RoutingCheck } from './routing-check.js';
+import { UncheckedTopics } from './unchecked-topics.js';
 
 /** Injection tokens of the gateway's two dependencies: LogPorts and a ViewQuery. */
 export const COMMAND_LOG = Symbol('CommandLog');
@@ -107,6 +108,12 @@ export class GatewayModule {
             if (services.groups.consumers !== null) ports.localNode?.groupService.provide(services.groups.consumers);
             return services;
           },
+        },
+        {
+          provide: UncheckedTopics,
+          inject: [COMMAND_LOG, DECLARED_TOPICS],
+          useFactory: ({ cluster }: LogPorts, declared: DeclaredTopics) =>
+            cluster ? new UncheckedTopics(cluster, declared, (line) => new Logger('Topics').warn(line)) : null,
         },
         { provide: ConnectionLimits, useValue: parts.platform.connections },
         Rejections,

@@ -101,7 +101,10 @@ const makeViewHost = (
     heapBytes: getHeapStatistics().heap_size_limit,
     network: { transport, rng: systemRng },
   });
-  if (beats) beats.views = host;
+  if (beats) {
+    beats.views = host;
+    beats.declared = declared;
+  }
   host.events.subscribe(
     logEvent((name) => declared.byName.has(name) || options.topics.some((topic) => topic.name === name)),
   );

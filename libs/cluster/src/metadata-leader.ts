@@ -241,6 +241,10 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     return { exists: metadata.topics.has(topic.name) };
   }
 
+  async checkedTopics(): Promise<readonly string[]> {
+    return [...new Set([...this.nodesNow.beats.values()].flatMap(({ checkedTopics = [] }) => checkedTopics))];
+  }
+
   /** Resolves when the changes are recorded. A split is then only announced. */
   async alterTopic({
     group,

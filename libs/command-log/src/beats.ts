@@ -49,6 +49,8 @@ export interface BeatsOptions {
 export class Beats {
   /** Set by the host of the views of this process, if there is one. */
   views: ViewCopies | null = null;
+  /** Set where the process has declared topics. */
+  declared: { readonly checkedNames: readonly string[] } | null = null;
   /** The parts of the process that know of problems. */
   readonly problemSources = new Set<() => readonly NodeProblem[]>();
   /** Null until the first beat is answered. */
@@ -116,6 +118,7 @@ export class Beats {
       ...identity,
       problems,
       ...(viewNames !== undefined && { viewNames }),
+      ...(this.declared && { checkedTopics: this.declared.checkedNames }),
       viewBytes,
       ...room(viewBytes),
       ...(viewBytesMax !== undefined && { viewBytesMax }),

@@ -79,7 +79,7 @@ export const LEVEL_OF = {
   derivedRules: 6,
   /** 0.4.0: start records, the call that lists the versions which a host holds, and the time since which a projection has its events. */
   startRecords: 6,
-  /** 0.4.0: the call that creates a declared topic unless it was deleted. */
+  /** 0.4.0: the call that creates a declared topic unless it was deleted, the declared topics in beats, and the error `invalid-value`. */
   declaredTopics: 6,
   /** 0.4.0: records that discard a projection's dead letters. */
   discards: 6,

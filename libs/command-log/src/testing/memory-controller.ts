@@ -139,6 +139,11 @@ export class MemoryController implements ControllerCalls {
     return { exists: true };
   }
 
+  /** The nodes of this cluster declare no topics. */
+  async checkedTopics(): Promise<readonly string[]> {
+    return [];
+  }
+
   async alterTopic({
     group,
     copies,

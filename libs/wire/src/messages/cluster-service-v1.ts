@@ -128,11 +128,14 @@ const nodeLimits = joined(
 const nodeProblem = message({ code: text, view: text, detail: text });
 export type NodeProblem = Decoded<typeof nodeProblem>;
 
+/** The topics that the node's files declare, and whose writes gateways are to check. */
+const checkedTopics = optionalField(LEVEL_OF.declaredTopics, 'checkedTopics', list(text));
+
 const viewTotals = joined(
   /** The projections and derived views that the node was started with, hosted or not. */
   optionalField(LEVEL_OF.nodeProblems, 'viewNames', list(text)),
   /** The bytes that count towards `--memory-max`: the copies, and also derived views and views that are being built. */
-  optionalField(LEVEL_OF.nodeProblems, 'viewBytes', u64),
+  joined(optionalField(LEVEL_OF.nodeProblems, 'viewBytes', u64), checkedTopics),
 );
 
 const beat = joined(
@@ -313,6 +316,8 @@ export const clusterServiceV1 = {
   ),
   /** Creates the topic unless one of its name exists or has existed. It needs LEVEL_OF.declaredTopics. */
   ensureTopic: requestCall(0x0508, joined(message(newTopic), joined(compact, expiredTo)), message({ exists: bool })),
+  /** The `checkedTopics` of all nodes' beats. It needs LEVEL_OF.declaredTopics. */
+  checkedTopics: requestCall(0x0509, nothing, list(text)),
   /** `alterTopic` and `deleteTopic` name a topic by the group of its first partition, which no later topic gets. */
   alterTopic: requestCall(
     0x0506,

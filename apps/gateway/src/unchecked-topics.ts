@@ -1,0 +1,50 @@
+import type { ClusterAdmin } from '#command-log';
+import { LEVEL_OF, systemScheduler } from '#kernel';
+import type { DeclaredTopics } from '#views';
+
+/** The first look comes when the nodes have reported themselves. */
+const FIRST_LOOK_MS = 3_000;
+const LOOK_EVERY_MS = 30_000;
+
+/** Warns when other nodes declare topics that this gateway does not, since its clients can then write anything to them. */
+export class UncheckedTopics {
+  private said = '';
+  private cancel: (() => void) | null = null;
+
+  constructor(
+    private readonly cluster: ClusterAdmin,
+    private readonly declared: DeclaredTopics,
+    private readonly warn: (line: string) => void,
+  ) {}
+
+  onModuleInit(): void {
+    this.lookAfter(FIRST_LOOK_MS);
+  }
+
+  private lookAfter(ms: number): void {
+    this.cancel = systemScheduler.after(ms, () => {
+      this.lookAfter(LOOK_EVERY_MS);
+      // If the cluster does not answer, the next look follows.
+      this.look().catch(() => undefined);
+    });
+  }
+
+  private async look(): Promise<void> {
+    const { cluster, declared } = this;
+    if (cluster.describe().level < LEVEL_OF.declaredTopics) return;
+    const all = await cluster.controller.checkedTopics();
+    const names = all
+      .filter((name) => !declared.byName.has(name))
+      .toSorted()
+      .join(', ');
+    if (names !== '' && names !== this.said)
+      this.warn(
+        `writes through this process are not checked for topics that other nodes declare: ${names}. Give it the same --views`,
+      );
+    this.said = names;
+  }
+
+  beforeApplicationShutdown(): void {
+    this.cancel?.();
+  }
+}
