@@ -316,7 +316,7 @@ await served.stop();
 
     beforeAll(async () => {
       project = await projectWith('tutorial', readdirSync(packed).sort()[0], 'tideline');
-      installFromHere(project, [...NEST_NEW, '@types/node']);
+      installFromHere(project, [...NEST_NEW, '@types/node', 'zod']);
       const bin = join(project, 'node_modules/.bin');
       mkdirSync(bin);
       symlinkSync(require.resolve('typescript/bin/tsc'), join(bin, 'tsc'));
@@ -348,7 +348,7 @@ await served.stop();
       const { scripts } = JSON.parse(example('package.json')) as { scripts: Record<string, string> };
       // The first block needs a registry, so the test writes what the later steps use of its result.
       const [nestNew, ...steps] = tutorial;
-      expect(nestNew.code).toMatch(/^npx @nestjs\/cli@12 new shop && cd shop\nnpm install \S+\.tgz\n$/);
+      expect(nestNew.code).toMatch(/^npx @nestjs\/cli@12 new shop && cd shop\nnpm install \S+\.tgz zod\n$/);
       const manifest = join(project, 'package.json');
       writeFileSync(manifest, JSON.stringify({ type: 'module', scripts: { ...scripts, tideline: undefined } }));
       mkdirSync(join(project, 'src'));

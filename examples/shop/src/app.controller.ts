@@ -1,32 +1,32 @@
 import { readFileSync } from 'node:fs';
 import { Body, Controller, Get, NotFoundException, Param, Post, Put, Sse } from '@nestjs/common';
+import { StandardSchemaValidationPipe, UsePipes } from '@nestjs/common';
 import { filter, map } from 'rxjs';
 import { TidelineClient } from 'tideline';
-import { CartsService } from './carts.service.js';
 import { OrdersService } from './orders.service.js';
-import type { Placed } from './views.js';
+import { cart, carts, customers, namedOrders, newOrder, topProducts, type NewOrder } from './views.js';
 
 @Controller()
+@UsePipes(new StandardSchemaValidationPipe())
 export class AppController {
   constructor(
     private readonly tideline: TidelineClient,
     private readonly orders: OrdersService,
-    private readonly carts: CartsService,
   ) {}
 
   @Put('customers/:id')
-  async rename(@Param('id') id: string, @Body('name') name: string = id) {
-    await this.tideline.view('customers').set(id, { name });
+  async rename(@Param('id') id: string, @Body({ schema: customers.value }) customer: { name: string }) {
+    await this.tideline.topic(customers).set(id, customer);
   }
 
   @Put('carts/:customer')
-  saveCart(@Param('customer') customer: string, @Body() cart: object = {}) {
-    return this.carts.save(customer, cart);
+  async saveCart(@Param('customer') customer: string, @Body({ schema: cart }) saved: Pick<NewOrder, 'lines'>) {
+    await this.tideline.topic(carts).set(customer, saved, { ttlMs: 30 * 60_000 });
   }
 
   @Post('orders/:id')
-  place(@Param('id') id: string, @Body() order?: Placed) {
-    return this.orders.place(id, { ...order! });
+  place(@Param('id') id: string, @Body({ schema: newOrder }) order: NewOrder) {
+    return this.orders.place(id, order);
   }
 
   @Post('orders/:id/payment')
@@ -36,7 +36,7 @@ export class AppController {
 
   @Get('orders/:id')
   async order(@Param('id') id: string) {
-    return (await this.tideline.view('named-orders').get(id)) ?? Promise.reject(new NotFoundException());
+    return (await this.tideline.view(namedOrders).get(id)) ?? Promise.reject(new NotFoundException());
   }
 
   @Get()
@@ -45,8 +45,8 @@ export class AppController {
   }
 
   @Sse('top-products')
-  topProducts() {
-    const changes = this.tideline.view<object>('top-products').watch();
+  live() {
+    const changes = this.tideline.view(topProducts).watch();
     return changes.pipe(
       filter((change) => change.type === 'put'),
       map(({ entry }) => ({ data: entry.value })),

@@ -6,7 +6,7 @@ import * as views from '../src/views.js';
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
-const node = await startTestNode({ topics: ['orders:4', 'customers', 'reminders'], views: Object.values(views) });
+const node = await startTestNode({ views: Object.values(views) });
 process.env.TIDELINE_ADDRESS = node.address;
 const app = (await Test.createTestingModule({ imports: [AppModule] }).compile()).createNestApplication();
 await app.listen(0, '127.0.0.1');
@@ -25,12 +25,9 @@ test('an order is placed and paid once, and every view has it at once', async ()
   expect(payments.map(({ status }) => status).sort()).toEqual([201, 409, 409]);
 
   await shop.get('/orders/o1').expect({ customer: 'ann', name: 'Ann', lines, cents: 900, status: 'paid' });
-  expect(await node.client.view('revenue').get('ann')).toEqual({ customer: 'ann', orders: 1, cents: 900 });
-  expect(await node.client.view('top-products').get('all')).toEqual({ best: [{ product: 'tea', sold: 2 }] });
-  const minutes = [];
-  for await (const { value } of node.client.view<{ orders: number }>('orders-per-minute').entries())
-    minutes.push(value.orders);
-  expect(minutes).toEqual([1]);
+  expect(await node.client.view(views.revenue).get('ann')).toEqual({ customer: 'ann', orders: 1, cents: 900 });
+  expect(await node.client.view(views.topProducts).get('all')).toEqual({ best: [{ product: 'tea', sold: 2 }] });
+  expect((await node.client.view(views.ordersPerMinute).page()).entries).toMatchObject([{ value: { orders: 1 } }]);
 });
 
 test('a cart that is left for 30 minutes brings one reminder, and one that is ordered brings none', async () => {
