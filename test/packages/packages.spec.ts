@@ -343,6 +343,17 @@ await served.stop();
       rmSync(join(project, 'revenue.ts'));
     }, 180_000);
 
+    test('compile and run the example of docs/topics.md', async () => {
+      const files = snippetsOf('docs/topics.md', 'ts').map((code) => {
+        const file = /^\/\/ (\S+)/.exec(code)![1];
+        writeFileSync(join(project, file), code);
+        return file;
+      });
+      await compile(project, '--skipLibCheck', ...files);
+      expect((await run('node', ['meter.js'], { cwd: project })).stdout).toBe('3\n101 null\n');
+      for (const file of files) for (const name of [file, file.replace(/ts$/, 'js')]) rmSync(join(project, name));
+    }, 180_000);
+
     test('follow docs/tutorial.md, which ends with the tests of examples/shop', async () => {
       const example = (file: string): string => readFileSync(join('examples/shop', file), 'utf8');
       const { scripts } = JSON.parse(example('package.json')) as { scripts: Record<string, string> };
