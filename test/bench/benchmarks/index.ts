@@ -21,6 +21,7 @@ import { kafkaCreate, start } from './partitions.js';
 import { putGrpc } from './put-grpc.js';
 import { putNative } from './put-native.js';
 import { putRest } from './put-rest.js';
+import { quota } from './quota.js';
 import { redis } from './redis.js';
 import { regions } from './regions.js';
 import { replay } from './replay.js';
@@ -46,6 +47,7 @@ export const benchmarks: readonly Benchmark[] = [
   bullMq,
   tail,
   conditions,
+  quota,
   derived,
   derivedReads,
   derivedRebuild,
