@@ -53,7 +53,8 @@ test('a metering application keeps its totals and its quota while version 2 is r
   const record = async (id: string): Promise<void> => {
     const request = randomUUID();
     const answers = await Promise.allSettled(meters.map((meter) => meter.record(id, 1, request)));
-    for (const answer of answers) if ('reason' in answer && !(answer.reason instanceof HttpException)) throw answer.reason;
+    for (const answer of answers)
+      if ('reason' in answer && !(answer.reason instanceof HttpException)) throw answer.reason;
     const outcomes = answers.map((one) => ('reason' in one ? 'refused' : one.value.repeated ? 'repeated' : 'stored'));
     expect(['repeated,stored', 'refused,refused']).toContain(outcomes.sort().join());
     if (outcomes.includes('stored')) used.set(id, (used.get(id) ?? 0) + 1);

@@ -9,7 +9,10 @@ export const balances2 = fold(usage, {
   version: 2,
   initial: { ever: 0 } as Record<string, number>,
   on: {
-    used: (months, { units }, { timestamp }) => ({ ...withUnits(months, timestamp, units), ever: months['ever'] + units }),
+    used: (months, { units }, { timestamp }) => ({
+      ...withUnits(months, timestamp, units),
+      ever: months['ever'] + units,
+    }),
   },
   migrate: {
     from: balances,

@@ -31,7 +31,9 @@ export const monthly = table(balances)
     (_, id) => id,
     (months, tenant, id) => ({ months, tenant, id }),
   )
-  .flatMap(({ months, tenant, id }) => Object.entries(months).map(([month, units]) => ({ ...tenant, id, month, units })))
+  .flatMap(({ months, tenant, id }) =>
+    Object.entries(months).map(([month, units]) => ({ ...tenant, id, month, units })),
+  )
   .view({ name: 'monthly', version: 1, indexes: { month: (row) => row.month } });
 
 export const leaders = monthly
