@@ -11,11 +11,12 @@ import type { Part } from './part.js';
 import { billing } from './parts/billing.js';
 import { carts } from './parts/carts.js';
 import { mailer } from './parts/mailer.js';
+import { meter } from './parts/meter.js';
 import { orders } from './parts/orders.js';
 import { payments } from './parts/payments.js';
 import { Reading } from './reading.js';
 
-export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer];
+export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer, meter];
 
 /** The pause of each writer between two writes. */
 const TURN_MS = 100;
