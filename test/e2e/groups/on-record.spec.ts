@@ -52,8 +52,8 @@ afterAll(() => node.stop());
 const note = (line: unknown): void => void lines.push(String(line));
 const logger = { log: () => undefined, warn: note, error: note };
 
-const open = async ({ imports = [], ...metadata }: ModuleMetadata, inheritAppConfig = true) => {
-  const tideline = TidelineModule.forRoot({ addresses: [node.address], inheritAppConfig });
+const open = async ({ imports = [], ...metadata }: ModuleMetadata, options: object = { inheritAppConfig: true }) => {
+  const tideline = TidelineModule.forRoot({ addresses: [node.address], ...options });
   const app = await Test.createTestingModule({ imports: [tideline, ...imports], ...metadata })
     .setLogger(logger)
     .compile();
@@ -220,10 +220,10 @@ test.each([true, false])(
       useValue: { canActivate: (context: ExecutionContext) => keyOf(context) !== 'refused' },
     };
     const filter = { provide: APP_FILTER, useValue: { catch: async () => undefined } };
-    await open({ providers: [Billing, guard, filter] }, inherits);
+    await open({ providers: [Billing, guard, filter] }, inherits ? undefined : {});
     await node.caughtUp(group);
     expect(await deadKeysOf(group)).toEqual(inherits ? ['bad', 'refused'] : ['bad']);
-    expect(lines.some((line) => line.includes('inheritAppConfig: false'))).toBe(inherits);
+    expect(lines.some((line) => line.includes('remove the option inheritAppConfig'))).toBe(inherits);
   },
   TIMEOUT_MS,
 );

@@ -134,7 +134,7 @@ export class RecordPipeline {
       if (config.getGlobalGuards().includes(guard) && !this.hasNamedGlobalGuard) {
         this.hasNamedGlobalGuard = true;
         logger.warn(
-          `the global guard ${name} also guards ${this.method.name}. If it is meant for HTTP only, let it pass when context.getType() is 'rpc', or give TidelineModule the option inheritAppConfig: false`,
+          `the global guard ${name} also guards ${this.method.name}. If it is meant for HTTP only, let it pass when context.getType() is 'rpc', or remove the option inheritAppConfig from TidelineModule`,
         );
       }
       throw error;

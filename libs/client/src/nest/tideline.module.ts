@@ -16,7 +16,7 @@ const INHERIT_APP_CONFIG = Symbol('inheritAppConfig');
 export interface TidelineModuleOptions extends TidelineClientOptions {
   /** Every module may inject the client without importing this one. Default true. */
   readonly isGlobal?: boolean;
-  /** Global guards, pipes, interceptors and filters also apply to `@OnRecord` methods. Default true. */
+  /** Whether global guards, pipes, interceptors and filters also apply to `@OnRecord`. Default false, as in Nest's hybrid applications. */
   readonly inheritAppConfig?: boolean;
 }
 
@@ -49,12 +49,12 @@ export class TidelineModule implements OnApplicationShutdown {
     consumers.sources.push({ client, inheritAppConfig });
   }
 
-  static forRoot({ isGlobal = true, inheritAppConfig = true, ...options }: TidelineModuleOptions): DynamicModule {
+  static forRoot({ isGlobal = true, inheritAppConfig = false, ...options }: TidelineModuleOptions): DynamicModule {
     return TidelineModule.forRootAsync({ isGlobal, inheritAppConfig, useFactory: () => options });
   }
 
   static forRootAsync(options: TidelineModuleAsyncOptions): DynamicModule {
-    const { isGlobal = true, inheritAppConfig = true, imports = [], useFactory, inject = [] } = options;
+    const { isGlobal = true, inheritAppConfig = false, imports = [], useFactory, inject = [] } = options;
     return {
       module: TidelineModule,
       global: isGlobal,
