@@ -9,7 +9,7 @@ import { MEMORY_BYTES_MAX, type Operator } from './operator.js';
 
 export type Chore = (operator: Operator) => Promise<void>;
 
-const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold'];
+const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold', 'usage-totals'];
 /** A new version needs the whole log, so `orders` keeps it. */
 export const TRIMMED_TOPICS = ['payments', 'ledger'];
 /** The target of `expiredTo` cannot be split. */

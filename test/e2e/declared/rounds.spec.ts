@@ -95,6 +95,16 @@ test('a receipt outlives the deletion of its key, belongs to that key alone, and
   expect(await add(node.client, 'receipt', options)).toMatchObject({ value: { n: 1 }, repeated: false });
 });
 
+test('a receipt outlives the eviction of its key, and the offset of a call is that of its own record', async () => {
+  await node.client.createTopic('cache', { view: { maxEntries: 2 } });
+  const cache = node.client.topic(topic('cache', { value: z.int() }));
+  const put = (key: string) => cache.update(key, () => 1, { idempotencyKey: 'request' });
+  const { offset } = await put('first');
+  expect(await cache.entry('first')).toMatchObject({ offset });
+  for (const key of ['a', 'b', 'c']) await put(key);
+  expect(await put('first')).toEqual({ value: null, offset: null, repeated: true });
+});
+
 test('each update sees the one before it, and a bad one fails alone', async () => {
   const handle = node.client.topic(counters);
   const own = new RangeError('mine');
@@ -169,7 +179,7 @@ test('a handler that reads the offset ends the round, and one that throws refuse
   expect(await handle.get('stamps')).toEqual({ units: 0, offsets });
 });
 
-test('decide and receipts are refused where the topic cannot guard a key', async () => {
+test('decide and update are refused where the topic cannot guard a key', async () => {
   const options = { name: 'v', version: 1, initial: 0, on: { used: () => 1 } };
   const refusalOn = async (name: string, view: object, more = {}) => {
     await node.client.createTopic(name, { view });
@@ -180,10 +190,8 @@ test('decide and receipts are refused where the topic cannot guard a key', async
   expect(await refusalOn('expiring', { defaultTtlMs: 1000 })).toMatch(/expires or evicts/);
   expect(await refusalOn('evicting', { maxEntries: 10 })).toMatch(/expires or evicts/);
   expect(await refusalOn('rekeyed', {}, { key: () => 'k' })).toMatch(/it has the option key/);
-  const updateOn = (name: string, more = {}) =>
-    node.client.topic(topic(name, { value: z.int() })).update('k', () => 1, more);
+  const updateOn = (name: string) => node.client.topic(topic(name, { value: z.int() })).update('k', () => 1);
   await expect(updateOn('log')).rejects.toThrow('update needs the view of topic log');
-  await expect(updateOn('evicting', { idempotencyKey: 'i' })).rejects.toThrow('cannot remember idempotency keys');
   await expect(updateOn('missing')).rejects.toMatchObject({ code: 'unknown-topic' });
 });
 

@@ -1,10 +1,19 @@
 import { createHash } from 'node:crypto';
-import { LEVEL_OF, TidelineError, emptyKey, hiddenKey, isTidelineError, randomBelow, toTidelineError } from '#kernel';
+import {
+  COMMANDS_MAX,
+  LEVEL_OF,
+  TidelineError,
+  emptyKey,
+  hiddenKey,
+  isTidelineError,
+  randomBelow,
+  toTidelineError,
+} from '#kernel';
 import type { Clock, ErrorCode, Rng } from '#kernel';
 import type { TopicDescriptionMessage } from '#wire';
 import { wrongKind } from '../argument-checks.js';
 import { OwnError } from '../caller-errors.js';
-import type { RecordToAppend, Transaction } from '../client-requests.js';
+import type { RecordToAppend } from '../client-requests.js';
 import { bytesOfRecord } from '../record-inputs.js';
 import type { GatewayRouter } from '../routing/gateway-router.js';
 import type { TidelineClient } from '../tideline-client.js';
@@ -86,6 +95,19 @@ type Answer<State> = { readonly call: Call<State> } & (
   | { readonly thrown: unknown }
 );
 
+interface Run<State> {
+  readonly answers: readonly Answer<State>[];
+  readonly commands: readonly RecordToAppend[];
+  /** The keys of the new receipts. */
+  readonly receipts: readonly Buffer[];
+}
+
+const receiptRecord = (key: Buffer): RecordToAppend & { readonly key: Buffer } => ({
+  key,
+  value: '',
+  ttlMs: RECEIPT_MS,
+});
+
 /** Returns the error for a call that has certainly written nothing. */
 const rejected = (thrown: unknown): TidelineError => {
   const { code, message, details, cause } = toTidelineError(thrown);
@@ -108,7 +130,7 @@ class KeyQueue<State> {
     // A round that writes nothing holds at the moment of its reads, so it can answer only the calls that were made before them.
     const earlier = this.waiting.length;
     let entry: ViewEntry | null;
-    let run: ReturnType<KeyQueue<State>['run']>;
+    let run: Run<State>;
     try {
       const description = await router.topic(topic);
       entry = description.view.kind === 'none' ? null : await client.get(topic, key, LATEST);
@@ -121,12 +143,16 @@ class KeyQueue<State> {
       for (const call of this.waiting.splice(0, earlier)) call.reject(rejected(thrown));
       return;
     }
-    const { answers, commands, conditions } = run;
+    const { answers, commands, receipts } = run;
     if (commands.length === 0) return this.answer(answers.slice(0, earlier), 0);
     const unchanged = entry === null ? { key, ifAbsent: true } : { key, ifOffset: entry.offset };
     try {
-      const { firstOffset } = await client.transaction(topic, { conditions: [unchanged, ...conditions], commands });
-      this.answer(answers, firstOffset);
+      // Receipts come first, so that the log ends with a record that readers get, and their lag reaches 0.
+      const { firstOffset } = await client.transaction(topic, {
+        conditions: [unchanged, ...receipts.map((receipt) => ({ key: receipt, ifAbsent: true }))],
+        commands: [...receipts.map(receiptRecord), ...commands],
+      });
+      this.answer(answers, firstOffset + receipts.length);
     } catch (thrown) {
       const error = toTidelineError(thrown);
       if (error.outcome === 'rejected' && isTidelineError(error, 'condition-failed')) {
@@ -141,11 +167,7 @@ class KeyQueue<State> {
     }
   }
 
-  private run(
-    calls: readonly Call<State>[],
-    first: State,
-    receipts: readonly (ViewEntry | null)[],
-  ): Required<Pick<Transaction, 'commands' | 'conditions'>> & { readonly answers: readonly Answer<State>[] } {
+  private run(calls: readonly Call<State>[], first: State, receipts: readonly (ViewEntry | null)[]): Run<State> {
     const nowMs = this.parts.clock.wallMs();
     const answers: Answer<State>[] = [];
     const commands: RecordToAppend[] = [];
@@ -160,14 +182,14 @@ class KeyQueue<State> {
       }
       try {
         const { records, after = [], state: next, endsRound } = call.run(state, nowMs);
-        const proof = receipt === null || records.length === 0 ? [] : [{ key: receipt, value: '', ttlMs: RECEIPT_MS }];
+        const proof = receipt === null || records.length === 0 ? [] : [receiptRecord(receipt)];
         const all = [...records, ...after, ...proof];
         const size = all.reduce((sum, record) => sum + bytesOfRecord(record), 0);
-        const isFull = bytes + size > ROUND_BYTES_MAX || commands.length + all.length > 4 * ROUND_CALLS_MAX;
+        const isFull = bytes + size > ROUND_BYTES_MAX || commands.length + written.size + all.length > COMMANDS_MAX;
         if (isFull && commands.length > 0) break;
         const last = records.length === 0 ? -1 : commands.length + records.length - 1;
         answers.push({ call, state: (state = next), last, repeated: false });
-        commands.push(...all);
+        commands.push(...records, ...after);
         bytes += size;
         for (const { key } of proof) written.set(key.toString('latin1'), key);
         if (endsRound) break;
@@ -175,7 +197,7 @@ class KeyQueue<State> {
         answers.push({ call, thrown });
       }
     }
-    return { answers, commands, conditions: [...written.values()].map((key) => ({ key, ifAbsent: true })) };
+    return { answers, commands, receipts: [...written.values()] };
   }
 
   private answer(answers: readonly Answer<State>[], firstOffset: number): void {
@@ -234,13 +256,10 @@ export class KeyRounds {
     return this.running.size === 0 ? null : Promise.all(this.running);
   }
 
-  private async receiptOf({ topic, key }: Subject<unknown>, idempotencyKey: string): Promise<Buffer> {
+  private async receiptOf({ key }: Subject<unknown>, idempotencyKey: string): Promise<Buffer> {
     if (typeof idempotencyKey !== 'string' || idempotencyKey === '')
       throw new TidelineError('bad-request', 'idempotencyKey is a text that is not empty');
     await this.parts.needLevel(LEVEL_OF.hiddenKeys, 'idempotency keys of update and decide');
-    const { view } = await this.parts.router.topic(topic);
-    if (view.maxEntries !== null || view.maxBytes !== null || (view.maxIdleMs ?? Infinity) < RECEIPT_MS)
-      throw new TidelineError('bad-request', `topic ${topic} evicts entries, so it cannot remember idempotency keys`);
     return hiddenKey('receipts', Buffer.from(key), createHash('sha256').update(idempotencyKey).digest());
   }
 

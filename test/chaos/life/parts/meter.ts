@@ -52,7 +52,9 @@ export const meter: Part = {
     while (await app.nextTurn()) {
       const key = `tenant-${randomBelow(rng, TENANTS)}`;
       const event = { n: model.eventsOf('usage', key).length + 1, customer: key, cents: 1 + randomBelow(rng, 999) };
-      const written = await app.write('usage', key, event, ({ idempotencyKey }) => use(app, key, event, idempotencyKey));
+      const written = await app.write('usage', key, event, ({ idempotencyKey }) =>
+        use(app, key, event, idempotencyKey),
+      );
       if (written !== null) await app.expect('usage-totals', key, totalOf(model.eventsOf('usage', key)));
     }
   },
