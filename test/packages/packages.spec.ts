@@ -349,7 +349,7 @@ await served.stop();
         writeFileSync(join(project, file), code);
         return file;
       });
-      await compile(project, '--skipLibCheck', ...files);
+      await compile(project, '--ignoreConfig', '--skipLibCheck', ...files);
       expect((await run('node', ['meter.js'], { cwd: project })).stdout).toBe('3\n101 null\n');
       for (const file of files) for (const name of [file, file.replace(/ts$/, 'js')]) rmSync(join(project, name));
     }, 180_000);

@@ -128,6 +128,8 @@ export const typesFollowFromDeclarations = async (client: TidelineClient) => {
   events(usage, 'reset').aggregate({ units: sum((reset) => reset.units) });
 
   const open = fold(usage, { name: 'open', version: 1, initial: null as { by: string } | null, on: {} });
+  const initial = { status: 'open' as 'open' | 'closed' };
+  fold(usage, { name: 'x', version: 1, initial, on: { reset: (state) => ({ ...state, status: 'closed' }) } });
   const rows = table(open);
   same<RowOf<typeof rows>, { by: string }>(true);
 };

@@ -9,22 +9,26 @@ import {
   Apply,
   View,
   avg,
+  bytesOfKey,
   count,
   countDistinct,
   events,
   expiring,
+  fold,
   foldView,
+  groupKey,
   max,
   min,
   sum,
   table,
   testViews,
+  textOfKey,
   top,
   topic,
 } from '#views';
 
 /** The exports of `tideline/views`. They are supplied here, because the package may not be installed beside a view's file. */
-const VIEWS_PACKAGE = {
+export const VIEWS_PACKAGE = {
   __esModule: true,
   Apply,
   View,
@@ -41,6 +45,10 @@ const VIEWS_PACKAGE = {
   testViews,
   top,
   topic,
+  fold,
+  bytesOfKey,
+  groupKey,
+  textOfKey,
 };
 
 /** Whether the file is a JavaScript or TypeScript module, and not a declaration file. */

@@ -4,13 +4,14 @@ import { isDeclaredTopic, type EventSchemas, type EventTopic } from '../topics/t
 import { Apply, View, type Next, type ViewOptions, type ViewType } from './definition.js';
 import type { ViewEvent } from './view-event.js';
 
+/** The condition always holds. It makes the compiler settle `State` first, so that a returned `'paid'` is not widened to `string`. */
+type FoldHandler<State, Value> = [State] extends [unknown]
+  ? (state: State, value: Value, event: ViewEvent<Value>) => Next<State>
+  : never;
+
 /** A function for each type of event that changes the state. It returns what a projection's method returns. */
 export type FoldHandlers<Events extends EventSchemas, State> = {
-  readonly [Type in keyof Events]?: (
-    state: State,
-    value: OutputOf<Events[Type]>,
-    event: ViewEvent<OutputOf<Events[Type]>>,
-  ) => Next<State>;
+  readonly [Type in keyof Events]?: FoldHandler<State, OutputOf<Events[Type]>>;
 };
 
 export interface FoldOptions<Events extends EventSchemas, State, Old = unknown> extends Omit<
