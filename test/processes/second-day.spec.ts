@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Cluster } from '#api';
 import { TidelineClient } from '#client';
@@ -309,7 +309,27 @@ test(
   TEST_MS,
 );
 
-(RELEASE === undefined ? test.skip : test)(
+/** Upgrades three nodes as the manual says. `beforeStop` sees each node while it still runs 0.3.0. */
+const upgrade = async (
+  nodes: LaunchedProcess[],
+  beforeStop?: (node: LaunchedProcess) => Promise<void>,
+): Promise<void> => {
+  for (const [i, node] of nodes.entries()) {
+    const asked = nodes[(i + 1) % 3];
+    expect(await tideline(asked, 'cluster', 'may-stop', String(i + 1), '--wait', '1m')).toMatchObject({ code: 0 });
+    await beforeStop?.(node);
+    await node.stop();
+    if (i === 0) expect(await tideline(asked, 'cluster', 'may-stop')).toMatchObject({ code: 1 });
+    node.dist = SERVERS;
+    node.start();
+    await ready(node);
+  }
+  await untilTrue('the level to rise', async () => (await statusOf(nodes[0])).level === 6);
+};
+
+const testWithRelease = RELEASE === undefined ? test.skip : test;
+
+testWithRelease(
   "the manual's rolling upgrade from 0.3.0 (built in TIDELINE_TEST_RELEASE_030) refuses no write and no read of a projection",
   async () => {
     machines = await separateMachines();
@@ -326,21 +346,112 @@ test(
         expect(await client.view('writes').get('k')).toBe(count);
       }
     })();
-    const upgrade = async (): Promise<void> => {
-      for (const [i, node] of nodes.entries()) {
-        const asked = nodes[(i + 1) % 3];
-        expect(await tideline(asked, 'cluster', 'may-stop', String(i + 1), '--wait', '1m')).toMatchObject({ code: 0 });
-        await node.stop();
-        if (i === 0) expect(await tideline(asked, 'cluster', 'may-stop')).toMatchObject({ code: 1 });
-        node.dist = SERVERS;
-        node.start();
-        await ready(node);
-      }
-      await untilTrue('the level to rise', async () => (await statusOf(nodes[0])).level === 6);
-    };
-    await Promise.all([load, upgrade().finally(() => (isUpgrading = false))]);
+    await Promise.all([load, upgrade(nodes).finally(() => (isUpgrading = false))]);
     expect(await askTideline(['-a', nodes[0].nativeAddress, 'cluster', 'may-stop'])).toMatchObject({ mayStop: true });
     expect((await statusOf(nodes[0])).problems).toEqual([]);
+  },
+  TEST_MS,
+);
+
+const VISITS = `
+  import { count, countDistinct, events, sum } from 'tideline/views';
+  export const visits = events('default')
+    .groupBy(({ page }) => ({ page }))
+    .aggregate({ visits: count(), users: countDistinct(({ user }) => user), cents: sum(({ cents }) => cents) })
+    .view({ name: 'visits', version: 1 });`;
+
+testWithRelease(
+  'in a rolling upgrade from 0.3.0 the hosts of an aggregate of events never differ, and a replay counts the events with null',
+  async () => {
+    machines = await separateMachines();
+    machines.dist = join(RELEASE!, 'dist/image');
+    const nodes = await startThree(
+      ...viewsFile(VISITS),
+      '--digest-interval-ms',
+      '200ms',
+      '--snapshot-interval-ms',
+      '1s',
+    );
+    const client = await connect(...nodes);
+    const rows = [0, 1].map(() => ({ visits: 0, users: new Set<string>(), cents: 0 }));
+    let [written, isUpgrading] = [0, true];
+    const load = (async () => {
+      for (; isUpgrading; written++) {
+        const [n, row] = [written, rows[written % 2]];
+        // 0.3.0 makes dead letters of null cents, and has room for a thousand.
+        const visit = { page: `p${n % 2}`, user: n % 7 === 0 ? null : `u${n % 501}`, cents: n % 101 === 0 ? null : n };
+        await client.set('default', `k${n % 10}`, JSON.stringify(visit));
+        row.visits++;
+        row.cents += visit.cents ?? 0;
+        if (visit.user !== null) row.users.add(visit.user);
+        await client.view('visits').get(visit.page);
+      }
+    })();
+    const expectAgreement = async (node: LaunchedProcess): Promise<void> => {
+      const enough = written + 300;
+      await untilTrue('more events', async () => written >= enough, 60_000);
+      const metrics = await (await ask(node, '/metrics')).text();
+      expect(metrics).toContain('tideline_view_');
+      expect(metrics).not.toMatch(/^tideline_view_digest_mismatches_total\S* [1-9]/m);
+    };
+    const steps = async (): Promise<void> => {
+      await upgrade(nodes, expectAgreement);
+      for (const node of nodes) await expectAgreement(node);
+    };
+    await Promise.all([load, steps().finally(() => (isUpgrading = false))]);
+
+    expect((await jsonOf<{ deadLetters: number }>(nodes[0], '/v1/views/visits')).deadLetters).toBeGreaterThan(0);
+    expect(await tideline(nodes[0], 'view', 'replay', 'visits', '--all')).toMatchObject({ code: 0 });
+    for (const node of nodes) {
+      for (const [i, { users, ...sums }] of rows.entries()) {
+        const row = await jsonOf(node, `/v1/views/visits/entries/p${i}`);
+        expect(row).toEqual({ page: `p${i}`, users: users.size, ...sums });
+      }
+      expect(readFileSync(node.logFile, 'utf8')).not.toMatch(/Digests|rule of 0\.3\.0/);
+    }
+    expect((await statusOf(nodes[0])).problems).toEqual([]);
+  },
+  TEST_MS,
+);
+
+testWithRelease(
+  'distinct values that 0.3.0 has counted from a trimmed log stay counted, each once, also after a split',
+  async () => {
+    machines = await separateMachines();
+    machines.dist = join(RELEASE!, 'dist/image');
+    const node = machines.start('node', 0, ...viewsFile(VISITS), '--snapshot-interval-ms', '1s');
+    await ready(node);
+    const visit = async (from: number, cents: number | null): Promise<void> => {
+      const users = [null, ...Array.from({ length: 200 }, (_, i) => `u${from + i}`)];
+      const visits = users.map((user, i) => ({ key: `k${i}`, value: { page: 'home', user, cents } }));
+      expect((await ask(node, '/v1/topics/default/records', 'POST', { records: visits })).ok).toBe(true);
+    };
+    const home = () => jsonOf(node, '/v1/views/visits/entries/home');
+    await visit(0, 1);
+    await ask(node, '/v1/topics/default', 'PATCH', { retention: { ms: 1000 } });
+    const client = await connect(node);
+    await untilTrue('the log to be trimmed', async () => {
+      await ask(node, '/v1/views/default/entries/k', 'DELETE');
+      return (await client.extent('default', 0)).firstOffset > 201;
+    });
+    expect(await home()).toEqual({ page: 'home', visits: 201, users: 201, cents: 201 });
+
+    await node.stop();
+    node.dist = SERVERS;
+    node.start();
+    await ready(node);
+    expect(await home()).toEqual({ page: 'home', visits: 201, users: 200, cents: 201 });
+    await untilTrue('the level to rise', async () => (await statusOf(node)).level === 6);
+    await visit(100, null);
+    await untilTrue('the events with null to count', async () => {
+      await tideline(node, 'view', 'replay', 'visits', '--all');
+      return (await jsonOf<{ deadLetters: number }>(node, '/v1/views/visits')).deadLetters === 0;
+    });
+    expect(await home()).toEqual({ page: 'home', visits: 402, users: 300, cents: 201 });
+
+    expect(await tideline(node, 'topic', 'alter', 'default', '-p', '2', '--yes')).toMatchObject({ code: 0 });
+    await visit(200, null);
+    expect(await home()).toEqual({ page: 'home', visits: 603, users: 400, cents: 201 });
   },
   TEST_MS,
 );

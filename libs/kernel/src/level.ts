@@ -75,7 +75,7 @@ export const LEVEL_OF = {
   nodeProblems: 6,
   /** 0.4.0: keys that follow another key's partition, and that no scan, tail or projection sees. */
   hiddenKeys: 6,
-  /** 0.4.0: feeds that have collections as JSON, and publishers' ranks with inner versions. */
+  /** 0.4.0: feeds that have collections as JSON, publishers' ranks with inner versions, and the second rule of partial aggregates. */
   derivedRules: 6,
   /** 0.4.0: start records, the call that lists the versions which a host holds, and the time since which a projection has its events. */
   startRecords: 6,

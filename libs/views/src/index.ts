@@ -46,6 +46,7 @@ export {
 export * from './projection/fold.js';
 export { noteCode, type CodeChange } from './projection/code-hash.js';
 export { migrateStates } from './projection/migration.js';
+export { switchIdOf } from './projection/step-rule.js';
 export { noteStart, shareNotes, startOf, type VersionStart } from './projection/version-start.js';
 export { foldView, type FoldedEvent, type FoldedView } from './projection/fold-view.js';
 export {

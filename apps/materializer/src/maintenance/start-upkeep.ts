@@ -19,8 +19,11 @@ export const followStartRecords = (start: PartitionStart, host: PartitionHost, r
     if (partition.shared !== null) return;
     partition.applied.pipe(first(() => partition.projection!.isOverruled, null)).subscribe(() => {
       if (partition.isClosed) return;
-      version.isRecordKnown = true;
-      const reason = 'a start record says that its version begins elsewhere';
+      const { isWrong } = partition.projection!.rule;
+      version.isRecordKnown ||= !isWrong;
+      const reason = isWrong
+        ? 'other hosts have aggregated its first events by the rule of 0.3.0'
+        : 'a start record says that its version begins elsewhere';
       void start.rebuild({ fault: { partition, reason, goodThrough: NO_OFFSET } });
     });
     const checkIn = (delayMs: number): void =>

@@ -15,6 +15,7 @@ import { Subject, Subscription, filter, startWith, switchMap, take } from 'rxjs'
 import type { ArchiveCopy } from '../archive/archive-copy.js';
 import { discardAhead } from '../projections/discard-ahead.js';
 import { ProjectionInput, type MapViews } from '../projections/projection-input.js';
+import { followRule } from '../projections/rule-switch.js';
 import { ARCHIVE_QUEUE_BYTES_MAX, ArchiveWriter } from '../archive/archive-writer.js';
 import { RecentChanges } from '../reads/recent-changes.js';
 import type { SnapshotSource } from '../snapshots/snapshot-store.js';
@@ -161,7 +162,8 @@ export class HostedPartition implements LogReader {
 
   /** Begins to apply the log. */
   open(): void {
-    this.follow();
+    if (this.projection === null) this.follow();
+    else void followRule(this, this.projection, this.host, () => this.follow());
     void this.input?.changeRule();
   }
 

@@ -1,6 +1,6 @@
 import { afterEach } from '@jest/globals';
 import { THIS_PROGRAM, TidelineError, asOffset, type Clock, type Scheduler } from '#kernel';
-import { Apply, View, type ProjectionDescription, type ViewEvent } from '#views';
+import { Apply, View, type ProjectionDescription, type ViewDeclaration, type ViewEvent } from '#views';
 import { encodeBatch, type RecordInput } from '#wire';
 import { NEVER } from 'rxjs';
 import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../../libs/catalog/src/testing/index.js';
@@ -72,11 +72,7 @@ export class World {
     cleanups.push(() => this.log.close());
   }
 
-  host(
-    projections: readonly (new () => object)[],
-    clock: Clock = this.time,
-    scheduler: Scheduler = this.time,
-  ): ViewHost {
+  host(projections: readonly ViewDeclaration[], clock: Clock = this.time, scheduler: Scheduler = this.time): ViewHost {
     const store = new SnapshotStore({
       fileSystem: this.fileSystem,
       catalog: this.catalog,

@@ -202,7 +202,7 @@ export class ProjectionDefinition {
   readonly sortedNames: readonly string[];
   /** Whether the view has a `key` function, so that states have other keys than their records. */
   readonly rekeyed: boolean;
-  /** `step` by the rule of an earlier release; null if the rule never changed. */
+  /** `step` by the rule of an earlier release (step-rule.ts); null if the rule never changed. */
   readonly firstStep: ((event: ViewEvent, read: (key: Buffer) => string | null) => Step) | null = null;
   readonly from: ViewStart | null;
   readonly migration: {

@@ -45,6 +45,7 @@ import {
 import { REPLAY_TYPE, decodeReplay } from './replay-command.js';
 import { walkRange, type SortedRange } from './sorted-range.js';
 import { StateIndexes, keyOfItem } from './state-index.js';
+import { StepRule, switchIdOf } from './step-rule.js';
 import { isOverruledBy, startOf, type VersionStart } from './version-start.js';
 import { eventOf, type ViewEvent } from './view-event.js';
 
@@ -97,7 +98,8 @@ export type RangeRequest = Omit<LookupRequest, 'value'> & SortedRange;
 export class Projection {
   halt: Halt | null = null;
   readonly start: VersionStart;
-  /** Set once the view has met a start record by which its version begins elsewhere. It applies nothing more, and must be built anew. */
+  readonly rule: StepRule;
+  /** Set once a start record says that the version begins elsewhere, or by another rule. The view applies nothing more, and must be built anew. */
   isOverruled = false;
   /** No batch after this offset is applied. */
   lastOffsetMax = Infinity;
@@ -118,6 +120,7 @@ export class Projection {
     private readonly partition: number,
   ) {
     this.start = startOf(map);
+    this.rule = new StepRule(definition, map);
     this.indexes = new StateIndexes(definition.indexNames);
     if (definition.indexNames.length > 0) {
       map.onChange((change) => {
@@ -221,8 +224,12 @@ export class Projection {
   }
 
   private stopsAt(batches: Buffer, at: number): boolean {
-    const record = batchIsStart(batches, at) ? startRecordAt(batches, at, this.definition.id) : null;
-    this.isOverruled ||= record !== null && isOverruledBy(this.start, record);
+    if (!this.isOverruled && batchIsStart(batches, at)) {
+      const { definition, rule } = this;
+      if (startRecordAt(batches, at, switchIdOf(definition)) !== null) rule.switch();
+      const record = startRecordAt(batches, at, definition.id);
+      this.isOverruled = rule.isWrong || (record !== null && isOverruledBy(this.start, record));
+    }
     return this.isOverruled || this.map.stopsAt(batches, at);
   }
 
@@ -250,8 +257,10 @@ export class Projection {
 
   /** Returns the event's error, or null if it was applied. `offset` is the event's own, or that of the replay record. */
   private apply(event: ViewEvent, offset: Offset, logTime: LogTime): string | null {
-    this.deferred.offset = offset;
-    const step = this.definition.step(event, (key) => this.map.read(key, logTime)?.valueText ?? null, this.deferred);
+    const { definition, deferred } = this;
+    deferred.offset = offset;
+    const read = (key: Buffer): string | null => this.map.read(key, logTime)?.valueText ?? null;
+    const step = this.rule.isFirst ? definition.firstStep!(event, read) : definition.step(event, read, deferred);
     return this.store(step, offset, logTime);
   }
 
