@@ -54,7 +54,7 @@ groups:
           summary: The views of a node are at --memory-max, so writes to its partitions are refused
 
       - alert: TidelineViewStopped
-        expr: max by (job, view, code) (tideline_view_problems) > 0
+        expr: max by (job, view, code) (tideline_view_problems{code!="view-code-changed"}) > 0
         for: 2m
         labels: { severity: critical }
         annotations:

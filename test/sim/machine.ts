@@ -69,6 +69,8 @@ export class Machine {
   inheritedAddress: string | null = null;
   /** False: the process starts without the world's projection. */
   runsProjection = true;
+  /** Views that only this machine has, from its next start on. */
+  ownViews: readonly (new () => object)[] = [];
   private hasJoined = false;
   private isRemoved = false;
   /** The reason why the node can no longer take full part, such as a damaged or replaced disk; null if it can. */
@@ -338,6 +340,7 @@ export class Machine {
       projections: [
         ...(swarm.hasProjection && this.runsProjection ? [OffsetSums] : []),
         ...(swarm.moreViews ?? []),
+        ...this.ownViews,
         ...(swarm.hasDerivedViews ? derivedViewsOn(swarm, id) : []),
       ],
       network: { transport, rng },

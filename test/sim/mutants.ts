@@ -457,6 +457,23 @@ export const MUTANTS = {
   'moves-take-the-last-view': [
     { file: 'libs/cluster/src/moves.js', find: 'if (partition.holdsLastView)', replace: 'if (false)' },
   ],
+  /** A host begins a version at the end of the log as it finds it. */
+  'hosts-ignore-start-records': [
+    {
+      file: 'apps/materializer/src/projections/version-beginning.js',
+      find: 'this.emptyAt(located)',
+      replace:
+        'this.emptyAt({ ...located, firstOffset: (await this.options.host.log.extent(this.target)).lastOffset + 1 })',
+    },
+  ],
+  /** The events between the earlier version's snapshot and the start record are lost. */
+  'migration-skips-the-replay': [
+    {
+      file: 'apps/materializer/src/projections/state-migration.js',
+      find: 'const hosted = await replay.until(',
+      replace: 'start.view.advance({ offset: firstOffset - 1, logTime: 0 }, null); const hosted = await replay.until(',
+    },
+  ],
   'discards-cover-later-events': [
     {
       file: 'libs/views/src/projection/projection.js',
@@ -543,6 +560,8 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'lagging-replicas-end-pages': 'slow-leader',
   'moves-leave-projections': 'moved-projection',
   'moves-take-the-last-view': 'last-projection',
+  'hosts-ignore-start-records': 'versions',
+  'migration-skips-the-replay': 'versions',
   'discards-cover-later-events': 'discards',
   'discard-of-one-takes-all': 'discards',
   'may-stop-trusts-leases': 'hasty-restarts',

@@ -6,6 +6,7 @@ import type { World } from '../world.js';
 import { DISCARDS } from './discards.js';
 import { LAST_PROJECTION, MOVED_PROJECTION } from './moved-projection.js';
 import { HASTY_RESTARTS, TAKEOVER } from './second-day.js';
+import { versionsOfView } from './versions.js';
 import { SLOW_LEADER } from './slow-leader.js';
 import {
   CHILD_WITHOUT_SNAPSHOTS,
@@ -39,6 +40,8 @@ export const SCENARIOS = {
   'hasty-restarts': HASTY_RESTARTS,
   takeover: TAKEOVER,
   discards: DISCARDS,
+  versions: versionsOfView(false),
+  'versions-across-a-split': versionsOfView(true),
   'slow-leader': SLOW_LEADER,
   'split-crashes': CRASH_AFTER_EACH_STEP,
   'split-readers': CRASH_BESIDE_READERS,

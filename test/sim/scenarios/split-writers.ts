@@ -32,7 +32,7 @@ export const createTopic = (world: World): GroupId => {
 };
 
 /** Asks for the split until it is announced. It is refused while some node has not reported. */
-const announceSplit = (world: World, group: GroupId): void => {
+export const announceSplit = (world: World, group: GroupId): void => {
   const isAnnounced = (): boolean => topicOf(world, TOPIC)?.growth !== undefined;
   for (let attempts = 0; !isAnnounced(); attempts++) {
     must(attempts < 100, 59, 'the split is not announced');

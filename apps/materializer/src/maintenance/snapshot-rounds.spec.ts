@@ -74,6 +74,13 @@ test('with limited retention, all kept snapshots of an idle partition cover its 
   expect(later).toEqual(first);
 });
 
+test('the snapshots of an idle partition get past the time records in the segment of its last record', async () => {
+  // The segment is sealed after 30 minutes, and has all offsets that were written within the first 20.
+  const [first, later] = await afterOneRecord({ ms: 120 * 60_000, bytes: null });
+  expect(first.snapshots.at(-1)).toBeLessThan(first.end);
+  expect(later.snapshots.at(-1)).toBeGreaterThanOrEqual(first.end);
+});
+
 test('an idle topic with unlimited retention gets only one snapshot', async () => {
   const [first, later] = await afterOneRecord({ ms: null, bytes: null });
   expect(first.snapshots).toHaveLength(1);
@@ -84,5 +91,6 @@ test('the value that GETDEL returned leaves the snapshots of an idle partition a
   const getdel = { key: RECORD.key, value: null, op: encodeOp('getdel', []) };
   const [within, after] = await afterOneRecord({ ms: 30 * 60_000, bytes: null }, [RECORD, getdel]);
   expect([within.hasValue, after.hasValue]).toEqual([true, false]);
-  expect(after.end).toBe(within.end + 2);
+  // Two time records are for the result, and one for the second renewal after the last record's segment.
+  expect(after.end).toBe(within.end + 3);
 });

@@ -31,8 +31,26 @@ const LOG_PART_WHILE_PACED = 1 / 2;
 
 /** Interval of the check for snapshots that still hold data which retention must remove. */
 const RETENTION_POLL_MS = 5_000;
+/**
+ * The multiples of a segment's age after a partition's last record at which its snapshots are renewed. The second is for a log node that
+ * seals the segment late, because it was down or had many others to seal.
+ */
+const SEALED_AFTER_AGES = [1, 4];
+/** Log nodes look for segments to seal once a second. */
+const SEAL_SLACK_MS = 2_000;
 /** With the retention `state`, results are kept for as long as a retry is recognised. */
 const STATE_RESULTS_MS = 3_600_000;
+
+/** A partition's log since its last record. */
+interface IdleLog {
+  readonly recordsOffset: number;
+  /** By the monotonic clock. */
+  readonly sinceMs: number;
+  /** The number of SEALED_AFTER_AGES that have passed. */
+  renewals: number;
+  /** The offset that all snapshots must include. */
+  endOffset: number;
+}
 
 export interface SnapshotRoundsOptions extends SnapshotDelayOptions {
   readonly store: SnapshotStore;
@@ -50,7 +68,8 @@ export interface SnapshotRoundsOptions extends SnapshotDelayOptions {
  * partition is written after enough log was applied to it, after a rebuild, and on request.
  *
  * A log is trimmed only up to the older snapshots, and these still hold overwritten and deleted data. So if a topic has a retention limit,
- * its partitions are written until all kept snapshots include the last record, even if no record follows.
+ * its partitions are written until all kept snapshots include the last record, even if no record follows. The log is trimmed by whole
+ * segments, and time records may follow that record in its segment. So the snapshots are renewed once more when the segment is sealed.
  *
  * Neither the interval nor the retention has a large view written soon after its last snapshot while it changes little (snapshot-delay.ts).
  */
@@ -69,6 +88,7 @@ export class SnapshotRounds {
   private readonly timeRecordRequestedAtMs = new WeakMap<HostedPartition, number>();
   /** The offset from which a partition's snapshots lack the results that were last evicted for its retention. */
   private readonly resultsEvictedBefore = new WeakMap<HostedPartition, number>();
+  private readonly idleLogs = new WeakMap<HostedPartition, IdleLog>();
   private closed = false;
 
   constructor(private readonly options: SnapshotRoundsOptions) {
@@ -98,7 +118,7 @@ export class SnapshotRounds {
     const ageMs = retention === null ? null : segmentAgeMsOf(retention);
     if (retention === null || ageMs === null || hosted.haltedError !== null) return;
     this.evictResults(hosted, retention, ageMs);
-    const cleanFrom = Math.max(backlog.recordsOffset, this.resultsEvictedBefore.get(hosted) ?? 0);
+    const cleanFrom = Math.max(this.recordsSegmentEnd(hosted, ageMs), this.resultsEvictedBefore.get(hosted) ?? 0);
     if (isDelayed || store.allSnapshotsInclude(source, asOffset(cleanFrom))) return;
     const nowMs = clock.monotonicMs();
     const pauseMs = Math.min(intervalMs, ageMs, delayMsMaxOf(store.kept));
@@ -112,6 +132,21 @@ export class SnapshotRounds {
       this.timeRecordRequestedAtMs.set(hosted, nowMs);
       hosted.askForTimeRecord();
     }
+  }
+
+  /** Returns the offset of the last record, and later one at or beyond the end of its segment. */
+  private recordsSegmentEnd(hosted: HostedPartition, ageMs: number): number {
+    const { recordsOffset } = hosted.backlog;
+    const nowMs = this.options.clock.monotonicMs();
+    let idle = this.idleLogs.get(hosted);
+    if (idle?.recordsOffset !== recordsOffset)
+      this.idleLogs.set(hosted, (idle = { recordsOffset, sinceMs: nowMs, renewals: 0, endOffset: recordsOffset }));
+    const ages = SEALED_AFTER_AGES.at(idle.renewals) ?? Infinity;
+    if (recordsOffset > 0 && nowMs - idle.sinceMs >= ages * ageMs + SEAL_SLACK_MS) {
+      idle.renewals++;
+      idle.endOffset = hosted.view.offset;
+    }
+    return idle.endOffset;
   }
 
   /** The result of a command such as GETDEL holds a deleted value. Old results go together, once in `ageMs`, since that takes snapshots. */

@@ -336,6 +336,26 @@ describe('migrate', () => {
     expect([await world.readAll(), world.digests().size]).toEqual([[900, 900, 900], 1]);
   });
 
+  test('may be removed from the code: without snapshots, as after a restore, a whole log is then read again', async () => {
+    const world = await startHosts(cleanups);
+    await world.append(put('a', '1'));
+    const first: Host[] = [];
+    for (const name of NAMES) first.push(await world.host(name, { projections: [inCents()] }));
+    await world.time.advance(5000);
+    expect((await first[0].views.projections())[0].version).toBe(2);
+    for (const host of first) await host.crash();
+    const hosts: Host[] = [];
+    for (const name of NAMES) {
+      world.disks[name] = diskOf(world.time);
+      hosts.push(await world.host(name, { projections: [totals(2, {}, 100)], settleMs: 5000 }));
+    }
+    const totalOf = ({ views }: Host): string => {
+      const { projection } = views.hosted.named('totals').partitions[0]!;
+      return String(projection!.get(Buffer.from('a'), projection!.logTime)?.value);
+    };
+    expect(hosts.map(totalOf)).toEqual(['100', '100', '100']);
+  });
+
   test('is rejected if a state throws, and corrected code then migrates', async () => {
     const world = await trimmedUnder(totals(1));
     await world.restart(

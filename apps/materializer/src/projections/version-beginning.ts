@@ -19,6 +19,7 @@ import {
   ViewState,
   lastingRefusal,
   noteStart,
+  startOf,
   versionRejection,
   type MapViewOptions,
   type ProjectionDefinition,
@@ -141,13 +142,20 @@ export class VersionBeginning {
     const { below = Infinity, after = -1 } = wanted;
     if (record === null && this.beginsAtRecord && below < Infinity) throw BEGINS_LATER;
     if (record === null) return null;
-    if (record.firstOffset === 1 && record.stage !== 'here') return this.inherited(history, wanted, request);
+    if (record.firstOffset === 1 && record.stage !== 'here')
+      return this.noted(await this.inherited(history, wanted, request), record);
     const located = await this.records.locate(record);
     if ((located ?? record).firstOffset > below) throw BEGINS_LATER;
     if (located === null || located.firstOffset - 1 <= after) return null;
     const view = record.migrates ? await this.options.migration?.at(located, request) : this.emptyAt(located);
     const name = record.migrates ? 'the states of the version before' : `the log from offset ${located.firstOffset}`;
     return view ? { view, name, archiveIncomplete: false, isNew: true } : null;
+  }
+
+  /** Lets a view of the whole history pass the records that this one has replaced. */
+  private noted(start: Start | null, { sequence }: StartRecord): Start | null {
+    if (start !== null) noteStart(start.view, { ...startOf(start.view), sequence });
+    return start;
   }
 
   private emptyAt(start: LocatedStart): MapView {
@@ -183,9 +191,12 @@ export class VersionBeginning {
       return { stage: 'here', firstOffset, partitions: layout.partitions, migrates: migration !== null };
     }
     const birth = birthOf(layout, target.partition);
-    const firstOffset = asOffset(Math.max(extent.firstOffset, (birth?.fence ?? 0) + 1));
-    if (firstOffset === 1 || firstOffset === last?.firstOffset) return null;
-    for (const id of mayForget ? [] : predecessors)
+    const ownStart = (birth?.fence ?? 0) + 1;
+    // Code that no longer has its `migrate` or `from` reads the whole history, if the log has that.
+    const readsAll = last !== null && last.firstOffset > ownStart && extent.firstOffset <= ownStart;
+    const firstOffset = asOffset(readsAll ? 1 : Math.max(extent.firstOffset, ownStart));
+    if (firstOffset === (last?.firstOffset ?? 1) || (last?.migrates === true && !readsAll && !mayForget)) return null;
+    for (const id of mayForget || readsAll ? [] : predecessors)
       if (await this.hasCountedMore(id, extent, birth !== null)) throw this.wouldForget(id, firstOffset);
     return { stage: 'named', firstOffset, partitions: countAt(layout, target.partition, firstOffset), migrates: false };
   }
