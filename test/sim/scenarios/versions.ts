@@ -15,21 +15,24 @@ const INVARIANT = 66;
 /** The owner of the writer's events. */
 const OWNER = 751;
 const WRITE_EVERY_MS = 80;
+/** A machine that crashes sooner after its start leaves the checkers with shadows of its logs that are no longer written. */
+const BOOT_MS = 100;
 const KEYS = 12;
 const WAIT_MS = 60_000;
 
 /** Appends events through random nodes, until the returned function is called. */
 const keepWriting = (world: World): (() => void) => {
   let isWriting = true;
+  let written = 0;
   const asker = { world, owner: OWNER, rng: world.rng, patienceMs: 1000 };
   const write = (): void => {
     if (!isWriting) return;
     const key = Buffer.from(`k${randomBelow(world.rng, KEYS)}`);
+    const value = Buffer.from(`event ${written++}`);
     ask(
       asker,
       ({ gateway }) =>
-        gateway?.writes.append(SYSTEM_USER, TOPIC, [{ key, value: key }], { acks: 'quorum', idempotencyKey: null }) ??
-        null,
+        gateway?.writes.append(SYSTEM_USER, TOPIC, [{ key, value }], { acks: 'quorum', idempotencyKey: null }) ?? null,
       () => world.queue.after(WRITE_EVERY_MS, OWNER, write),
     );
   };
@@ -42,8 +45,7 @@ const release = (world: World, view: ViewType): void => {
   const restart = (machine: Machine): void => {
     machine.crash();
     machine.start();
-    // The promises of a start must run before the next crash, or they would outlive their process.
-    world.run(1);
+    world.run(BOOT_MS);
   };
   for (const machine of world.machines) {
     machine.ownViews = [view];

@@ -4,6 +4,7 @@ import {
   Apply,
   View,
   count,
+  definitionOf,
   events,
   expiring,
   sum,
@@ -16,6 +17,8 @@ import {
 import { batchIsStart, decodeRecords } from '#wire';
 import { VIEW, diskOf, put, startHosts, type Host, type Name } from '../testing/hosts-with-archives.js';
 import { Counts, CountsByTen, World, errorOf, event } from '../testing/projection-world.js';
+import { ViewHost } from '../view-host.js';
+import { canBeginElsewhere } from './other-partitions.js';
 import { StartRecords } from './start-records.js';
 
 const cleanups: (() => Promise<void> | void)[] = [];
@@ -408,5 +411,35 @@ test('changed code under the same version is a problem until the next start, and
   expect([codes(), world.hosts.one.views.hosted.named('totals').partitions[0]!.codeChange]).toMatchObject([
     [],
     { isNew: false },
+  ]);
+});
+
+test('a host gives up the earlier version only when the partitions of other hosts can begin the new one', async () => {
+  const { log, time } = new World();
+  const { id: topicId } = await time.until(log.topic('events'));
+  const host = { log, bookmarks: log };
+  const target = { topic: 'events', partition: 1 };
+  const canBegin = (type: ViewType): Promise<boolean> => {
+    const view = { definition: definitionOf(type), topic: 'events', topicId, shared: null, partitions: [null, null] };
+    return time.until(canBeginElsewhere({ ...view, starts: new Map([[0, null]]) } as never, host));
+  };
+  expect([await canBegin(totals(2)), await canBegin(inCents())]).toEqual([true, false]);
+  log.cluster.log('events', 1).trimBefore(asOffset(2));
+  expect([await canBegin(totals(2)), await canBegin(totals(2, { from: 'retained' }))]).toEqual([false, true]);
+  const records = new StartRecords(host, target, 'totals@2');
+  const record = { firstOffset: asOffset(2), partitions: 2, migrates: true };
+  await time.until(records.append(null, { ...record, stage: 'here' }));
+  expect(await canBegin(inCents())).toBe(false);
+  await time.until(records.append(await time.until(records.last()), { ...record, stage: 'built' }));
+  expect(await canBegin(inCents())).toBe(true);
+});
+
+test('migrate is rejected over a log that takes no start records, and the earlier version serves', async () => {
+  const { log, time } = new World([{ name: VIEW }]);
+  const host = new ViewHost({ log, clock: time, scheduler: time, projections: [inCents()] });
+  cleanups.push(() => host.close());
+  await time.advance(2000);
+  expect(await host.projections()).toMatchObject([
+    { state: 'rejected', version: 1, rejection: expect.stringContaining('is of another Kafka') },
   ]);
 });
