@@ -74,7 +74,9 @@ export class Nemesis {
       for (const machine of this.world.machines) {
         if (!machine.isUp) machine.start();
         // An operator replaces the nodes that will not come back.
-        if (machine.isLost && this.world.swarm.copies !== 'all') this.operators.wish(machine, 'replace');
+        if (!machine.isLost || this.world.swarm.copies === 'all') continue;
+        this.operators.deleteTopicsThatWaitFor(machine);
+        this.operators.wish(machine, 'replace');
       }
       this.keepUp();
     });

@@ -27,6 +27,8 @@ export class TopicFoldersChecker implements Checker {
   private readonly hosted = new Map<GroupId, { readonly hosts: readonly NodeId[]; readonly untilMs: number }>();
   /** The newest committed configuration of each partition. */
   private readonly configurations = new Map<GroupId, Configuration>();
+  /** The groups that have committed an entry. */
+  private readonly begun = new Set<GroupId>();
   /** Copies that were deleted, by directory, group and name. */
   private readonly deleted = new Set<string>();
   /** The group of each value that was written to a short-lived topic. */
@@ -62,6 +64,11 @@ export class TopicFoldersChecker implements Checker {
     return [...this.metadata.places.keys()].some((group) => this.hasCopy(node, group) && !this.canLoseCopy(group));
   }
 
+  /** Whether the partition has never committed an entry, and cannot without this node. */
+  waitsFor(node: NodeId, group: GroupId): boolean {
+    return !this.begun.has(group) && this.hasCopy(node, group) && !this.canLoseCopy(group);
+  }
+
   /** Whether the partition has at least three voters, also after the move under way. */
   canLoseCopy(group: GroupId): boolean {
     const { voters = [], move = null } = this.metadata.places.get(group) ?? {};
@@ -79,6 +86,7 @@ export class TopicFoldersChecker implements Checker {
   }
 
   committed: Checker['committed'] = ({ id }, { bytes }) => {
+    this.begun.add(id);
     const configuration = decodeConfiguration(bytes!);
     if (configuration !== null) this.configurations.set(id, configuration);
     if (batchIsControl(bytes!)) return;

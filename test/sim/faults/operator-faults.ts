@@ -60,6 +60,17 @@ export class OperatorFaults extends Faults {
       );
   }
 
+  /** A topic whose creation commits after a disk was lost may have its only voter there. It has no records, and an operator deletes it. */
+  deleteTopicsThatWaitFor({ id }: Machine): void {
+    const machine = this.world.leader(META_GROUP);
+    for (const name of SHORT_LIVED_TOPICS) {
+      const partitions = machine?.controller?.metadata.topics.get(name)?.partitions ?? [];
+      if (!partitions.some((group) => this.world.topicFolders.waitsFor(id, group))) continue;
+      this.note(`topic ${name} waits for the lost node ${id}, and is to be deleted`);
+      void machine!.leader?.deleteTopic({ group: partitions[0] }).catch(() => undefined);
+    }
+  }
+
   transfer(): void {
     const { world } = this;
     const group = this.any(world.groups);
