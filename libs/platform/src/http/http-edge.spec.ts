@@ -348,7 +348,7 @@ describe('the HTTP edge', () => {
 });
 
 describe('toProblem', () => {
-  const DOCUMENTED = new Set([400, 401, 403, 404, 405, 409, 412, 413, 415, 421, 429, 500, 503, 504]);
+  const DOCUMENTED = new Set([400, 401, 403, 404, 405, 409, 412, 413, 415, 421, 422, 429, 500, 503, 504]);
 
   test('gives every code one of the documented statuses', () => {
     for (const code of Object.keys(ERROR_CODES) as ErrorCode[]) {
