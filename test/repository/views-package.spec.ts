@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
+import { VIEWS_PACKAGE } from '#view-files';
 import * as published from '../../apps/package/src/projections.js';
-import { VIEWS_PACKAGE } from '../../libs/view-files/src/view-modules.js';
 
 test('a views file gets every function of tideline/views', () => {
   const functions = Object.keys(published).filter((name) => /^[a-z]/.test(name));

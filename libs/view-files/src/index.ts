@@ -1,1 +1,2 @@
 export { ViewFiles, topicsInFiles } from './view-files.js';
+export { VIEWS_PACKAGE } from './view-modules.js';

@@ -370,7 +370,9 @@ test('a view that cannot be hosted stops the start, and says why', async () => {
   class Clash extends OrderTotals {}
   const directory = join(tmpdir(), 'tideline-never-made');
   await expect(startApp(directory, [Clash])).rejects.toThrow('view orders: topic orders has a map view of that name');
-  await expect(startApp(directory, [OrderTotals, OrderTotals])).rejects.toThrow('two classes of version 1');
+  @View({ topic: 'orders', name: 'order-totals', version: 1 })
+  class Twin extends OrderTotals {}
+  await expect(startApp(directory, [OrderTotals, Twin])).rejects.toThrow('two classes of version 1');
   expect(existsSync(directory)).toBe(false);
 });
 
