@@ -28,7 +28,7 @@ import {
 } from '#views';
 
 /** The exports of `tideline/views`. They are supplied here, because the package may not be installed beside a view's file. */
-export const VIEWS_PACKAGE = {
+export const VIEWS_PACKAGE: Readonly<Record<string, unknown>> = {
   __esModule: true,
   Apply,
   View,
