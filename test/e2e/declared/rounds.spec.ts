@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { TidelineClient, type RoundOptions } from '#client';
 import { fold, topic } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
-import { during } from '../repartition/split-node.js';
+import { callRest, during } from '../repartition/split-node.js';
 
 const events = { used: z.object({ units: z.int().positive() }), stamped: z.object({}), broken: z.object({}) };
 const usage = topic('usage', { partitions: 2, events });
@@ -177,6 +177,18 @@ test('a handler that reads the offset ends the round, and one that throws refuse
     /view balances cannot decide: its handler fails for key "stamps": SyntaxError/,
   );
   expect(await handle.get('stamps')).toEqual({ units: 0, offsets });
+});
+
+test('a dead letter of a declared topic can be replayed and discarded', async () => {
+  await node.client.topic(usage).append({ key: 'dead', type: 'broken', value: {} });
+  await unitsOf('dead');
+  const statusOf = async (call: string) =>
+    (await callRest(node, 'POST', `/views/balances/dead-letters/${call}`)).status;
+  const listed = async () => JSON.stringify((await callRest(node, 'GET', '/views/balances/dead-letters')).body);
+  expect(await statusOf('replay')).toBe(200);
+  expect(await listed()).toContain('SyntaxError');
+  expect(await statusOf('discard')).toBe(200);
+  expect(await listed()).not.toContain('SyntaxError');
 });
 
 test('decide and update are refused where the topic cannot guard a key', async () => {
