@@ -119,9 +119,9 @@ describe('the thread that writes the archive', () => {
   test('settles pending writes when it dies, and is restarted by the next write', async () => {
     const rows = new ThreadedArchiveRows(path);
     expect(await rows.insert([entry(1)], 1)).toEqual(inserted(1));
-    const dying = rows.insert([entry(2)], 1);
-    await rows.kill();
-    await dying.catch((error: unknown) => expect(String(error)).toContain('the thread that writes it ended'));
+    const killed = rows.kill();
+    await expect(rows.insert([entry(2)], 1)).rejects.toThrow('the thread that writes it ended');
+    await killed;
     expect((await rows.insert([entry(1), entry(2), entry(3)], 1)).written).toBeGreaterThanOrEqual(1);
     expect((await catalog.archive.query(query)).entries).toHaveLength(3);
     await rows.close();

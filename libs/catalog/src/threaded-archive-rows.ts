@@ -88,7 +88,7 @@ export class ThreadedArchiveRows implements ArchiveRows {
     });
   }
 
-  /** Ends the thread as a crash would. Its pending entries may or may not be written. */
+  /** Ends an idle thread as a crash would, for tests. Within a call of SQLite's native driver, that would abort the process. */
   async kill(): Promise<void> {
     await this.#thread?.terminate();
   }
