@@ -186,6 +186,10 @@ export class GroupConsumer {
         const start = isTidelineError(error, 'offset-out-of-range') ? error.details['logStartOffset'] : null;
         // Retention has removed unread records, so the consumer continues with the oldest record.
         if (typeof start !== 'number' || typeof from !== 'number' || start <= from) throw error;
+        const { group, logger = console } = this.options;
+        logger.error(
+          `group ${group} has missed offsets ${from} to ${start - 1} of topic ${topic}, partition ${partition}: they were trimmed before it read them`,
+        );
         from = start;
       }
     }

@@ -449,7 +449,10 @@ export class TidelineClient {
       throw new TidelineError('bad-option', 'consume takes (topic, { group }, handler); `tail` reads without a group');
     checkFailureOptions(topic, options);
     await this.router.topic(topic);
-    if (options.deadLetterTopic !== undefined) await this.router.topic(options.deadLetterTopic);
+    if (options.deadLetterTopic !== undefined)
+      await this.router.topic(options.deadLetterTopic).catch(({ code, message, details }: TidelineError) => {
+        throw new TidelineError(code, `deadLetterTopic: ${message}`, { details });
+      });
     const { router, clock, name } = this;
     await new GroupConsumer({ client: this, router, clock, name }, topic, options, handler).run();
   }

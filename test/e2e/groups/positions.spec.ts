@@ -8,6 +8,7 @@ import { gatewayServiceV1 } from '#wire';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { EffectPositions } from '../../../libs/client/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
+import { callRest } from '../repartition/split-node.js';
 
 const TIMEOUT_MS = 60_000;
 const COUNT = { commands: [{ key: 'count', op: { name: 'incr', args: [] } }] };
@@ -118,6 +119,38 @@ test(
     await node.caughtUp('slow');
     await Promise.all([stopFirst(), stopSecond()]);
     expect(runs).toEqual(['first']);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a group logs the records that were trimmed before it read them, and names a dead-letter topic that is missing',
+  async () => {
+    await node.client.createTopic('trimmed', { retention: { ms: 3_600_000 } });
+    const append = async (key: string) => (await node.client.append('trimmed', { key, value: '1' }))[0].lastOffset;
+    const lines: string[] = [];
+    const keys: string[] = [];
+    const readAll = async (): Promise<void> => {
+      const options = { group: 'late', logger: { error: (line: string) => lines.push(line) } };
+      const stop = consuming('trimmed', options, ({ key }) => keys.push(String(key)));
+      await node.caughtUp('late');
+      await stop();
+    };
+    const read = await append('read');
+    await readAll();
+    await append('missed');
+    const before = await append('kept');
+    expect(
+      await callRest(node, 'POST', '/topics/trimmed/trim', { partition: 0, before: String(before) }),
+    ).toMatchObject({
+      status: 200,
+    });
+    await readAll();
+    expect(keys).toEqual(['read', 'kept']);
+    expect(lines).toEqual([expect.stringContaining(`missed offsets ${read + 1} to ${before - 1} of topic trimmed`)]);
+    await expect(node.client.consume('trimmed', { group: 'late', deadLetterTopic: 'none' }, () => 0)).rejects.toThrow(
+      'deadLetterTopic: there is no topic none',
+    );
   },
   TIMEOUT_MS,
 );
