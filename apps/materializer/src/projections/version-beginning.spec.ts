@@ -189,7 +189,7 @@ describe('a new view on a trimmed topic', () => {
 });
 
 describe('a new version on a trimmed topic', () => {
-  const WAYS_ON = /version 2 would forget what version 1 has counted.*retention.*from: 'retained'.*migrate/;
+  const WAYS_ON = /version 2 would forget what version 1 has counted.*retention.*migrate.*from: 'retained'/;
 
   test('is rejected while its predecessor serves, and does not hold the log', async () => {
     const world = await trimmedUnder(totals(1));

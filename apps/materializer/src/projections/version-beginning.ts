@@ -228,14 +228,14 @@ export class VersionBeginning {
     const { id, version, topic } = this.definition;
     const retention = this.options.host.cluster?.describe().topics.find(({ name }) => name === topic)?.retention;
     const before = viewVersionOf(predecessor);
-    const migrate =
+    const retained = "give it from: 'retained', which counts only the retained events and drops the rest for good";
+    const waysOn =
       ownerOfPartials(id) === null
-        ? `or carry the states over with migrate: { from: the class of version ${before}, state: (old) => next }`
-        : 'since migrate, which carries states over, is for projections only';
+        ? `Carry the states over with migrate: { from: the class or fold of version ${before}, state: (old) => next }, or ${retained}`
+        : `As migrate, which carries states over, is for projections only, ${retained}`;
     return versionRejection(
       `version ${version} would forget what ${before === version ? 'its earlier code' : `version ${before}`} has counted, because topic ${topic} ` +
-        `(retention: ${retentionText(retention)}) is trimmed up to offset ${firstOffset} of partition ${this.target.partition}. ` +
-        `Give it from: 'retained' to count only the retained events, ${migrate}`,
+        `(retention: ${retentionText(retention)}) is trimmed up to offset ${firstOffset} of partition ${this.target.partition}. ${waysOn}`,
     );
   }
 }
