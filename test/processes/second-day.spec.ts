@@ -409,7 +409,8 @@ testWithRelease(
       }
       expect(readFileSync(node.logFile, 'utf8')).not.toMatch(/Digests|rule of 0\.3\.0/);
     }
-    expect((await statusOf(nodes[0])).problems).toEqual([]);
+    // The status has what the nodes' last beats reported.
+    await untilTrue('a status without problems', async () => (await statusOf(nodes[0])).problems.length === 0);
   },
   TEST_MS,
 );
