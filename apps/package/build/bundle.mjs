@@ -38,6 +38,19 @@ export const BUNDLE = {
   logLevel: 'warning',
 };
 
+/** Options of esbuild that make a CommonJS bundle export a function, which takes a `require` and returns the exports. */
+export const AS_FUNCTION_OF_REQUIRE = {
+  banner: { js: 'module.exports = (require, module = { exports: {} }, exports = module.exports) => {' },
+  footer: { js: 'return module.exports; };' },
+  // An `import()` would bypass the given `require`.
+  supported: { 'dynamic-import': false },
+};
+
+/** Returns the names of the modules that a bundle does not contain. */
+export const importsOf = ({ metafile }) => [
+  ...new Set(Object.values(metafile.outputs).flatMap(({ imports }) => imports.map(({ path }) => path))),
+];
+
 /** The packages use the application's RxJS, so that their Observables are its own. */
 export const RXJS = ['rxjs', 'rxjs/*'];
 

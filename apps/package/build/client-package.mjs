@@ -4,8 +4,8 @@ import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } 
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { BUNDLE, RXJS, bundleTypes, packageFiles } from './bundle.mjs';
-import { writeNestEntryPoint, writeNestModule } from './entry-points.mjs';
+import { AS_FUNCTION_OF_REQUIRE, BUNDLE, RXJS, bundleTypes, importsOf, packageFiles } from './bundle.mjs';
+import { writeClientEntryPoints, writeNestEntryPoint, writeNestModule } from './entry-points.mjs';
 import { inputsOf, writeNotices } from './notices.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
@@ -33,7 +33,7 @@ npmPack(programFolder);
 rmSync(out, { recursive: true, force: true });
 mkdirSync(out, { recursive: true });
 const EXTENSIONS = { esm: '.js', cjs: '.cjs' };
-const bundle = (names, format) =>
+const bundle = (names, format, more = {}) =>
   build({
     ...BUNDLE,
     minifyIdentifiers: true,
@@ -46,13 +46,16 @@ const bundle = (names, format) =>
     define: format === 'cjs' ? { 'import.meta.url': '__filename' } : {},
     external: [...BUNDLE.external, '@nestjs/*', ...RXJS],
     plugins: [packageFiles(names.includes('index') ? {} : { '#client': `./index${EXTENSIONS[format]}` })],
+    ...more,
   });
 const results = await Promise.all([
-  bundle(['index', 'peers'], 'esm'),
-  bundle(['index', 'peers'], 'cjs'),
+  bundle(['index'], 'cjs', { entryNames: 'client', ...AS_FUNCTION_OF_REQUIRE }),
+  bundle(['peers'], 'esm'),
+  bundle(['peers'], 'cjs'),
   bundle(['nest-module'], 'esm'),
   bundle(['nest-module', 'nest-tcp'], 'cjs'),
 ]);
+await writeClientEntryPoints(out, importsOf(results[0]));
 await writeNestEntryPoint(out);
 writeNestModule(out);
 writeNotices(out, '@tideline/client', inputsOf(results));

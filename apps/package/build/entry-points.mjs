@@ -15,16 +15,41 @@ const valueOf = (name, file) =>
     ? `require('./peers.cjs').exportWithPeers('${name}', ${JSON.stringify(PEERS[file])}, () => require('./${file}.cjs'))`
     : `require('./${file}.cjs').${name}`;
 
+const namesForModules = (names) => [
+  '// Never runs: from it Node learns the names that modules may import.',
+  `0 && (module.exports = { ${names.join(', ')} });`,
+];
+
 /** Writes NAME.cjs. `files` lists the exports by bundle, and each bundle is loaded when one of its exports is first read. */
 export const writeEntryPoint = (folder, name, files) => {
   const exported = Object.entries(files).flatMap(([file, names]) => names.map((one) => [one, file]));
   const lines = [
     'const lazy = (name, get) => Object.defineProperty(exports, name, { enumerable: true, get });',
     ...exported.map(([one, file]) => `lazy('${one}', () => ${valueOf(one, file)});`),
-    '// Never runs: from it Node learns the names that modules may import.',
-    `0 && (module.exports = { ${exported.map(([one]) => one).join(', ')} });`,
+    ...namesForModules(exported.map(([one]) => one)),
   ];
   writeFileSync(join(folder, `${name}.cjs`), `${lines.join('\n')}\n`);
+};
+
+/**
+ * Writes index.js and index.cjs of the client's package, which share client.cjs. They hand it the modules that it needs, because an
+ * application's bundler cannot turn a `require` of Node's modules into an `import`.
+ */
+export const writeClientEntryPoints = async (folder, needed) => {
+  const given = (moduleOf) =>
+    `(name) => ({ ${needed.map((name, n) => `'${name}': ${moduleOf(name, n)}`).join(', ')} })[name]`;
+  const names = Object.keys(await import('#client'));
+  const lines = [
+    ...needed.map((name, n) => `import * as module${n} from '${name}';`),
+    "import client from './client.cjs';",
+    `export const { ${names.join(', ')} } = client(${given((_name, n) => `module${n}`)});`,
+  ];
+  writeFileSync(join(folder, 'index.js'), `${lines.join('\n')}\n`);
+  const common = [
+    `module.exports = require('./client.cjs')(${given((name) => `require('${name}')`)});`,
+    ...namesForModules(names),
+  ];
+  writeFileSync(join(folder, 'index.cjs'), `${common.join('\n')}\n`);
 };
 
 /** Writes nest.cjs, which both packages have. */

@@ -3,7 +3,15 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { BUNDLE, RXJS, bundleTypes, copyServerFiles, packageFiles } from './bundle.mjs';
+import {
+  AS_FUNCTION_OF_REQUIRE,
+  BUNDLE,
+  RXJS,
+  bundleTypes,
+  copyServerFiles,
+  importsOf,
+  packageFiles,
+} from './bundle.mjs';
 import { writeEntryPoint, writeNestEntryPoint } from './entry-points.mjs';
 import { inputsOf, writeNotices } from './notices.mjs';
 
@@ -56,17 +64,14 @@ const ours = (...names) => Object.fromEntries(names.map((name) => [name, `${app}
 
 /** node.cjs is a function of `require`. program.cjs calls it with a Nest of its own, and nest-application.cjs with the application's. */
 const bundleServer = async () => {
-  const { metafile } = await bundle(ours('node'), {
+  const server = await bundle(ours('node'), {
     external: NEST,
     files: { '#client': './index.cjs', ...SEPARATE },
-    banner: { js: `${BANNER}module.exports = (require, module = { exports: {} }, exports = module.exports) => {` },
-    footer: { js: 'return module.exports; };' },
-    // An `import()` would bypass the given `require`.
-    supported: { 'dynamic-import': false },
+    ...AS_FUNCTION_OF_REQUIRE,
+    banner: { js: BANNER + AS_FUNCTION_OF_REQUIRE.banner.js },
   });
   writeFileSync(join(out, 'nest-application.cjs'), "module.exports = require('./node.cjs')(require);\n");
-  const imported = Object.values(metafile.outputs).flatMap(({ imports }) => imports.map(({ path }) => path));
-  const nest = [...new Set(imported)].filter((name) => name.startsWith('@nestjs/'));
+  const nest = importsOf(server).filter((name) => name.startsWith('@nestjs/'));
   const contents = [
     `const own = { ${nest.map((name) => `'${name}': () => require('${name}')`).join(', ')} };`,
     "module.exports = require('./node.cjs')((name) => own[name]?.() ?? require(name));",
