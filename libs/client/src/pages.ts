@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib';
 import { TidelineError } from '#kernel';
 import type { ReadOptions, ScanOptions, ScanPage, SortedBounds } from './client-requests.js';
 
@@ -31,10 +32,25 @@ const textAfter = (prefix: string): string | undefined => {
 
 const wrong = (problem: string): TidelineError => new TidelineError('bad-request', problem);
 
+/*
+ * A cursor is a place in the view, behind a checksum of that place and of the selection. Any bytes are a valid place, so without the
+ * checksum a damaged cursor, or that of another list, would silently give a wrong page.
+ */
+const CHECKSUM_BYTES = 4;
+
+const cursorAt = (place: Buffer, { prefix, index, sorted, from, to, order }: PageOptions): string => {
+  const selection = [prefix ?? '', index?.name, index?.value, sorted, from, to, order ?? 'asc'].map(String);
+  const checksum = Buffer.alloc(CHECKSUM_BYTES);
+  checksum.writeUInt32BE(crc32(place, crc32(JSON.stringify(selection))));
+  return Buffer.concat([checksum, place]).toString('base64url');
+};
+
 /** @throws TidelineError `bad-request` */
-export const scanOfPage = ({ sorted, from, to, order, prefix, cursor, ...rest }: PageOptions): ScanOptions => {
-  const after = cursor ? Buffer.from(String(cursor), 'base64url') : undefined;
-  if (after !== undefined && after.toString('base64url') !== cursor) throw wrong('the cursor is not that of a page');
+export const scanOfPage = (options: PageOptions): ScanOptions => {
+  const { sorted, from, to, order, prefix, cursor, ...rest } = options;
+  const after = cursor ? Buffer.from(String(cursor), 'base64url').subarray(CHECKSUM_BYTES) : undefined;
+  if (after !== undefined && cursorAt(after, options) !== cursor)
+    throw wrong('the cursor is not that of a page with these options');
   if (order !== undefined && order !== 'asc' && order !== 'desc') throw wrong('order is asc or desc');
   const scan = { ...rest, ...(after && { after }) };
   const hasBounds = from !== undefined || to !== undefined;
@@ -48,5 +64,7 @@ export const scanOfPage = ({ sorted, from, to, order, prefix, cursor, ...rest }:
   return { ...scan, range: { index: sorted, ...bounds, ...(order && { order }) } };
 };
 
-export const cursorOf = ({ entries, place, more }: ScanPage): string | null =>
-  (more ? (place ?? entries.at(-1)?.key)?.toString('base64url') : null) ?? null;
+export const cursorOf = ({ entries, place, more }: ScanPage, options: PageOptions): string | null => {
+  const last = place ?? entries.at(-1)?.key;
+  return more && last ? cursorAt(last, options) : null;
+};

@@ -21,11 +21,13 @@ export type TypedWatchEvent<Value> =
 
 const RANGE_PAGE_ENTRIES = 1000;
 
-export type ViewClient = Pick<TidelineClient, 'get' | 'set' | 'del' | 'scan' | 'entries' | 'watch'>;
+/** Only `page` needs `scan`, which the test doubles of released programs lack. */
+export type ViewClient = Pick<TidelineClient, 'get' | 'set' | 'del' | 'entries' | 'watch'> &
+  Partial<Pick<TidelineClient, 'scan'>>;
 
 /**
- * A projection or map view with text keys and JSON values of one type. Only a declared topic checks the type at run time. Methods fail like the client's
- * methods of the same names, and with `malformed-json` if a value is not JSON.
+ * A projection or map view with text keys and JSON values of one type. Only a declared topic checks the type at run time. Methods fail like
+ * the client's methods of the same names, and with `malformed-json` if a value is not JSON.
  */
 export class TypedView<Value, Input = Value> {
   constructor(
@@ -60,8 +62,8 @@ export class TypedView<Value, Input = Value> {
 
   /** Reads one page, and a cursor for the next. An entry that changes between two pages of a sorted index may be missed, or come twice. */
   async page(options: PageOptions = {}): Promise<Page<TypedEntry<Value>>> {
-    const found = await this.client.scan(this.name, scanOfPage(options));
-    return { entries: found.entries.map((entry) => this.typed(entry)), cursor: cursorOf(found) };
+    const found = await this.client.scan!(this.name, scanOfPage(options));
+    return { entries: found.entries.map((entry) => this.typed(entry)), cursor: cursorOf(found, options) };
   }
 
   /** Iterates over the entries of a projection that have this value in the named index. */

@@ -122,7 +122,9 @@ test('pages continue at their cursor, by key, by index and by a sorted index und
     '20,21,22,23,24',
     '25,26,27,28,29',
   ]);
-  await expect(list.page({ cursor: 'not a cursor' })).rejects.toThrow('the cursor is not that of a page');
+  const ofAnotherList = (await list.page({ prefix: 'a/', limit: 1 })).cursor;
+  for (const cursor of ['not a cursor', 'junk', ofAnotherList])
+    await expect(list.page({ prefix: 'b/', cursor })).rejects.toThrow('the cursor is not that of a page');
   await expect(list.page({ order: 'desc' })).rejects.toThrow('need sorted');
 });
 

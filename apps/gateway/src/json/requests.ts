@@ -151,7 +151,7 @@ export const scanOf = (
     after &&
     (!/^[\w-]+$/.test(after) || after.length > keyBytesMax * 2 + (index === undefined ? 0 : PLACE_CHARS_MAX))
   )
-    reject('cursor', 'is the cursor of an answer before');
+    reject('cursor', 'must be the cursor that the previous page returned');
   return {
     prefix: Buffer.from(prefix ?? ''),
     index: index === undefined || value === undefined ? null : { name: index, value },

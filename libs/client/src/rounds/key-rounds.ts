@@ -49,7 +49,7 @@ export interface RoundResult {
   readonly repeated: boolean;
 }
 
-/** What one call makes of the state. `records` and `after` are written in this order; only the former give the call's offset. */
+/** The effect of one call. `records` are written before `after`, and the last of them gives the call's offset. */
 export interface Turn<State> {
   readonly records: readonly RecordToAppend[];
   readonly after?: readonly RecordToAppend[];
@@ -81,7 +81,6 @@ export interface RoundParts {
 interface Call<State> {
   run(state: State, nowMs: number): Turn<State>;
   readonly receipt: Buffer | null;
-  /** By the monotonic clock. */
   readonly deadlineMs: number;
   /** Set after a round was refused for the record of one call that cannot be told from the others. */
   isAlone: boolean;
