@@ -1,5 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { FIRST_PROGRAM, GET_KEYS_MAX, asOffset } from '#kernel';
+import { lastingRefusal, versionRejection } from '#views';
 import { gatewayServiceV1 } from '#wire';
 import type { TidelineClientOptions } from './client-options.js';
 import { positionOf, type TailBatches, type TailRecord } from './record-tail.js';
@@ -23,6 +24,16 @@ describe('views', () => {
     expect(entry.expiresAt).toBe(entry.logTime + 60_000);
     expect(await time.until(client.get('orders', 'none'))).toBeNull();
     expect(() => json(undefined)).toThrow(expect.objectContaining({ code: 'bad-request' }));
+  });
+
+  test('a view whose version is rejected fails a read at once, and one that lacks a snapshot is asked again', async () => {
+    const { time, cluster, client } = await setUp();
+    for (const { rejections } of cluster.gateways) rejections.push(versionRejection('version 2 is rejected'));
+    const startMs = time.monotonicMs();
+    expect(await time.until(errorOf(client.scan('orders')))).toMatchObject({ message: 'version 2 is rejected' });
+    expect(time.monotonicMs() - startMs).toBeLessThan(50);
+    for (const { rejections } of cluster.gateways) rejections.splice(0, 1, lastingRefusal('there is no snapshot'));
+    expect(await time.until(client.scan('orders'))).toMatchObject({ entries: [] });
   });
 
   test('entries that are set in the same turn keep their own keys', async () => {

@@ -17,6 +17,7 @@ import {
   type Term,
 } from '#kernel';
 import { FirstAnswer, ask, type Connection } from '#net';
+import { isRejection } from '#views';
 import {
   batchSessionHigh,
   batchSessionLow,
@@ -43,8 +44,9 @@ export interface RouterOptions {
   readonly pollMs: number;
 }
 
-/** Retriable errors that are not retried, because any other gateway would answer the same. */
-const FINAL_CODES: ReadonlySet<string> = new Set(['storage-full', 'too-old']);
+/** Whether a retriable error is not retried, because any other gateway would answer the same. */
+const isFinal = (error: TidelineError): boolean =>
+  error.code === 'storage-full' || error.code === 'too-old' || isRejection(error);
 
 interface Call<Request, Response> {
   readonly call: RequestCall<Request, Response, never>;
@@ -355,8 +357,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
       }
       if (error.outcome === 'unknown') inDoubt = true;
       // A request that is not repeatable is retried only if the attempt certainly had no effect.
-      const mayRepeat =
-        error.retriable && !FINAL_CODES.has(error.code) && (call.repeatable || error.outcome === 'rejected');
+      const mayRepeat = error.retriable && !isFinal(error) && (call.repeatable || error.outcome === 'rejected');
       if (!mayRepeat) throw errorOfCall(error, inDoubt, false);
       if (isRegionUnreachable(error) && error.details['region'] !== this.region) {
         // The nearby nodes are cut off from the partition's home. This client is too, unless it has a connection of its own to another region.

@@ -131,7 +131,7 @@ export class FakeGateway implements ConnectionHandler {
   answersToLose = 0;
   /** False simulates a log without sessions. */
   hasSessions = true;
-  /** Errors that answer the next appends, which have no effect. */
+  /** Errors that answer the next appends and scans, which have no effect. */
   rejections: TidelineError[] = [];
   /** Keys that `getMany` marks as not answered. */
   readonly answeredAlone = new Set<string>();
@@ -264,6 +264,8 @@ export class FakeGateway implements ConnectionHandler {
   }
 
   private scan({ view, prefix, after, limit, values }: GatewayScanRequest) {
+    const rejection = this.rejections.shift();
+    if (rejection) throw rejection;
     const partitions = this.cluster.topics.get(view);
     if (!partitions) throw new TidelineError('unknown-view', `no view ${view}`);
     const found = partitions
