@@ -119,9 +119,11 @@ const advice = [() => Reflect.construct(TidelineJsonClient, [{}]), () => Standal
     return (error as Error).message;
   }
 });
+await app.get(TidelineClient).close();
+const { status } = await fetch(url + '/orders/o2', { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' });
 await app.close();
 await node.stop();
-console.log(JSON.stringify({ first, live, isOwnObservable, name: TidelineClient.name, advice }));
+console.log(JSON.stringify({ first, live, status, isOwnObservable, name: TidelineClient.name, advice }));
 `;
 
 describe('the npm packages, installed outside the repository,', () => {
@@ -297,6 +299,7 @@ await served.stop();
       expect(JSON.parse(stdout)).toEqual({
         first: 'o1',
         live: expect.stringContaining('data: {"id":"o1","cents":5}'),
+        status: 503,
         isOwnObservable: true,
         name: 'TidelineClient',
         advice: [
