@@ -59,7 +59,7 @@ export {
   type Halt,
   type LookupRequest,
 } from './projection/projection.js';
-export { DISCARD_TYPE, encodeDiscard, nextDiscardOfAll } from './projection/discard-command.js';
+export { discardIn, encodeDiscard, nextDiscardOfAll } from './projection/discard-command.js';
 export { REPLAY_TYPE, encodeReplay, type ReplayCommand } from './projection/replay-command.js';
 export type { SortFunction, SortedRange } from './projection/sorted-range.js';
 export { type ViewEvent } from './projection/view-event.js';

@@ -1,9 +1,15 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import type { DeadLetter } from '#api';
 import { Apply, PARKED_EVENTS_MAX, View, events, sum, table, type ViewEvent } from '#views';
 import { main } from '../../../apps/cli/src/main.js';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { untilTrue } from '../../support/until-true.js';
+import { RawKafka } from '../kafka/raw-kafka.js';
+import { TopicRequests, record } from '../kafka/requests.js';
+import { callRest } from '../repartition/split-node.js';
 
 interface Sale {
   readonly cents: number;
@@ -127,6 +133,28 @@ test('a view that halts at its first error, a map view and an unknown view refus
   ]);
   expect(await discard('sales')).toMatchObject([400, { detail: expect.stringContaining('is a map view') }]);
   expect(await discard('nowhere')).toMatchObject([404, { code: 'unknown-view' }]);
+});
+
+test('no door takes a discard from a client, and an export leaves discards out', async () => {
+  const type = 'tideline.discard';
+  const value = JSON.stringify({ topic: 'sales', view: 'totals', version: 1 });
+  const refusal = expect.stringContaining('only tideline view discard');
+  const post = (records: object[]) => callRest(node, 'POST', '/topics/sales/records', { records });
+  expect(await post([{ type, value: JSON.parse(value) }])).toMatchObject({ status: 400 });
+  await expect(node.client.append('sales', [{ type, value }])).rejects.toMatchObject({ message: refusal });
+  const kafka = await RawKafka.connect(node.kafkaPort);
+  const headers = [{ name: 'tideline-type', value: Buffer.from(type) }];
+  const produced = await new TopicRequests(kafka, 'sales').send(record(value, { key: null, headers }));
+  kafka.close();
+  expect(produced).toMatchObject({ errorMessage: refusal });
+  await node.client.append('default', [{ type, value }]);
+
+  const folder = mkdtempSync(join(tmpdir(), 'tideline-export-'));
+  const file = join(folder, 'sales.jsonl');
+  await cli('-a', node.address, 'export', 'sales', file, '--log');
+  const exported = readFileSync(file, 'utf8');
+  rmSync(folder, { recursive: true });
+  expect([exported.includes('cents'), exported.includes(type)]).toEqual([true, false]);
 });
 
 test('a discard after a split reaches the dead letters that a new partition has inherited', async () => {

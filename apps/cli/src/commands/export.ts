@@ -64,6 +64,9 @@ const exportView = async (command: Command, view: string, file: string): Promise
 const isIncomplete = ({ op, headers }: LogRecord): boolean =>
   op !== undefined || headers.some(({ name }) => name === DATA_TYPE_HEADER);
 
+/** A discard of dead letters names offsets of this log, and no client may append one. */
+const isDiscard = ({ key, type }: LogRecord): boolean => key === null && type === 'tideline.discard';
+
 /** Writes the accepted records of a topic without their conditions, partition after partition; `tideline import` appends them in this order. */
 const exportLog = (
   command: Command,
@@ -91,7 +94,9 @@ const exportLog = (
               'timeout',
               `${topic}/${partition} has no records from offset ${from} on, although it ends at ${lastOffset}`,
             );
-          const records = page.records.filter(({ offset }) => offset <= lastOffset).map(withoutCondition);
+          const records = page.records
+            .filter((each) => each.offset <= lastOffset && !isDiscard(each))
+            .map(withoutCondition);
           if (compact && records.some(isIncomplete))
             throw new UsageError(
               `the compacted log of ${topic} has commands or collections, which it cannot restore: export its view`,

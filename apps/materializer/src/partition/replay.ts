@@ -1,6 +1,7 @@
 import { Subject } from 'rxjs';
 import { TidelineError, asPartitionId, pause, type Offset } from '#kernel';
-import { MapView, Projection, type MapViewOptions, type ViewState } from '#views';
+import { MapView, Projection, isHaltForRoom, type Halt, type MapViewOptions, type ViewState } from '#views';
+import { hasDiscardAhead } from '../projections/discard-ahead.js';
 import { HostedPartition, REPLACED, type PartitionHost } from './hosted-partition.js';
 import type { HostedView } from './hosted-view.js';
 import type { StartRequest, StartSources } from './start-sources.js';
@@ -77,10 +78,21 @@ export class Replay {
     hosted.trimmed.subscribe(() => (isTrimmed = true));
     parts.expire(hosted, { ...host, events: new Subject() });
     hosted.open();
-    const hasStopped = (): boolean => view.fence !== null || view.offset >= end || hosted.haltedError !== null;
     const isOver = (): boolean => isTrimmed || request.cancelled || projection?.isOverruled === true;
-    while (!hasStopped() && !isOver()) await pause(host.scheduler, POLL_MS);
-    if (hasStopped()) return;
+    // A projection goes on by itself after a halt that a later discard ends.
+    let passingHalt: Halt | null = null;
+    for (; ; await pause(host.scheduler, POLL_MS)) {
+      if (view.fence !== null || view.offset >= end) return;
+      const halt = projection?.halt ?? null;
+      if (halt !== null && halt !== passingHalt) {
+        const halted = { target: hosted.target, definition: projection!.definition, offset: halt.offset };
+        const passes = isHaltForRoom(halt) && (await hasDiscardAhead(halted, host.log).catch(() => null));
+        if (passes === null) break;
+        if (!passes && projection!.halt === halt) return;
+        passingHalt = halt;
+      }
+      if (isOver()) break;
+    }
     hosted.close(REPLACED);
     throw new TidelineError(
       'not-ready',

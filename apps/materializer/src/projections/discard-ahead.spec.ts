@@ -7,7 +7,7 @@ import type { ViewHost } from '../view-host.js';
 
 const bad = (count: number): RecordInput[] => Array.from({ length: count }, () => event('a', 'x', 'bad'));
 const discard = (offset: number | null = null, view = 'counts'): RecordInput =>
-  encodeDiscard({ view, version: 1, offset: offset === null ? null : asOffset(offset) });
+  encodeDiscard({ topic: 'events', view, version: 1, offset: offset === null ? null : asOffset(offset) });
 const digestOf = (host: ViewHost): unknown => host.hosted.partition('counts', 0).view.digest;
 
 const deadLettersOn = async (world: World, host: ViewHost): Promise<number> => {
@@ -19,14 +19,21 @@ test('a discard forgets one dead letter or all, and only those of the view that 
   const world = new World();
   const host = world.host([Counts]);
   const { lastOffset } = await world.append(0, event('a', 'x'), ...bad(3));
-  const malformed = { ...discard(), value: Buffer.from('{"view":"counts"}') };
-  await world.append(0, discard(null, 'other'), discard(lastOffset - 3), malformed);
+  await world.append(0, discard(null, 'other'), discard(lastOffset - 3));
   expect(await deadLettersOn(world, host)).toBe(3);
   await world.append(0, discard(lastOffset - 1));
   expect(await deadLettersOn(world, host)).toBe(2);
   await world.append(0, discard(), ...bad(1));
   expect(await deadLettersOn(world, host)).toBe(1);
   expect(await world.get(host, 'a')).toEqual({ count: 1, last: 'x' });
+});
+
+test('a record of that type is an ordinary event if it has a key, or was copied from another topic', async () => {
+  const world = new World();
+  const host = world.host([Counts]);
+  const copied = encodeDiscard({ topic: 'other', view: 'counts', version: 1, offset: null });
+  await world.append(0, ...bad(1), { ...discard(), key: Buffer.from('a') }, copied);
+  expect([await deadLettersOn(world, host), await world.get(host, 'a')]).toMatchObject([2, { count: 1 }]);
 });
 
 test('a later version lists the events again that an earlier one has discarded', async () => {

@@ -1,5 +1,5 @@
 import type { CommandLog, Target } from '#command-log';
-import { type Offset, type Scheduler } from '#kernel';
+import { TidelineError, asOffset, type Offset, type Scheduler } from '#kernel';
 import { nextDiscardOfAll, type ProjectionDefinition } from '#views';
 import { defer, filter, map, repeat, retry, take, type Observable } from 'rxjs';
 import { after } from '../partition/scheduled.js';
@@ -7,9 +7,31 @@ import { after } from '../partition/scheduled.js';
 const CREDIT_BYTES = 256 * 1024;
 const RESTART_DELAY_MS = 1_000;
 
+interface Halted {
+  readonly target: Target;
+  readonly definition: ProjectionDefinition;
+  /** The offset of the event at which the projection has halted. */
+  readonly offset: Offset;
+}
+
+/** Whether `discardAhead` finds a record in the log as it is now. */
+export const hasDiscardAhead = async ({ target, definition, offset }: Halted, log: CommandLog): Promise<boolean> => {
+  const { offset: end } = await log.barrier(target, { isUntimed: true });
+  for (let from = offset; from <= end;) {
+    const { batches, nextOffset } = await log.fetch(target, from, {
+      maxBytes: CREDIT_BYTES,
+      maxWaitMs: RESTART_DELAY_MS,
+    });
+    if (nextDiscardOfAll(batches, definition, offset) !== null) return true;
+    if (nextOffset <= from) throw new TidelineError('not-ready', `offset ${from} of the log cannot be read yet`);
+    from = asOffset(nextOffset);
+  }
+  return false;
+};
+
 /** Follows the log behind the event at which a projection has halted, and emits the offset of the first record that discards all its dead letters. */
 export const discardAhead = (
-  halted: { readonly target: Target; readonly definition: ProjectionDefinition; readonly offset: Offset },
+  halted: Halted,
   { log, scheduler }: { readonly log: Pick<CommandLog, 'tail'>; readonly scheduler: Scheduler },
 ): Observable<Offset> =>
   defer(() => log.tail(halted.target, halted.offset, { creditBytes: CREDIT_BYTES })).pipe(

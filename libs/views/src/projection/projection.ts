@@ -31,7 +31,7 @@ import { ViewState } from '../state/view-state.js';
 import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 import { DeferredStates } from './deferred-states.js';
 import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
-import { DISCARD_TYPE, discardAt } from './discard-command.js';
+import { DISCARD_TYPE, discardIn, type DiscardCommand } from './discard-command.js';
 import {
   PARKED_DIRECTORY_KEY,
   cursorAt,
@@ -247,7 +247,8 @@ export class Projection {
     if (cursor.opStart >= 0 || isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd)) return false;
     const { type = null } = cursor;
     if (type === REPLAY_TYPE) return this.replay(logTime);
-    if (type === DISCARD_TYPE) return this.discard(logTime);
+    const discard = type === DISCARD_TYPE ? discardIn(definition.topic, cursor) : null;
+    if (discard !== null) return discard.view === definition.name && this.discard(discard, logTime);
     if (!definition.takes(type)) return false;
     const read = eventOf(cursor, { partition: this.partition, logTime });
     const error = 'problem' in read ? read.problem : this.apply(read.event, cursor.offset, logTime);
@@ -347,13 +348,13 @@ export class Projection {
   }
 
   /** Forgets parked events, as the discard record at the cursor requests. */
-  private discard(logTime: LogTime): boolean {
-    const command = discardAt(this.cursor, this.definition);
-    if (command === null) return false;
+  private discard(command: DiscardCommand, logTime: LogTime): boolean {
     const { offset } = this.cursor;
+    const carriedOverEnd = this.start.migrates ? this.start.firstOffset : NO_OFFSET;
+    const end = command.version < this.definition.version ? carriedOverEnd : offset;
     const kept: Offset[] = [];
     for (const one of this.parked) {
-      if (command.offset !== null && one !== command.offset) {
+      if (one >= end || (command.offset !== null && one !== command.offset)) {
         kept.push(one);
         continue;
       }

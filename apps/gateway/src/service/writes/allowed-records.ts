@@ -1,6 +1,6 @@
 import { TidelineError, assertKeyBelongs, isHiddenKey, partitionOf } from '#kernel';
 import type { LogTopic } from '#command-log';
-import { otherKeysOf } from '#views';
+import { discardIn, otherKeysOf } from '#views';
 import {
   GUARD,
   RULE_CHANGE,
@@ -66,6 +66,12 @@ export const checkNoRuleChange = ({ bytes, opStart, opEnd }: RecordCursor): void
     throw new TidelineError('bad-request', `only the hosts of projections append ${RULE_CHANGE}`);
 };
 
+/** A discard needs the right `admin` and the cluster's level, which only its own routes check. @throws TidelineError `bad-request` */
+export const checkNoDiscard = (topic: string, record: Parameters<typeof discardIn>[1]): void => {
+  if (discardIn(topic, record) !== null)
+    throw new TidelineError('bad-request', 'only tideline view discard and its routes append a tideline.discard');
+};
+
 /** Readers examine only batches with conditions, so they would get any other record of a hidden key. @throws TidelineError `bad-request` */
 export const checkHiddenKeys = (records: readonly Pick<RecordInput, 'key' | 'op'>[]): void => {
   if (!records.some(({ key }) => key && isHiddenKey(key))) return;
@@ -83,8 +89,9 @@ export const checkHiddenKeys = (records: readonly Pick<RecordInput, 'key' | 'op'
 const otherKeysOfRecord = ({ name, args }: Op): readonly Buffer[] =>
   name === GUARD ? decodeGuard(args).conditions.map(({ key }) => key) : otherKeysOf(name, args);
 
-export const allowRecords = (user: User, topic: string, records: readonly Pick<RecordInput, 'key' | 'op'>[]): void => {
+export const allowRecords = (user: User, topic: string, records: readonly RecordInput[]): void => {
   checkHiddenKeys(records);
+  for (const record of records) checkNoDiscard(topic, record);
   if (mayWriteAnything(user, topic)) return;
   for (const record of records) allowRecord(user, topic, record);
 };

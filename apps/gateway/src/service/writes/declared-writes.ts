@@ -1,7 +1,6 @@
 import type { Target } from '#command-log';
 import { TidelineError, isTidelineError } from '#kernel';
 import {
-  DISCARD_TYPE,
   InvalidRecords,
   REPLAY_TYPE,
   checkWrite,
@@ -22,8 +21,7 @@ const isPosition = ({ key, value, op }: RecordCursor): boolean =>
   op === undefined && POSITION_KEY.test(key?.toString() ?? '') && /^\d+$/.test(value?.toString() ?? '');
 
 const checkRecord = (declared: DeclaredTopic, record: WrittenRecord): void => {
-  const isForViews = record.type === REPLAY_TYPE || record.type === DISCARD_TYPE;
-  if (record.key || record.op || !isForViews) checkWrite(declared, record);
+  if (record.key || record.op || record.type !== REPLAY_TYPE) checkWrite(declared, record);
 };
 
 /** Checks the writes to declared topics against their schemas. It never changes a record. */

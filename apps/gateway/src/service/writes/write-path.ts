@@ -48,6 +48,7 @@ import {
   checkHasView,
   checkHiddenKeys,
   checkKeysBelong,
+  checkNoDiscard,
   checkNoRuleChange,
   checkUnguarded,
   mayWriteAnything,
@@ -369,7 +370,7 @@ export class WritePath {
   ): Promise<AppendResult & PartitionLeader & { readonly results: readonly ApplyResult[] }> {
     const { limits, log, topics, level } = this.parts;
     user.allowSome('write', target.topic);
-    checkRecords(batch, limits, user);
+    checkRecords(batch, limits, user, target.topic);
     if (!level.supportsAllFeatures) level.assertKnowsAll(decodeRecords(batch));
     if (!mayWriteAnything(user, target.topic)) allowRecords(user, target.topic, decodeRecords(batch));
     if (batchIsControl(batch)) throw new TidelineError('bad-request', 'control batches are written by the log itself');
@@ -411,9 +412,9 @@ export class WritePath {
 
   /** Appends a record that makes the view's versions up to `version` forget dead letters. @throws (rejects) `unsupported-version` … */
   discard(user: User, viewName: string, { partition, offset }: DeadLetters, version: number): Promise<EntryWrite> {
-    return this.commandDeadLetters(user, viewName, partition, (view) => {
+    return this.commandDeadLetters(user, viewName, partition, (view, topic) => {
       this.parts.level.assert(LEVEL_OF.discards, 'the discarding of dead letters');
-      return encodeDiscard({ view, version, offset });
+      return encodeDiscard({ topic, view, version, offset });
     });
   }
 
@@ -421,7 +422,7 @@ export class WritePath {
     user: User,
     viewName: string,
     number: number,
-    recordFor: (projection: string) => RecordInput,
+    recordFor: (projection: string, topic: string) => RecordInput,
   ): Promise<EntryWrite> {
     user.allowAll('admin', viewName);
     const places = await this.parts.topics.deadLetterPlaces(viewName);
@@ -429,7 +430,7 @@ export class WritePath {
     const { view, topic, partition } = places[number];
     if (topic.derived) throw rowsStayListed(view);
     const target = { topic: topic.name, partition };
-    const { lastOffset } = await this.parts.producer.append(target, [user.sign(recordFor(view))], 'quorum');
+    const { lastOffset } = await this.parts.producer.append(target, [user.sign(recordFor(view, topic.name))], 'quorum');
     return { partition: number, offset: lastOffset, ...this.parts.topics.leaderOf(target), result: null };
   }
 
@@ -555,13 +556,14 @@ export class WritePath {
  * batch from invalid records.
  * @throws TidelineError `malformed-batch` · `key-too-large` …
  */
-const checkRecords = (batch: Buffer, limits: GatewayLimits, user: User): void => {
+const checkRecords = (batch: Buffer, limits: GatewayLimits, user: User, topic: string): void => {
   checkBatchHeader(batch);
   let hasHiddenKeys = false;
   try {
     validateRecords(batch, limits, (cursor) => {
       user.checkSigned(cursor);
       checkNoRuleChange(cursor);
+      if (cursor.keyStart < 0) checkNoDiscard(topic, cursor);
       hasHiddenKeys ||= isHiddenKey(cursor.bytes, cursor.keyStart, cursor.keyEnd);
     });
     if (hasHiddenKeys) checkHiddenKeys(decodeRecords(batch));
