@@ -125,9 +125,10 @@ export class HostedViews extends Map<string, HostedView> {
     return this.starts.reduce((sum, start) => sum + start.bytes, this.derived.bytes);
   }
 
-  /** Health of every partition that is not simply served. */
+  /** Health of every partition that is not simply served. A rejected version is reported as a whole, among the `problems`. */
   get health(): readonly PartitionHealth[] {
-    return this.starts.map(({ health }) => health).filter((health) => health !== null);
+    const views = [...this.values()].filter((view) => !this.projected.isRefused(view));
+    return views.flatMap(({ starts }) => [...starts.values()].flatMap(({ health }) => health ?? []));
   }
 
   private get starts(): PartitionStart[] {

@@ -3,6 +3,8 @@ import { InMemoryArchive, InMemorySnapshotCatalog } from '../../../libs/catalog/
 import { SourceConnection, takeBackup, type BackupResult, type BackupSource } from '#backup';
 import { systemClock, systemRng, systemScheduler, type Clock } from '#kernel';
 import { nodeFileSystem, unsyncedFileSystem } from '#storage';
+import { untilTrue } from '../../support/until-true.js';
+import { callRest, keysOf } from '../repartition/split-node.js';
 
 export const fs = unsyncedFileSystem(nodeFileSystem);
 
@@ -13,7 +15,7 @@ export interface BackupOptions {
 }
 
 export const backUpNode = (
-  { address }: TestNode,
+  { address }: Pick<TestNode, 'address'>,
   root: string,
   { change = (source) => source, credentials = null }: BackupOptions = {},
 ): Promise<BackupResult> => {
@@ -40,3 +42,25 @@ export const offlineSite = (dataDir: string, clock: Clock = systemClock) => ({
     close: async () => undefined,
   }),
 });
+
+/** Lets the retention of a topic remove all that its partitions have now. */
+export const trim = async (node: TestNode, topic: string): Promise<void> => {
+  const { client } = node;
+  const { partitions } = await client.describeTopic(topic);
+  const extents = () => Promise.all(partitions.map(({ partition }) => client.extent(topic, partition)));
+  const before = await extents();
+  await callRest(node, 'PATCH', `/topics/${topic}`, { retention: { ms: 1000 } });
+  await untilTrue(
+    `${topic} to be trimmed`,
+    async () => {
+      await client.append(
+        topic,
+        keysOf(8).map((key) => ({ key: `absent-${key}`, value: null })),
+      );
+      await node.advance('2s');
+      return (await extents()).every(({ firstOffset }, i) => firstOffset > before[i].lastOffset);
+    },
+    60_000,
+  );
+  await callRest(node, 'PATCH', `/topics/${topic}`, { retention: { ms: null } });
+};

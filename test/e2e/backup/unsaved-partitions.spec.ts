@@ -10,7 +10,7 @@ import { table } from '#views';
 import { batchLastOffset, forEachBatch } from '#wire';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest, keysOf } from '../repartition/split-node.js';
-import { backUpNode, fs, offlineSite } from './test-backups.js';
+import { backUpNode, fs, offlineSite, trim } from './test-backups.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'tideline-backup-'));
 const KEYS = keysOf(8);
@@ -46,28 +46,6 @@ const groupOf = async (topic: string, partition = 0): Promise<GroupId> =>
 const split = async (topic: string): Promise<void> => {
   expect(await callRest(node, 'PATCH', `/topics/${topic}`, { partitions: 2 })).toMatchObject({ status: 200 });
   await untilTrue('the split', async () => (await node.client.describeTopic(topic)).partitions.length === 2);
-};
-
-/** Lets the retention of a topic remove all that its partitions have now. */
-const trim = async (topic: string): Promise<void> => {
-  const { client } = node;
-  const { partitions } = await client.describeTopic(topic);
-  const extents = () => Promise.all(partitions.map(({ partition }) => client.extent(topic, partition)));
-  const before = await extents();
-  await callRest(node, 'PATCH', `/topics/${topic}`, { retention: { ms: 1000 } });
-  await untilTrue(
-    `${topic} to be trimmed`,
-    async () => {
-      await client.append(
-        topic,
-        KEYS.map((key) => ({ key: `absent-${key}`, value: null })),
-      );
-      await node.advance('2s');
-      return (await extents()).every(({ firstOffset }, i) => firstOffset > before[i].lastOffset);
-    },
-    60_000,
-  );
-  await callRest(node, 'PATCH', `/topics/${topic}`, { retention: { ms: null } });
 };
 
 /** Backs up while the partition has no leader. */
@@ -239,11 +217,11 @@ describe.each([
 
     beforeAll(async () => {
       await create(topic);
-      if (topic === 'trimmed') await trim(topic);
+      if (topic === 'trimmed') await trim(node, topic);
       for (const root of roots) await backUpNode(node, root);
       await split(topic);
       await write(topic, 'second');
-      if (topic === 'trimmed') await trim(topic);
+      if (topic === 'trimmed') await trim(node, topic);
     }, 120_000);
     afterAll(() => node.client.deleteTopic(topic));
 
@@ -309,7 +287,7 @@ describe('a topic that is trimmed between two runs', () => {
     beforeMistake = node.clock.wallMs();
     await node.advance('5s');
     await write('default', 'mistake');
-    await trim('prices');
+    await trim(node, 'prices');
   }, 120_000);
 
   test('keeps its earlier state while no host gives its snapshot', async () => {

@@ -5,6 +5,7 @@ import {
   TidelineError,
   partitionsOfKey,
   toTidelineError,
+  viewVersionOf,
   type Clock,
   type NodeId,
   type Rng,
@@ -20,6 +21,7 @@ import type {
   CopiesRequest,
   PartitionPlace,
   Position,
+  ProjectionDescription,
   ReadCommandsRequest,
   ReadPoint,
   SnapshotInfo,
@@ -243,7 +245,7 @@ export class RoutingViewQuery implements ViewQuery {
     readArchive: (request) => this.ask('readArchive', request, partOfBackup(request, ARCHIVE_TIMEOUT_MS)),
   };
 
-  /** Returns the snapshots of views that other hosts of the partition run, and the host that was asked first does not. */
+  /** Returns the snapshots of views and versions that other hosts of the partition have, and the host that was asked first does not. */
   private async offeredByOthers(
     request: Request<'offerSnapshots'>,
     first: readonly OfferedSnapshot[],
@@ -258,17 +260,19 @@ export class RoutingViewQuery implements ViewQuery {
         : askHost(host, name, what, SNAPSHOT_TIMEOUT_MS);
     const next = (): Promise<Host | null> =>
       this.hostFor({ view: topic, partition }, round, deadline, -Infinity).catch(() => null);
-    const isOffered = (name: string): boolean => offered.some(({ view }) => view.split('@', 1)[0] === name);
+    // The host of a rejected version may have the snapshots of any other.
+    const isCovered = ({ view: name, version, state }: ProjectionDescription): boolean =>
+      state !== 'rejected' &&
+      offered.some(({ view }) => view.startsWith(`${name}@`) && viewVersionOf(view) === version);
     for (let host = await next(); host !== null; host = await next()) {
       round.failedHosts.add(host);
       const places = { places: [{ topic, partition }] };
       const described = await (
         host === HERE ? askAt(host, 'projections', places) : askHost(host, 'projections', places, STATS_TIMEOUT_MS)
       ).catch(() => []);
-      const others = described.filter((each) => each.topic === topic && !each.derived && each.state !== 'rejected');
-      if (others.every(({ view }) => isOffered(view))) continue;
+      if (described.every((each) => each.topic !== topic || each.derived || isCovered(each))) continue;
       const more = await askAt(host, 'offerSnapshots', request);
-      offered.push(...more.filter(({ view }) => !isOffered(view.split('@', 1)[0])));
+      offered.push(...more.filter(({ view }) => offered.every((each) => each.view !== view)));
     }
     return offered.slice(first.length);
   }

@@ -1,5 +1,5 @@
 import type { Archive } from '#catalog';
-import { TidelineError, type Offset } from '#kernel';
+import { TidelineError, asPartitionId, type Offset } from '#kernel';
 import type { PartitionHealth, SnapshotInfo, SnapshotRestored, ViewUpkeep } from '#views';
 import {
   SNAPSHOT_PIECE_BYTES_MAX,
@@ -106,7 +106,7 @@ export class HostUpkeep implements ViewUpkeep {
 
   async piece(request: SnapshotPieceRequest): Promise<SnapshotPiece> {
     const { snapshots } = this.options;
-    const source = this.find(request)?.starts.get(request.partition)?.source;
+    const source = this.find(request)?.starts.get(request.partition)?.source ?? snapshots?.store.find(request);
     if (snapshots === null || source === undefined) {
       throw new TidelineError('not-found', `view ${request.view} of that cluster is not hosted here`);
     }
@@ -163,26 +163,33 @@ const reasonOf = ({ view }: HostedPartition): string => {
 const archivedEntriesOf = async (
   { source, view, archiver, copy }: HostedPartition,
   { archive, store }: { readonly archive: Archive; readonly store: SnapshotStore },
-  { applied, from, until, cursor }: ArchivedEntriesRequest,
+  request: ArchivedEntriesRequest,
 ): Promise<ArchivedEntriesPage> => {
+  const { applied, until } = request;
   const name = `view ${source.view}, partition ${source.partition}`;
   if (view.offset < applied) throw new TidelineError('not-ready', `${name} is at offset ${view.offset} of ${applied}`);
   if (archiver !== null && (view.earliestToArchive() ?? until) < until)
     throw new TidelineError('not-ready', `${name} has entries on their way to its archive`);
   const isComplete = copy?.isComplete ?? true;
+  const page = await archivePageOf(archive, request);
+  const [newest] = store.offsets(source);
+  return { isComplete, snapshot: newest === undefined ? null : { host: store.host, offset: newest }, ...page };
+};
+
+export const archivePageOf = async (
+  archive: Archive,
+  { from, until, cursor, ...part }: ArchivedEntriesRequest,
+): Promise<Pick<ArchivedEntriesPage, 'entries' | 'cursor'>> => {
   const page = await archive.query({
-    view: archiveNameOf(source),
-    partition: source.partition,
+    view: archiveNameOf(part),
+    partition: asPartitionId(part.partition),
     from,
     to: until,
     limit: COPIED_PAGE_ENTRIES_MAX,
     bytesMax: COPIED_PAGE_BYTES_MAX,
     ...(cursor !== null && { cursor }),
   });
-  const [newest] = store.offsets(source);
   return {
-    isComplete,
-    snapshot: newest === undefined ? null : { host: store.host, offset: newest },
     entries: page.entries.map(({ key, value, contentType, ...entry }) => ({
       ...entry,
       key: Buffer.from(key),

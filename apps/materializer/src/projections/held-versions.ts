@@ -2,7 +2,7 @@ import { TidelineError, viewNameOf, NO_OFFSET, asOffset } from '#kernel';
 import { versionServiceV1, type HeldVersion, type ViewPart } from '#wire';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import type { HostedView } from '../partition/hosted-view.js';
-import type { SnapshotStore } from '../snapshots/snapshot-store.js';
+import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 
 /** The hosts of one partition. */
 export interface PartitionHosts {
@@ -27,8 +27,8 @@ export class HeldVersions {
     const { views, store } = this.options;
     const isVersion = (id: string): boolean => id !== view && viewNameOf(id) === view;
     const held: HeldVersion[] = [];
-    for (const source of store?.sources() ?? []) {
-      if (source.topicId !== topicId || source.partition !== partition || !isVersion(source.view)) continue;
+    for (const source of store?.sources(topicId) ?? []) {
+      if (source.partition !== partition || !isVersion(source.view)) continue;
       const entries = await store!.list(source);
       const offset = entries.find(({ verified }) => verified)?.offset ?? NO_OFFSET;
       if (entries.length > 0) held.push({ id: source.view, offset, hasSnapshots: true });
@@ -38,6 +38,16 @@ export class HeldVersions {
       if (running) held.push({ id, offset: asOffset(running.view.offset), hasSnapshots: false });
     }
     return held;
+  }
+
+  /**
+   * Returns the snapshot folders of the view's versions that this host does not run. While the registered version is rejected, they may be
+   * the only copy of the view's states.
+   */
+  dormant({ topicId, name, definition }: HostedView): SnapshotSource[] {
+    const { views, store } = this.options;
+    const sources = definition === null ? [] : (store?.sources(topicId) ?? []);
+    return sources.filter(({ view }) => viewNameOf(view) === viewNameOf(name) && !views.has(view));
   }
 
   /**

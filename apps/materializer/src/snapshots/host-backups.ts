@@ -2,9 +2,10 @@ import type { SnapshotEntry } from '#catalog';
 import { TidelineError, type Offset } from '#kernel';
 import type { ViewBackups } from '#views';
 import { SNAPSHOT_PIECE_BYTES_MAX, type OfferedSnapshot } from '#wire';
-import type { HostUpkeep, HostUpkeepOptions } from '../maintenance/host-upkeep.js';
+import { archivePageOf, type HostUpkeep, type HostUpkeepOptions } from '../maintenance/host-upkeep.js';
 import type { PartitionStart } from '../partition/partition-start.js';
-import type { SnapshotStore } from './snapshot-store.js';
+import type { HeldVersions } from '../projections/held-versions.js';
+import type { SnapshotSource, SnapshotStore } from './snapshot-store.js';
 
 type Request<Name extends keyof ViewBackups> = Parameters<ViewBackups[Name]>[0];
 
@@ -12,7 +13,10 @@ type Request<Name extends keyof ViewBackups> = Parameters<ViewBackups[Name]>[0];
 export class HostBackups implements ViewBackups {
   private readonly options: HostUpkeepOptions;
 
-  constructor(private readonly upkeep: HostUpkeep) {
+  constructor(
+    private readonly upkeep: HostUpkeep,
+    private readonly held: HeldVersions,
+  ) {
     this.options = upkeep.options;
   }
 
@@ -23,31 +27,37 @@ export class HostBackups implements ViewBackups {
   }
 
   async offerSnapshots({ topic, topicId, partition, from }: Request<'offerSnapshots'>): Promise<OfferedSnapshot[]> {
-    const offered: OfferedSnapshot[] = [];
+    const offered = new Map<string, OfferedSnapshot>();
+    const offer = (entry: SnapshotEntry, hasArchive: boolean): void => {
+      this.store.keepForReader(entry);
+      offered.set(entry.view, { ...entry, hasArchive });
+    };
     for (const view of [...this.options.views.values()].filter((each) => each.topicId === topicId)) {
       const start = view.starts.get(partition);
       if (start === undefined) throw new TidelineError('not-ready', `${topic}/${partition} is on other nodes`);
       const entry = await this.snapshotOf(start, from);
-      if (entry !== undefined) {
-        this.store.keepForReader(entry);
-        offered.push({ ...entry, hasArchive: view.settings.archive === true });
-        continue;
+      if (entry !== undefined) offer(entry, view.settings.archive === true);
+      // A version that no host can build has no state that a backup could lose.
+      else if (view.definition === null || start.served !== null || !start.health?.problem)
+        throw new TidelineError('not-ready', `view ${view.name}, partition ${partition} has no snapshot yet`);
+      for (const source of this.held.dormant(view)) {
+        const kept = source.partition === partition ? await this.oldest(source, from) : undefined;
+        if (kept !== undefined) offer(kept, hasWholeArchive(kept));
       }
-      // A projection that no host can build has no state that a backup could lose.
-      if (view.definition !== null && start.served === null && start.health?.problem) continue;
-      throw new TidelineError('not-ready', `view ${view.name}, partition ${partition} has no snapshot yet`);
     }
-    return offered;
+    return [...offered.values()];
+  }
+
+  private async snapshotOf({ source, served }: PartitionStart, from: Offset): Promise<SnapshotEntry | undefined> {
+    const existing = await this.oldest(source, from);
+    if (existing !== undefined || served === null) return existing;
+    await this.options.rounds?.take(served);
+    return this.oldest(source, from);
   }
 
   /** The oldest snapshot is preferred, because a restore reaches back no further than its snapshots. */
-  private async snapshotOf({ source, served }: PartitionStart, from: Offset): Promise<SnapshotEntry | undefined> {
-    const oldest = async (): Promise<SnapshotEntry | undefined> =>
-      (await this.store.list(source)).findLast(({ verified, offset }) => verified && offset >= from);
-    const existing = await oldest();
-    if (existing !== undefined || served === null) return existing;
-    await this.options.rounds?.take(served);
-    return oldest();
+  private async oldest(source: SnapshotSource, from: Offset): Promise<SnapshotEntry | undefined> {
+    return (await this.store.list(source)).findLast(({ verified, offset }) => verified && offset >= from);
   }
 
   async readSnapshot({ host, ...request }: Request<'readSnapshot'>): ReturnType<ViewBackups['readSnapshot']> {
@@ -57,10 +67,20 @@ export class HostBackups implements ViewBackups {
   }
 
   async readArchive(request: Request<'readArchive'>): ReturnType<ViewBackups['readArchive']> {
-    if (!this.options.views.has(request.view))
-      throw new TidelineError('not-ready', `view ${request.view} is not hosted here`);
+    const { views, archive } = this.options;
+    if (!views.has(request.view)) {
+      const source = this.store.find(request);
+      const entries = source === undefined ? [] : await this.store.list(source);
+      if (archive === null || !entries.some((entry) => entry.offset >= request.applied && hasWholeArchive(entry)))
+        throw new TidelineError('not-ready', `view ${request.view} is not hosted here`);
+      return archivePageOf(archive, request);
+    }
     const page = await this.upkeep.archivedEntries(request);
     if (!page.isComplete) throw new TidelineError('not-ready', `the archive of ${request.view} is still being copied`);
     return page;
   }
 }
+
+/** Whether this host's archive has all entries that were removed before the snapshot. */
+const hasWholeArchive = ({ archivedUntil, archiveIncomplete }: SnapshotEntry): boolean =>
+  archivedUntil !== null && !archiveIncomplete;

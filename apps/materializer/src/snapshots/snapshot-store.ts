@@ -343,16 +343,26 @@ export class SnapshotStore {
     }
   }
 
-  /** The partitions that have a folder of snapshots on this host's disk. */
-  sources(): SnapshotSource[] {
+  /** The partitions that have a folder of snapshots on this host's disk, of all topics or of one. */
+  sources(ofTopicId?: string): SnapshotSource[] {
     const { fileSystem, directory } = this.options;
     if (!fileSystem.existsSync(directory)) return [];
-    return fileSystem.readdirSync(directory).flatMap((topicId) =>
+    const topicIds = fileSystem.readdirSync(directory).filter((id) => id === (ofTopicId ?? id));
+    return topicIds.flatMap((topicId) =>
       fileSystem.readdirSync(join(directory, topicId)).flatMap((name) => {
         const [, view, partition] = /^(.+)-(\d+)$/.exec(name) ?? [];
         return view === undefined ? [] : [{ topicId, view, partition: asPartitionId(Number(partition)) }];
       }),
     );
+  }
+
+  /** Returns the partition that a request names, if it has a folder here. */
+  find({
+    topicId,
+    view,
+    partition,
+  }: Omit<SnapshotSource, 'partition'> & { readonly partition: number }): SnapshotSource | undefined {
+    return this.sources(topicId).find((each) => each.view === view && each.partition === partition);
   }
 
   /** Removes all of this host's snapshots of a partition. Never rejects. */
