@@ -17,10 +17,22 @@ const lagOf = ({ stats }: ViewDescription): number | null =>
 
 const etaText = (seconds: number | null): string => (seconds === null ? 'no ETA yet' : `ETA ${seconds} s`);
 
-const buildingText = ({ projection }: ViewDescription): string | null => {
-  if (!projection?.building) return null;
-  const { version, percent, etaSeconds } = projection.building;
-  return `version ${version}: ${percent} %, ${etaText(etaSeconds)}`;
+/** Returns the number of a rejected version beside which another one serves. A version's rejection begins with its number. */
+const rejectedSuccessorOf = ({ projection }: ViewDescription): number | null => {
+  const [, version] = /^version (\d+) /.exec(projection?.rejection ?? '') ?? [];
+  return Number(version) > (projection?.version ?? 0) ? Number(version) : null;
+};
+
+/** Returns the state of the served version, and that of its successor. */
+const statesOf = (view: ViewDescription): { readonly state: string; readonly building: string | null } => {
+  const { state = 'live', building = null, halted = [] } = view.projection ?? {};
+  const rejected = rejectedSuccessorOf(view);
+  if (rejected !== null)
+    return { state: halted.length > 0 ? 'halted' : 'live', building: `version ${rejected}: rejected` };
+  return {
+    state,
+    building: building && `version ${building.version}: ${building.percent} %, ${etaText(building.etaSeconds)}`,
+  };
 };
 
 const rowOf = (view: ViewDescription): Record<string, unknown> => ({
@@ -28,8 +40,7 @@ const rowOf = (view: ViewDescription): Record<string, unknown> => ({
   kind: view.projection?.derived ? 'derived' : view.kind,
   topic: view.topic,
   version: view.projection?.version ?? null,
-  state: view.projection?.state ?? 'live',
-  building: buildingText(view),
+  ...statesOf(view),
   entries: view.stats?.entries ?? null,
   bytes: view.stats?.bytes ?? null,
   lag: lagOf(view),
@@ -56,6 +67,7 @@ const objectOf = (view: ViewDescription): Record<string, unknown> => {
   return {
     ...rowOf(view),
     kind: view.kind,
+    state: projection?.state ?? 'live',
     building: projection?.building ?? null,
     halted: projection?.halted ?? [],
     rejection: projection?.rejection || null,
@@ -96,17 +108,54 @@ const whichOption = ({ offset, all }: WhichOptions): string | null => {
   return offset === undefined ? null : positionOption(offset);
 };
 
-/** Replays or discards all dead letters, and prints how many are left. */
-const sendForAll = async (command: Command, view: string, action: 'replay' | 'discard'): Promise<number> => {
-  const format = formatOf(command);
-  const path = pathOf(view, `dead-letters/${action}`);
-  const done = await asWrite(restJson<{ deadLetters: number; more: boolean }>(command, 'POST', path));
-  printObject(
-    format,
-    format === 'json' ? done : { 'dead letters left': `${done.deadLetters}${done.more ? ' or more' : ''}` },
-  );
-  if (done.deadLetters > 0) process.exitCode = ExitCode.Failed;
-  return done.deadLetters;
+interface DeadLetterAction {
+  readonly name: 'replay' | 'discard';
+  readonly description: string;
+  /** The help text of --all. */
+  readonly all: string;
+  /** The line for stderr if dead letters are left after --all. */
+  readonly leftNote?: string;
+}
+
+const ACTIONS: readonly DeadLetterAction[] = [
+  {
+    name: 'replay',
+    description: "retry a projection's dead letters, after its code is fixed on every node",
+    all: 'retry all dead letters',
+  },
+  {
+    name: 'discard',
+    description: "give up a view's dead letters for good; their records stay in the log",
+    all: 'discard all events that have failed so far; a view that has halted with too many goes on',
+    leftNote: 'those are newer events, or rows of tables, which stay listed until they are corrected',
+  },
+];
+
+const registerAction = (view: Command, { name: action, description, all, leftNote }: DeadLetterAction): void => {
+  view
+    .command(action)
+    .description(description)
+    .argument('<view>')
+    .option('--offset <partition:offset>', `${action} only this event; a bare number is an offset in partition 0`)
+    .option('--all', all)
+    .action(async (name: string, options: WhichOptions, command: Command) => {
+      const position = whichOption(options);
+      const format = formatOf(command);
+      const send = <Answer>(path: string): Promise<Answer> =>
+        asWrite(restJson<Answer>(command, 'POST', pathOf(name, `dead-letters/${path}`)));
+      if (position !== null) {
+        const done = await send<{ applied?: boolean }>(`${position}/${action}`);
+        printObject(format, format === 'json' || action === 'replay' ? done : { discarded: position });
+        if (done.applied === false) process.exitCode = ExitCode.Failed;
+        return;
+      }
+      const done = await send<{ deadLetters: number; more: boolean }>(action);
+      const left = `${done.deadLetters}${done.more ? ' or more' : ''}`;
+      printObject(format, format === 'json' ? done : { 'dead letters left': left });
+      if (done.deadLetters === 0) return;
+      process.exitCode = ExitCode.Failed;
+      if (leftNote !== undefined) process.stderr.write(`tideline: ${leftNote}\n`);
+    });
 };
 
 const registerDeadLetterCommands = (view: Command): void => {
@@ -137,44 +186,7 @@ const registerDeadLetterCommands = (view: Command): void => {
           : events.map(({ position, type, key, attempts, error }) => ({ position, type, key, attempts, error })),
       );
     });
-
-  view
-    .command('replay')
-    .description("retry a projection's dead letters, after its code is fixed on every node")
-    .argument('<view>')
-    .option('--offset <partition:offset>', 'retry only this event; a bare number is an offset in partition 0')
-    .option('--all', 'retry all dead letters')
-    .action(async (name: string, options: WhichOptions, command: Command) => {
-      const position = whichOption(options);
-      if (position === null) {
-        await sendForAll(command, name, 'replay');
-        return;
-      }
-      const path = pathOf(name, `dead-letters/${position}/replay`);
-      const done = await asWrite(restJson<{ applied: boolean; error?: string }>(command, 'POST', path));
-      printObject(formatOf(command), done);
-      if (!done.applied) process.exitCode = ExitCode.Failed;
-    });
-
-  view
-    .command('discard')
-    .description("give up a view's dead letters for good; their records stay in the log")
-    .argument('<view>')
-    .option('--offset <partition:offset>', 'discard only this event; a bare number is an offset in partition 0')
-    .option('--all', 'discard all events that have failed so far; a view that has halted with too many goes on')
-    .action(async (name: string, options: WhichOptions, command: Command) => {
-      const position = whichOption(options);
-      if (position === null) {
-        if ((await sendForAll(command, name, 'discard')) > 0)
-          process.stderr.write(
-            'tideline: those are newer events, or rows of tables, which stay listed until they are corrected\n',
-          );
-        return;
-      }
-      const done = await asWrite(restJson<object>(command, 'POST', pathOf(name, `dead-letters/${position}/discard`)));
-      const format = formatOf(command);
-      printObject(format, format === 'json' ? { ...done } : { discarded: position });
-    });
+  for (const action of ACTIONS) registerAction(view, action);
 };
 
 export const registerViewCommands = (program: Command): void => {
@@ -221,10 +233,11 @@ export const registerViewCommands = (program: Command): void => {
         });
         for (const { partition, offset, reason } of projection?.halted ?? [])
           console.log(`halted at ${partition}:${offset}: ${reason}`);
+        if (!stats?.partitions.length) return;
         console.log('');
         printRows(
           format,
-          (stats?.partitions ?? []).map(({ partition, offset, commitOffset, entries, bytes, digest }) => ({
+          stats.partitions.map(({ partition, offset, commitOffset, entries, bytes, digest }) => ({
             partition,
             offset,
             commit: commitOffset,

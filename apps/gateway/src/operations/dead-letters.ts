@@ -1,4 +1,5 @@
 import { NO_OFFSET, type Offset } from '#kernel';
+import type { User } from '../access/user.js';
 import {
   array,
   boolean,
@@ -27,9 +28,19 @@ const positionOf = (text: string, name: string): { readonly partition: number; r
   return more.length > 0 ? reject(name, 'is one position, such as 0:12') : { partition, offset };
 };
 
+const answerForAll = (name: string, effect: string) =>
+  json(
+    `The offsets at which every node ${effect}, and the number of dead letters left`,
+    object({ [name]: array(object(integers('partition', 'offset'))), deadLetters: integer, more: boolean }),
+  );
+
 /** Operations that list, replay and discard dead letters: events that a projection could not apply. */
 export const deadLetterOperations = (services: GatewayServices) => {
   const { reads, writes, topics, limits } = services;
+  const leftOf = async (user: User, view: string): Promise<{ deadLetters: number; more: boolean }> => {
+    const { events, more } = await reads.parked(user, view, { after: FROM_START, limit: LIMIT_MAX });
+    return { deadLetters: events.length, more };
+  };
   return [
     operation({
       id: 'listDeadLetters',
@@ -50,12 +61,7 @@ export const deadLetterOperations = (services: GatewayServices) => {
       id: 'replayDeadLetters',
       route: 'POST /v1/views/:view/dead-letters/replay',
       summary: 'Retries all dead letters; those that fail again remain listed',
-      answers: {
-        200: json(
-          'The offsets at which every node runs the retry, and the number of dead letters left',
-          object({ replays: array(object(integers('partition', 'offset'))), deadLetters: integer, more: boolean }),
-        ),
-      },
+      answers: { 200: answerForAll('replays', 'runs the retry') },
       run: async ({ view }, { user }) => {
         user.allowAll('admin', view);
         const replays = [];
@@ -64,8 +70,7 @@ export const deadLetterOperations = (services: GatewayServices) => {
           const { offset } = await writes.replay(user, view, { partition, offset: null });
           replays.push({ partition, offset });
         }
-        const { events, more } = await reads.parked(user, view, { after: FROM_START, limit: LIMIT_MAX });
-        return { json: { replays, deadLetters: events.length, more } };
+        return { json: { replays, ...(await leftOf(user, view)) } };
       },
     }),
     operation({
@@ -94,17 +99,11 @@ export const deadLetterOperations = (services: GatewayServices) => {
       route: 'POST /v1/views/:view/dead-letters/discard',
       summary:
         'Discards all dead letters, and so ends a halt that they have caused; rows that a derived view leaves out remain listed',
-      answers: {
-        200: json(
-          'The offsets at which every node discards them, and the number of dead letters left',
-          object({ discards: array(object(integers('partition', 'offset'))), deadLetters: integer, more: boolean }),
-        ),
-      },
+      answers: { 200: answerForAll('discards', 'discards them') },
       run: async ({ view }, { user }) => {
         user.allowAll('admin', view);
         const discards = await discardAll(services, { user, view });
-        const { events, more } = await reads.parked(user, view, { after: FROM_START, limit: LIMIT_MAX });
-        return { json: { discards, deadLetters: events.length, more } };
+        return { json: { discards, ...(await leftOf(user, view)) } };
       },
     }),
     operation({
