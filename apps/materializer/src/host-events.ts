@@ -1,5 +1,7 @@
 import type { RefusedEntry } from '#catalog';
 import { viewNameOf, viewVersionOf, type Offset, type TidelineError } from '#kernel';
+import type { CodeChange } from '#views';
+import type { ViewPart } from '#wire';
 
 /** A data type threw on a command, here as on every host. */
 export interface Defect {
@@ -57,7 +59,7 @@ export type HostEvent =
   /** The newest version of a projection, or of an aggregate of events, cannot begin. An earlier one serves on, if it is registered. */
   | { readonly type: 'version-rejected'; readonly view: string; readonly reason: string }
   /** Other code of the same version has made some of the states. `view` is the version's id. */
-  | { readonly type: 'code-changed'; readonly view: string }
+  | { readonly type: 'code-changed'; readonly view: string; readonly text: string }
   /** A projection is not hosted. `missingTopic` is set if that is only because its topic does not exist. */
   | {
       readonly type: 'view-rejected';
@@ -70,6 +72,9 @@ export type HostEvent =
   | Defect
   | DigestMismatch;
 
-export const codeChangeText = (id: string): string =>
-  `the code of view ${viewNameOf(id)} has changed under version ${viewVersionOf(id)}, and its earlier states stay as the old code made them. ` +
-  'If the same events give other states now, raise its version';
+export const codeChangeText = ({ view: id, partition }: ViewPart, { lateOption }: CodeChange): string =>
+  lateOption !== null
+    ? `view ${viewNameOf(id)} got ${lateOption} after version ${viewVersionOf(id)} had begun in partition ${partition}, so its states stay as they are. ` +
+      'The option takes effect only with a higher version'
+    : `the code of view ${viewNameOf(id)} has changed under version ${viewVersionOf(id)}, and its earlier states stay as the old code made them. ` +
+      'If the same events give other states now, raise its version';

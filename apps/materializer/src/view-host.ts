@@ -64,8 +64,8 @@ import { ViewReader } from './reads/view-reader.js';
 import { HostBackups } from './snapshots/host-backups.js';
 import { SnapshotRounds } from './maintenance/snapshot-rounds.js';
 import { archiveNameOf, type SnapshotSource, type SnapshotStore } from './snapshots/snapshot-store.js';
-import type { HostEvent } from './host-events.js';
-import { viewReportOf } from './reads/view-stats.js';
+import { codeChangeText, type HostEvent } from './host-events.js';
+import { dormantReportsOf, viewReportOf } from './reads/view-stats.js';
 import { awaitsChildren, crossFences, prepareShares, splitObstaclesOf } from './split/host-splits.js';
 import { SourceFactory } from './source-factory.js';
 import { followStartRecords } from './maintenance/start-upkeep.js';
@@ -195,7 +195,9 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     served.subscribe((partition) => {
       if (partition.projection === null && partition.shared === null)
         outcomes.follow(partition, views.named(partition.source.view).settings);
-      if (partition.codeChange !== null) events.next({ type: 'code-changed', view: partition.source.view });
+      const { codeChange, source } = partition;
+      if (codeChange !== null)
+        events.next({ type: 'code-changed', view: source.view, text: codeChangeText(source, codeChange) });
       expiry.follow(partition);
       if (partition.origin !== null)
         partition.subscriptions.add(forgetDeletions(partition, views.named(partition.source.view), parts).subscribe());
@@ -236,7 +238,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
       archive: archive ?? null,
       views,
     });
-    this.backups = new HostBackups(this.upkeep);
+    this.backups = new HostBackups(this.upkeep, this.held);
   }
 
   private follow(topics: readonly LogTopic[]): void {
@@ -534,7 +536,11 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     const groups = new Map(own.map((topic) => [logTopicOf(clusterId, topic).id, topic.partitions]));
     return [...this.hosted.values()].flatMap((view) => {
       const partitions = groups.get(view.topicId);
-      return partitions ? [viewReportOf(view, partitions, snapshots?.store ?? null)] : [];
+      if (partitions === undefined) return [];
+      const store = snapshots?.store ?? null;
+      const isStuck = [...view.starts.values()].some(({ lacksSource }) => lacksSource);
+      const dormant = isStuck ? dormantReportsOf(this.held.dormant(view), partitions, store!) : [];
+      return [viewReportOf(view, partitions, store), ...dormant];
     });
   }
 

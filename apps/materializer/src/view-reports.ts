@@ -2,7 +2,7 @@ import { Logger } from '@nestjs/common';
 import { LATE_COMPACTION_NOTICE, systemClock } from '#kernel';
 import type { GaugeName, Metrics } from '#platform';
 import { DefectLog } from './defect-log.js';
-import { codeChangeText, type DigestMismatch, type HostEvent } from './host-events.js';
+import { type DigestMismatch, type HostEvent } from './host-events.js';
 import { LimitedLines } from './limited-lines.js';
 import type { PartitionStats } from './reads/view-stats.js';
 import type { ViewHost } from './view-host.js';
@@ -38,7 +38,7 @@ export const logEvent = (isCreatedHere: (topic: string) => boolean): ((event: Ho
         new Logger('Projections').error(`${where} is rejected: ${event.reason}`);
         break;
       case 'code-changed':
-        if (!changed.has(event.view)) new Logger('Projections').warn(codeChangeText(event.view));
+        if (!changed.has(event.view)) new Logger('Projections').warn(event.text);
         changed.add(event.view);
         break;
       case 'derived-halted':

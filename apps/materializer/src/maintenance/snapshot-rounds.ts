@@ -44,7 +44,7 @@ const STATE_RESULTS_MS = 3_600_000;
 /** A partition's log since its last record. */
 interface IdleLog {
   readonly recordsOffset: number;
-  /** By the monotonic clock. */
+  /** The monotonic time at which that record was first seen to be the last. */
   readonly sinceMs: number;
   /** The number of SEALED_AFTER_AGES that have passed. */
   renewals: number;

@@ -296,7 +296,7 @@ export class PartitionStart {
       (this.build?.partition ?? served)?.memoryError?.message ?? served?.lastingStall ?? served?.conversionWait ?? null;
     if (stall !== null) return { code: 'view-stalled', detail: `${sources.name}: ${stall}` };
     const change = served?.codeChange;
-    return change?.isNew ? { code: 'view-code-changed', detail: codeChangeText(this.source.view) } : null;
+    return change?.isNew ? { code: 'view-code-changed', detail: codeChangeText(this.source, change) } : null;
   }
 
   /** A number that changes while the view is loaded or catches up. Attempts that keep failing do not count. */

@@ -2,6 +2,8 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { LEVEL_OF, asOffset } from '#kernel';
 import {
   Apply,
+  PARKED_EVENTS_MAX,
+  encodeDiscard,
   View,
   count,
   definitionOf,
@@ -14,7 +16,9 @@ import {
   type ViewOptions,
   type ViewType,
 } from '#views';
-import { batchIsStart, decodeRecords } from '#wire';
+import { batchIsStart, decodeRecords, type RecordInput } from '#wire';
+import { switchMap } from 'rxjs';
+import { after } from '../partition/scheduled.js';
 import { VIEW, diskOf, put, startHosts, type Host, type Name } from '../testing/hosts-with-archives.js';
 import { Counts, CountsByTen, World, errorOf, event } from '../testing/projection-world.js';
 import { ViewHost } from '../view-host.js';
@@ -213,7 +217,10 @@ describe('a new version on a trimmed topic', () => {
       details: { lasting: true },
     });
     expect(views.hosted.problems.map(({ code }) => code)).toEqual(['view-rejected']);
-    expect(views.viewCopies().at(-1)).toMatchObject({ name: 'totals@2', copies: [{ state: 'building', offset: 0 }] });
+    expect(views.viewCopies().slice(1)).toMatchObject([
+      { name: 'totals@2', copies: [{ state: 'building', offset: 0 }] },
+      { name: 'totals@1', copies: [{ state: 'halted' }] },
+    ]);
     expect(views.hosted.lagRecords).toBe(0);
     await world.restart('one', totals(1));
     expect(await world.read('one')).toBe(7);
@@ -382,6 +389,64 @@ describe('migrate', () => {
     expect([await world.read('one'), (await world.described('one')).state]).toEqual([900, 'live']);
   });
 
+  test('that has failed leaves a rejection when it is removed from the code', async () => {
+    const world = await trimmedUnder(totals(1));
+    await world.restart(
+      'one',
+      inCents(() => {
+        throw new TypeError('no cents');
+      }),
+    );
+    await world.restart('one', totals(1), totals(2, {}, 100));
+    expect([await world.read('one'), await world.described('one')]).toMatchObject([
+      7,
+      { state: 'rejected', building: null, rejection: expect.stringContaining('version 2 would forget') },
+    ]);
+  });
+
+  test.each([5000, 40_000])('has the earlier code refused %i ms later, with the way back to service', async (ms) => {
+    const world = await trimmedUnder(totals(1));
+    await world.time.advance(ms);
+    for (const name of NAMES) await world.restart(name, inCents());
+    await world.restart('one', totals(1));
+    const { message } = await errorOf(world.read('one'));
+    expect(message).toContain('Deploying version 2 again restores service');
+    expect(message).not.toContain('retained');
+    await world.restart('one', inCents());
+    expect(await world.read('one')).toBe(700);
+  });
+
+  const discardOf = (version: number) => encodeDiscard({ topic: VIEW, view: 'totals', version, offset: null });
+
+  test("obeys the earlier version's discards for the dead letters that it has carried over, and only for those", async () => {
+    const world = await trimmedUnder(totals(1));
+    await world.append(put('a', 'before'));
+    await world.restart('one', inCents());
+    const deadLetters = async (...records: RecordInput[]): Promise<number[]> => {
+      await world.append(...records);
+      await world.time.advance(1000);
+      return [(await world.described('one')).deadLetters, (await world.described('two')).deadLetters];
+    };
+    expect(await deadLetters(put('a', 'after'))).toEqual([2, 2]);
+    expect(await deadLetters(discardOf(1))).toEqual([1, 0]);
+    expect(await deadLetters(discardOf(2))).toEqual([0, 0]);
+  });
+
+  test('is rejected while the earlier version has halted with a full list, and passes that halt after a discard', async () => {
+    const world = await trimmedUnder(totals(1));
+    await world.append(...Array.from({ length: PARKED_EVENTS_MAX + 1 }, () => put('a', 'many')), put('a', '8'));
+    await world.restart('one', inCents());
+    expect((await world.described('one')).rejection).toMatch(/cannot migrate, because .* view discard totals --all/);
+    await world.hosts.one.crash();
+    await world.append(discardOf(1));
+    // The replay meets the halt long before its own search finds the discard.
+    const { log, time } = world;
+    const tail = log.tail.bind(log);
+    log.tail = (...request) => after(time, 200).pipe(switchMap(() => tail(...request)));
+    await world.restart('one', inCents());
+    expect([await world.read('one'), await world.described('one')]).toMatchObject([1500, { deadLetters: 0 }]);
+  });
+
   test.each([
     [{ migrate: { from: Counts, state: () => 0 } }, 'a lower version of the same view'],
     [{ migrate: { from: totals(2), state: () => 0 } }, 'a lower version of the same view'],
@@ -412,6 +477,26 @@ test('changed code under the same version is a problem until the next start, and
     [],
     { isNew: false },
   ]);
+});
+
+test.each<[string, ViewType, ViewType]>([
+  ['migrate', totals(2, { from: 'retained' }, 100), inCents()],
+  ["from: 'latest'", totals(2, { from: 'retained' }, 100), totals(2, { from: 'latest' }, 100)],
+  ["from: 'retained'", inCents(), totals(2, { from: 'retained' }, 100)],
+])('%s is reported if it is added to a version that has begun, and its removal is not', async (option, first, late) => {
+  const world = await trimmedUnder(totals(1));
+  const problemsWith = async (type: ViewType): Promise<unknown> => {
+    await world.restart('one', type);
+    await world.append(put('a', '1'));
+    await world.snapshotAll();
+    return world.hosts.one.views.hosted.problems;
+  };
+  expect(await problemsWith(first)).toEqual([]);
+  expect(await problemsWith(late)).toMatchObject([
+    { code: 'view-code-changed', detail: expect.stringContaining(`got ${option} after version 2 had begun`) },
+  ]);
+  expect(await problemsWith(late)).toEqual([]);
+  expect(await problemsWith(totals(2, {}, 100))).toEqual([]);
 });
 
 test('a host gives up the earlier version only when the partitions of other hosts can begin the new one', async () => {

@@ -181,8 +181,12 @@ export class VersionBeginning {
     const predecessors = this.predecessorsAmong(versions);
     for (const { offset } of own) if (await history.logHas(offset + 1)) return null;
     const mayForget = definition.from !== null || migration !== null;
-    if (last?.stage === 'final' || (!mayForget && !definition.isDraft && own.some(({ hasSnapshots }) => hasSnapshots)))
+    const hasSnapshots = own.some((each) => each.hasSnapshots);
+    if (last?.stage === 'final' || (!mayForget && !definition.isDraft && hasSnapshots)) {
+      const later = predecessors.map(viewVersionOf).find((version) => version > definition.version);
+      if (later !== undefined) throw this.replacedBy(later);
       return null;
+    }
     await migration?.prepare(request);
     const extent = await host.log.extent(target);
     const { layout } = this;
@@ -195,9 +199,14 @@ export class VersionBeginning {
     // Code that no longer has its `migrate` or `from` reads the whole history, if the log has that.
     const readsAll = last !== null && last.firstOffset > ownStart && extent.firstOffset <= ownStart;
     const firstOffset = asOffset(readsAll ? 1 : Math.max(extent.firstOffset, ownStart));
-    if (firstOffset === (last?.firstOffset ?? 1) || (last?.migrates === true && !readsAll && !mayForget)) return null;
-    for (const id of mayForget || readsAll ? [] : predecessors)
-      if (await this.hasCountedMore(id, extent, birth !== null)) throw this.wouldForget(id, firstOffset);
+    const hasMigrated = last?.migrates === true;
+    if (!hasMigrated && firstOffset === (last?.firstOffset ?? 1)) return null;
+    if (!mayForget && !readsAll) {
+      for (const id of predecessors)
+        if (await this.hasCountedMore(id, extent, birth !== null)) throw this.wouldForget(id, firstOffset);
+      // Without its predecessor, nothing tells which events the migrated states had counted.
+      if (hasMigrated && predecessors.length === 0) return null;
+    }
     return { stage: 'named', firstOffset, partitions: countAt(layout, target.partition, firstOffset), migrates: false };
   }
 
@@ -224,18 +233,29 @@ export class VersionBeginning {
     return migrates || (isChild && firstOffset === 1) || firstOffset < (extent.trimmedRecordsEnd ?? extent.firstOffset);
   }
 
+  private replacedBy(later: number): TidelineError {
+    const { id, version, topic } = this.definition;
+    return versionRejection(
+      `version ${version} was replaced by version ${later}, and topic ${topic} is trimmed. Deploying version ${later} again restores service. ` +
+        `To go back to this code, release it as version ${later + 1} with ${ownerOfPartials(id) === null ? 'migrate' : "from: 'retained', which drops the trimmed events"}`,
+    );
+  }
+
   private wouldForget(predecessor: string, firstOffset: Offset): TidelineError {
     const { id, version, topic } = this.definition;
     const retention = this.options.host.cluster?.describe().topics.find(({ name }) => name === topic)?.retention;
     const before = viewVersionOf(predecessor);
+    if (before > version) return this.replacedBy(before);
+    const earlier = before === version ? 'its earlier code' : `version ${before}`;
     const retained = "give it from: 'retained', which counts only the retained events and drops the rest for good";
     const waysOn =
       ownerOfPartials(id) === null
         ? `Carry the states over with migrate: { from: the class or fold of version ${before}, state: (old) => next }, or ${retained}`
         : `As migrate, which carries states over, is for projections only, ${retained}`;
     return versionRejection(
-      `version ${version} would forget what ${before === version ? 'its earlier code' : `version ${before}`} has counted, because topic ${topic} ` +
-        `(retention: ${retentionText(retention)}) is trimmed up to offset ${firstOffset} of partition ${this.target.partition}. ${waysOn}`,
+      `version ${version} would forget what ${earlier} has counted, because topic ${topic} ` +
+        `(retention: ${retentionText(retention)}) is trimmed up to offset ${firstOffset} of partition ${this.target.partition}. ` +
+        `Nothing is lost yet, and ${earlier} serves whenever it is registered. ${waysOn}`,
     );
   }
 }

@@ -5,7 +5,7 @@ import type { ViewCopy, ViewReport } from '#wire';
 import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
-import type { SnapshotStore } from '../snapshots/snapshot-store.js';
+import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
 
 /** The figures of a partition for the metrics. */
 export interface PartitionStats {
@@ -103,3 +103,18 @@ export const viewReportOf = (
     };
   }),
 });
+
+/** Versions that this host has only snapshots of count as halted. So the last host that has their states does not give up its partition. */
+export const dormantReportsOf = (
+  sources: readonly SnapshotSource[],
+  described: readonly PartitionDescription[],
+  store: SnapshotStore,
+): ViewReport[] =>
+  [...new Set(sources.map(({ view }) => view))].map((name) => ({
+    name,
+    copies: sources.flatMap((source) => {
+      const [snapshotOffsets, place] = [store.offsets(source), described.at(source.partition)];
+      if (source.view !== name || snapshotOffsets.length === 0 || place === undefined) return [];
+      return { group: place.group, state: 'halted', offset: snapshotOffsets[0], snapshotOffsets, bytes: 0 } as const;
+    }),
+  }));

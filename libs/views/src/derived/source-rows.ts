@@ -127,7 +127,7 @@ export class SourcePartition {
   offset: Offset = NO_OFFSET;
   /** The name and version of the source that gave the last whole run. */
   sourceId = '';
-  /** The same for the last publication. */
+  /** The name and version of the source whose rows were published last. */
   publishedSourceId = '';
   /** Rows that have expired by this log time are retracted before the view is published. */
   time = 0;

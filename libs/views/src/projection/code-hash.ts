@@ -1,35 +1,46 @@
-import { asOffset, keyDigest, type Offset } from '#kernel';
+import { keyDigest } from '#kernel';
 import type { MapView } from '../map/map-view.js';
 import type { ProjectionDefinition } from './definition.js';
+import { startOf } from './version-start.js';
 
 /** A projection's map has the note `code`, in JSON. Snapshots of 0.3.0 lack it. */
 interface CodeNote {
   readonly hash: string;
-  /** The last offset that other code has applied; 0: none. */
-  readonly changedAfter: Offset;
+  /** Whether code with another hash has made some of the states. */
+  readonly hasChanged: boolean;
+  /** The code's `migrate` or `from`, as it is written; null: neither. */
+  readonly option: string | null;
+  /** The option that the code had when the partition began. */
+  readonly firstOption: string | null;
 }
 const NOTE = 'code';
 
 export interface CodeChange {
-  /** The last offset that other code has applied. */
-  readonly after: Offset;
+  /** An option that was added after the partition had begun, and so has no effect; null if only the functions have changed. */
+  readonly lateOption: string | null;
   /** False if the change was found at an earlier start already. */
   readonly isNew: boolean;
 }
 
 /** Hashes the texts of a projection's functions, without their white space. What they import or close over is not in their texts. */
-export const codeHashOf = ({ code }: Pick<ProjectionDefinition, 'code'>): string =>
+const codeHashOf = ({ code }: ProjectionDefinition): string =>
   keyDigest(Buffer.from(code.map((part) => String(part).replaceAll(/\s+/g, '')).join('\n'))).toString('hex', 0, 8);
 
 /** Notes which code makes the map's states from now on. Returns null unless other code has made some of them. */
-export const noteCode = (
-  { notes, offset }: MapView,
-  definition: Pick<ProjectionDefinition, 'code'>,
-): CodeChange | null => {
+export const noteCode = (map: MapView, definition: ProjectionDefinition): CodeChange | null => {
+  const { from, migration } = definition;
   const hash = codeHashOf(definition);
-  const before = JSON.parse(notes.get(NOTE)?.toString() ?? 'null') as CodeNote | null;
-  const isNew = before !== null && before.hash !== hash;
-  const changedAfter = isNew ? offset : (before?.changedAfter ?? asOffset(0));
-  notes.set(NOTE, Buffer.from(JSON.stringify({ hash, changedAfter } satisfies CodeNote)));
-  return changedAfter === 0 ? null : { after: changedAfter, isNew };
+  const option = migration === null ? from && `from: '${from}'` : 'migrate';
+  // A map that has applied the log without this note comes from a snapshot of 0.3.0, which had no such options.
+  const firstOption = map.logTime > 0 && !startOf(map).migrates ? null : option;
+  const noted = map.notes.get(NOTE);
+  const before: CodeNote = noted
+    ? JSON.parse(noted.toString())
+    : { hash, hasChanged: false, option: firstOption, firstOption };
+  const isNew = before.hash !== hash;
+  const hasChanged = before.hasChanged || isNew;
+  map.notes.set(NOTE, Buffer.from(JSON.stringify({ ...before, hash, hasChanged, option } satisfies CodeNote)));
+  if (option !== null && option !== before.firstOption)
+    return { lateOption: option, isNew: isNew || option !== before.option };
+  return hasChanged ? { lateOption: null, isNew } : null;
 };

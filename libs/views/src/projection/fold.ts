@@ -18,7 +18,7 @@ export interface FoldOptions<Events extends EventSchemas, State, Old = unknown> 
   ViewOptions<NonNullable<NoInfer<State>>, Old>,
   'topic'
 > {
-  /** What the handlers get for a key that has no state. It is JSON, and may be null. */
+  /** The state that the handlers get for a key that has none yet. It is JSON, and may be null. */
   readonly initial: State;
   readonly on: FoldHandlers<Events, NoInfer<State>>;
 }
