@@ -6,7 +6,7 @@ import { keyOf, keyOfText, keyText } from '../bytes';
 import { views } from '../cluster-state';
 import { dateText, typedTime, valueLine } from '../display';
 import { useLoaded } from '../loaded';
-import { Command, ErrorNotice } from '../parts/basics';
+import { Command, ErrorNotice, Table } from '../parts/basics';
 import { path } from '../record-log';
 import { go, link, linkWith, route } from '../route';
 
@@ -128,45 +128,32 @@ export const Archive = (): JSX.Element => {
         </div>
       )}
       {data && data.entries.length > 0 && (
-        <div class="scroll" tabIndex={0} role="region" aria-label="Archived entries">
-          <table>
-            <thead>
-              <tr>
-                <th>Key</th>
-                <th>Value</th>
-                <th>Removed at</th>
-                <th>Why</th>
-                <th>Written by</th>
+        <Table label="Archived entries" columns={['Key', 'Value', 'Removed at', 'Why', 'Written by']}>
+          {data.entries.map((entry) => {
+            const entryKey = keyOf(entry)!;
+            return (
+              <tr key={placeOf(entry)}>
+                <th>
+                  <a data-row href={link(['views', name!], { key: entryKey })}>
+                    {keyText(entryKey)}
+                  </a>
+                </th>
+                <td class="cut">{valueLine(entry)}</td>
+                <td>{dateText(Date.parse(entry.expiresAt))}</td>
+                <td>{entry.cause}</td>
+                <td>
+                  <a
+                    href={link(['topics', views.value?.find(({ view }) => view === name)?.topic ?? name!], {
+                      open: `${entry.partition}:${entry.offset}`,
+                    })}
+                  >
+                    record {entry.partition}:{entry.offset}
+                  </a>
+                </td>
               </tr>
-            </thead>
-            <tbody>
-              {data.entries.map((entry) => {
-                const entryKey = keyOf(entry)!;
-                return (
-                  <tr key={placeOf(entry)}>
-                    <th>
-                      <a data-row href={link(['views', name!], { key: entryKey })}>
-                        {keyText(entryKey)}
-                      </a>
-                    </th>
-                    <td class="cut">{valueLine(entry)}</td>
-                    <td>{dateText(Date.parse(entry.expiresAt))}</td>
-                    <td>{entry.cause}</td>
-                    <td>
-                      <a
-                        href={link(['topics', views.value?.find(({ view }) => view === name)?.topic ?? name!], {
-                          open: `${entry.partition}:${entry.offset}`,
-                        })}
-                      >
-                        record {entry.partition}:{entry.offset}
-                      </a>
-                    </td>
-                  </tr>
-                );
-              })}
-            </tbody>
-          </table>
-        </div>
+            );
+          })}
+        </Table>
       )}
       <p class="actions">
         {cursors.length > 0 && (

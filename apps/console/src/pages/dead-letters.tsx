@@ -6,7 +6,7 @@ import { keyOf, keyText } from '../bytes';
 import { refresh, views } from '../cluster-state';
 import { countText, valueLine } from '../display';
 import { useLoaded } from '../loaded';
-import { Confirm, ErrorNotice, State } from '../parts/basics';
+import { Confirm, ErrorNotice, State, Table } from '../parts/basics';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
 import { ViewTabs } from './snapshots';
@@ -69,52 +69,35 @@ export const DeadLetters = ({ view }: { view: View }): JSX.Element => {
       )}
       {write.outcome}
       {data && data.length > 0 && (
-        <div class="scroll" tabIndex={0} role="region" aria-label={`Dead letters of ${view.view}`}>
-          <table>
-            <thead>
-              <tr>
-                <th>Position</th>
-                <th>Type</th>
-                <th>Key</th>
-                <th>Error</th>
-                <th>Value</th>
-                <th class="number">Attempts</th>
+        <Table
+          label={`Dead letters of ${view.view}`}
+          columns={['Position', 'Type', 'Key', 'Error', 'Value', { number: 'Attempts' }, { unseen: 'Actions' }]}
+        >
+          {data.map((letter) => {
+            const key = keyOf(letter);
+            const href = logLinkOf(view, letter);
+            const place = letter.isRow ? 'row' : letter.position;
+            return (
+              <tr key={letter.position}>
                 <th>
-                  <span class="unseen">Actions</span>
+                  {href === null ? (
+                    place
+                  ) : (
+                    <a data-row href={href}>
+                      {place}
+                    </a>
+                  )}
                 </th>
+                <td>{letter.type ?? '–'}</td>
+                <td>{key === null ? '–' : keyText(key)}</td>
+                <td class="bad wraps">{letter.error}</td>
+                <td class="cut">{valueLine(letter)}</td>
+                <td class="number">{letter.attempts}</td>
+                <td>{!letter.isRow && buttons(letter.position)}</td>
               </tr>
-            </thead>
-            <tbody>
-              {data.map((letter) => {
-                const key = keyOf(letter);
-                const href = logLinkOf(view, letter);
-                return (
-                  <tr key={letter.position}>
-                    <th>
-                      {href === null ? (
-                        letter.isRow ? (
-                          'row'
-                        ) : (
-                          letter.position
-                        )
-                      ) : (
-                        <a data-row href={href}>
-                          {letter.position}
-                        </a>
-                      )}
-                    </th>
-                    <td>{letter.type ?? '–'}</td>
-                    <td>{key === null ? '–' : keyText(key)}</td>
-                    <td class="bad wraps">{letter.error}</td>
-                    <td class="cut">{valueLine(letter)}</td>
-                    <td class="number">{letter.attempts}</td>
-                    <td>{!letter.isRow && buttons(letter.position)}</td>
-                  </tr>
-                );
-              })}
-            </tbody>
-          </table>
-        </div>
+            );
+          })}
+        </Table>
       )}
       {data && data.length > 0 && deadLetters > data.length && (
         <p class="muted">

@@ -5,7 +5,7 @@ import { getJson, send } from '../api';
 import { groupCharts } from '../charts-of-pages';
 import { countText } from '../display';
 import { useLoaded } from '../loaded';
-import { Confirm, State, ErrorNotice } from '../parts/basics';
+import { Confirm, State, ErrorNotice, Table } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
@@ -27,32 +27,20 @@ export const Groups = (): JSX.Element => {
       <ErrorNotice problem={problem} />
       {data?.length === 0 && <p class="empty">There is none yet.</p>}
       {data && data.length > 0 && (
-        <div class="scroll" tabIndex={0} role="region" aria-label="Groups">
-          <table>
-            <thead>
-              <tr>
-                <th>Group</th>
-                <th>State</th>
-                <th class="number">Members</th>
-                <th>Assignor</th>
-              </tr>
-            </thead>
-            <tbody>
-              {data.map(({ group, state, members, protocol }) => (
-                <tr key={group}>
-                  <td>
-                    <a href={link(['groups', group])}>{group}</a>
-                  </td>
-                  <td>
-                    <State is={STATES[state]}>{NAMES[state]}</State>
-                  </td>
-                  <td class="number">{countText(members)}</td>
-                  <td>{protocol ?? '–'}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <Table label="Groups" columns={['Group', 'State', { number: 'Members' }, 'Assignor']}>
+          {data.map(({ group, state, members, protocol }) => (
+            <tr key={group}>
+              <td>
+                <a href={link(['groups', group])}>{group}</a>
+              </td>
+              <td>
+                <State is={STATES[state]}>{NAMES[state]}</State>
+              </td>
+              <td class="number">{countText(members)}</td>
+              <td>{protocol ?? '–'}</td>
+            </tr>
+          ))}
+        </Table>
       )}
     </>
   );
@@ -123,50 +111,44 @@ export const GroupPage = ({ name }: { name: string }): JSX.Element => {
           ) : (
             <Reset path={path} topics={[...new Set(data.partitions.map(({ topic }) => topic))]} onDone={reload} />
           )}
-          <div class="scroll" tabIndex={0} role="region" aria-label="Partitions">
-            <table>
-              <thead>
-                <tr>
-                  <th>Topic</th>
-                  <th class="number">Partition</th>
-                  <th class="number">Committed</th>
-                  <th class="number">End</th>
-                  <th class="number">Lag</th>
-                  <th>Member</th>
-                  <th>
-                    <span class="unseen">Set offset</span>
-                  </th>
+          <Table
+            label="Partitions"
+            columns={[
+              'Topic',
+              { number: 'Partition' },
+              { number: 'Committed' },
+              { number: 'End' },
+              { number: 'Lag' },
+              'Member',
+              { unseen: 'Set offset' },
+            ]}
+          >
+            {data.partitions.map((place) => {
+              const { topic, partition, committedOffset, endOffset, lag, member } = place;
+              return (
+                <tr key={`${topic}/${partition}`}>
+                  <td>
+                    <a href={link(['topics', topic])}>{topic}</a>
+                  </td>
+                  <td class="number">{partition}</td>
+                  <td class="number">{numberText(committedOffset)}</td>
+                  <td class="number">{numberText(endOffset)}</td>
+                  <td class="number">{numberText(lag)}</td>
+                  <td title={member ?? ''}>{member === null ? '–' : (members.get(member) ?? member)}</td>
+                  <td class="number">
+                    <button
+                      type="button"
+                      disabled={data.state !== 'empty'}
+                      aria-label={`Set offset in ${topic}, partition ${partition}`}
+                      onClick={() => setSetting(place)}
+                    >
+                      Set offset
+                    </button>
+                  </td>
                 </tr>
-              </thead>
-              <tbody>
-                {data.partitions.map((place) => {
-                  const { topic, partition, committedOffset, endOffset, lag, member } = place;
-                  return (
-                    <tr key={`${topic}/${partition}`}>
-                      <td>
-                        <a href={link(['topics', topic])}>{topic}</a>
-                      </td>
-                      <td class="number">{partition}</td>
-                      <td class="number">{numberText(committedOffset)}</td>
-                      <td class="number">{numberText(endOffset)}</td>
-                      <td class="number">{numberText(lag)}</td>
-                      <td title={member ?? ''}>{member === null ? '–' : (members.get(member) ?? member)}</td>
-                      <td class="number">
-                        <button
-                          type="button"
-                          disabled={data.state !== 'empty'}
-                          aria-label={`Set offset in ${topic}, partition ${partition}`}
-                          onClick={() => setSetting(place)}
-                        >
-                          Set offset
-                        </button>
-                      </td>
-                    </tr>
-                  );
-                })}
-              </tbody>
-            </table>
-          </div>
+              );
+            })}
+          </Table>
         </>
       )}
       {setting && (

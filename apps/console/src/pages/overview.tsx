@@ -8,7 +8,7 @@ import { checks, cluster, diskText, problems, refresh, topics, views } from '../
 import { countText, figureText } from '../display';
 import { mergeHistories, type SeriesName } from '../history';
 import { mayMonitor, useHistories, useRates } from '../node-histories';
-import { Command, Dialog, Problems, State, ErrorNotice, Trend } from '../parts/basics';
+import { Command, Dialog, Problems, State, ErrorNotice, Trend, Table } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { go, link } from '../route';
@@ -175,46 +175,42 @@ export const Overview = (): JSX.Element => {
         </button>
       </section>
       {write.outcome}
-      <div class="scroll" tabIndex={0} role="region" aria-label="Topics">
-        <table>
-          <thead>
-            <tr>
-              <th>Topic</th>
-              <th class="number">Partitions</th>
-              <th class="number">On disk</th>
-              <th class="number">Records/s</th>
-              <th class="number">Entries</th>
-              <th class="number">Lag</th>
-              <th>Leaders (node)</th>
+      <Table
+        label="Topics"
+        columns={[
+          'Topic',
+          { number: 'Partitions' },
+          { number: 'On disk' },
+          { number: 'Records/s' },
+          { number: 'Entries' },
+          { number: 'Lag' },
+          'Leaders (node)',
+        ]}
+      >
+        {list.map((topic) => {
+          const view = viewOf(topic.name);
+          const leaders = [...new Set(topic.partitions.map(({ leader }) => leader))].sort((a, b) => a - b);
+          return (
+            <tr key={topic.name}>
+              <th>
+                <a data-row href={link(['topics', topic.name])}>
+                  {topic.name}
+                </a>
+              </th>
+              <td class="number">{topic.partitions.length}</td>
+              <td class="number">{diskText(topic.name)}</td>
+              <td class="number">
+                <Trend values={ratesOf(topic.name)} />
+              </td>
+              <td class="number">
+                {view ? <a href={link(['views', topic.name])}>{countText(view.entries ?? 0)}</a> : 'no view'}
+              </td>
+              <td class="number">{countText(view?.lag ?? 0)}</td>
+              <td>{leaders.map((leader) => (leader === 0 ? 'none' : leader)).join(' ')}</td>
             </tr>
-          </thead>
-          <tbody>
-            {list.map((topic) => {
-              const view = viewOf(topic.name);
-              const leaders = [...new Set(topic.partitions.map(({ leader }) => leader))].sort((a, b) => a - b);
-              return (
-                <tr key={topic.name}>
-                  <th>
-                    <a data-row href={link(['topics', topic.name])}>
-                      {topic.name}
-                    </a>
-                  </th>
-                  <td class="number">{topic.partitions.length}</td>
-                  <td class="number">{diskText(topic.name)}</td>
-                  <td class="number">
-                    <Trend values={ratesOf(topic.name)} />
-                  </td>
-                  <td class="number">
-                    {view ? <a href={link(['views', topic.name])}>{countText(view.entries ?? 0)}</a> : 'no view'}
-                  </td>
-                  <td class="number">{countText(view?.lag ?? 0)}</td>
-                  <td>{leaders.map((leader) => (leader === 0 ? 'none' : leader)).join(' ')}</td>
-                </tr>
-              );
-            })}
-          </tbody>
-        </table>
-      </div>
+          );
+        })}
+      </Table>
       {connecting && <Connect onClose={() => setConnecting(false)} />}
     </>
   );

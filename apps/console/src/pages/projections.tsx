@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import type { View } from '#api';
 import { problems, views } from '../cluster-state';
 import { countText } from '../display';
-import { Command, State, ErrorNotice } from '../parts/basics';
+import { Command, State, ErrorNotice, Table } from '../parts/basics';
 import { link } from '../route';
 import { DeadLetterCount, DeadLetters } from './dead-letters';
 
@@ -43,44 +43,40 @@ export const Projections = (): JSX.Element => {
         </div>
       )}
       {list.length > 0 && (
-        <div class="scroll" tabIndex={0} role="region" aria-label="Projections">
-          <table>
-            <thead>
-              <tr>
-                <th>Projection</th>
-                <th>Of topic</th>
-                <th class="number">Version</th>
-                <th class="number">Entries</th>
-                <th class="number">Lag</th>
-                <th class="number">Dead letters</th>
-                <th>State</th>
-              </tr>
-            </thead>
-            <tbody>
-              {list.map((view) => (
-                <tr key={view.view}>
-                  <th>
-                    <a data-row href={link(['views', view.view])}>
-                      {view.view}
-                    </a>
-                  </th>
-                  <td>
-                    <a href={link(['topics', view.topic])}>{view.topic}</a>
-                  </td>
-                  <td class="number">{view.version}</td>
-                  <td class="number">{countText(view.entries ?? 0)}</td>
-                  <td class="number">{countText(view.lag ?? 0)}</td>
-                  <td class="number">
-                    <DeadLetterCount of={view} />
-                  </td>
-                  <td class="wraps">
-                    <ProjectionState of={view} />
-                  </td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <Table
+          label="Projections"
+          columns={[
+            'Projection',
+            'Of topic',
+            { number: 'Version' },
+            { number: 'Entries' },
+            { number: 'Lag' },
+            { number: 'Dead letters' },
+            'State',
+          ]}
+        >
+          {list.map((view) => (
+            <tr key={view.view}>
+              <th>
+                <a data-row href={link(['views', view.view])}>
+                  {view.view}
+                </a>
+              </th>
+              <td>
+                <a href={link(['topics', view.topic])}>{view.topic}</a>
+              </td>
+              <td class="number">{view.version}</td>
+              <td class="number">{countText(view.entries ?? 0)}</td>
+              <td class="number">{countText(view.lag ?? 0)}</td>
+              <td class="number">
+                <DeadLetterCount of={view} />
+              </td>
+              <td class="wraps">
+                <ProjectionState of={view} />
+              </td>
+            </tr>
+          ))}
+        </Table>
       )}
       {list
         .filter(({ deadLetters = 0 }) => deadLetters > 0)

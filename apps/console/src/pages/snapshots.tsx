@@ -4,7 +4,7 @@ import { getJson, send } from '../api';
 import { views } from '../cluster-state';
 import { countText, dateText, sizeText } from '../display';
 import { useLoaded } from '../loaded';
-import { State, ErrorNotice } from '../parts/basics';
+import { State, ErrorNotice, Table } from '../parts/basics';
 import { useWrite } from '../parts/write';
 import { link } from '../route';
 
@@ -75,34 +75,30 @@ export const Snapshots = ({ name }: { name: string }): JSX.Element => {
       <ErrorNotice problem={problem} />
       {data?.length === 0 && <p class="empty">There is none yet.</p>}
       {data && data.length > 0 && (
-        <div class="scroll" tabIndex={0} role="region" aria-label="Snapshots">
-          <table>
-            <thead>
-              <tr>
-                <th class="number">Partition</th>
-                <th class="number">Up to offset</th>
-                <th class="number">Entries</th>
-                <th class="number">Size</th>
-                <th>Taken</th>
-                <th>On</th>
-                <th>State</th>
-              </tr>
-            </thead>
-            <tbody>
-              {data.map(({ host, partition, offset, entries, bytes, createdAt, verified }) => (
-                <tr key={`${host} ${partition} ${offset}`}>
-                  <td class="number">{partition}</td>
-                  <td class="number">{countText(offset)}</td>
-                  <td class="number">{countText(entries)}</td>
-                  <td class="number">{sizeText(bytes)}</td>
-                  <td>{dateText(Date.parse(createdAt))}</td>
-                  <td>{host}</td>
-                  <td>{verified ? <State is="good">verified</State> : <State is="busy">not verified yet</State>}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <Table
+          label="Snapshots"
+          columns={[
+            { number: 'Partition' },
+            { number: 'Up to offset' },
+            { number: 'Entries' },
+            { number: 'Size' },
+            'Taken',
+            'On',
+            'State',
+          ]}
+        >
+          {data.map(({ host, partition, offset, entries, bytes, createdAt, verified }) => (
+            <tr key={`${host} ${partition} ${offset}`}>
+              <td class="number">{partition}</td>
+              <td class="number">{countText(offset)}</td>
+              <td class="number">{countText(entries)}</td>
+              <td class="number">{sizeText(bytes)}</td>
+              <td>{dateText(Date.parse(createdAt))}</td>
+              <td>{host}</td>
+              <td>{verified ? <State is="good">verified</State> : <State is="busy">not verified yet</State>}</td>
+            </tr>
+          ))}
+        </Table>
       )}
     </>
   );

@@ -5,7 +5,7 @@ import { topicCharts } from '../charts-of-pages';
 import { diskText, problems, refresh, topics } from '../cluster-state';
 import { countText } from '../display';
 import { useRates } from '../node-histories';
-import { Dialog, ErrorNotice, Trend } from '../parts/basics';
+import { Dialog, ErrorNotice, Trend, Table } from '../parts/basics';
 import { Charts } from '../parts/charts';
 import { useWrite } from '../parts/write';
 import { go, link, linkWith, route } from '../route';
@@ -81,40 +81,36 @@ export const Topics = (): JSX.Element => {
         </a>
       </p>
       <ErrorNotice problem={problems.value.topics ?? null} />
-      <div class="scroll" tabIndex={0} role="region" aria-label="Topics">
-        <table>
-          <thead>
-            <tr>
-              <th>Topic</th>
-              <th class="number">Partitions</th>
-              <th class="number">Replicas</th>
-              <th class="number">On disk</th>
-              <th class="number">Records/s</th>
-              <th>Retention</th>
-              <th>View</th>
-            </tr>
-          </thead>
-          <tbody>
-            {(topics.value ?? []).map((topic) => (
-              <tr key={topic.name}>
-                <th>
-                  <a data-row href={link(['topics', topic.name])}>
-                    {topic.name}
-                  </a>
-                </th>
-                <td class="number">{topic.partitions.length}</td>
-                <td class="number">{replicasText(topic)}</td>
-                <td class="number">{diskText(topic.name)}</td>
-                <td class="number">
-                  <Trend values={ratesOf(topic.name)} />
-                </td>
-                <td>{retentionText(topic)}</td>
-                <td>{topic.view.kind === 'map' ? <a href={link(['views', topic.name])}>entries</a> : 'none'}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table
+        label="Topics"
+        columns={[
+          'Topic',
+          { number: 'Partitions' },
+          { number: 'Replicas' },
+          { number: 'On disk' },
+          { number: 'Records/s' },
+          'Retention',
+          'View',
+        ]}
+      >
+        {(topics.value ?? []).map((topic) => (
+          <tr key={topic.name}>
+            <th>
+              <a data-row href={link(['topics', topic.name])}>
+                {topic.name}
+              </a>
+            </th>
+            <td class="number">{topic.partitions.length}</td>
+            <td class="number">{replicasText(topic)}</td>
+            <td class="number">{diskText(topic.name)}</td>
+            <td class="number">
+              <Trend values={ratesOf(topic.name)} />
+            </td>
+            <td>{retentionText(topic)}</td>
+            <td>{topic.view.kind === 'map' ? <a href={link(['views', topic.name])}>entries</a> : 'none'}</td>
+          </tr>
+        ))}
+      </Table>
       {creating && (
         <NewTopic onClose={() => route.value.path.length === 1 && go(link(['topics']), { replace: true })} />
       )}
@@ -129,38 +125,34 @@ const replicasText = ({ copies, partitions }: Topic): string => {
 };
 
 const Partitions = ({ topic }: { topic: Topic }): JSX.Element => (
-  <div class="scroll" tabIndex={0} role="region" aria-label="Partitions">
-    <table>
-      <thead>
-        <tr>
-          <th class="number">Partition</th>
-          <th class="number">First offset</th>
-          <th class="number">Last offset</th>
-          <th class="number">On disk</th>
-          <th class="number">Leader</th>
-          <th>Replicas on nodes</th>
-          <th class="number">Term</th>
-        </tr>
-      </thead>
-      <tbody>
-        {topic.partitions.map((each) => (
-          <tr key={each.partition}>
-            <th class="number">
-              <a data-row href={link(['topics', topic.name], { partition: each.partition })}>
-                {each.partition}
-              </a>
-            </th>
-            <td class="number">{each.logStartOffset === null ? '–' : countText(each.logStartOffset)}</td>
-            <td class="number">{each.commitOffset === null ? '–' : countText(each.commitOffset)}</td>
-            <td class="number">{diskText(topic.name, each.partition)}</td>
-            <td class="number">{each.leader === 0 ? 'none' : each.leader}</td>
-            <td>{each.replicas.join(' ')}</td>
-            <td class="number">{each.term}</td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
-  </div>
+  <Table
+    label="Partitions"
+    columns={[
+      { number: 'Partition' },
+      { number: 'First offset' },
+      { number: 'Last offset' },
+      { number: 'On disk' },
+      { number: 'Leader' },
+      'Replicas on nodes',
+      { number: 'Term' },
+    ]}
+  >
+    {topic.partitions.map((each) => (
+      <tr key={each.partition}>
+        <th class="number">
+          <a data-row href={link(['topics', topic.name], { partition: each.partition })}>
+            {each.partition}
+          </a>
+        </th>
+        <td class="number">{each.logStartOffset === null ? '–' : countText(each.logStartOffset)}</td>
+        <td class="number">{each.commitOffset === null ? '–' : countText(each.commitOffset)}</td>
+        <td class="number">{diskText(topic.name, each.partition)}</td>
+        <td class="number">{each.leader === 0 ? 'none' : each.leader}</td>
+        <td>{each.replicas.join(' ')}</td>
+        <td class="number">{each.term}</td>
+      </tr>
+    ))}
+  </Table>
 );
 
 const LOG_UP_TO = {

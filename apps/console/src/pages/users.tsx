@@ -4,7 +4,7 @@ import type { User, UserList } from '#api';
 import { getJson, send, user as loggedIn } from '../api';
 import { dateText } from '../display';
 import { useLoaded } from '../loaded';
-import { Command, Confirm, Copy, Dialog, ErrorNotice } from '../parts/basics';
+import { Command, Confirm, Copy, Dialog, ErrorNotice, Table } from '../parts/basics';
 import { useWrite } from '../parts/write';
 import { logIn } from './login';
 
@@ -163,63 +163,49 @@ export const Users = (): JSX.Element => {
       )}
       {write.outcome}
       {data && data.length > 0 && (
-        <div class="scroll" tabIndex={0} role="region" aria-label="Users">
-          <table>
-            <thead>
-              <tr>
-                <th>Name</th>
-                <th>May</th>
-                <th>Tokens</th>
-                <th>
-                  <span class="unseen">Actions</span>
-                </th>
-              </tr>
-            </thead>
-            <tbody>
-              {data.map((user) => (
-                <tr key={user.name}>
-                  <th>{user.name}</th>
-                  <td>{user.allow.join(' · ')}</td>
-                  <td>
-                    {user.tokens.map(({ id, since, lastUsed }) => (
-                      <div key={id}>
-                        <code>{id}</code> since {dateText(Date.parse(since)).slice(0, 10)},{' '}
-                        {lastUsed === null ? 'never used' : `last used ${lastUsed}`}{' '}
-                        <button type="button" class="quiet" onClick={() => setAsked(revokeToken(user.name, id))}>
-                          Revoke
-                        </button>
-                      </div>
-                    ))}
-                  </td>
-                  <td>
-                    <span class="actions">
-                      <button type="button" onClick={() => setEditing(user)}>
-                        Change
-                      </button>
-                      <button
-                        type="button"
-                        onClick={() =>
-                          void act(`a token for ${user.name}`, async () =>
-                            setToken((await send<{ token: string }>('POST', `${pathOf(user.name)}/tokens`)).token),
-                          )
-                        }
-                      >
-                        New token
-                      </button>
-                      <button
-                        type="button"
-                        class="danger"
-                        onClick={() => setAsked(removeUser(user.name, data.length === 1))}
-                      >
-                        Remove
-                      </button>
-                    </span>
-                  </td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <Table label="Users" columns={['Name', 'May', 'Tokens', { unseen: 'Actions' }]}>
+          {data.map((user) => (
+            <tr key={user.name}>
+              <th>{user.name}</th>
+              <td>{user.allow.join(' · ')}</td>
+              <td>
+                {user.tokens.map(({ id, since, lastUsed }) => (
+                  <div key={id}>
+                    <code>{id}</code> since {dateText(Date.parse(since)).slice(0, 10)},{' '}
+                    {lastUsed === null ? 'never used' : `last used ${lastUsed}`}{' '}
+                    <button type="button" class="quiet" onClick={() => setAsked(revokeToken(user.name, id))}>
+                      Revoke
+                    </button>
+                  </div>
+                ))}
+              </td>
+              <td>
+                <span class="actions">
+                  <button type="button" onClick={() => setEditing(user)}>
+                    Change
+                  </button>
+                  <button
+                    type="button"
+                    onClick={() =>
+                      void act(`a token for ${user.name}`, async () =>
+                        setToken((await send<{ token: string }>('POST', `${pathOf(user.name)}/tokens`)).token),
+                      )
+                    }
+                  >
+                    New token
+                  </button>
+                  <button
+                    type="button"
+                    class="danger"
+                    onClick={() => setAsked(removeUser(user.name, data.length === 1))}
+                  >
+                    Remove
+                  </button>
+                </span>
+              </td>
+            </tr>
+          ))}
+        </Table>
       )}
       {editing && (
         <UserForm

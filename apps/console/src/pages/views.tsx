@@ -7,7 +7,7 @@ import { ENTRIES_MAX, SORTED_MAX, useEntries, type ListOrder } from '../entry-li
 import { lags, problems, views } from '../cluster-state';
 import { countText, dateText, sizeText, spanText, valueLine } from '../display';
 import { useLoaded } from '../loaded';
-import { Command, Sparkline, State, ErrorNotice } from '../parts/basics';
+import { Command, Sparkline, State, ErrorNotice, Table } from '../parts/basics';
 import { Rows, tabIndexOf } from '../parts/rows';
 import { go, link, linkWith, route } from '../route';
 import { DeadLetterCount } from './dead-letters';
@@ -38,52 +38,48 @@ export const Views = (): JSX.Element => (
       The current value of every key, made from a topic’s log. Reads see every write that was acknowledged before them.
     </p>
     <ErrorNotice problem={problems.value.views ?? null} />
-    <div class="scroll" tabIndex={0} role="region" aria-label="Views">
-      <table>
-        <thead>
-          <tr>
-            <th>View</th>
-            <th>Kind</th>
-            <th>Of topic</th>
-            <th class="number">Entries</th>
-            <th class="number">Memory</th>
-            <th class="number">Lag</th>
-            <th class="number">Dead letters</th>
-            <th>State</th>
-          </tr>
-        </thead>
-        <tbody>
-          {(views.value ?? []).map((view) => (
-            <tr key={`${view.kind} ${view.view}`}>
-              <th>
-                <a data-row href={link(['views', view.view])}>
-                  {view.view}
-                </a>
-              </th>
-              <td>{view.derived ? 'derived' : view.kind}</td>
-              <td>
-                <Sources view={view} />
-              </td>
-              <td class="number">{countText(view.entries ?? 0)}</td>
-              <td class="number">{sizeText(view.bytes ?? 0)}</td>
-              <td class="number">
-                {countText(view.lag ?? 0)} <Sparkline values={lags.value.get(view.view) ?? []} />
-              </td>
-              <td class="number">
-                <DeadLetterCount of={view} />
-              </td>
-              <td>
-                {(view.restoring ?? []).length > 0 ? (
-                  <State is="busy">being built</State>
-                ) : (
-                  <State is={VIEW_STATES[view.state ?? 'live']}>{view.state ?? 'live'}</State>
-                )}
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </div>
+    <Table
+      label="Views"
+      columns={[
+        'View',
+        'Kind',
+        'Of topic',
+        { number: 'Entries' },
+        { number: 'Memory' },
+        { number: 'Lag' },
+        { number: 'Dead letters' },
+        'State',
+      ]}
+    >
+      {(views.value ?? []).map((view) => (
+        <tr key={`${view.kind} ${view.view}`}>
+          <th>
+            <a data-row href={link(['views', view.view])}>
+              {view.view}
+            </a>
+          </th>
+          <td>{view.derived ? 'derived' : view.kind}</td>
+          <td>
+            <Sources view={view} />
+          </td>
+          <td class="number">{countText(view.entries ?? 0)}</td>
+          <td class="number">{sizeText(view.bytes ?? 0)}</td>
+          <td class="number">
+            {countText(view.lag ?? 0)} <Sparkline values={lags.value.get(view.view) ?? []} />
+          </td>
+          <td class="number">
+            <DeadLetterCount of={view} />
+          </td>
+          <td>
+            {(view.restoring ?? []).length > 0 ? (
+              <State is="busy">being built</State>
+            ) : (
+              <State is={VIEW_STATES[view.state ?? 'live']}>{view.state ?? 'live'}</State>
+            )}
+          </td>
+        </tr>
+      ))}
+    </Table>
   </>
 );
 

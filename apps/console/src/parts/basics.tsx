@@ -183,3 +183,36 @@ export const Facts = ({ of }: { of: readonly (readonly [string, ComponentChildre
       ))}
   </dl>
 );
+
+/** A column's title. That of numbers is aligned to the right, and an unseen one is only for screen readers. */
+type Column = string | { readonly number: string } | { readonly unseen: string };
+
+const titleCell = (column: Column): JSX.Element => {
+  if (typeof column === 'string') return <th>{column}</th>;
+  if ('number' in column) return <th class="number">{column.number}</th>;
+  return (
+    <th>
+      <span class="unseen">{column.unseen}</span>
+    </th>
+  );
+};
+
+/** A table that scrolls sideways, also by keyboard. Its children are the rows. */
+export const Table = ({
+  label,
+  columns,
+  children,
+}: {
+  label: string;
+  columns: readonly Column[];
+  children: ComponentChildren;
+}): JSX.Element => (
+  <div class="scroll" tabIndex={0} role="region" aria-label={label}>
+    <table>
+      <thead>
+        <tr>{columns.map(titleCell)}</tr>
+      </thead>
+      <tbody>{children}</tbody>
+    </table>
+  </div>
+);
