@@ -143,14 +143,15 @@ module.exports = {
     },
     {
       name: 'through-the-public-index',
-      comment: 'a library is imported through its src/index.ts (or src/nest/index.ts, src/testing/index.ts)',
+      comment:
+        'a library is imported through its src/index.ts (or src/nest/index.ts, src/package/index.ts, src/testing/index.ts)',
       severity: 'error',
       from: { path: '^(libs|apps|test)/([^/]+)/' },
       to: {
         path: '^libs/[^/]+/src/',
         pathNot: [
           '^libs/$2/',
-          '^libs/[^/]+/src/(nest/|testing/)?index\\.ts$',
+          '^libs/[^/]+/src/(nest/|package/|testing/)?index\\.ts$',
           '^libs/[^/]+/src/testing/[^/]+\\.conformance\\.ts$',
         ],
       },

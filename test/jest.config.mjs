@@ -26,6 +26,7 @@ export default {
   moduleNameMapper: {
     ...moduleNameMapper,
     '^#(net|client)/nest$': '<rootDir>/libs/$1/src/nest/index.ts',
+    '^#views/package$': '<rootDir>/libs/views/src/package/index.ts',
     '^#apps/(.*)$': '<rootDir>/apps/$1/src/index.ts',
     '^#(kernel|wire|kafka|kafka-log|redis|groups|raft|sqlite|storage|net|replica|access|cluster|command-log|views|view-files|view-reads|catalog|backup|client|platform)$':
       '<rootDir>/libs/$1/src/index.ts',

@@ -5,51 +5,10 @@ import { dirname, join, relative } from 'node:path';
 import { compileFunction } from 'node:vm';
 import type typescript from 'typescript';
 import { TidelineError } from '#kernel';
-import {
-  Apply,
-  View,
-  avg,
-  bytesOfKey,
-  count,
-  countDistinct,
-  events,
-  expiring,
-  fold,
-  foldView,
-  groupKey,
-  max,
-  min,
-  sum,
-  table,
-  testViews,
-  textOfKey,
-  top,
-  topic,
-} from '#views';
+import * as published from '#views/package';
 
 /** The exports of `tideline/views`. They are supplied here, because the package may not be installed beside a view's file. */
-export const VIEWS_PACKAGE: Readonly<Record<string, unknown>> = {
-  __esModule: true,
-  Apply,
-  View,
-  expiring,
-  foldView,
-  avg,
-  count,
-  countDistinct,
-  events,
-  max,
-  min,
-  sum,
-  table,
-  testViews,
-  top,
-  topic,
-  fold,
-  bytesOfKey,
-  groupKey,
-  textOfKey,
-};
+const VIEWS_PACKAGE = { __esModule: true, ...published };
 
 /** Whether the file is a JavaScript or TypeScript module, and not a declaration file. */
 export const isModuleFile = (name: string): boolean => /\.[cm]?[jt]s$/.test(name) && !/\.d\.[cm]?ts$/.test(name);

@@ -1,0 +1,22 @@
+/** The part of `tideline/views` that needs no Nest. */
+export {
+  Apply,
+  View,
+  expiring,
+  foldView,
+  type FoldedEvent,
+  type FoldedView,
+  type IndexFunction,
+  type IndexValue,
+  type Migration,
+  type Next,
+  type ViewEvent,
+  type ViewOptions,
+  type ViewType,
+} from '../index.js';
+export { topic, type DeclaredTopic, type EventTopic, type TopicOptions, type ValueTopic } from '../index.js';
+export { fold, type Fold, type FoldOptions, type StateOf } from '../index.js';
+export { DerivedView, Events, Groups, Table, TestViews } from '../index.js';
+export { avg, count, countDistinct, events, max, min, sum, table, testViews, top } from '../index.js';
+export { bytesOfKey, groupKey, textOfKey } from '../index.js';
+export type { Aggregate, DerivedViewOptions, RowOf, ViewDeclaration, WindowOptions } from '../index.js';
