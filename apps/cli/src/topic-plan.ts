@@ -1,5 +1,11 @@
 import type { TopicDescription } from '#client';
-import { statedDifferences, type GivenTopicSettings, type Retention, type SettingDifference } from '#kernel';
+import {
+  settingText,
+  statedDifferences,
+  type GivenTopicSettings,
+  type Retention,
+  type SettingDifference,
+} from '#kernel';
 
 /** One line of `tideline apply`. */
 export interface PlannedStep {
@@ -11,6 +17,14 @@ export interface PlannedStep {
   /** Why the change is impossible, or why it needs a confirmation. */
   readonly note: string | null;
 }
+
+/** Returns the step as a table shows it. The settings of a new topic are listed in `to`. */
+export const rowOfStep = (step: PlannedStep): Readonly<Record<string, unknown>> => {
+  const { setting, from, to } = step;
+  if (setting !== null) return { ...step, from: settingText(setting, from), to: settingText(setting, to) };
+  const stated = Object.entries(to as GivenTopicSettings).filter(([, value]) => value !== undefined);
+  return { ...step, to: stated.map(([name, value]) => `${name} ${settingText(name, value)}`).join(', ') || null };
+};
 
 /** `state` keeps the least, and a limit of null the most. */
 const keepsLess = (next: Retention, now: Retention): boolean => {

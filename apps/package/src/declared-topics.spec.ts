@@ -39,7 +39,7 @@ describe('a node with declared topics', () => {
     const module = {
       sessions: topic('sessions', { value, partitions: 3, view: { defaultTtlMs: 60_000 }, expiredTo: 'ended' }),
       ended: topic('ended', { value, compact: true, retention: { ms: 7_200_000 }, expiredTo: 'gone' }),
-      gone: topic('gone', { events: { left: value }, copies: 1, view: { kind: 'none' } }),
+      gone: topic('gone', { events: { expired: value }, copies: 1, view: { kind: 'none' } }),
       Counts,
       value,
       QUOTA: { free: 100 },
@@ -63,7 +63,7 @@ describe('a node with declared topics', () => {
     await node.client.deleteTopic('dropped');
     expect(await problems(2)).toEqual([
       expect.stringMatching(
-        /^topic-differs: node 1: topic kept differs from its declaration: retention is {"ms":120000,"bytes":null} and declared as {"ms":60000,"bytes":null}\. .*tideline apply/,
+        /^topic-differs: node 1: topic kept differs from its declaration: retention is 2m and declared as 1m\. .*tideline apply/,
       ),
       expect.stringMatching(/^topic-missing: node 1: topic dropped is declared and is not created: it was deleted/),
     ]);

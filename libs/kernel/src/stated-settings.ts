@@ -1,9 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import { topicSettingsOf, type GivenTopicSettings, type TopicSettings } from './topic-settings.js';
+import { formatByteSize } from './byte-size.js';
+import { formatDurationMs } from './duration.js';
+import { topicSettingsOf, type GivenTopicSettings, type Retention, type TopicSettings } from './topic-settings.js';
 
 /** A setting that a declaration states, and that its topic does not have. */
 export interface SettingDifference {
-  /** As `retention` or `view.defaultTtlMs`. */
+  /** The setting's name; one of the view has a prefix, as in `view.defaultTtlMs`. */
   readonly setting: string;
   readonly declared: unknown;
   readonly actual: unknown;
@@ -39,5 +41,15 @@ export const statedDifferences = (stated: GivenTopicSettings, topic: ActualSetti
     .map(([setting]) => ({ setting, declared: declared[setting], actual: actual[setting] }));
 };
 
+/** Writes a retention as `--retention` takes it. */
+export const retentionText = (retention: NonNullable<GivenTopicSettings['retention']>): string => {
+  if (retention === 'state') return 'state';
+  const { ms, bytes } = retention;
+  return [ms && formatDurationMs(ms), bytes && formatByteSize(bytes)].filter(Boolean).join(',') || 'all';
+};
+
+export const settingText = (setting: string, value: unknown): string =>
+  setting === 'retention' ? retentionText(value as Retention) : JSON.stringify(value);
+
 export const differenceText = ({ setting, declared, actual }: SettingDifference): string =>
-  `${setting} is ${JSON.stringify(actual)} and declared as ${JSON.stringify(declared)}`;
+  `${setting} is ${settingText(setting, actual)} and declared as ${settingText(setting, declared)}`;

@@ -6,7 +6,7 @@ import { confirmByTyping } from '../confirmation.js';
 import { UsageError } from '../exit-code.js';
 import { printRows } from '../output.js';
 import { asWrite, withClient } from '../session.js';
-import { stepsFor, type PlannedStep } from '../topic-plan.js';
+import { rowOfStep, stepsFor, type PlannedStep } from '../topic-plan.js';
 import { withSplitProgress } from './split.js';
 
 interface ApplyOptions {
@@ -63,7 +63,7 @@ export const registerApplyCommand = (program: Command): void => {
         if (steps.length === 0 && format !== 'json') return say('all topics are as declared');
         printRows(
           format,
-          steps.map((step) => ({ ...step })),
+          steps.map((step) => (format === 'json' ? { ...step } : rowOfStep(step))),
         );
         if (!dryRun) {
           if (!yes) await confirmLosses(steps);

@@ -11,6 +11,7 @@ import {
   parseByteSize,
   keptKeysNotice,
   parseDurationMs,
+  retentionText,
   type TopicReads,
 } from '#kernel';
 import type { Command } from 'commander';
@@ -118,13 +119,6 @@ const EXPIRED_TO_HELP = 'append every entry that expires or is evicted to this t
 
 const REGIONS_HELP =
   'regions that hold replicas, e.g. eu,au, with the voters in the first; all: every region, with the voters in the home region';
-
-const retentionText = (retention: Retention): string => {
-  if (retention === 'state') return 'state';
-  const { ms, bytes } = retention;
-  const limits = [ms === null ? [] : formatDurationMs(ms), bytes === null ? [] : formatByteSize(bytes)].flat();
-  return limits.join(',') || 'all';
-};
 
 /** Whether a topic is not compacted, and the log of one of its partitions has lost its beginning. */
 const isTrimmedAndPlain = async (client: TidelineClient, name: string): Promise<boolean> => {
