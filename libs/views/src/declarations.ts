@@ -60,10 +60,26 @@ const isSame = (one: DeclaredTopic, other: DeclaredTopic): boolean => {
   return hasSameSchemas && one.check === other.check && isDeepStrictEqual(one.settings, other.settings);
 };
 
+/** The cluster's own appends are not checked, and typed readers would skip those whose types a topic of events does not declare. */
+const assertTargetsFit = (definitions: readonly ViewDefinition[], topics: ReadonlyMap<string, DeclaredTopic>): void => {
+  for (const view of definitions) {
+    const target = view instanceof DerivedDefinition ? topics.get(view.step.options.publishTo ?? '') : undefined;
+    if (target?.kind !== 'events') continue;
+    const message = `view ${view.name} publishes rows to ${target.name}: declare that topic with value, not with events`;
+    throw new TidelineError('bad-option', message);
+  }
+  for (const { name, settings } of topics.values()) {
+    const target = topics.get(settings.expiredTo ?? '');
+    if (target?.kind !== 'events' || 'expired' in target.events || 'evicted' in target.events) continue;
+    const message = `topic ${name} has expiredTo ${target.name}: declare that topic with value, or with the events expired and evicted`;
+    throw new TidelineError('bad-option', message);
+  }
+};
+
 /**
  * Returns the declaration that counts for each topic. A view that is registered in two versions may have declarations of its own: they yield
  * to any other, and the older version's yields to the newer one's.
- * @throws TidelineError `bad-option` if two different declarations have one name
+ * @throws TidelineError `bad-option` if two different declarations have one name, or the target of `publishTo` or `expiredTo` has the wrong kind
  */
 export const topicsOf = ({ definitions, topics }: Declarations): ReadonlyMap<string, DeclaredTopic> => {
   const versionsOf = ({ name }: ViewDefinition): number[] =>
@@ -89,6 +105,7 @@ export const topicsOf = ({ definitions, topics }: Declarations): ReadonlyMap<str
       found.set(declared.name, first.declared);
     }
   }
+  assertTargetsFit(definitions, found);
   return found;
 };
 
