@@ -3,6 +3,7 @@ import { JSON_TYPE } from '#kernel';
 import {
   checkedValue,
   invalidValue,
+  missingKey,
   parsedValue,
   schemaOf,
   type DeclaredTopic,
@@ -127,8 +128,7 @@ export const decodeRecord = <Topic extends DeclaredTopic>(topic: Topic, record: 
   const { partition, offset, timestamp, logTime } = record;
   const name = { key: record.key?.toString() ?? null, type: topic.kind === 'events' ? record.type! : null };
   try {
-    if (name.key === null && topic.kind === 'values')
-      throw invalidValue(topic, name, { field: null, problem: 'the record has no key' });
+    if (name.key === null && topic.kind === 'values') throw missingKey(topic);
     const value = record.value === null ? null : parsedValue(topic, name, record.value);
     const headers = Object.fromEntries(record.headers.map((one) => [one.name, String(one.value ?? '')]));
     const typed = { key: name.key, ...(name.type !== null && { type: name.type }), value };

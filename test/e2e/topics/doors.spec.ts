@@ -108,6 +108,37 @@ describe.each(['zod', 'valibot', 'arktype'])('a topic that is declared with %s',
   });
 });
 
+test('a topic of values refuses a record without a key at every door, and a topic of events takes it', async () => {
+  const message = expect.stringContaining('topic zod: the record has no key');
+  const refused = await rest('POST', '/topics/zod/records', { records: [{ value: { n: 1 } }] });
+  expect(refused).toMatchObject({ status: 422, detail: message });
+  for (const given of [GOOD, null])
+    expect(await errorOf(node.client.append('zod', { value: given }))).toMatchObject({
+      code: 'invalid-value',
+      message,
+    });
+  const tcp = new ClientTCP({ host: '127.0.0.1', port: node.nestPort });
+  const grpc = new GrpcClient(node.grpcPort);
+  const kafka = new kafkajs.Kafka({ brokers: [`127.0.0.1:${node.kafkaPort}`], logLevel: kafkajs.logLevel.NOTHING });
+  const producer = kafka.producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner });
+  try {
+    const appended = firstValueFrom(tcp.send({ cmd: 'append' }, { topic: 'zod', records: [{ value: { n: 1 } }] }));
+    expect(await errorOf(appended)).toMatchObject({ message });
+    const records = [{ value: Buffer.from(GOOD) }];
+    expect(await errorOf(grpc.call('Append', { topic: 'zod', records }))).toMatchObject({ details: message });
+    await producer.connect();
+    expect(await errorOf(producer.send({ topic: 'zod', messages: records }))).toMatchObject({ type: 'INVALID_RECORD' });
+  } finally {
+    tcp.close();
+    grpc.close();
+    await producer.disconnect();
+  }
+  expect(await node.client.append('usage', { type: 'used', value: GOOD })).toHaveLength(1);
+  await node.client.set('default', 'cleared', GOOD);
+  await redis.flushdb();
+  expect(await stored('default', 'cleared')).toBeNull();
+});
+
 describe('the native client', () => {
   test('fails only the calls with a bad record, and keeps the order of the others, also in pipelined batches', async () => {
     const isBad = (n: number): boolean => n % 7 === 3 || (n > 1000 && n < 1400);

@@ -29,6 +29,11 @@ export const invalidValue = (
   });
 };
 
+export const missingKey = ({ name }: DeclaredTopic): TidelineError =>
+  new TidelineError('invalid-value', `topic ${name}: the record has no key, which a topic of values needs`, {
+    details: { topic: name, key: null, field: null, parameter: 'key' },
+  });
+
 /** Returns the schema's output for a value that is not encoded. @throws TidelineError `invalid-value` */
 export const checkedValue = (declared: DeclaredTopic, record: RecordName, value: unknown): unknown => {
   const schema = schemaOf(declared, record.type);

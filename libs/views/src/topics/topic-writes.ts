@@ -2,7 +2,7 @@ import { isHiddenKey } from '#kernel';
 import { ALSO, CLEAR, DEL_IF, GUARD, PUT_IF, STEPS, decodeOp, type Op, type RecordInput } from '#wire';
 import { isReadCommand, otherKeysOf } from '../types/built-in-types.js';
 import { decodeStep } from '../types/steps/step.js';
-import { checkedValue, invalidValue, parsedValue } from './topic-values.js';
+import { checkedValue, invalidValue, missingKey, parsedValue } from './topic-values.js';
 import type { DeclaredTopic } from './topic.js';
 
 export type WrittenRecord = Pick<RecordInput, 'key' | 'value' | 'type' | 'op'>;
@@ -48,6 +48,7 @@ const checkCommand = (declared: DeclaredTopic, key: Uint8Array | null, { name, a
 export const checkWrite = (declared: DeclaredTopic, { key = null, value = null, type, op }: WrittenRecord): void => {
   if (op !== undefined) checkCommand(declared, key, decodeOp(op));
   if (key !== null && isHiddenKey(key)) return;
+  if (key === null && declared.kind === 'values' && (op === undefined || value !== null)) throw missingKey(declared);
   if (value !== null) parsedValue(declared, { key, type: type ?? null }, bufferOf(value));
   else if (type !== undefined && declared.kind === 'events') checkedValue(declared, { key, type }, null);
 };

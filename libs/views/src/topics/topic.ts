@@ -7,7 +7,7 @@ interface Declared {
   readonly name: string;
   /** The settings that the declaration states. The others have their defaults when the topic is created, and may be changed freely. */
   readonly settings: GivenTopicSettings;
-  /** Who validates writes: typed clients always do, and with `node` so does the node, for every protocol. */
+  /** Typed clients always validate their writes. With `node`, the node also validates those of every protocol. */
   readonly check: 'node' | 'client';
 }
 
@@ -30,7 +30,7 @@ export interface TopicOptions extends GivenTopicSettings {
   readonly check?: Declared['check'];
 }
 
-/** What is stored is parsed again by every reader, so a schema must accept its own output. */
+/** Readers parse the stored output of a schema again, so the schema must accept that output. */
 type Storable<Checked extends Schema> = [OutputOf<Checked>] extends [InputOf<Checked>]
   ? unknown
   : 'the output of this schema is no valid input of it';
