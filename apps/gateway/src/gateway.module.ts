@@ -25,7 +25,10 @@ import { RoutingViewQuery } from './cluster-views/routing-view-query.js';
 import { Doors } from './doors.js';
 import { HttpEndpoint } from './rest/http-endpoint.js';
 import { RoutingCheck } from './routing-check.js';
+import { MisplacedKeys } from './service/writes/misplaced-keys.js';
 import { UncheckedTopics } from './unchecked-topics.js';
+
+const warnOfTopic = (line: string): void => new Logger('Topics').warn(line);
 
 /** Injection tokens of the gateway's two dependencies: LogPorts and a ViewQuery. */
 export const COMMAND_LOG = Symbol('CommandLog');
@@ -98,6 +101,7 @@ export class GatewayModule {
               readSeconds: metrics.histogram('tideline_gateway_read_seconds'),
               history,
               warn: seldom(systemClock, (line) => new Logger('Limits').warn(line)),
+              misplacedKeys: new MisplacedKeys(warnOfTopic),
               views,
               declared,
               ...(views instanceof RoutingViewQuery && { hostMemory: views.fullHosts }),
@@ -113,7 +117,7 @@ export class GatewayModule {
           provide: UncheckedTopics,
           inject: [COMMAND_LOG, DECLARED_TOPICS],
           useFactory: ({ cluster }: LogPorts, declared: DeclaredTopics) =>
-            cluster ? new UncheckedTopics(cluster, declared, (line) => new Logger('Topics').warn(line)) : null,
+            cluster ? new UncheckedTopics(cluster, declared, warnOfTopic) : null,
         },
         { provide: ConnectionLimits, useValue: parts.platform.connections },
         Rejections,

@@ -37,7 +37,7 @@ export interface AppendOptions {
   readonly acks?: ProducerAcks;
   /**
    * Default: the hash of each record's key. Keyless records use the hash of the idempotency key, or else go round robin by call.
-   * A topic with a map view refuses a key that belongs in another partition.
+   * A view does not find a key in another partition than its own, and a declared topic refuses it.
    */
   readonly partition?: number;
   /** A call that is repeated with the same key takes effect once and gets the same answer, also through REST. */

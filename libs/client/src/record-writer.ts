@@ -3,9 +3,7 @@ import {
   REQUEST_BYTES_MAX,
   THIS_PROGRAM,
   TidelineError,
-  assertKeyBelongs,
   assertLevel,
-  layoutOf,
   isErrorCode,
   partitionOf,
   recentSplits,
@@ -15,19 +13,20 @@ import {
   type Clock,
   type Layout,
 } from '#kernel';
-import { levelOfCommand } from '#views';
+import { errorsOfRecords, levelOfCommand } from '#views';
 import {
   RecordUser,
   flaggedOp,
   decodeOp,
+  encodeBatch,
   encodeIdempotentBatch,
+  gatewayServiceV1,
   partitionOfIdempotencyKey,
   resultToJson,
   type ApplyResultMessage,
   type GatewayAppendResponse,
   type RecordInput,
   type Result,
-  type TopicDescriptionMessage,
 } from '#wire';
 import type {
   AppendOptions,
@@ -109,9 +108,9 @@ export class RecordWriter {
   private readonly clock: Clock;
   private readonly timeoutMs: number;
   readonly seen: SeenOffsets;
-  /** Counts the records without a key, which go to the partitions in turn. */
   /** The look-ups in progress of partitions that the last description lacked, by `topic/partition`. */
   private readonly partitionLookUps = new Map<string, Promise<void>>();
+  /** Counts the records without a key, which go to the partitions in turn. */
   private keylessRecords = 0;
 
   constructor({ producer, router, pool, clock, timeoutMs }: RecordWriterOptions) {
@@ -143,7 +142,6 @@ export class RecordWriter {
     if (only !== undefined && !(Number.isInteger(only) && only >= 0)) throw unknownPartition(topic, only, length);
     if (only !== undefined && (only >= length || this.partitionLookUps.has(`${topic}/${only}`)))
       return this.afterLookUp(topic, () => this.append(topic, records, options), only);
-    if (only !== undefined) for (const { key } of inputs) checkNamedPartition(description, key, only);
     const signed = inputs.map((record) => this.prepare(record));
     if (idempotencyKey !== undefined) return this.appendOnce(topic, signed, { acks, idempotencyKey, only });
     const keyless = only ?? this.partitionFor(null, length);
@@ -153,6 +151,27 @@ export class RecordWriter {
         parts.map(({ partition, records: part }) => this.appendInBatches({ topic, partition }, part, acks)),
       )
     ).flat();
+  }
+
+  async validate(
+    topic: string,
+    records: readonly RecordToAppend[],
+  ): Promise<ReadonlyMap<number, TidelineError> | null> {
+    const signed = records.map((record) => this.prepare(recordInput(record)));
+    let before = 0;
+    for (const part of records.length === 0 ? [] : batchesWithin(REQUEST_BYTES_MAX, signed)) {
+      const batch = encodeBatch(part, { createTime: this.clock.wallMs() });
+      try {
+        if (!(await this.router.ask(gatewayServiceV1.validate, { topic, batch }, null))) return null;
+      } catch (thrown) {
+        const error = toTidelineError(thrown);
+        if (error.code === 'unsupported-version') return null;
+        if (error.code !== 'invalid-value') throw error;
+        return new Map(Array.from(errorsOfRecords(error), ([index, own]) => [before + index, own]));
+      }
+      before += part.length;
+    }
+    return new Map();
   }
 
   private async appendInBatches(
@@ -269,7 +288,6 @@ export class RecordWriter {
   ): void {
     const description = this.router.topicIfKnown(topic);
     if (description === undefined) throw new TidelineError('unknown-topic', `topic ${topic} is not known yet`);
-    if (options.partition !== undefined) checkNamedPartition(description, record.key, options.partition);
     const partition = options.partition ?? this.partitionFor(record.key, description.partitions.length);
     const target = { topic, partition };
     this.producer.send(target, this.prepare(record), options.acks ?? 'quorum', (error, receipt, index) => {
@@ -416,13 +434,6 @@ export class RecordWriter {
     return topic ? { topic: view, partition: this.partitionFor(key, topic.partitions.length) } : null;
   }
 }
-
-/** The gateway checks this too, but would refuse the records of all calls that share the batch. It alone knows of the newest partitions. */
-const checkNamedPartition = (topic: TopicDescriptionMessage, key: RecordInput['key'], partition: number): void => {
-  const { length } = topic.partitions;
-  if (key && topic.view.kind === 'map' && partition < length && partitionOf(key, length) !== partition)
-    assertKeyBelongs({ name: topic.name, ...layoutOf(topic) }, key, partition);
-};
 
 const unknownPartition = (topic: string, partition: number, partitions: number): TidelineError =>
   new TidelineError('unknown-partition', `topic ${topic} has no partition ${partition}`, { details: { partitions } });

@@ -217,7 +217,7 @@ describe('writing', () => {
     const partitions: number[] = [];
     for (let i = 0; i < 4; i++) partitions.push((await time.until(client.append('wide', { value: 'x' })))[0].partition);
     expect([...partitions].sort()).toEqual([0, 1, 2, 3]);
-    expect((await time.until(client.append('wide', { value: 'x' }, { partition: 2 })))[0].partition).toBe(2);
+    expect((await time.until(client.append('wide', { key: 'k', value: 'x' }, { partition: 2 })))[0].partition).toBe(2);
     const beyond = client.append('wide', { value: 'x' }, { partition: 4 });
     expect((await time.until(errorOf(beyond))).code).toBe('unknown-partition');
   });

@@ -214,6 +214,14 @@ export class TidelineClient {
   }
 
   /**
+   * Has the node check records against the schemas of a declared topic, and appends nothing. Resolves with the errors of the first invalid
+   * records by their indexes, or with null if the node does not check this topic. Errors: `forbidden` · `record-too-large`
+   */
+  validate(topic: string, records: readonly RecordToAppend[]): Promise<ReadonlyMap<number, TidelineError> | null> {
+    return this.writer.validate(topic, records);
+  }
+
+  /**
    * Appends one record with a callback instead of a promise, for high-volume loops; see also `flush` and `pendingRecords`. `done` is called
    * once, after this returns. The topic must be known from `connect`, `createTopic` or `describeTopic`.
    * @throws TidelineError as `append`, if the record is rejected before it is queued; `done` is then not called

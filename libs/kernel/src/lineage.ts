@@ -77,25 +77,6 @@ export const partitionsOfKey = ({ partitions, splits = [] }: Layout, key: Uint8A
   ...new Set([partitions, ...splits.map(({ from }) => from).reverse()].map((count) => partitionOf(key, count))),
 ];
 
-const KEY_CHARS_SHOWN = 100;
-
-/**
- * A map view looks for a key only in the key's partition, so a writer may name no other. One that the key had before a split passes: the
- * writer may not know of the split yet, and the record follows its key.
- * @throws TidelineError `bad-request`
- */
-export const assertKeyBelongs = (topic: Layout & { readonly name: string }, key: Uint8Array, chosen: number): void => {
-  const partitions = partitionsOfKey(topic, key);
-  if (partitions.includes(chosen)) return;
-  const shown = JSON.stringify(Buffer.from(key).toString().slice(0, KEY_CHARS_SHOWN));
-  throw new TidelineError(
-    'bad-request',
-    `key ${shown} belongs in partition ${partitions[0]} of topic ${topic.name}, and its view would not find it in partition ${chosen}: ` +
-      "leave out the partition, or use a topic without a view (view: { kind: 'none' }, or --view none), which takes any key anywhere",
-    { details: { parameter: 'partition', partition: partitions[0] } },
-  );
-};
-
 export const childrenOf = (parent: number, { from, to }: Pick<Split, 'from' | 'to'>): number[] => {
   const children: number[] = [];
   for (let child = parent + from; child < to && parent < from; child += from) children.push(child);

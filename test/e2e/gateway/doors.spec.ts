@@ -122,6 +122,7 @@ const CALLS: { readonly [name in keyof typeof gatewayServiceV1]: readonly [Neede
   alterTopic: [ADMIN, { name: 'default', ...changes }],
   deleteTopic: ['admin absent', { name: 'absent' }],
   append: [WRITE, { ...target, acks: 'quorum', timeoutMs: 1000, batch }],
+  validate: [WRITE, { topic: 'default', batch }],
   fetch: [READ, { ...target, from: asOffset(1), maxBytes: 1000, maxWaitMs: 0 }],
   barrier: [READ, target],
   extent: [READ, target],
@@ -411,7 +412,7 @@ describe('access control of the native protocol', () => {
           [{ key, value: key, headers: [{ name: 'tideline-user', value: Buffer.from(user?.name ?? '') }] }],
           { createTime: 1 },
         );
-        const given = name === 'append' ? { ...(request as object), batch: signed } : request;
+        const given = ['append', 'validate'].includes(name) ? { ...(request as object), batch: signed } : request;
         return outcomeOf(await call(connection, name as keyof typeof CALLS, given));
       } catch (error) {
         return outcomeOf(codeOf(error));

@@ -1,10 +1,18 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { z } from 'zod';
 import { partitionOf } from '#kernel';
+import { topic } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 
 let node: TestNode;
 beforeAll(async () => {
-  node = await startTestNode({ topics: ['seats:4', 'growing:2'] });
+  const value = z.int();
+  const views = [
+    topic('seats', { value, partitions: 4 }),
+    topic('growing', { value, partitions: 2 }),
+    topic('mirror', { value, partitions: 4, view: { kind: 'none' } }),
+  ];
+  node = await startTestNode({ topics: ['plain:4'], views });
 }, 60_000);
 afterAll(() => node.stop());
 
@@ -12,25 +20,24 @@ const key = 'seat-1';
 const own = partitionOf(Buffer.from(key), 4);
 const other = (own + 1) % 4;
 
-test('the client refuses a key in the partition of other keys, and appends nothing of that call', async () => {
+test('a declared topic refuses a key in the partition of other keys, and appends nothing of that call', async () => {
   const { client } = node;
   const refusal = {
-    code: 'bad-request',
+    code: 'invalid-value',
     outcome: 'rejected',
-    message: expect.stringMatching(`key "seat-1" belongs in partition ${own} of topic seats.*--view none`),
-    details: { partition: own },
+    message: expect.stringContaining(`topic seats, key "seat-1": the key belongs in partition ${own}`),
   };
-  const records = [{ value: 'keyless' }, { key, value: 'a' }];
-  const neighbour = client.append('seats', { value: 'of another call' }, { partition: other });
+  const native = [...'abcdefghij'].find((each) => partitionOf(Buffer.from(each), 4) === other)!;
+  const records = [{ key, value: '1' }];
+  const neighbour = client.set('seats', native, '2');
   await expect(client.append('seats', records, { partition: other })).rejects.toMatchObject(refusal);
   await expect(client.append('seats', records, { partition: other, idempotencyKey: 'i' })).rejects.toMatchObject(
     refusal,
   );
-  expect(() => client.send('seats', records[1], { partition: other }, () => undefined)).toThrow('belongs in partition');
   await neighbour;
   expect((await client.fetch('seats', { partition: other, from: 1 })).records).toHaveLength(1);
   await client.append('seats', records, { partition: own });
-  expect(String((await client.get('seats', key))?.value)).toBe('a');
+  expect(String((await client.get('seats', key))?.value)).toBe('1');
 });
 
 test('REST takes no partition for an append', async () => {
@@ -43,22 +50,24 @@ test('REST takes no partition for an append', async () => {
   expect(await post('', { key, value: 'b', partition: other })).toBe(400);
 });
 
-test('a topic without a view takes any key in any partition', async () => {
-  await node.client.createTopic('mirror', { partitions: 4, view: { kind: 'none' } });
-  expect(await node.client.append('mirror', { key, value: 'a' }, { partition: other })).toMatchObject([
-    { partition: other },
-  ]);
-});
+test.each(['plain', 'mirror'])(
+  'a topic that is undeclared or has no view takes any key in any partition: %s',
+  async (name) => {
+    await node.client.append(name, { key, value: '1' }, { partition: other });
+    const { records } = await node.client.fetch(name, { partition: other, from: 1 });
+    expect(records.map((record) => String(record.key))).toEqual([key]);
+  },
+);
 
 test('a record for the partition that its key had before a split follows the key', async () => {
   const { client } = node;
   const moved = [...'abcdefghij'].find((each) => partitionOf(Buffer.from(each), 4) >= 2)!;
   const partition = partitionOf(Buffer.from(moved), 2);
   await client.alterTopic('growing', { partitions: 4 });
-  expect(await client.append('growing', { key: moved, value: 'a' }, { partition })).toMatchObject([
+  expect(await client.append('growing', { key: moved, value: '1' }, { partition })).toMatchObject([
     { partition: partition + 2 },
   ]);
-  expect(String((await client.get('growing', moved))?.value)).toBe('a');
+  expect(String((await client.get('growing', moved))?.value)).toBe('1');
 }, 30_000);
 
 test('alterTopic takes a retention with one limit, which replaces the whole old one', async () => {

@@ -32,7 +32,7 @@ export const registerRecordCommands = (program: Command): void => {
     .option('-k, --key <key>', 'record key')
     .option('-t, --type <type>', 'event type')
     .option('--ttl <duration>', "time to live of the record's entry in the view, e.g. 30s")
-    .option('-p, --partition <n>', "append to this partition; in a topic with a view it must be the key's")
+    .option('-p, --partition <n>', "append to this partition; a view finds a key only in the key's own")
     .option('--acks <acks>', `acknowledgement to wait for: ${ACKS.join(', ')}`, 'quorum')
     .action(async (topic: string, value: string, options: AppendOptions, command: Command) => {
       const acks = ACKS.find((one) => one === options.acks);

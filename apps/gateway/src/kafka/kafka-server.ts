@@ -8,7 +8,6 @@ import { Brokers, NO_BROKER, type Broker } from './brokers.js';
 import { RecordTimes } from './record-times.js';
 import { KafkaConnection } from './kafka-connection.js';
 import { LogStarts } from './log-starts.js';
-import { MisplacedKeys } from './misplaced-keys.js';
 import { FetchWaiters } from './fetch-waiters.js';
 import { EmptyRanges } from './empty-ranges.js';
 import { PageSource } from './page-source.js';
@@ -23,7 +22,6 @@ export class KafkaServer {
   readonly logStarts: LogStarts;
   readonly recordTimes: RecordTimes;
   readonly emptyRanges = new EmptyRanges();
-  readonly misplacedKeys = new MisplacedKeys();
   /** This gateway as clients know it. It is set once the port is open. */
   broker: Broker = { nodeId: NO_BROKER, host: '', port: 0, rack: null };
   private readonly connections = new Set<KafkaConnection>();

@@ -84,6 +84,7 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
           return released.refuse(error, batch);
         });
       },
+      validate: async ({ topic, batch }) => writes.checkSchemas(user, topic, batch),
       get: (request) => reads.get(user, request.view, request.key, readOf(request), request.timeoutMs || undefined),
       getMany: (request) => {
         const bytesMax = Math.min(request.bytesMax, limits.scanBytesMax);

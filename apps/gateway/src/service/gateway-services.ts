@@ -16,6 +16,7 @@ import { GatewayPeers } from '../groups/gateway-peers.js';
 import { DeclaredWrites } from './writes/declared-writes.js';
 import { GatewayProducer } from './writes/gateway-producer.js';
 import { GrowthLimit, type HostMemory } from './writes/growth-limit.js';
+import { MisplacedKeys } from './writes/misplaced-keys.js';
 import { Groups } from '../groups/groups.js';
 import { GroupsTopic } from './groups-topic.js';
 import { ArrivingRequests } from './memory/arriving-requests.js';
@@ -50,6 +51,8 @@ export interface GatewayParts extends LogPorts {
   readonly history?: MetricsHistory;
   /** Logs that clients were dropped for a limit. */
   readonly warn?: (line: string) => void;
+  /** If it is absent, misplaced keys are not logged. */
+  readonly misplacedKeys?: MisplacedKeys;
   /** Observes how long reads take. */
   readonly readSeconds?: ReadPathParts['readSeconds'];
 }
@@ -90,6 +93,7 @@ export class GatewayServices {
   readonly topics: TopicDirectory;
   readonly declared: DeclaredTopics;
   readonly schemas: DeclaredWrites;
+  readonly misplacedKeys: MisplacedKeys;
   readonly growth: GrowthLimit;
   readonly writes: WritePath;
   readonly reads: ReadPath;
@@ -122,6 +126,7 @@ export class GatewayServices {
       history = null,
       readSeconds,
       warn,
+      misplacedKeys = new MisplacedKeys(() => undefined),
       ...ports
     } = given;
     const { log, cluster = null, sessions = NO_SESSIONS } = ports;
@@ -141,6 +146,7 @@ export class GatewayServices {
     this.memory = new RequestMemory(memoryParts);
     this.arrivals = new ArrivingRequests(this.memory, memoryParts);
     this.schemas = new DeclaredWrites(declared, this.topics);
+    this.misplacedKeys = misplacedKeys;
     const parts = {
       memory: this.memory,
       growth: this.growth,
@@ -154,6 +160,7 @@ export class GatewayServices {
       topics: this.topics,
       level,
       schemas: this.schemas,
+      misplacedKeys,
     };
     this.producer = new GatewayProducer({ ...parts, cluster });
     this.writes = new WritePath({ ...parts, producer: this.producer });

@@ -125,6 +125,8 @@ export const gatewayServiceV1 = {
     }),
     appendResponse,
   ),
+  /** Fails as `append` would for a topic's schemas, and appends nothing. False: the topic is not checked. Gateways before 0.4.0 do not have this call. */
+  validate: requestCall(0x0424, message({ topic: text, batch: rest }), bool),
   fetch: requestCall(
     0x0403,
     joined(message({ ...target, from: offset, maxBytes: u32, maxWaitMs: u32, raw }), effects),

@@ -71,7 +71,7 @@ const beginAppends = async (
   records: Buffer | null,
   { server, client, clientId }: KafkaCall,
 ): Promise<BegunAppends> => {
-  const { topics, limits, memory, producers, schemas, time } = server.services;
+  const { topics, limits, memory, misplacedKeys, producers, schemas, time } = server.services;
   const batches = [...readBatches(records ?? NO_BYTES)];
   if (batches.length === 0) throw new TidelineError('bad-request', 'no whole batch of records');
   client.user.allowSome('write', name);
@@ -84,7 +84,7 @@ const beginAppends = async (
   try {
     const decoded = batches.map((batch, i) => {
       const given = unpacked.records[i];
-      server.misplacedKeys.check(topic, partition, given, clientId);
+      misplacedKeys.checkProduced(topic, partition, given, clientId);
       return { batch, ...producedBatch(batch, given, { topic, limits, nowMs: time.clock.wallMs() }) };
     });
     for (const { records: given } of decoded) schemas.check(name, given);

@@ -1,4 +1,4 @@
-import { TidelineError, assertKeyBelongs, isHiddenKey, partitionOf } from '#kernel';
+import { TidelineError, isHiddenKey } from '#kernel';
 import type { LogTopic } from '#command-log';
 import { discardIn, otherKeysOf } from '#views';
 import {
@@ -47,17 +47,6 @@ export const checkHasKeys = (
       'bad-request',
       `topic ${name} is compacted: every record needs a key, and it cannot be cleared`,
     );
-};
-
-/** See `assertKeyBelongs`. @throws TidelineError `bad-request` */
-export const checkKeysBelong = (topic: LogTopic, partition: number, batch: Buffer): void => {
-  if (topic.view.kind !== 'map' || topic.partitions === 1) return;
-  const cursor = new RecordCursor().reset(batch);
-  while (cursor.next()) {
-    const { bytes, keyStart, keyEnd } = cursor;
-    if (keyStart >= 0 && partitionOf(bytes, topic.partitions, keyStart, keyEnd) !== partition)
-      assertKeyBelongs(topic, cursor.key!, partition);
-  }
 };
 
 /** @throws TidelineError `bad-request` */

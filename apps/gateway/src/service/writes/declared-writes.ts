@@ -1,9 +1,11 @@
-import type { Target } from '#command-log';
-import { TidelineError, isTidelineError } from '#kernel';
+import type { LogTopic, Target } from '#command-log';
+import { TidelineError, isTidelineError, partitionsOfKey } from '#kernel';
+import { isScattered } from '#view-reads';
 import {
   InvalidRecords,
   REPLAY_TYPE,
   checkWrite,
+  invalidValue,
   type DeclaredTopic,
   type DeclaredTopics,
   type WrittenRecord,
@@ -24,6 +26,15 @@ const checkRecord = (declared: DeclaredTopic, record: WrittenRecord): void => {
   if (record.key || record.op || record.type !== REPLAY_TYPE) checkWrite(declared, record);
 };
 
+/** A partition that the key had before a split passes: the writer may not know of the split yet, and the record follows its key. */
+const checkPartition = (declared: DeclaredTopic, topic: LogTopic, chosen: number, { key }: WrittenRecord): void => {
+  if (!key || topic.partitions === 1 || topic.view.kind === 'none' || isScattered(topic)) return;
+  const partitions = partitionsOfKey(topic, key);
+  if (partitions.includes(chosen)) return;
+  const problem = `the key belongs in partition ${partitions[0]}, and views would not find it in partition ${chosen}: leave out the partition`;
+  throw invalidValue(declared, { key, type: null }, { field: null, problem });
+};
+
 /** Checks the writes to declared topics against their schemas. It never changes a record. */
 export class DeclaredWrites {
   /** The number of the refused batch, by its session. */
@@ -40,6 +51,14 @@ export class DeclaredWrites {
     if (declared !== undefined) for (const record of records) checkRecord(declared, record);
   }
 
+  /** Checks a well-formed batch that is not to be appended. Returns false if the topic is not checked. @throws TidelineError `invalid-value` */
+  checkAhead(topic: string, batch: Buffer): boolean {
+    const declared = this.declared.checked(topic);
+    const error = declared && errorOfBatch(batch, (record) => checkRecord(declared, record));
+    if (error) throw error;
+    return declared !== undefined;
+  }
+
   /**
    * Checks a well-formed batch of a native client. The log would wait in vain for the number of a refused batch, so the batches behind it
    * are told that their session has ended, and the client sends them again in a new one.
@@ -49,10 +68,14 @@ export class DeclaredWrites {
     const declared = this.declared.checked(topic);
     if (declared === undefined) return;
     const { refused } = this;
-    const error = errorOfBatch(declared, batch);
+    const known = this.topics.known(topic);
+    const error = errorOfBatch(batch, (record) => {
+      checkRecord(declared, record);
+      if (known !== null) checkPartition(declared, known, partition, record);
+    });
     if (error === null && refused.size === 0) return;
     const isNumbered = batchSessionLow(batch) !== 0 && batchSessionHigh(batch) === 0;
-    const session = `${this.topics.known(topic)?.id ?? topic}/${partition}/${batchSessionLow(batch)}`;
+    const session = `${known?.id ?? topic}/${partition}/${batchSessionLow(batch)}`;
     const isBehind = isNumbered && batchSequence(batch) > (refused.get(session) ?? Infinity);
     if (error === null) {
       if (isBehind) throw new TidelineError('session-expired', 'an earlier batch of the session was refused');
@@ -64,13 +87,13 @@ export class DeclaredWrites {
   }
 }
 
-const errorOfBatch = (declared: DeclaredTopic, batch: Buffer): TidelineError | null => {
+const errorOfBatch = (batch: Buffer, check: (record: WrittenRecord) => void): TidelineError | null => {
   const invalid = new InvalidRecords();
   const cursor = new RecordCursor().reset(batch);
   while (cursor.next()) {
     const { key, value, type, op } = cursor;
     try {
-      checkRecord(declared, { key, value, type, op });
+      check({ key, value, type, op });
     } catch (error) {
       if (!isTidelineError(error, 'invalid-value')) throw error;
       if (!isPosition(cursor) && !invalid.add(cursor.index, error)) break;

@@ -5,6 +5,7 @@ import type { ViewQuery } from '#views';
 import { MemoryCommandLog } from '../../../../../libs/command-log/src/testing/index.js';
 import { GatewayServices } from '../gateway-services.js';
 import { SYSTEM_USER } from '../../access/user.js';
+import { MisplacedKeys } from './misplaced-keys.js';
 
 const running: GatewayServices[] = [];
 afterEach(async () => {
@@ -139,16 +140,22 @@ test('a corrupted batch is rejected as corrupt, not for an invalid record', asyn
   await log.close();
 });
 
-test("a native client's batch is refused if a map view would not find one of its keys", async () => {
-  const { log, services } = gatewayOver({});
+test("a native client's key in another partition is appended, and logged once", async () => {
+  const log = new MemoryCommandLog({ topics: [{ name: 't', partitions: 4 }] });
+  const lines: string[] = [];
+  const misplacedKeys = new MisplacedKeys((line) => lines.push(line));
+  const services = new GatewayServices({ ...log.ports, views: {} as ViewQuery, misplacedKeys });
+  running.push(services);
   const [{ key }] = records;
   const own = partitionOf(key, 4);
   const batch = (): Buffer => encodeBatch([{ key: null, value: key }, records[0]], { createTime: 1 });
   const append = (partition: number) =>
     services.writes.appendBatch(SYSTEM_USER, { topic: 't', partition }, batch(), { acks: 'quorum', timeoutMs: 0 });
-  await expect(append((own + 1) % 4)).rejects.toThrow(`key "k0" belongs in partition ${own} of topic t`);
-  expect(log.node.calls.append).toBe(0);
   await append(own);
+  expect(lines).toEqual([]);
+  for (const beyond of [1, 2]) await append((own + beyond) % 4);
+  expect(log.node.calls.append).toBe(3);
+  expect(lines).toEqual([expect.stringContaining('where view t does not find them')]);
   await log.close();
 });
 

@@ -47,7 +47,6 @@ import {
   checkHasKeys,
   checkHasView,
   checkHiddenKeys,
-  checkKeysBelong,
   checkNoDiscard,
   checkNoRuleChange,
   checkUnguarded,
@@ -59,6 +58,7 @@ import type { ClusterLevel } from '../cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { DeclaredWrites } from './declared-writes.js';
 import type { GrowthLimit } from './growth-limit.js';
+import type { MisplacedKeys } from './misplaced-keys.js';
 import { checkKey, checkRecordBytes, checkRecordKey } from '../records/record-json.js';
 import { RecordAppends, allProduced, type ProducedPart } from './record-appends.js';
 import { appendRepeatedBatch } from './repeated-append.js';
@@ -158,6 +158,7 @@ export interface WritePathParts {
   readonly producer: RecordProducer;
   readonly growth: GrowthLimit;
   readonly schemas: DeclaredWrites;
+  readonly misplacedKeys: MisplacedKeys;
   readonly limits: GatewayLimits;
   readonly time: GatewayTime;
   readonly rng: Rng;
@@ -384,7 +385,7 @@ export class WritePath {
     checkHasView(topic, () => (conditionalBatches(batch, false).range === null ? [] : decodeRecords(batch)));
     checkHasKeys(topic, () => decodeRecords(batch));
     if (isScattered(topic)) await this.places.assertIn(topic, target.partition, decodeRecords(batch));
-    else checkKeysBelong(topic, target.partition, batch);
+    else this.parts.misplacedKeys.checkBatch(topic, target.partition, batch);
     this.parts.growth.allowBatch(target, batch);
     const deadlineMs = this.deadlineMs(options.timeoutMs);
     const stated = options.partitions ? { partitions: options.partitions } : {};
@@ -403,6 +404,13 @@ export class WritePath {
       },
       REQUEST_BYTES_MAX,
     );
+  }
+
+  /** Checks a native client's records against the topic's schemas and appends nothing. Returns false if there are none. @throws `invalid-value` … */
+  checkSchemas(user: User, topic: string, batch: Buffer): boolean {
+    user.allowSome('write', topic);
+    checkRecords(batch, this.parts.limits, user, topic);
+    return this.parts.schemas.checkAhead(topic, batch);
   }
 
   /** Appends a record that makes a projection retry one dead letter, or all of a partition. Returns that record's offset. */
