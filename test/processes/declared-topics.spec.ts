@@ -48,7 +48,10 @@ test('a split cluster creates and checks its declared topics, and follows a chan
 
   writeFileSync(join(folder, 'rows.jsonl'), '{"id":"a","n":"one"}\n');
   const imported = await runTideline(at('import', join(folder, 'rows.jsonl'), '--topic', 'usage', '--key', 'id'));
-  expect(imported).toMatchObject({ code: 1, stderr: expect.stringContaining('key "a", field n: ') });
+  expect(imported).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('line 1: topic usage, key "a", field n: '),
+  });
 
   declare(FIRST, 'm');
   await untilTrue('the new schema', async () => (await put(gateway.url, '{"m":1}')) === 200);
@@ -96,7 +99,7 @@ test('nodes with two releases leave the settings as they are, until tideline app
 
   expect(await runTideline(at('apply', file, '--yes'))).toMatchObject({
     code: 1,
-    stdout: expect.stringContaining('topic usage is changed\ntopic other is created\n'),
+    stdout: expect.stringMatching(/retention +2h +1h [^]*topic usage is changed\ntopic other is created\n/),
     stderr: expect.stringContaining('cannot be changed: view.maxEntries of usage'),
   });
   await untilTrue('the old release to differ', async () =>

@@ -4,7 +4,10 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import request from 'supertest';
+import { z } from 'zod';
+import { GatewayServices } from '#apps/gateway';
 import { TidelineClient, TidelineError, json, type TailRecord } from '#client';
+import { topic as declare } from '#views';
 import { ViewExportWriter } from '#wire';
 import { main } from '../../../apps/cli/src/main.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
@@ -25,12 +28,15 @@ const topics = [
   'wide',
   'saved',
   'orders',
+  'books',
 ];
+const books = declare('books', { value: z.object({ title: z.string().min(1), copies: z.int().min(0) }) });
 
 beforeAll(async () => {
   gateway = await startTestGateway({
     topics: topics.map((name) => ({ name, ...(name === 'wide' && { partitions: 3 }) })),
   });
+  gateway.app.get(GatewayServices).declared.byName = new Map([['books', books]]);
   client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
   directory = mkdtempSync(join(tmpdir(), 'tideline-import-'));
 });
@@ -80,6 +86,42 @@ const recordsOf = async (topic: string, partition = 0): Promise<readonly TailRec
     from = page.nextOffset;
   }
 };
+
+describe('an import into a declared topic', () => {
+  const rows = Array.from({ length: 9000 }, (_, i) => `b${i},Title,2`);
+  const imported = (lines: readonly string[], ...args: string[]): Promise<string> =>
+    cli('import', file('books.csv', ['id,title,copies', ...lines].join('\n')), '-t', 'books', '--infer', ...args);
+
+  test('appends nothing if rows do not fit the schema, and names their lines', async () => {
+    const printed = await imported(rows.with(1, 'b1,Title,-1').with(8999, 'last,,1'), '-k', 'id');
+    expect(printed).toMatch(/line 3: topic books, key "b1", field copies: .*\n.*line 9001: .*field title: /);
+    expect(printed).toMatch(/nothing was appended[^]*exit 2$/);
+    expect(
+      (
+        await imported(
+          rows.map((row) => `${row}.5`),
+          '-k',
+          'id',
+        )
+      ).match(/: line \d+/g),
+    ).toHaveLength(10);
+    expect(await recordsOf('books')).toHaveLength(0);
+  });
+
+  test('of values asks for --key', async () => {
+    expect((await imported(rows)).match(/line \d.*/g)).toEqual([expect.stringMatching(/^line 2: .* no key.*--key/)]);
+    expect(await recordsOf('books')).toHaveLength(0);
+  });
+
+  test('that is refused after its check is resumed with the corrected file', async () => {
+    const validate = jest.spyOn(TidelineClient.prototype, 'validate').mockResolvedValueOnce(null);
+    const printed = await imported(rows.with(6000, 'b6000,Title,-1'), '-k', 'id');
+    validate.mockRestore();
+    const [, position] = /once the record below fits its schema, --resume (\S+) .*\n.*key "b6000"/.exec(printed)!;
+    expect(await imported(rows, '-k', 'id', '--resume', position)).toMatch(/exit 0$/);
+    expect(await recordsOf('books')).toHaveLength(9000);
+  });
+});
 
 describe('an import', () => {
   test('of a file larger than one request appends every record', async () => {

@@ -5,10 +5,12 @@ import { ExitCode, UsageError } from '../exit-code.js';
 import { AppendedBatches, ImportPosition } from '../import/appended-batches.js';
 import { FileTypes, columnOptions } from '../import/file-types.js';
 import { ImportSource } from '../import/import-source.js';
-import { entriesInFile, recordsInFile, type FileOptions } from '../import/records-in-file.js';
+import { invalidLines } from '../import/invalid-lines.js';
+import { entriesInFile, recordsInFile, type FileOptions, type FileRecord } from '../import/records-in-file.js';
 import { NotUtf8Error, WESTERN, looksWestern } from '../import/text-reader.js';
 import { startProgress } from '../progress.js';
 import { asWrite, countOption, withClient } from '../session.js';
+import { terminalText } from '../terminal-text.js';
 
 interface ImportOptions {
   readonly topic: string;
@@ -54,7 +56,7 @@ export const registerImportCommand = (program: Command): void => {
     .option('--no-header', 'the first row of a CSV file is data; the columns are called 1, 2, …')
     .option(
       '--column <name=type>',
-      'read a CSV column as number, boolean, json or string; may be repeated',
+      'read a CSV column as number, boolean, json or string, and store empty cells as null; may be repeated',
       (text: string, earlier: readonly string[] = []) => [...earlier, text],
     )
     .option('--infer', "detect the types of CSV columns, store empty cells as null, and unwrap MongoDB's Extended JSON")
@@ -80,7 +82,7 @@ export const registerImportCommand = (program: Command): void => {
       const source = await ImportSource.open(file);
       const large = { leftOut: new Set<string>(), inRecords: new Map<string, number>() };
       let { encoding } = options;
-      const read = (): AsyncIterable<readonly (RecordToAppend | null)[]> =>
+      const read = (): AsyncIterable<readonly (FileRecord | null)[]> =>
         view === undefined
           ? recordsInFile(source, { ...fileOptions(options), encoding, types })
           : entriesInFile(source, large);
@@ -109,6 +111,10 @@ export const registerImportCommand = (program: Command): void => {
           if (large.inRecords.size > 0)
             assertLevel(await client.describe(), LEVEL_OF.largeCollections, 'collections of more than 1 MiB');
           const target = view ?? topic;
+          const problems = await invalidLines(client, target, read());
+          for (const problem of problems) note(terminalText(problem));
+          if (problems.length > 0)
+            throw new UsageError(`${source.name}: it does not fit the declaration of ${target}; nothing was appended`);
           const batches = new AppendedBatches(client, target, batch, position);
           const left = await appendAll(read(), batches, { total, isRepeatable: view !== undefined });
           const expired = left - large.leftOut.size;
@@ -176,12 +182,15 @@ const appendAll = async (
   } catch (error) {
     progress.finish();
     const isInDoubt = isTidelineError(error) && error.outcome === 'unknown';
-    // A batch is refused partition by partition, so a full host may have let a part of it pass.
-    const mayBePartial = isInDoubt || isTidelineError(error, 'storage-full');
+    // The schema has changed since the file was checked, or the gateways have different declarations.
+    const isInvalid = isTidelineError(error, 'invalid-value');
+    // A batch is refused partition by partition, so a part of it may have passed.
+    const mayBePartial = isInDoubt || isInvalid || isTidelineError(error, 'storage-full');
     if (position.records > 0 || mayBePartial) {
       const limit = mayBePartial ? ' (within 5 minutes; later some may be there twice)' : '';
+      const first = isInvalid ? 'once the record below fits its schema, ' : '';
       const rest = isRepeatable ? 'importing again is safe' : `--resume ${position} appends the others${limit}`;
-      process.stderr.write(`tideline: the first ${position.records} of ${total} were appended; ${rest}\n`);
+      process.stderr.write(`tideline: the first ${position.records} of ${total} were appended; ${first}${rest}\n`);
     }
     return asWrite(Promise.reject(error as Error));
   } finally {

@@ -79,12 +79,32 @@ test('repeated names get numbers that no other column has', () => {
   expect(imported('a,a,a.1,a\nw,x,y,z\n').values).toEqual(['{"a":"w","a.2":"x","a.1":"y","a.3":"z"}']);
 });
 
-test("a whole frame of pandas' to_json is refused with the remedy, and other nested objects are records", () => {
-  const byColumns = '{"id":{"0":"a","1":"b"},"n":{"0":1.0,"1":null}}';
-  for (const text of [byColumns, '{"0":{"id":"a"},"1":{"id":"b"}}', '{"columns":["id"],"index":[0],"data":[["a"]]}'])
-    for (const given of [{}, { key: 'id' }]) expect(() => imported(text, given)).toThrow("to_json(orient='records'");
+test('an empty cell is null under either option, unless its column is stated to be a string', () => {
+  const table = 'id,copies,genre\na,2,\n';
+  for (const given of [{ infer: true }, { columns: ['copies=number'] }])
+    expect(imported(table, given).values).toEqual(['{"id":"a","copies":2,"genre":null}']);
+  expect(imported(table, { columns: ['genre=string'] }).values).toEqual(['{"id":"a","copies":"2","genre":""}']);
+});
+
+test.each([
+  '{"id":{"0":"a","1":"b"},"n":{"0":1234567890123456789,"1":null}}',
+  '{"0":{"id":"a","n":1234567890123456789},"1":{"id":"b","n":null}}',
+  '{"columns":["id","n"],"index":[0,1],"data":[["a",1234567890123456789],["b",null]]}',
+])("a whole frame of pandas' to_json gives its rows with a key, and else one record and a note: %#", (frame) => {
+  expect(imported(frame, { key: 'ID' })).toEqual({
+    keys: ['a', 'b'],
+    values: ['{"id":"a","n":1234567890123456789}', '{"id":"b","n":null}'],
+    notes: [expect.stringContaining('with 2 rows')],
+  });
+  expect(imported(frame)).toMatchObject({ values: [frame], notes: [expect.stringContaining('--key COLUMN')] });
+  expect(() => imported(frame, { key: 'name' })).toThrow('it has no member "name"');
+});
+
+test('a single nested object that has its key is one record', () => {
   const route = '{"from":{"id":"a"},"to":{"id":"b"}}';
-  expect([imported(route).values, imported(route, { key: 'to.id' }).keys]).toEqual([[route], ['b']]);
+  expect(imported(route)).toMatchObject({ values: [route], notes: [] });
+  expect(imported(route, { key: 'to.id' })).toMatchObject({ keys: ['b'], values: [route] });
+  expect(imported('{"_id":{"$oid":"a1"}}', { key: '_id' }).keys).toEqual(['a1']);
   expect(() => imported(route, { columns: ['n=number'] })).toThrow('no CSV table');
 });
 

@@ -15,11 +15,10 @@ export interface Cell {
   readonly isBareNa: boolean;
 }
 
-/** What the cells of a column have been so far. */
-interface Survey {
-  /** Null while all were gaps. */
+interface ColumnSurvey {
+  /** The type that all cells so far have; null while they are all gaps. */
   type: CellType | null;
-  /** The first cell that has kept a column with numbers from being one of numbers. */
+  /** The first cell that is no number, in a column that looks numeric. */
   odd: Cell | null;
 }
 
@@ -44,7 +43,7 @@ export const columnOptions = (given: readonly string[]): Map<string, CellType> =
  * and `settle` ends it.
  */
 export class FileTypes {
-  private readonly surveys = new Map<string, Survey>();
+  private readonly surveys = new Map<string, ColumnSurvey>();
   private readonly remarks = new Set<string>();
   private isSettled = false;
 
@@ -61,7 +60,7 @@ export class FileTypes {
     throw new UsageError(`--column names ${shown(missing)}, but ${known}`);
   }
 
-  /** Adds a line to the notes. */
+  /** Adds a note for the user. */
   remark(text: string): void {
     this.remarks.add(text);
   }
@@ -72,8 +71,8 @@ export class FileTypes {
     let type = this.stated.get(name);
     if (type === undefined) {
       if (!this.isSettled) this.survey(name, cell, delimiter);
+      if ((text === '' || isBareNa) && (this.infers || this.stated.size > 0)) return 'null';
       if (!this.isSettled || !this.infers) return JSON.stringify(text);
-      if (text === '' || isBareNa) return 'null';
       type = this.surveys.get(name)?.type ?? 'string';
     }
     const json = cellJson(text, type);

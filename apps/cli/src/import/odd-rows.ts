@@ -46,18 +46,3 @@ export const wrappedMemberOf = (value: unknown): string | null => {
   const isRows = (member: unknown): boolean => Array.isArray(member) && member.length > 0 && member.every(isObject);
   return Object.keys(value).find((name) => isRows(value[name])) ?? null;
 };
-
-/**
- * Tells whether a value is a whole data frame, as pandas' `to_json` writes it by columns, by index or split. Any object of like objects
- * has that shape, so its rows must be numbered from 0 unless `isAnyIndex`.
- */
-export const isDataFrame = (value: unknown, isAnyIndex: boolean): boolean => {
-  if (!isObject(value)) return false;
-  const [names, members] = [Object.keys(value), Object.values(value)];
-  if (String(names) === 'columns,index,data') return members.every(Array.isArray);
-  if (members.length === 0 || !members.every(isObject)) return false;
-  const inner = Object.keys(members[0]);
-  const isNumbered = (keys: readonly string[]): boolean => keys.every((key, i) => key === String(i));
-  const areAlike = inner.length > 0 && members.every((member) => String(Object.keys(member)) === String(inner));
-  return areAlike && (isAnyIndex || isNumbered(inner) || isNumbered(names));
-};

@@ -245,7 +245,7 @@ const compactJson = (json: string): string =>
     : json;
 
 /** Returns the source text of each member of an object. Of two members with one name, the last wins. */
-const memberTexts = (json: string): ReadonlyMap<string, string> => {
+export const memberTexts = (json: string): ReadonlyMap<string, string> => {
   const members = new Map<string, string>();
   let depth = 0;
   let name: string | null = null;

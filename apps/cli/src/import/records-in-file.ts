@@ -23,6 +23,11 @@ export interface FileOptions extends RecordOptions, RowOptions {
   readonly isTable: boolean | null;
 }
 
+export interface FileRecord extends RecordToAppend {
+  /** The line on which the record begins, from 1. The entries of a view's export have none. */
+  readonly line?: number;
+}
+
 /**
  * Yields the records of a file in order, one list for each piece that is read:
  *
@@ -33,11 +38,11 @@ export interface FileOptions extends RecordOptions, RowOptions {
 export async function* recordsInFile(
   source: ImportSource,
   options: FileOptions,
-): AsyncGenerator<readonly RecordToAppend[], void, undefined> {
+): AsyncGenerator<readonly FileRecord[], void, undefined> {
   const text = new TextReader(options.encoding);
   const rows = new RowReader(options.isTable, options);
   const records = new RecordReader(options);
-  const recordsOf = (given: readonly Row[]): RecordToAppend[] => given.map((row) => recordOf(records, row));
+  const recordsOf = (given: readonly Row[]): FileRecord[] => given.map((row) => recordOf(records, row));
   let isFirst = true;
   for await (const piece of source.bytes()) {
     if (isFirst && piece.toString('latin1', EXPORT_MARK.start, EXPORT_MARK.start + 4) === EXPORT_MARK.text)
@@ -49,11 +54,11 @@ export async function* recordsInFile(
   yield recordsOf(rows.end());
 }
 
-const recordOf = (records: RecordReader, row: Row): RecordToAppend => {
+const recordOf = (records: RecordReader, row: Row): FileRecord => {
   try {
     const record = records.recordOf(row);
     bytesOfRecord(record);
-    return record;
+    return Object.assign(record, { line: row.line });
   } catch (error) {
     if (!(error instanceof UsageError) && !isTidelineError(error)) throw error;
     throw new UsageError(`line ${row.line}: ${error.message}`);

@@ -1,8 +1,9 @@
 import { UsageError } from '../exit-code.js';
+import { looksLikeFrame, rowsOfFrame } from './data-frames.js';
 import type { FileTypes } from './file-types.js';
 import { JsonValues, type Row } from './json-values.js';
 import { memberPath } from './member-path.js';
-import { isDataFrame, wrappedMemberOf } from './odd-rows.js';
+import { wrappedMemberOf } from './odd-rows.js';
 import { TableRows, delimiterOf } from './table-rows.js';
 
 /** Characters by which the shape of a file is recognised. */
@@ -26,7 +27,7 @@ export class RowReader {
   private beginning = '';
   private rows: JsonValues | TableRows | null = null;
   private isFirstRow = true;
-  /** The first value, which is held back while it may be the only one and wrap the real rows. */
+  /** The first value, which is held back while it may be the only one and hold the real rows. */
   private wrapper: Row | null = null;
 
   constructor(
@@ -45,12 +46,23 @@ export class RowReader {
   end(): Row[] {
     const first = this.rows === null ? this.begin(`${this.beginning}\n`) : [];
     const rows = this.withoutWrapper([...first, ...this.rows!.end()]);
-    if (this.wrapper === null) return rows;
-    const member = wrappedMemberOf(this.wrapper.value);
-    if (member === null)
-      throw new UsageError(
-        "it is one object that holds a whole table, as pandas' to_json writes it; to_json(orient='records', lines=True) writes its rows, and --format values appends the object as one record",
+    return this.wrapper === null ? rows : this.rowsOfOnly(this.wrapper);
+  }
+
+  /** Returns the rows of a file that is a single JSON value. @throws UsageError */
+  private rowsOfOnly(only: Row): Row[] {
+    const { key, types } = this.options;
+    const framed = key === undefined ? null : rowsOfFrame(only, key);
+    if (framed !== null) {
+      types?.remark(`it is read as a frame of pandas' to_json with ${framed.length} rows`);
+      return framed;
+    }
+    if (key === undefined && looksLikeFrame(only.value))
+      types?.remark(
+        "it looks like a frame of pandas' to_json, and is appended as one record; --key COLUMN appends its rows",
       );
+    const member = wrappedMemberOf(only.value);
+    if (member === null || (key !== undefined && memberPath(only.value, key) !== null)) return [only];
     const filter = /^[a-z_]\w*$/i.test(member) ? `.${member}` : '.MEMBER';
     throw new UsageError(
       `it is one object that wraps the array ${JSON.stringify(member)}; jq ${filter} FILE | tideline import - appends its elements, and --format values the object as one record`,
@@ -61,20 +73,13 @@ export class RowReader {
     if (rows.length === 0) return rows;
     const { isFirstRow, wrapper } = this;
     this.isFirstRow = false;
-    this.wrapper = isFirstRow && rows.length === 1 && this.mayWrap(rows[0]) ? rows[0] : null;
+    this.wrapper = isFirstRow && rows.length === 1 && this.mayWrap ? rows[0] : null;
     if (this.wrapper !== null) return [];
     return wrapper === null ? rows : [wrapper, ...rows];
   }
 
-  private mayWrap({ value }: Row): boolean {
-    const { key } = this.options;
-    if (this.isTable !== null || !(this.rows instanceof JsonValues) || this.rows.isArray) return false;
-    const path = key === undefined ? null : memberPath(value, key);
-    if (wrappedMemberOf(value) !== null) return path === null;
-    // In a data frame, the name of the key leads to a whole column, or to nothing.
-    const isWrappedKey =
-      path?.length === 1 && JSON.stringify((value as Record<string, unknown>)[path[0]]).startsWith('{"$');
-    return (path?.length ?? 0) <= 1 && !isWrappedKey && isDataFrame(value, key !== undefined);
+  private get mayWrap(): boolean {
+    return this.isTable === null && this.rows instanceof JsonValues && !this.rows.isArray;
   }
 
   private begin(beginning: string): Row[] {
