@@ -176,7 +176,7 @@ export class SnapshotRounds {
       next: () => this.request(hosted),
       complete: () => this.partitions.delete(hosted),
     });
-    // The partition replaced a view that may have been wrong, and so may that view's snapshots.
+    // The view began elsewhere than at a snapshot of this host, or replaced one whose snapshots may be wrong.
     if (hosted.snapshotOffset < hosted.startOffset) this.request(hosted);
   }
 

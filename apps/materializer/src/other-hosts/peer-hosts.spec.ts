@@ -185,6 +185,16 @@ describe('a host that starts', () => {
     expect(two.views.hosted.health).toEqual([]);
   });
 
+  test('writes a snapshot of its own although the log ends at the fetched one, since a move waits for that', async () => {
+    const { time, host, fill } = await start();
+    const one = await host('one');
+    await fill(0, 100);
+    const [{ offset }] = await time.until(one.views.upkeep.createSnapshots({ view: VIEW, partition: null }));
+    const two = await host('two');
+    const own = await time.until(two.views.upkeep.snapshots({ view: VIEW, partition: null, everywhere: false }));
+    expect(own).toMatchObject([{ host: 'two:7420', offset }]);
+  });
+
   test("uses its own snapshot if it is recent enough, and otherwise another host's newer one", async () => {
     const world = await start();
     const { time, host, fill, log } = world;

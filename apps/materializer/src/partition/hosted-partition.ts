@@ -82,7 +82,7 @@ export class HostedPartition implements LogReader {
   readonly codeChange: CodeChange | null;
   /** The end of the log according to the first barrier; null before that. */
   logEnd: Offset | null = null;
-  /** Offset of the newest good snapshot. */
+  /** Offset of this host's newest good snapshot. */
   snapshotOffset: Offset;
   /** Whether the archive lacked nothing when the newest snapshot was written. */
   snapshotArchiveComplete: boolean;

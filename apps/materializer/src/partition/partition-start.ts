@@ -214,13 +214,13 @@ export class PartitionStart {
     if (!build.cancelled) this.feed(build, start, projection);
   }
 
-  private feed(build: Build, { view, name, isShare, isNew }: Start, prepared: Projection | null): void {
+  private feed(build: Build, { view, name, isShare, isFetched, isNew }: Start, prepared: Projection | null): void {
     const { host, hosted, source, copy } = this.options;
     const projection = prepared ?? (hosted.definition && new Projection(hosted.definition, view, source.partition));
     const target = { topic: hosted.topic, id: hosted.topicId, partition: source.partition };
     const partition = new HostedPartition(host, target, source, view, projection, copy, hosted.shared);
     this.problem = null;
-    if (isShare || isNew) partition.snapshotOffset = asOffset(0);
+    if (isShare || isFetched || isNew) partition.snapshotOffset = asOffset(0);
     if (isNew) partition.startOffset = asOffset(0);
     build.feeding(name, partition);
     partition.applied.subscribe(() => this.applied(partition));

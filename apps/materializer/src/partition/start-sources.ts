@@ -47,6 +47,8 @@ export interface Start {
   readonly archiveIncomplete: boolean;
   /** True for a view that was made at a fence, and so is in no snapshot yet. */
   readonly isShare?: true;
+  /** True for another host's snapshot, which is not kept on this host's disk. */
+  readonly isFetched?: boolean;
   /** True for a view that begins at its version's start record, and so is in no snapshot yet. */
   readonly isNew?: true;
 }
@@ -180,7 +182,8 @@ export class StartSources implements PartitionHistory {
       if (view === null || (wanted.isConverted && !view.compacted.isConverted)) continue;
       // If the log was lost or replaced, older snapshots do not belong to it either.
       if (!(await this.isWithinLog(candidate, request))) return null;
-      return { view, name: candidate.name, archiveIncomplete: candidate.own?.archiveIncomplete ?? true };
+      const { name, own } = candidate;
+      return { view, name, archiveIncomplete: own?.archiveIncomplete ?? true, isFetched: own === null };
     }
     return null;
   }
