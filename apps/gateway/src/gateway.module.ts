@@ -101,7 +101,7 @@ export class GatewayModule {
               readSeconds: metrics.histogram('tideline_gateway_read_seconds'),
               history,
               warn: seldom(systemClock, (line) => new Logger('Limits').warn(line)),
-              misplacedKeys: new MisplacedKeys(warnOfTopic),
+              misplacedKeys: new MisplacedKeys(views, warnOfTopic),
               views,
               declared,
               ...(views instanceof RoutingViewQuery && { hostMemory: views.fullHosts }),

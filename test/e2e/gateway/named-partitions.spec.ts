@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import kafkajs from 'kafkajs';
 import { z } from 'zod';
 import { partitionOf } from '#kernel';
 import { topic } from '#views';
@@ -10,7 +11,8 @@ beforeAll(async () => {
   const views = [
     topic('seats', { value, partitions: 4 }),
     topic('growing', { value, partitions: 2 }),
-    topic('mirror', { value, partitions: 4, view: { kind: 'none' } }),
+    topic('folded', { value, partitions: 4, view: { kind: 'none' } }),
+    topic('mirror', { value, partitions: 4, check: 'client' }),
   ];
   node = await startTestNode({ topics: ['plain:4'], views });
 }, 60_000);
@@ -40,6 +42,21 @@ test('a declared topic refuses a key in the partition of other keys, and appends
   expect(String((await client.get('seats', key))?.value)).toBe('1');
 });
 
+test('a declared topic refuses such a key from a Kafka producer too, and also if it has no map view', async () => {
+  await expect(node.client.append('folded', { key, value: '1' }, { partition: other })).rejects.toThrow('belongs in');
+  const kafka = new kafkajs.Kafka({ brokers: [`127.0.0.1:${node.kafkaPort}`], logLevel: kafkajs.logLevel.NOTHING });
+  const producer = kafka.producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner });
+  const send = (partition: number) => producer.send({ topic: 'folded', messages: [{ key, value: '1', partition }] });
+  await producer.connect();
+  try {
+    await expect(send(other)).rejects.toMatchObject({ type: 'INVALID_RECORD' });
+    expect(await send(own)).toMatchObject([{ partition: own, errorCode: 0 }]);
+  } finally {
+    await producer.disconnect();
+  }
+  expect((await node.client.fetch('folded', { partition: other, from: 1 })).records).toEqual([]);
+});
+
 test('REST takes no partition for an append', async () => {
   const post = async (query: string, record: object): Promise<number> => {
     const init = { method: 'POST', headers: { 'content-type': 'application/json' } };
@@ -51,7 +68,7 @@ test('REST takes no partition for an append', async () => {
 });
 
 test.each(['plain', 'mirror'])(
-  'a topic that is undeclared or has no view takes any key in any partition: %s',
+  'a topic that is undeclared or unchecked takes any key in any partition: %s',
   async (name) => {
     await node.client.append(name, { key, value: '1' }, { partition: other });
     const { records } = await node.client.fetch(name, { partition: other, from: 1 });
@@ -68,6 +85,8 @@ test('a record for the partition that its key had before a split follows the key
     { partition: partition + 2 },
   ]);
   expect(String((await client.get('growing', moved))?.value)).toBe('1');
+  await client.append('growing', { key: moved, value: '2' }, { partition: 3 - partition });
+  expect(String((await client.get('growing', moved))?.value)).toBe('2');
 }, 30_000);
 
 test('alterTopic takes a retention with one limit, which replaces the whole old one', async () => {

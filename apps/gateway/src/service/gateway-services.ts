@@ -126,7 +126,7 @@ export class GatewayServices {
       history = null,
       readSeconds,
       warn,
-      misplacedKeys = new MisplacedKeys(() => undefined),
+      misplacedKeys = new MisplacedKeys(given.views, () => undefined),
       ...ports
     } = given;
     const { log, cluster = null, sessions = NO_SESSIONS } = ports;

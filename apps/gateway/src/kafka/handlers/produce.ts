@@ -87,7 +87,7 @@ const beginAppends = async (
       misplacedKeys.checkProduced(topic, partition, given, clientId);
       return { batch, ...producedBatch(batch, given, { topic, limits, nowMs: time.clock.wallMs() }) };
     });
-    for (const { records: given } of decoded) schemas.check(name, given);
+    for (const { records: given } of decoded) schemas.checkProduced(topic, partition, given);
     appends = decoded.map(({ batch, records: given, createTime }) => {
       const { producerId, producerEpoch: epoch, baseSequence: firstNumber } = batch;
       const packs = compresses(topic, batch.codec !== 'none');

@@ -1,6 +1,5 @@
 import type { LogTopic, Target } from '#command-log';
-import { TidelineError, isTidelineError, partitionsOfKey } from '#kernel';
-import { isScattered } from '#view-reads';
+import { TidelineError, isTidelineError, partitionOf } from '#kernel';
 import {
   InvalidRecords,
   REPLAY_TYPE,
@@ -12,6 +11,7 @@ import {
 } from '#views';
 import { RecordCursor, batchSequence, batchSessionHigh, batchSessionLow } from '#wire';
 import type { TopicDirectory } from '../topic-directory.js';
+import { KAFKA_REMEDY, NATIVE_REMEDY, canMisplaceKeys } from './misplaced-keys.js';
 
 /** The most sessions with a refused batch that are remembered. */
 const SESSIONS_MAX = 10_000;
@@ -26,12 +26,15 @@ const checkRecord = (declared: DeclaredTopic, record: WrittenRecord): void => {
   if (record.key || record.op || record.type !== REPLAY_TYPE) checkWrite(declared, record);
 };
 
-/** A partition that the key had before a split passes: the writer may not know of the split yet, and the record follows its key. */
-const checkPartition = (declared: DeclaredTopic, topic: LogTopic, chosen: number, { key }: WrittenRecord): void => {
-  if (!key || topic.partitions === 1 || topic.view.kind === 'none' || isScattered(topic)) return;
-  const partitions = partitionsOfKey(topic, key);
-  if (partitions.includes(chosen)) return;
-  const problem = `the key belongs in partition ${partitions[0]}, and views would not find it in partition ${chosen}: leave out the partition`;
+/** A topic without a map view may have folds, so the key is checked whatever the topic's view. */
+const checkPlace = (
+  declared: DeclaredTopic,
+  { key = null }: WrittenRecord,
+  { topic, partition, remedy }: { readonly topic: LogTopic; readonly partition: number; readonly remedy: string },
+): void => {
+  const own = key && canMisplaceKeys(topic) ? partitionOf(key, topic.partitions) : partition;
+  if (own === partition) return;
+  const problem = `the key belongs in partition ${own}, and views would not find it in partition ${partition}: ${remedy}`;
   throw invalidValue(declared, { key, type: null }, { field: null, problem });
 };
 
@@ -49,6 +52,16 @@ export class DeclaredWrites {
   check(topic: string, records: readonly WrittenRecord[]): void {
     const declared = this.declared.checked(topic);
     if (declared !== undefined) for (const record of records) checkRecord(declared, record);
+  }
+
+  /** Checks the records of a Kafka producer, which has chosen their partition. @throws TidelineError `invalid-value` */
+  checkProduced(topic: LogTopic, partition: number, records: readonly WrittenRecord[]): void {
+    const declared = this.declared.checked(topic.name);
+    if (declared === undefined) return;
+    for (const record of records) {
+      checkRecord(declared, record);
+      checkPlace(declared, record, { topic, partition, remedy: KAFKA_REMEDY });
+    }
   }
 
   /** Checks a well-formed batch that is not to be appended. Returns false if the topic is not checked. @throws TidelineError `invalid-value` */
@@ -71,7 +84,7 @@ export class DeclaredWrites {
     const known = this.topics.known(topic);
     const error = errorOfBatch(batch, (record) => {
       checkRecord(declared, record);
-      if (known !== null) checkPartition(declared, known, partition, record);
+      if (known !== null) checkPlace(declared, record, { topic: known, partition, remedy: NATIVE_REMEDY });
     });
     if (error === null && refused.size === 0) return;
     const isNumbered = batchSessionLow(batch) !== 0 && batchSessionHigh(batch) === 0;

@@ -140,24 +140,38 @@ test('a corrupted batch is rejected as corrupt, not for an invalid record', asyn
   await log.close();
 });
 
-test("a native client's key in another partition is appended, and logged once", async () => {
-  const log = new MemoryCommandLog({ topics: [{ name: 't', partitions: 4 }] });
-  const lines: string[] = [];
-  const misplacedKeys = new MisplacedKeys((line) => lines.push(line));
-  const services = new GatewayServices({ ...log.ports, views: {} as ViewQuery, misplacedKeys });
-  running.push(services);
-  const [{ key }] = records;
-  const own = partitionOf(key, 4);
-  const batch = (): Buffer => encodeBatch([{ key: null, value: key }, records[0]], { createTime: 1 });
-  const append = (partition: number) =>
-    services.writes.appendBatch(SYSTEM_USER, { topic: 't', partition }, batch(), { acks: 'quorum', timeoutMs: 0 });
-  await append(own);
-  expect(lines).toEqual([]);
-  for (const beyond of [1, 2]) await append((own + beyond) % 4);
-  expect(log.node.calls.append).toBe(3);
-  expect(lines).toEqual([expect.stringContaining('where view t does not find them')]);
-  await log.close();
-});
+test.each([
+  ['map', [], 'view t'],
+  [
+    'none',
+    [
+      { view: 'totals', topic: 't', derived: {} },
+      { view: 'folded', topic: 't' },
+    ],
+    'view folded',
+  ],
+  ['none', [{ view: 'folded', topic: 'other' }], null],
+] as const)(
+  'a key in another partition is appended, and logged once if a view misses it: %#',
+  async (kind, all, named) => {
+    const log = new MemoryCommandLog({ topics: [{ name: 't', partitions: 4, view: { kind } }] });
+    const lines: string[] = [];
+    const misplacedKeys = new MisplacedKeys({ projections: async () => all as never }, (line) => lines.push(line));
+    const services = new GatewayServices({ ...log.ports, views: {} as ViewQuery, misplacedKeys });
+    running.push(services);
+    const [{ key }] = records;
+    const own = partitionOf(key, 4);
+    const batch = (): Buffer => encodeBatch([{ key: null, value: key }, records[0]], { createTime: 1 });
+    const append = (partition: number) =>
+      services.writes.appendBatch(SYSTEM_USER, { topic: 't', partition }, batch(), { acks: 'quorum', timeoutMs: 0 });
+    await append(own);
+    expect(lines).toEqual([]);
+    for (const beyond of [1, 2]) await append((own + beyond) % 4);
+    expect(log.node.calls.append).toBe(3);
+    expect(lines).toEqual(named === null ? [] : [expect.stringContaining(`where ${named} does not find them`)]);
+    await log.close();
+  },
+);
 
 test('dead letters are not discarded before all nodes know how', async () => {
   const log = new MemoryCommandLog({ topics: [{ name: 't', partitions: 1 }] });
