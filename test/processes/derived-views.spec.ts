@@ -131,8 +131,11 @@ test('in a split cluster, the materializers feed each other and publish, althoug
   await shop.expectEachPublishedOnce();
 }, 180_000);
 
-test('a far region reads its writes, and goes on with stale reads when the home region is gone', async () => {
-  const { views } = writeViews(viewsOf());
+test('a far region checks and reads its writes, and goes on with stale reads when the home region is gone', async () => {
+  const { views } = writeViews(`${viewsOf()}
+import { topic } from 'tideline/views';
+const validate = (value) => (typeof value === 'string' ? { value } : { issues: [{ message: 'no text' }] });
+export const notes = topic('notes', { value: { '~standard': { validate } }, copies: 1, regions: ['eu', 'au'] });`);
   const machines = await separateMachines();
   cleanups.push(() => machines.close());
   const eu = machines.start('eu', 0, '--region', 'eu', '--views', views);
@@ -144,6 +147,11 @@ test('a far region reads its writes, and goes on with stale reads when the home 
   await shop.client.createTopic('changes', { partitions: 2, copies: 1, regions: ['eu', 'au'] });
   await shop.expectWritesIn([eu, au]);
   await shop.expectEachPublishedOnce();
+  await untilTrue('the declared topic', async () => (await fetch(`${au.url}/v1/topics/notes`)).ok);
+  const put = async (body: string): Promise<number> =>
+    (await fetch(`${au.url}/v1/views/notes/entries/k`, { method: 'PUT', body })).status;
+  expect([await put('"far"'), await put('1')]).toEqual([200, 422]);
+  expect(await shop.client.describeTopic('notes')).toMatchObject({ regions: ['eu', 'au'] });
   await eu.stop('SIGKILL');
   expect(await read(au, 'total/entries/all?consistency=stale')).toEqual({ cents: 4, writes: 4 });
 }, 180_000);
