@@ -14,7 +14,7 @@ export interface PlannedStep {
   readonly setting: string | null;
   readonly from: unknown;
   readonly to: unknown;
-  /** Why the change is impossible, or why it needs a confirmation. */
+  /** The reason why the change is impossible or needs a confirmation. */
   readonly note: string | null;
 }
 

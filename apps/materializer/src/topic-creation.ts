@@ -54,7 +54,7 @@ export class TopicCreation {
   private isClosed = false;
   private cancelRound: () => void = () => undefined;
   private said = new Set<string>();
-  /** Why a topic is missing, by its name. */
+  /** The reason why each missing topic is not created, by the topic's name. */
   private readonly obstacles = new Map<string, string>();
 
   constructor(private readonly parts: TopicCreationParts) {}

@@ -5,7 +5,7 @@ import { topicSettingsOf, type GivenTopicSettings, type Retention, type TopicSet
 
 /** A setting that a declaration states, and that its topic does not have. */
 export interface SettingDifference {
-  /** The setting's name; one of the view has a prefix, as in `view.defaultTtlMs`. */
+  /** The setting's name. Settings of the view have a prefix, as in `view.defaultTtlMs`. */
   readonly setting: string;
   readonly declared: unknown;
   readonly actual: unknown;

@@ -31,7 +31,7 @@ const innerNamesOf = (value: unknown): readonly string[] => {
 
 const isNumbered = (names: readonly string[]): boolean => names.every((name, i) => name === String(i));
 
-/** Any object of like objects has the shape of a frame, so this asks for pandas' default index. */
+/** Many ordinary objects have the shape of a frame, so only one with pandas' default index (0, 1, …) counts. */
 export const looksLikeFrame = (value: unknown): boolean => {
   const inner = innerNamesOf(value);
   return isSplit(value) || (inner.length > 0 && (isNumbered(inner) || isNumbered(Object.keys(value as object))));

@@ -184,7 +184,7 @@ export const Facts = ({ of }: { of: readonly (readonly [string, ComponentChildre
   </dl>
 );
 
-/** A column's title. That of numbers is aligned to the right, and an unseen one is only for screen readers. */
+/** A column's title. Titles of numbers are aligned to the right, and unseen titles are only for screen readers. */
 type Column = string | { readonly number: string } | { readonly unseen: string };
 
 const titleCell = (column: Column): JSX.Element => {

@@ -7,7 +7,7 @@ interface Converting {
 
 /** The schema of a topic's values, or of one type of its events. */
 export interface ShownSchema {
-  /** Null for values. */
+  /** The event's type; null in a topic of values. */
   readonly type: string | null;
   /** JSON Schema, or a sentence that says why there is none. */
   readonly schema: object | string;

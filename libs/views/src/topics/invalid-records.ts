@@ -26,7 +26,7 @@ export class InvalidRecords {
     return true;
   }
 
-  /** Null if no record is invalid. */
+  /** The batch's error; null if no record is invalid. */
   get error(): TidelineError | null {
     if (this.listed.length === 0) return null;
     const [, message, details] = this.listed[0];

@@ -20,7 +20,7 @@ interface SchemaIssue {
 export type InputOf<Checked extends Schema> = NonNullable<Checked['~standard']['types']>['input'];
 export type OutputOf<Checked extends Schema> = NonNullable<Checked['~standard']['types']>['output'];
 
-/** Why a value does not fit its schema. */
+/** The reason why a value does not fit its schema. */
 export interface Misfit {
   /** The path of the first wrong member, as `items.0.cents`; null if the value is wrong as a whole. */
   readonly field: string | null;
