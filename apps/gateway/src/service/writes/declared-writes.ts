@@ -32,7 +32,9 @@ const checkPlace = (
   { key = null }: WrittenRecord,
   { topic, partition, remedy }: { readonly topic: LogTopic; readonly partition: number; readonly remedy: string },
 ): void => {
-  const own = key && canMisplaceKeys(topic) ? partitionOf(key, topic.partitions) : partition;
+  // A writer may know of a split before this gateway does.
+  if (!key || !canMisplaceKeys(topic) || partition >= topic.partitions) return;
+  const own = partitionOf(key, topic.partitions);
   if (own === partition) return;
   const problem = `the key belongs in partition ${own}, and views would not find it in partition ${partition}: ${remedy}`;
   throw invalidValue(declared, { key, type: null }, { field: null, problem });
