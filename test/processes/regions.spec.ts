@@ -1,7 +1,10 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
 import type { LaunchedProcess } from '../../apps/cli/src/cluster-launcher.js';
 import { separateMachines, type Machines } from '../support/separate-machines.js';
 import { untilTrue } from '../support/until-true.js';
+import { countsText } from '../support/views-file.js';
 
 let machines: Machines | null = null;
 afterEach(async () => {
@@ -32,16 +35,25 @@ const untilCopies = (node: LaunchedProcess, topic: string, expected: RegExp): Pr
 const ENTRY = '/v1/views/default/entries/greeting';
 
 test('the home region moves without rejecting appends, and another region takes over a lost one', async () => {
-  const { start, agree, list } = (machines = await separateMachines());
+  const { agree, list, directory } = (machines = await separateMachines());
+  const views = join(directory, 'views.ts');
+  writeFileSync(views, countsText('default', 1));
+  const start: Machines['start'] = (...given) => machines!.start(...given, '--views', views);
   const eu = [start('one', 0, '--region', 'eu')];
   await agree(eu[0], 0);
   eu.push(start('two', 1, '--region', 'eu', '--join', list(0)));
   await agree(eu[0], 0, 1);
   eu.push(start('three', 2, '--region', 'eu', '--join', list(0)));
   await agree(eu[0], 0, 1, 2);
+  // The far host is the first with version 2, so it appends the start record.
+  expect((await ask(eu[0], 'PUT', ENTRY, {})).ok).toBe(true);
+  writeFileSync(views, countsText('default', 2));
   const au = start('four', 3, '--region', 'au', '--join', list(0));
   await agree(au, 0, 1, 2, 3);
   await untilCopies(au, 'default', /^1 2 3 \| 4$/);
+  const countInAu = async (): Promise<unknown> =>
+    (await ask(au, 'GET', '/v1/views/counts/entries/greeting?consistency=stale')).json();
+  await untilTrue('the migration in au', async () => (await countInAu()) === 1001);
 
   await untilTrue('a compacted topic', async () => {
     return (await ask(eu[0], 'POST', '/v1/topics', { name: 'prices', compact: true, retention: { ms: 1000 } })).ok;
@@ -96,6 +108,7 @@ test('the home region moves without rejecting appends, and another region takes 
   });
   await untilTrue('writes in au', async () => (await ask(au, 'PUT', '/v1/views/default/entries/after', {})).ok);
   expect(await (await ask(au, 'GET', ENTRY)).json()).toEqual({ from: 'eu' });
+  expect(await countInAu()).toBe(1002);
   await untilCompactedInAu();
 
   for (const node of eu) node.start();

@@ -42,7 +42,7 @@ interface ProjectedView {
   definitions: readonly ProjectionDefinition[];
   /** The id of the topic for which the versions were opened; null while none is. */
   topicId: string | null;
-  /** Null also after its refusal, if an earlier version is hosted. */
+  /** The newest version, while it is open. A rejected one is closed if an earlier version is hosted. */
   newest: HostedView | null;
   /** A registered version that serves until the newest has caught up. */
   older: HostedView | null;
@@ -158,14 +158,15 @@ export class ProjectionVersions {
     const { log, clock, scheduler } = this.options;
     const newest = view.newest!;
     const partitions = (): HostedPartition[] => newest.partitions.filter(isOpen);
-    const reached = (lag: number): boolean =>
-      partitions().every(
-        ({ partition, view: map }) => map.offset + lag >= (view.targets?.get(partition) ?? Number.POSITIVE_INFINITY),
-      );
+    const reached = (lag: number, withoutTarget: boolean): boolean =>
+      partitions().every(({ partition, view: map }) => {
+        const target = view.targets?.get(partition);
+        return target === undefined ? withoutTarget : map.offset + lag >= target;
+      });
     for (;;) {
       if (!this.followRefusals(view)) return;
-      // Once the previous targets are reached, the log ends are polled again.
-      const hasReachedTargets = view.targets !== null && reached(0);
+      // Once the previous targets are reached, the log ends are polled again. A partition that has come since gets its first target then.
+      const hasReachedTargets = view.targets !== null && reached(0, true);
       if (partitions().length === newest.starts.size && (view.targets === null || hasReachedTargets)) {
         view.began ??= { ms: clock.monotonicMs(), offset: appliedBy(partitions()) };
         const barriers = await Promise.all(
@@ -178,7 +179,7 @@ export class ProjectionVersions {
         if (barriers !== null) {
           view.targets = new Map(barriers);
           for (const hosted of partitions()) hosted.logEnd ??= view.targets.get(hosted.partition) ?? null;
-          if (hasReachedTargets && reached(SWAP_LAG_RECORDS_MAX)) {
+          if (hasReachedTargets && reached(SWAP_LAG_RECORDS_MAX, false)) {
             const mayTakeOver = view.older === null || (await canBeginElsewhere(newest, this.options));
             if (this.closed || view.newest !== newest) return;
             if (mayTakeOver) break;
