@@ -10,6 +10,7 @@ import { openCatalog } from '#catalog';
 import { createApp, loadOptions, openPlatform } from '#platform';
 import { Apply, View, expiring, type ViewEvent, type ViewOptions, type ViewType } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { runTideline } from '../../support/command-line.js';
 import { untilTrue } from '../../support/until-true.js';
 import { callRest } from '../repartition/split-node.js';
 import { backUpNode, offlineSite, trim } from './test-backups.js';
@@ -45,12 +46,12 @@ const stop = async (): Promise<void> => {
   stopNode = null;
 };
 /** Starts a node whose view is rejected, which `startTestNode` refuses to do, and returns its address. */
-const restartRejected = async (view: ViewType): Promise<string> => {
+const restartRejected = async (...views: ViewType[]): Promise<string> => {
   await stop();
   const given = { ...optionsOf(), 'base-port': '0', durability: 'os', 'log-level': 'silent' };
   const argv = Object.entries(given).map(([name, value]) => `--${name}=${value}`);
   const platform = openPlatform(loadOptions({ app: 'standalone', argv, env: {}, readFile: () => '' }));
-  const app = await createApp(platform, StandaloneModule.forRoot(platform, { views: [view] }));
+  const app = await createApp(platform, StandaloneModule.forRoot(platform, { views }));
   stopNode = () => app.close();
   await app.listen(0, '127.0.0.1');
   const { hosted } = app.get(ViewHost, { strict: false });
@@ -80,6 +81,16 @@ afterAll(async () => {
   await stop();
   rmSync(folder, { recursive: true });
 });
+
+test('view list and view describe say which version is rejected', async () => {
+  const printed = async (address: string, ...args: string[]) =>
+    (await runTideline(['-a', address, 'view', ...args])).stdout;
+  const beside = await printed(await restartRejected(totals(1), totals(2)), 'list');
+  expect(beside).toMatch(/^totals .* 1 +live +version 2: rejected/m);
+  const alone = await printed(await restartRejected(totals(2)), 'describe', 'totals');
+  expect(alone).toMatch(/^state +rejected$[^]*^rejection +version 2 would forget.*\n$/m);
+  expect(alone).not.toContain('(none)');
+}, 60_000);
 
 test("a backup beside a rejected version has its predecessor's states and archive", async () => {
   await expect(restart(totals(2))).rejects.toMatchObject({ code: 'bad-option' });

@@ -23,24 +23,25 @@ const rejectedSuccessorOf = ({ projection }: ViewDescription): number | null => 
   return Number(version) > (projection?.version ?? 0) ? Number(version) : null;
 };
 
-/** Returns the state of the served version, and that of its successor. */
-const statesOf = (view: ViewDescription): { readonly state: string; readonly building: string | null } => {
-  const { state = 'live', building = null, halted = [] } = view.projection ?? {};
+/** Returns the state of the served version, and that of its successor. `loading` is the view's text of `loadingTexts`. */
+const statesOf = (view: ViewDescription, loading?: string): { state: string; building: string | null } => {
+  const { state = 'live', building = null, halted = [], version } = view.projection ?? {};
   const rejected = rejectedSuccessorOf(view);
   if (rejected !== null)
     return { state: halted.length > 0 ? 'halted' : 'live', building: `version ${rejected}: rejected` };
-  return {
-    state,
-    building: building && `version ${building.version}: ${building.percent} %, ${etaText(building.etaSeconds)}`,
-  };
+  if (loading !== undefined && (building === null || building.version === version))
+    return { state: 'loading', building: loading };
+  if (building === null) return { state, building };
+  const progress = loading ?? `${building.percent} %, ${etaText(building.etaSeconds)}`;
+  return { state, building: `version ${building.version}: ${progress}` };
 };
 
-const rowOf = (view: ViewDescription): Record<string, unknown> => ({
+const rowOf = (view: ViewDescription, loading?: string): Record<string, unknown> => ({
   view: view.view,
   kind: view.projection?.derived ? 'derived' : view.kind,
   topic: view.topic,
   version: view.projection?.version ?? null,
-  ...statesOf(view),
+  ...statesOf(view, loading),
   entries: view.stats?.entries ?? null,
   bytes: view.stats?.bytes ?? null,
   lag: lagOf(view),
@@ -56,7 +57,8 @@ export const loadingTexts = async (command: Command): Promise<ReadonlyMap<string
     const percent = Math.min(...restoring.map((each) => each.percent ?? 0));
     const seconds = restoring.map((each) => each.etaSeconds ?? Infinity);
     const longest = Math.max(...seconds);
-    texts.set(view, `${percent} %, ${etaText(longest === Infinity ? null : longest)}`);
+    const progress = `${percent} %, ${etaText(longest === Infinity ? null : longest)}`;
+    texts.set(view, restoring.some(({ problem }) => problem) ? 'waits, see tideline cluster status' : progress);
   }
   return texts;
 };
@@ -199,10 +201,7 @@ export const registerViewCommands = (program: Command): void => {
     .action(async (_options: unknown, command: Command) => {
       await withClient(command, async ({ client, format }) => {
         const [views, loading] = await Promise.all([client.views(), loadingTexts(command)]);
-        const rows = views.map((each) => {
-          const text = loading.get(each.view);
-          return text === undefined ? rowOf(each) : { ...rowOf(each), state: 'loading', building: text };
-        });
+        const rows = views.map((each) => rowOf(each, loading.get(each.view)));
         printRows(format, format === 'json' ? views.map(objectOf) : rows);
       });
     });
@@ -224,7 +223,7 @@ export const registerViewCommands = (program: Command): void => {
         }
         const { projection, stats } = found;
         printObject(format, {
-          ...rowOf(found),
+          ...rowOf(found, (await loadingTexts(command)).get(name)),
           ...(projection !== null && { indexes: projection.indexes.join(', ') || null, archive: projection.archive }),
           ...(projection?.sorted && { sorted: projection.sorted.join(', ') }),
           ...(projection?.derived && flowsOf(projection.derived)),

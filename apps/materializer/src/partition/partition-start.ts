@@ -291,7 +291,13 @@ export class PartitionStart {
   /** The reason why the view is not served, does not follow its log or may be wrong, with a code for the cluster's status. */
   get fault(): { readonly code: string; readonly detail: string } | null {
     const { served, problem, sources } = this;
-    if (served === null && problem !== null) return { code: 'view-unbuildable', detail: problem.message };
+    if (served === null && problem !== null) {
+      const { message } = problem;
+      return {
+        code: 'view-unbuildable',
+        detail: message.startsWith('view ') ? message : `${sources.name}: ${message}`,
+      };
+    }
     const stall =
       (this.build?.partition ?? served)?.memoryError?.message ?? served?.lastingStall ?? served?.conversionWait ?? null;
     if (stall !== null) return { code: 'view-stalled', detail: `${sources.name}: ${stall}` };

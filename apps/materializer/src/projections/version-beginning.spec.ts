@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
-import { LEVEL_OF, asOffset } from '#kernel';
+import { LEVEL_OF, TidelineError, asOffset } from '#kernel';
 import {
   Apply,
   PARKED_EVENTS_MAX,
@@ -387,6 +387,21 @@ describe('migrate', () => {
     await world.trimAll();
     await world.restart('one', inCents());
     expect([await world.read('one'), (await world.described('one')).state]).toEqual([900, 'live']);
+  });
+
+  test('waits with the reason while full disks refuse its start record, and the earlier version serves', async () => {
+    const world = await trimmedUnder(totals(1));
+    const { log, time } = world;
+    const append = log.append.bind(log);
+    log.append = () => Promise.reject(new TidelineError('storage-full', 'the disks are full'));
+    await world.restart('one', inCents());
+    expect([await world.read('one'), world.hosts.one.views.hosted.problems]).toEqual([
+      7,
+      [{ code: 'view-unbuildable', view: 'totals', detail: expect.stringMatching(/totals@2.*the disks are full/) }],
+    ]);
+    log.append = append;
+    await time.advance(5000);
+    expect([await world.read('one'), world.hosts.one.views.hosted.problems]).toEqual([700, []]);
   });
 
   test('that has failed leaves a rejection when it is removed from the code', async () => {
