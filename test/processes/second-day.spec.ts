@@ -7,6 +7,7 @@ import { SERVERS, isReadyAt, type LaunchedProcess } from '../../apps/cli/src/clu
 import { askTideline, runTideline } from '../support/command-line.js';
 import { separateMachines, type Machines } from '../support/separate-machines.js';
 import { untilTrue } from '../support/until-true.js';
+import { countsText } from '../support/views-file.js';
 
 /** A folder in which release 0.3.0 is built. */
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_030'];
@@ -123,21 +124,23 @@ test(
 );
 
 test(
-  'a materializer of a trimmed topic leaves only when its successor has the entries, the projection and its archive',
+  'a materializer of a trimmed topic leaves only when its successor has the entries, the projections, the archive and the dead letters',
   async () => {
     machines = await separateMachines();
     const { startApp, list } = machines;
-    const views = viewsFile(`
+    const sessions = `
       @View({ topic: 'visits', name: 'sessions', version: 1, ttlMs: 500, archive: true })
-      export class Sessions { @Apply() any(count) { return (count ?? 0) + 1; } }`);
+      export class Sessions { @Apply() any(count) { return (count ?? 0) + 1; } }`;
+    const views = viewsFile(sessions + countsText('visits', 1));
     const joining = ['--join', list(0), '--snapshot-interval-ms', '1s'];
     startApp('raft-log', 'log', 0);
     const old = startApp('materializer', 'old', 1, ...joining, ...views);
     const gateway = startApp('gateway', 'gateway', 2, ...joining);
     await ready(old, gateway);
     await ask(gateway, '/v1/topics', 'POST', { name: 'visits', copies: 1, retention: { ms: 1000 } });
-    await ask(gateway, '/v1/topics/visits/records', 'POST', records(200, {}));
     const client = await connect(gateway);
+    await client.append('visits', [{ key: 'other', type: 'bad', value: '{}' }]);
+    await ask(gateway, '/v1/topics/visits/records', 'POST', records(200, {}));
     await untilTrue('the log to be trimmed', async () => {
       await client.set('visits', 'other', '{}');
       return (await client.extent('visits', 0)).firstOffset > 200;
@@ -164,7 +167,18 @@ test(
     expect(await tideline(gateway, 'cluster', 'remove', '2')).toMatchObject({ code: 0 });
     await untilTrue('the removed node to end', async () => !old.running);
     expect(old.child!.exitCode).toBe(0);
-    expect([await counts(), (await statusOf(gateway)).problems]).toEqual([[200, 200], []]);
+    expect([await counts(), (await statusOf(gateway)).problems]).toMatchObject([
+      [200, 200],
+      [{ code: 'view-dead-letters', detail: expect.stringContaining('node 3') }],
+    ]);
+
+    await fresh.stop();
+    viewsFile(sessions + countsText('visits', 2));
+    fresh.start();
+    await untilTrue('the migration', async () => (await jsonOf(gateway, '/v1/views/counts/entries/k0')) === 1001);
+    expect(await jsonOf(gateway, '/v1/views/counts/dead-letters')).toMatchObject({ events: [{ type: 'bad' }] });
+    expect(await tideline(gateway, 'view', 'discard', 'counts', '--all')).toMatchObject({ code: 0 });
+    await untilTrue('a status without problems', async () => (await statusOf(gateway)).problems.length === 0);
 
     await fresh.stop('SIGKILL');
     rmSync(join(machines.directory, 'new'), { recursive: true });
@@ -361,12 +375,12 @@ const VISITS = `
     .view({ name: 'visits', version: 1 });`;
 
 testWithRelease(
-  'in a rolling upgrade from 0.3.0 the hosts of an aggregate of events never differ, and a replay counts the events with null',
+  'in a rolling upgrade from 0.3.0 the hosts of an aggregate of events never differ, migrate and discards wait for the level, and a replay counts the events with null',
   async () => {
     machines = await separateMachines();
     machines.dist = join(RELEASE!, 'dist/image');
     const nodes = await startThree(
-      ...viewsFile(VISITS),
+      ...viewsFile(VISITS + countsText('default', 1)),
       '--digest-interval-ms',
       '200ms',
       '--snapshot-interval-ms',
@@ -394,8 +408,19 @@ testWithRelease(
       expect(metrics).toContain('tideline_view_');
       expect(metrics).not.toMatch(/^tideline_view_digest_mismatches_total\S* [1-9]/m);
     };
+    const countsOn = (node: LaunchedProcess) => jsonOf<{ version: number }>(node, '/v1/views/counts');
+    const beforeStop = async (node: LaunchedProcess): Promise<void> => {
+      await expectAgreement(node);
+      if (node !== nodes[2]) return;
+      const reason = 'node 3 (0.3.0)';
+      expect(await problem(nodes[0], 'view-unbuildable')).toContain(reason);
+      expect(await countsOn(nodes[0])).toMatchObject({ version: 1, state: 'live' });
+      expect((await tideline(nodes[0], 'view', 'list')).stdout).toMatch(/counts .* live .*version 2: waits/);
+      expect((await tideline(nodes[0], 'view', 'discard', 'visits', '--all')).stderr).toContain(reason);
+    };
     const steps = async (): Promise<void> => {
-      await upgrade(nodes, expectAgreement);
+      viewsFile(VISITS + countsText('default', 2));
+      await upgrade(nodes, beforeStop);
       for (const node of nodes) await expectAgreement(node);
     };
     await Promise.all([load, steps().finally(() => (isUpgrading = false))]);
@@ -407,6 +432,8 @@ testWithRelease(
         const row = await jsonOf(node, `/v1/views/visits/entries/p${i}`);
         expect(row).toEqual({ page: `p${i}`, users: users.size, ...sums });
       }
+      await untilTrue('the migration', async () => (await countsOn(node)).version === 2);
+      expect(await jsonOf(node, '/v1/views/counts/entries/k0')).toBe(1000 + Math.ceil(written / 10));
       expect(readFileSync(node.logFile, 'utf8')).not.toMatch(/Digests|rule of 0\.3\.0/);
     }
     // The status has what the nodes' last beats reported.

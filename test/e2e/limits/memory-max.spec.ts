@@ -1,4 +1,6 @@
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import { ClientTCP } from '@nestjs/microservices';
@@ -8,6 +10,7 @@ import { KafkaError } from '#kafka';
 import { startRealCluster, type RealCluster } from '../../support/real-cluster.js';
 import { RespClient } from '../../support/resp-client.js';
 import { untilTrue } from '../../support/until-true.js';
+import { countsText } from '../../support/views-file.js';
 import { GrpcClient } from '../grpc/grpc-client.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
 import { TopicRequests, batchOf, record } from '../kafka/requests.js';
@@ -22,6 +25,7 @@ describe.each([
   let client: TidelineClient;
   let redis: RespClient;
   let port: number;
+  const views = mkdtempSync(join(tmpdir(), 'tideline-views-'));
 
   const rest = (path: string, method = 'GET', body?: string) =>
     fetch(`http://127.0.0.1:${port}/v1/${path}`, {
@@ -30,13 +34,15 @@ describe.each([
     });
 
   beforeAll(async () => {
-    cluster = await startRealCluster({ nodes: 1, split, given: { memory: '12MiB', 'memory-max': '24MiB' } });
+    writeFileSync(join(views, 'counts.ts'), countsText('default', 1));
+    cluster = await startRealCluster({ nodes: 1, split, given: { memory: '12MiB', 'memory-max': '24MiB', views } });
     port = cluster.launcher.gateways[0].basePort;
     client = await TidelineClient.connect({ addresses: cluster.addresses });
     redis = await RespClient.connect(port + 3);
     await client.createTopic('plain', { view: { kind: 'none' } });
     await redis.ask(['RPUSH', 'jobs', 'a', 'b', 'c']);
     await client.set('default', 'brief', 'v');
+    await client.append('default', [{ key: 'event', type: 'bad', value: 'v' }]);
     const value = Buffer.alloc(500_000, 'v');
     let n = 0;
     const isRefused = async () => {
@@ -51,6 +57,7 @@ describe.each([
     redis.close();
     await client.close();
     await cluster.stop();
+    rmSync(views, { recursive: true });
   });
 
   test('refuses a write that would grow them at every door, in its own words and with the remedy', async () => {
@@ -128,6 +135,22 @@ describe.each([
     });
     expect((await client.describeTopic('default')).compact).toBeFalsy();
   });
+
+  test('migrates a projection, and discards its dead letters', async () => {
+    writeFileSync(join(views, 'counts.ts'), countsText('default', 2));
+    const hosts = cluster.launcher.processes.filter(({ app }) => app === 'standalone' || app === 'materializer');
+    await Promise.all(hosts.map((host) => host.stop()));
+    for (const host of hosts) host.start();
+    await cluster.launcher.ready(60_000);
+    redis.close();
+    redis = await RespClient.connect(port + 3);
+    await untilTrue('the migration', async () => (await client.view('counts').get('large0')) === 1001);
+    await untilTrue('a refusal', async () =>
+      REASON.test(String(await client.set('default', 'new', 'v').catch(String))),
+    );
+    expect(await (await rest('views/counts/dead-letters')).json()).toMatchObject({ events: [{ key: 'event' }] });
+    expect(await (await rest('views/counts/dead-letters/discard', 'POST')).json()).toMatchObject({ deadLetters: 0 });
+  }, 120_000);
 
   test('takes writes again after entries are deleted', async () => {
     expect(await redis.ask(['FLUSHDB'])).toBe('OK');

@@ -6,6 +6,7 @@ import type { DeadLetter } from '#api';
 import { Apply, PARKED_EVENTS_MAX, View, events, sum, table, type ViewEvent } from '#views';
 import { main } from '../../../apps/cli/src/main.js';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { ScriptedBroker } from '../../../libs/kafka-log/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
 import { TopicRequests, record } from '../kafka/requests.js';
@@ -163,3 +164,22 @@ test('a discard after a split reaches the dead letters that a new partition has 
   expect(new Set((await lettersOf('totals')).map(({ position }) => position[0])).size).toBeGreaterThan(2);
   expect(await discard('totals')).toMatchObject([200, { deadLetters: 0 }]);
 }, 30_000);
+
+test.each([
+  ['takes a discard if the nodes may write to it', 'true', { deadLetters: 0 }, 0],
+  ['refuses a discard if it is read-only', 'false', { detail: expect.stringContaining('--kafka-write') }, 1],
+])('a topic of an external Kafka %s', async (_, mayWrite, answer, left) => {
+  const broker = await ScriptedBroker.start();
+  broker.create('sales', 1)[0].append({ key: Buffer.from('a'), value: Buffer.from('{}') });
+  const options = { kafka: `127.0.0.1:${broker.address.port}`, 'kafka-topics': 'sales', 'kafka-write': mayWrite };
+  const reader = await startTestNode({ views: [Totals], options });
+  try {
+    const listed = async () => (await callRest(reader, 'GET', '/views/totals/dead-letters')).body.events;
+    expect(await listed()).toHaveLength(1);
+    expect((await callRest(reader, 'POST', '/views/totals/dead-letters/discard')).body).toMatchObject(answer);
+    expect(await listed()).toHaveLength(left);
+  } finally {
+    await reader.stop();
+    await broker.close();
+  }
+});
