@@ -10,7 +10,7 @@ const ERROR_CHARS_SHOWN = 200;
 export interface LeftOut {
   readonly view: string;
   readonly count: number;
-  /** The error of one of them. */
+  /** The error of one of the dead letters. */
   readonly error: string;
 }
 

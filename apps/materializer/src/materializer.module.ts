@@ -40,7 +40,7 @@ export interface MaterializerModuleOptions {
   readonly imports?: ModuleMetadata['imports'];
   /** Views, each of which is injected by its name with `@InjectView`, and declared topics. Other values are skipped. */
   readonly views?: readonly unknown[];
-  /** More views and topics, from files. */
+  /** The files of `--views`, which add views and topics. */
   readonly viewFiles?: ViewFiles | null;
   /** Makes a cluster-wide ViewQuery over this host. Without it, code in this process reads only local partitions. */
   readonly viewQuery?: (host: ViewHost, ports: LogPorts) => ViewQuery;

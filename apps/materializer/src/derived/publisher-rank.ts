@@ -1,4 +1,4 @@
-import { TidelineError, murmur2 } from '#kernel';
+import { TidelineError, murmur2, viewVersionOf } from '#kernel';
 import type { Dataflow } from '#views';
 import type { Bookmark } from '#wire';
 
@@ -23,7 +23,7 @@ const HASHES = 2 ** 16;
 /** The distance of a record's timestamp from the bookmark's time must fit a double. */
 const RAISES_MAX = 2 ** 35;
 
-const versionOf = (id: string): number => Number(/@(\d+)/.exec(id)?.[1] ?? 1);
+const versionOf = (id: string): number => viewVersionOf(id) || 1;
 
 /** Returns the rank of the published rows. @throws TidelineError `not-ready` while they come from two versions of a projection */
 export const rankOfRows = ({ plan, sources }: Dataflow): PublisherRank => {

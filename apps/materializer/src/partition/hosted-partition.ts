@@ -78,7 +78,7 @@ export class HostedPartition implements LogReader {
   readonly split: PartitionSplit;
   /** Offset of the snapshot that the view started from; 0: it started from no snapshot. */
   startOffset: Offset;
-  /** Null unless other code of the same version has made some of a projection's states. */
+  /** How a projection's code has changed under its version; null if it has not. */
   readonly codeChange: CodeChange | null;
   /** The end of the log according to the first barrier; null before that. */
   logEnd: Offset | null = null;

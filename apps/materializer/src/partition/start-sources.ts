@@ -88,7 +88,7 @@ export interface StartSourcesOptions {
   readonly report: (error: TidelineError) => void;
   /** Present for a partition that a split has made. */
   readonly inheritance: Inheritance | null;
-  /** Null for a map view. */
+  /** Decides where a projection's version begins; null for a map view. */
   readonly version: VersionBeginning | null;
 }
 

@@ -8,7 +8,7 @@ import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.
 export interface PartitionHosts {
   readonly count: number;
   readonly hasThisOne: boolean;
-  /** The view services of the others. */
+  /** The addresses of the other hosts' view services. */
   readonly addresses: readonly string[];
 }
 

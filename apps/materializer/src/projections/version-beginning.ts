@@ -49,7 +49,7 @@ export interface VersionBeginningOptions {
   readonly mapOptions: MapViewOptions;
   readonly views: ReadonlyMap<string, HostedView>;
   readonly held: HeldVersions;
-  /** Null unless the version has `migrate`. */
+  /** Makes the first states of a version that has `migrate`; null for any other. */
   readonly migration: StateMigration | null;
 }
 

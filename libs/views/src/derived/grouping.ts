@@ -30,7 +30,7 @@ const FIELDS_BYTES_MAX = KEY_BYTES_MAX - 32;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 /** The other lone surrogates stand for bytes (key-text.ts). */
 const NEITHER_TEXT_NOR_BYTE = /[\ud800-\udc7f\udd00-\udfff]/u;
-/** No entry has an empty key. */
+/** The key that stands for the empty text, because no entry has an empty key. */
 const EMPTY_TEXT_KEY = '""';
 const FURTHER_MARK = '%~';
 const FURTHER_KEY = /%~\d+$/;

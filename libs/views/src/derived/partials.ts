@@ -30,7 +30,7 @@ import { expiryOf, windowsOf } from './windows.js';
  */
 const GROUP_MARK = 'p';
 const DISTINCT_MARK = 'd';
-/** Neither letters nor JSON have it. */
+/** The end of a head. It occurs neither in letters nor in JSON. */
 const HEAD_END = '\n';
 const KEY_INPUT_CHARS_MAX = 64;
 export const LATE_KEY = 'late';
@@ -56,7 +56,7 @@ const shapeIdOf = ({ calls, window }: Grouping, type: string | undefined): strin
 
 const TYPE_LETTERS: Readonly<Record<string, string>> = { string: 't', number: 'n', boolean: 'b', object: 'z' };
 
-/** Tells apart the fields that make one key. */
+/** Returns letters that tell apart the fields which make one key. */
 const lettersOf = (fields: GroupFields): string => {
   let letters = '';
   for (const name in fields) letters += fields[name] === '' ? 'e' : TYPE_LETTERS[typeof fields[name]];

@@ -185,7 +185,7 @@ for (const [call, advice] of Object.entries(NOT_FOR_EVENTS)) {
 
 export const count = (): Aggregate<unknown, number> => ({ kind: 'count', of: () => 0 });
 
-/** Aggregates skip these, as in SQL. */
+/** The values that aggregates skip, as in SQL. */
 type Absent = null | undefined;
 /** The result of an aggregate without any input, if its function can return nothing. A function that returns `any` counts as one that cannot. */
 type NullIfAbsent<Value> = 0 extends 1 & Value ? never : Value extends Absent ? null : never;

@@ -7,7 +7,7 @@ export interface VersionStart extends Omit<StartRecord, 'stage'> {
   readonly since: LogTime | null;
 }
 
-export const WHOLE_HISTORY: VersionStart = {
+const WHOLE_HISTORY: VersionStart = {
   sequence: NO_BOOKMARK.sequence,
   firstOffset: asOffset(1),
   partitions: 0,
