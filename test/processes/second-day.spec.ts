@@ -413,7 +413,7 @@ testWithRelease(
       await expectAgreement(node);
       if (node !== nodes[2]) return;
       const reason = 'node 3 (0.3.0)';
-      expect(await problem(nodes[0], 'view-unbuildable')).toContain(reason);
+      expect((await tideline(nodes[0], 'view', 'describe', 'counts')).stdout).toContain(reason);
       expect(await countsOn(nodes[0])).toMatchObject({ version: 1, state: 'live' });
       expect((await tideline(nodes[0], 'view', 'list')).stdout).toMatch(/counts .* live .*version 2: waits/);
       expect((await tideline(nodes[0], 'view', 'discard', 'visits', '--all')).stderr).toContain(reason);

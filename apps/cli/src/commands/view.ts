@@ -49,7 +49,10 @@ const rowOf = (view: ViewDescription, loading?: string): Record<string, unknown>
 });
 
 /** Returns the progress of views that are loading, by name. Only REST reports it, so the map is empty if REST cannot be reached. */
-export const loadingTexts = async (command: Command): Promise<ReadonlyMap<string, string>> => {
+export const loadingTexts = async (
+  command: Command,
+  { withReasons = false } = {},
+): Promise<ReadonlyMap<string, string>> => {
   const { views } = await restJson<ViewList>(command, 'GET', '/v1/views').catch((): ViewList => ({ views: [] }));
   const texts = new Map<string, string>();
   for (const { view, restoring = [] } of views) {
@@ -58,7 +61,8 @@ export const loadingTexts = async (command: Command): Promise<ReadonlyMap<string
     const seconds = restoring.map((each) => each.etaSeconds ?? Infinity);
     const longest = Math.max(...seconds);
     const progress = `${percent} %, ${etaText(longest === Infinity ? null : longest)}`;
-    texts.set(view, restoring.some(({ problem }) => problem) ? 'waits, see tideline cluster status' : progress);
+    const reason = restoring.find(({ problem }) => problem)?.problem;
+    texts.set(view, !reason ? progress : withReasons ? `waits: ${reason}` : `waits, see view describe ${view}`);
   }
   return texts;
 };
@@ -223,7 +227,7 @@ export const registerViewCommands = (program: Command): void => {
         }
         const { projection, stats } = found;
         printObject(format, {
-          ...rowOf(found, (await loadingTexts(command)).get(name)),
+          ...rowOf(found, (await loadingTexts(command, { withReasons: true })).get(name)),
           ...(projection !== null && { indexes: projection.indexes.join(', ') || null, archive: projection.archive }),
           ...(projection?.sorted && { sorted: projection.sorted.join(', ') }),
           ...(projection?.derived && flowsOf(projection.derived)),
