@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { DeclaredTopics, topic, type Schema } from '#views';
 import { encodeBatch } from '#wire';
 import { DeclaredWrites } from '../../../apps/gateway/src/service/writes/declared-writes.js';
+import { encodeRecord } from '../../../libs/client/src/topic-records.js';
 import type { Benchmark, Sample } from '../bench.js';
 
 const RECORDS_PER_BATCH = 1_000;
@@ -33,9 +34,20 @@ const SCHEMAS: Readonly<Record<string, Schema>> = {
   }),
 };
 
-const valueOf = (n: number): Buffer => {
+const valueOf = (n: number): object => {
   const value = { email: `user${n}@example.com`, plan: 'pro', units: n + 1, tags: ['eu', 'api'], note: '' };
-  return Buffer.from(JSON.stringify({ ...value, note: 'x'.repeat(VALUE_BYTES - JSON.stringify(value).length) }));
+  return { ...value, note: 'x'.repeat(VALUE_BYTES - JSON.stringify(value).length) };
+};
+
+const bytesOf = (value: object): Buffer => Buffer.from(JSON.stringify(value));
+
+/** Returns the CPU time per record of work on one batch. */
+const cpuUsOf = (work: () => unknown, seconds: number): number => {
+  const [before, endMs] = [process.cpuUsage(), performance.now() + seconds * 1000];
+  let count = 0;
+  for (; performance.now() < endMs; count += RECORDS_PER_BATCH) work();
+  const { user, system } = process.cpuUsage(before);
+  return (user + system) / count;
 };
 
 export const validation: Benchmark = {
@@ -47,24 +59,24 @@ export const validation: Benchmark = {
   cases: Object.keys(SCHEMAS),
   peers: [],
   ours: (_settings, which) => {
-    const declared = new DeclaredTopics(new Map([['usage', topic('usage', { value: SCHEMAS[which] })]]));
-    const writes = new DeclaredWrites(declared, { known: () => null });
-    const records = Array.from({ length: RECORDS_PER_BATCH }, (_, n) => ({
-      key: Buffer.from(`key-${n}`),
-      value: valueOf(n),
-    }));
-    const batch = encodeBatch(records, { createTime: 0 });
-    const cpuUsOf = (name: string, seconds: number): number => {
-      const [before, endMs] = [process.cpuUsage(), performance.now() + seconds * 1000];
-      let count = 0;
-      for (; performance.now() < endMs; count += RECORDS_PER_BATCH)
-        writes.checkBatch({ topic: name, partition: 0 }, batch);
-      const { user, system } = process.cpuUsage(before);
-      return (user + system) / count;
-    };
+    const usage = topic('usage', { value: SCHEMAS[which] });
+    const writes = new DeclaredWrites(new DeclaredTopics(new Map([['usage', usage]])), { known: () => null });
+    const records = Array.from({ length: RECORDS_PER_BATCH }, (_, n) => ({ key: `key-${n}`, value: valueOf(n) }));
+    const batch = encodeBatch(
+      records.map(({ key, value }) => ({ key: Buffer.from(key), value: bytesOf(value) })),
+      { createTime: 0 },
+    );
     const run = async (seconds: number): Promise<Sample> => ({
-      value: cpuUsOf('usage', seconds * 0.9),
-      also: { 'undeclared µs/record': cpuUsOf('other', seconds * 0.1) },
+      value: cpuUsOf(() => writes.checkBatch({ topic: 'usage', partition: 0 }, batch), seconds * 0.4),
+      also: {
+        'undeclared µs/record': cpuUsOf(
+          () => writes.checkBatch({ topic: 'other', partition: 0 }, batch),
+          seconds * 0.1,
+        ),
+        'typed client adds µs/record':
+          cpuUsOf(() => records.map((record) => encodeRecord(usage, record)), seconds * 0.3) -
+          cpuUsOf(() => records.map(({ value }) => bytesOf(value)), seconds * 0.2),
+      },
     });
     return Promise.resolve({
       description: `${which}, on the batches of a native client`,
