@@ -87,6 +87,30 @@ test('a write that hits ENOSPC gets the space of the reserve, unless it only pre
   expect(() => reserve.fileSystem.openSync('data/other', {}).writeSync(bytes, 0)).toThrow('ENOSPC');
 });
 
+test('a write that hits ENOSPC is retried although another one has released the reserve meanwhile', () => {
+  const { scheduler, disk, setFreeBytes } = start(1_000_000);
+  const failures: (() => void)[] = [];
+  const open = disk.openSync.bind(disk);
+  // Both writes find no space before either is told so, as in two threads.
+  disk.openSync = (path, options) => {
+    const file = open(path, options);
+    const write = file.write.bind(file);
+    file.write = (buffers, position, done) =>
+      write(buffers, position, (error) => (error === null ? done(null) : failures.push(() => done(error))));
+    return file;
+  };
+  const { fileSystem } = new DiskReserve({ fs: disk, directory: 'data', scheduler, reserveBytes: RESERVE_BYTES });
+  const files = ['a', 'b'].map((name) => fileSystem.openSync(`data/${name}`, { create: true }));
+  setFreeBytes(RESERVE_BYTES / 4);
+  const results: (Error | null)[] = [];
+  for (const file of files) file.write([Buffer.alloc(30_000)], 0, (error) => results.push(error));
+  scheduler.pass(100);
+  expect(failures).toHaveLength(2);
+  for (const tell of failures.splice(0)) tell();
+  scheduler.pass(100);
+  expect(results).toEqual([null, null]);
+});
+
 test('a disk without room for a reserve is full from the start, and one with plenty needs none', () => {
   expect(start(RESERVE_BYTES).reserve.isFull).toBe(true);
   const { reserve, isKept } = start(2 ** 43);

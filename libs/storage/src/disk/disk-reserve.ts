@@ -61,6 +61,11 @@ export class DiskReserve {
     if (this.reserveBytes > 0) this.poll();
   }
 
+  /** Whether the reserve file holds space that `release` would free. */
+  get isKept(): boolean {
+    return this.state === 'kept';
+  }
+
   private get temporary(): string {
     return `${this.path}.tmp`;
   }
@@ -73,7 +78,7 @@ export class DiskReserve {
       this.isLow = isLow;
       this.options.onChange?.();
     }
-    const room = free + (this.state === 'kept' ? this.reserveBytes : 0);
+    const room = free + (this.isKept ? this.reserveBytes : 0);
     if (!this.isFull && room < FULL_BELOW * this.reserveBytes) this.release();
     else if (this.isFull && room >= EMPTIED_FROM * this.reserveBytes) this.setFull(false);
     const canKeep = free < this.keptBelowBytes && free >= EMPTIED_FROM * this.reserveBytes;
@@ -88,7 +93,7 @@ export class DiskReserve {
 
   /** Removes the reserve file and marks the disk as full. Returns whether that has freed space. */
   release(): boolean {
-    const wasKept = this.state === 'kept';
+    const wasKept = this.isKept;
     if (wasKept) {
       this.state = 'none';
       // An operator may have removed the file to free space.
@@ -156,11 +161,14 @@ const withReserve = (fs: FileSystem, reserve: DiskReserve): FileSystem => {
       return step();
     }
   };
-  const retryingWrite = (step: (done: DiskCallback) => void, done: DiskCallback): void =>
+  const retryingWrite = (step: (done: DiskCallback) => void, done: DiskCallback): void => {
+    // A poll or another write may release the reserve between this write's failure and its callback.
+    const wasKept = reserve.isKept;
     step((error) => {
-      if (error !== null && isNoSpace(error) && reserve.release()) step(done);
+      if (error !== null && isNoSpace(error) && (reserve.release() || wasKept)) step(done);
       else done(error);
     });
+  };
   const wrapped = (file: DiskFile, { readOnly, preallocates }: OpenOptions): DiskFile =>
     readOnly || preallocates
       ? file
