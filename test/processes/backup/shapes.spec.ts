@@ -71,6 +71,7 @@ test('compacted topics, compressed batches, a split topic with trimmed logs, and
   const { basePort: port } = await start(dataDir, { views, topics: 'default,changes,prices' });
   await rest(port, 'PATCH', '/topics/prices', { compact: true, retention: { ms: 1000 } });
   await rest(port, 'POST', '/topics', { name: 'stock', retention: { ms: 1000 } });
+  const beforeRecords = Date.now();
   for (const topic of ['prices', 'stock'])
     await append(
       port,
@@ -114,14 +115,7 @@ test('compacted topics, compressed batches, a split topic with trimmed logs, and
   expect((await recordsOf(fresh, 'changes')).slice(0, -1)).toEqual(before[2]);
 
   const earlier = newPath();
-  const tooEarly = await runTideline([
-    'restore',
-    root,
-    '--data-dir',
-    newPath(),
-    '--until',
-    String(Date.parse(first.time) - 5000),
-  ]);
+  const tooEarly = await runTideline(['restore', root, '--data-dir', newPath(), '--until', String(beforeRecords)]);
   expect(tooEarly).toMatchObject({
     code: 0,
     stdout: expect.stringContaining('EXCEPT 2 partitions'),
