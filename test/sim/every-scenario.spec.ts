@@ -3,7 +3,8 @@ import { expectNoFailure, simulate } from './simulate.js';
 
 /** With SIM_SEEDS set, each scenario runs with three seeds. */
 const SEEDS = Number(process.env['SIM_SEEDS'] ?? 0) > 0 ? 3 : 1;
-const TIMEOUT_MS = 10 * 60_000;
+/** The scenarios take three minutes of CPU time, and nine minutes beside the tests of processes. */
+const TIMEOUT_MS = 20 * 60_000;
 
 test(
   'the simulator passes every scenario',
