@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { DeclaredTopics, topic, type Schema } from '#views';
 import { encodeBatch } from '#wire';
 import { DeclaredWrites } from '../../../apps/gateway/src/service/writes/declared-writes.js';
-import { encodeRecord } from '../../../libs/client/src/topic-records.js';
+import { encodeRecord } from '../../../libs/client/src/testing/index.js';
 import type { Benchmark, Sample } from '../bench.js';
 
 const RECORDS_PER_BATCH = 1_000;
