@@ -122,8 +122,13 @@ class LifeRun {
     return TRIMMED_TOPICS.filter((_, i) => extents[i].firstOffset <= 1);
   }
 
+  /** A burst of bad events fixes `balances` under its version, which the status reports until the next restart (projections.md#changed-code). */
   private async statusProblems(): Promise<Findings> {
-    return (await this.operator.ask<Cluster>('cluster status')).problems.map(({ detail }) => detail);
+    const { problems } = await this.operator.ask<Cluster>('cluster status');
+    const isFixed = this.operator.release.format > 0;
+    return problems
+      .filter(({ code, detail }) => !(isFixed && code === 'view-code-changed' && detail.includes('view balances ')))
+      .map(({ detail }) => detail);
   }
 }
 
