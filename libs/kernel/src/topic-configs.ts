@@ -36,3 +36,6 @@ export const policiesOf = (policy: string): readonly string[] =>
 /** Whether the policy is `compact` alone. It promises consumers the latest record of every key, so only a compacted log is trimmed. */
 export const keepsEveryKey = (configs: TopicConfigs = {}): boolean =>
   configs[CLEANUP_POLICY] !== undefined && !policiesOf(configs[CLEANUP_POLICY]).includes('delete');
+
+export const hasCompactPolicy = (configs: TopicConfigs = {}): boolean =>
+  policiesOf(configs[CLEANUP_POLICY] ?? '').includes('compact');

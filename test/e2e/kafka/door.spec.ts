@@ -141,8 +141,7 @@ test.each([
 );
 
 test('a topic with a view refuses the keys that the view cannot store', async () => {
-  for (const key of [Buffer.alloc(0), Buffer.alloc(5_000)])
-    expect(await send('default', record('1', { key }))).toMatchObject({ errorCode: 87 });
+  expect(await send('default', record('1', { key: Buffer.alloc(5_000) }))).toMatchObject({ errorCode: 87 });
 });
 
 test('max.message.bytes raises and lowers the limit of a batch, and without it only records are limited', async () => {

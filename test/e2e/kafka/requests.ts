@@ -1,6 +1,9 @@
 import {
+  TOPIC_RESOURCE,
   createTopics,
+  deleteRecords,
   fetch,
+  incrementalAlterConfigs,
   listOffsets,
   produce,
   readBatches,
@@ -42,6 +45,19 @@ export class TopicRequests {
     const [{ errorCode, errorMessage }] = (await kafka.ask(createTopics, { topics, timeoutMs: 30_000 })).topics;
     if (errorCode !== 0) throw new Error(`topic ${name} was not created: ${errorMessage}`);
     return new TopicRequests(kafka, name);
+  }
+
+  /** Sets these configs, and keeps the others. */
+  async configure(given: Readonly<Record<string, string>>) {
+    const configs = Object.entries(given).map(([name, value]) => ({ name, value, operation: 0 }));
+    const resources = [{ resourceType: TOPIC_RESOURCE, resourceName: this.name, configs }];
+    return (await this.kafka.ask(incrementalAlterConfigs, { resources, validateOnly: false })).responses[0];
+  }
+
+  /** The offset −1 deletes all records. */
+  async deleteBefore(offset: number) {
+    const topics = [{ name: this.name, partitions: [{ partition: 0, offset }] }];
+    return (await this.kafka.ask(deleteRecords, { topics, timeoutMs: 10_000 })).topics[0].partitions[0];
   }
 
   send(...records: KafkaRecord[]) {

@@ -10,8 +10,10 @@ import {
   incrementalAlterConfigs,
   metadata,
 } from '#kafka';
+import { TidelineClient } from '#client';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { RawKafka } from './raw-kafka.js';
+import { TopicRequests, record } from './requests.js';
 
 let gateway: TestGateway;
 let kafka: RawKafka;
@@ -126,6 +128,29 @@ test('a topic’s retention can be described and altered, and so can its cleanup
   const configs = [{ name: 'retention.ms', value: '7000' }];
   await kafka.ask(alterConfigs, { resources: [{ ...resource, configs }], validateOnly: false });
   expect(await retention()).toEqual({ 'retention.ms': '7000', 'retention.bytes': '-1' });
+});
+
+test('a topic whose policy has become compact refuses records without a key', async () => {
+  const topic = await TopicRequests.create(kafka, 'late');
+  expect(await topic.send(record('v', { key: null }))).toMatchObject({ errorCode: 0 });
+  expect(await topic.configure({ 'cleanup.policy': 'compact' })).toMatchObject({ errorCode: 0 });
+  expect(await topic.send(record('v', { key: null }))).toMatchObject({ errorCode: 87 });
+});
+
+test('the empty key of a producer is a key, which the other protocols can read', async () => {
+  const topic = new TopicRequests(kafka, 'default');
+  const { baseOffset } = await topic.send(record('total', { key: Buffer.alloc(0) }));
+  expect((await topic.read(baseOffset)).records).toMatchObject([{ key: Buffer.alloc(0) }]);
+  const listed = await (await fetch(`${gateway.url}/v1/views/default/entries`)).json();
+  expect(listed).toMatchObject({ entries: [{ key: '' }] });
+  const client = await TidelineClient.connect({ addresses: [`127.0.0.1:${gateway.nativePort}`] });
+  try {
+    expect((await client.get('default', ''))?.text()).toBe('total');
+    await topic.send(record(null, { key: Buffer.alloc(0) }));
+    expect(await client.get('default', '')).toBeNull();
+  } finally {
+    await client.close();
+  }
 });
 
 test('DescribeCluster and DescribeLogDirs succeed', async () => {

@@ -1,9 +1,9 @@
-import { TidelineError } from '#kernel';
+import { TidelineError, hasCompactPolicy } from '#kernel';
 import { BATCH_HEAD_BYTES, type KafkaBatch, type KafkaRecord } from '#kafka';
 import type { LogTopic } from '#command-log';
 import { checkHeaders, type RecordInput } from '#wire';
 import type { GatewayLimits } from '../service/gateway-options.js';
-import { checkRecordBytes, checkRecordKey } from '../service/records/record-json.js';
+import { checkKey, checkRecordBytes } from '../service/records/record-json.js';
 import { checkHasKeys } from '../service/writes/allowed-records.js';
 import { MESSAGE_BYTES_MAX, TIMESTAMP_AFTER_MS_MAX, TIMESTAMP_BEFORE_MS_MAX, usesAppendTime } from './config-table.js';
 import { KafkaError, KafkaRefusal } from './errors.js';
@@ -32,13 +32,14 @@ export const producedBatch = (
 ): ProducedBatch => {
   if (given.length === 0) throw new TidelineError('bad-request', 'a batch without records');
   checkSize(batch, given, topic, limits);
-  checkHasKeys(topic, () => given);
+  // As in Kafka, the policy asks for keys at once, whether or not the topic has a view.
+  checkHasKeys(topic, () => given, hasCompactPolicy(topic.configs));
   const isAppendTime = usesAppendTime(topic);
   if (!isAppendTime) checkTimestamps(given, topic, nowMs);
   const records = given.map((record) => fromKafka(isAppendTime ? { ...record, timestamp: NO_TIMESTAMP } : record));
   // Only a view needs keys that it can store, and content types that it can send by HTTP.
   if (topic.view.kind !== 'none') {
-    for (const { key, value } of given) if (key !== null) checkRecordKey({ key, value }, limits);
+    for (const { key } of given) if (key !== null) checkKey(key, limits);
     for (const { headers } of records) if (headers !== undefined) checkHeaders(headers);
   }
   const { baseTimestamp } = batch;

@@ -9,6 +9,7 @@ import {
   TidelineError,
   allowsTrimming,
   changedConfigs,
+  hasCompactPolicy,
   keepsEveryKey,
   policiesOf,
   type ConfigChanges,
@@ -122,9 +123,6 @@ const historyOf = (
   const ms = Math.min(promisedMs, Math.max(HISTORY_MS_MIN, lagMs, Number(configs[COMPACTION_LAG_MS_MIN] ?? 0)));
   return ms >= Number.MAX_SAFE_INTEGER ? promised : { ms, bytes: promised.bytes };
 };
-
-const hasCompactPolicy = (configs: TopicConfigs): boolean =>
-  policiesOf(configs[CLEANUP_POLICY] ?? '').includes('compact');
 
 /** @throws TidelineError `bad-option` if a client would count on more copies of an acknowledged record than there are */
 const checkInSync = (changes: ConfigChanges, copies: number): void => {

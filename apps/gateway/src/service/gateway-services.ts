@@ -169,7 +169,7 @@ export class GatewayServices {
     this.recordsEnd = new RecordsEnd(parts);
     const recordParts = { ...parts, recordsEnd: this.recordsEnd };
     this.records = new RecordReader({ ...recordParts, compacted: new CompactedReads(recordParts) });
-    this.deletion = new RecordDeletion({ ...parts, cluster, recordsEnd: this.recordsEnd });
+    this.deletion = new RecordDeletion({ ...recordParts, cluster, records: this.records });
     const systemParts = {
       ...parts,
       // Consumer groups go on committing, so that they can drain what fills the memory.

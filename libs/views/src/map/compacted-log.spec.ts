@@ -134,6 +134,31 @@ test('a key has one tombstone, which goes when the key is written or after the h
   expect(pairsOf(topic.read())).toEqual(['b=1']);
 });
 
+test('a tombstone stays for as long as it is the last record, also across restarts', () => {
+  const topic = new Topic();
+  const tidied = (): string[] => {
+    topic.restart();
+    while (topic.view.compacted.tidy(0));
+    return pairsOf(topic.read());
+  };
+  topic.write(put('a', '1'), put('b', null), ...Array.from({ length: 300 }, () => put('c', null)));
+  topic.pass(61_000);
+  while (topic.view.compacted.tidy(0));
+  expect(tidied()).toEqual(['a=1', 'c=null']);
+  topic.write(put('d', '1'));
+  expect(tidied()).toEqual(['a=1', 'd=1']);
+});
+
+test('the empty key has an entry and a tombstone like any other, also in a snapshot', () => {
+  const topic = new Topic();
+  topic.write(put('', '1'), put('a', '1'), put('', '2'));
+  topic.restart();
+  expect(pairsOf(topic.read())).toEqual(['a=1', '=2']);
+  topic.write(put('', null));
+  topic.restart();
+  expect(pairsOf(topic.read())).toEqual(['a=1', '=null']);
+});
+
 test('expired entries are left out, and entries from before the compaction show their log time', () => {
   const topic = new Topic(null);
   topic.write({ ...put('old', '1'), timestamp: 5 }, { ...put('brief', '2'), ttlMs: 10 });

@@ -45,6 +45,8 @@ export class CompactedLog {
   /** When the last page, and the last effects, were asked for; null if that is longer ago than READER_HOLD_MS. */
   private pageReadMs: number | null = null;
   private effectsReadMs: number | null = null;
+  /** The offset of the last write or deletion that readers get, since the view was opened. */
+  private lastChange = 0;
   /** Whether the view must report its changes by `writing` and `deleting`. */
   isFollowing = false;
 
@@ -93,6 +95,12 @@ export class CompactedLog {
     return (this.order?.bytes ?? 0) + this.replaced.bytes + (this.state.tombstones?.bytes ?? 0);
   }
 
+  /** The offset of the partition's last record. As in Kafka, readers get it at any age, because many read until they have it. */
+  private get lastOffset(): number {
+    const { entry, tombstones } = this.state;
+    return this.isCompacted ? Math.max(this.lastChange, entry.highestAdopted, tombstones?.newestOffset ?? 0) : 0;
+  }
+
   private get hasReaders(): boolean {
     return this.pageReadMs !== null || this.effectsReadMs !== null;
   }
@@ -108,6 +116,7 @@ export class CompactedLog {
   /** Called before an entry is stored over `old`. Returns the details to store with it. */
   writing(key: Buffer, old: StoredEntry | null): Buffer | null {
     const { tombstones } = this.state;
+    if (!isHiddenKey(key)) this.lastChange = this.record.offset;
     if (old !== null) this.keepReplaced(old, false);
     const tombstone = old === null ? (tombstones?.find(key) ?? null) : null;
     if (tombstone !== null) {
@@ -144,7 +153,7 @@ export class CompactedLog {
     if (state.tombstones?.isEmpty) state.tombstones = null;
     this.follow();
     const lifetimeMs = (compaction?.historyMs ?? 0) + (this.isCompacted ? compaction!.tombstoneMs : READER_HOLD_MS);
-    return state.tombstones?.dropUntil(state.logTime - lifetimeMs, DROP_STEP) ?? false;
+    return state.tombstones?.dropUntil(state.logTime - lifetimeMs, DROP_STEP, this.lastOffset) ?? false;
   }
 
   /* ---- pages ---- */

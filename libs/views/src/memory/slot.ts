@@ -428,6 +428,7 @@ export class Slot extends SlotIndex {
     index[indexStart + 2 * bucket + 1] = location;
     this.count++;
     if (entry.isHidden) this.hidden++;
+    else if (entry.offset > entry.highestAdopted) entry.highestAdopted = entry.offset;
     this.liveBytes += entry.end - entry.start;
     if (entry.expiresAt !== Infinity) {
       this.expiring++;

@@ -234,6 +234,8 @@ export class StoredEntry {
   newestHash = 0;
   newestLocation = 0;
   newestLaneA = 0;
+  /** The highest offset of an entry that was loaded or copied into any slot, hidden ones aside. */
+  highestAdopted = 0;
 
   /** Entries expire after `idleMs` without use. */
   constructor(private readonly idleMs = Infinity) {}

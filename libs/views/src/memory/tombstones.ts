@@ -1,4 +1,4 @@
-import { SLOTS, hashKey, slotOf, type ByteWriter } from '#kernel';
+import { SLOTS, hashKey, isHiddenKey, slotOf, type ByteWriter } from '#kernel';
 import { Arena } from './arena.js';
 import { BlockedEntries } from './blocked-entries.js';
 import { EarliestSlots } from './earliest-slots.js';
@@ -32,6 +32,8 @@ export class Tombstones implements SlotContext {
   readonly totals = new SlotTotals();
   readonly blocked = new BlockedEntries();
   private readonly draft = new EntryDraft();
+  /** The highest offset of a tombstone that readers get. */
+  newestOffset = 0;
 
   get bytes(): number {
     return this.totals.sizes.bytes + this.arena.idleBytes + this.indexes.idleBytes;
@@ -55,6 +57,7 @@ export class Tombstones implements SlotContext {
     draft.offset = offset;
     draft.logTime = draft.expiresAt = logTime;
     draft.details = details;
+    if (offset > this.newestOffset && !isHiddenKey(key)) this.newestOffset = offset;
     const number = slotOf(draft.hash);
     const slot = (this.slots[number] ??= new Slot(number, this));
     slot.put(slot.find(draft.hash, key, 0, key.length), draft);
@@ -68,18 +71,21 @@ export class Tombstones implements SlotContext {
     if (bucket >= 0) slot!.remove(bucket, true);
   }
 
-  /** Drops tombstones up to a log time, looking at no more than `max`. Returns whether more may be due. */
-  dropUntil(time: number, max: number): boolean {
-    for (let left = max; left > 0; left--) {
-      if (this.earliestExpiries.earliest > time) return false;
+  /** Drops tombstones up to a log time, but not the one at `keptOffset`. It looks at no more than `max`, and returns whether more may be due. */
+  dropUntil(time: number, max: number, keptOffset: number): boolean {
+    let keptItem: { readonly slot: Slot; readonly earliest: number; readonly hash: number } | null = null;
+    let left = max;
+    for (; left > 0 && this.earliestExpiries.earliest <= time; left--) {
       const slot = this.slots[this.earliestExpiries.first]!;
-      const { earliest, earliestHash } = slot.expiries;
+      const { earliest, earliestHash: hash } = slot.expiries;
       slot.expiries.pop();
-      const bucket = slot.findExpired(earliestHash, earliest);
-      if (bucket >= 0) slot.remove(bucket, true);
+      const bucket = slot.findExpired(hash, earliest);
+      if (bucket >= 0 && slot.load(bucket).offset === keptOffset) keptItem = { slot, earliest, hash };
+      else if (bucket >= 0) slot.remove(bucket, true);
       slot.reclaim(RECLAIM_BYTES);
     }
-    return true;
+    keptItem?.slot.expiries.push(keptItem.earliest, keptItem.hash);
+    return left === 0;
   }
 
   /** Returns the bodies of its sections in a snapshot (snapshot-v3.ts). Each holds the memory of a slot until it is released. */

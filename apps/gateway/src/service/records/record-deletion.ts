@@ -3,6 +3,7 @@ import type { ClusterAdmin, CommandLog, Target, TopicDescription } from '#comman
 import { SYSTEM_USER, type User } from '../../access/user.js';
 import type { ClusterLevel } from '../cluster-level.js';
 import type { TopicDirectory } from '../topic-directory.js';
+import type { RecordReader } from './record-reader.js';
 import type { RecordsEnd } from './records-end.js';
 
 /** Whether Kafka's clients are told that the topic's policy is `compact` alone. */
@@ -21,6 +22,7 @@ export class RecordDeletion {
       readonly cluster: ClusterAdmin | null;
       readonly log: CommandLog;
       readonly topics: TopicDirectory;
+      readonly records: Pick<RecordReader, 'earliest'>;
       readonly recordsEnd: RecordsEnd;
       readonly level: ClusterLevel;
     },
@@ -31,12 +33,13 @@ export class RecordDeletion {
    * @throws (rejects) TidelineError `forbidden` · `unknown-topic` · `offset-out-of-range` · `bad-request` for a compacted topic …
    */
   async deleteBefore(user: User, target: Target, offset: number | null): Promise<Offset> {
-    const { cluster, log, recordsEnd, level } = this.parts;
+    const { cluster, log, records, recordsEnd, level } = this.parts;
     user.allowAll('admin', target.topic);
     if (cluster === null)
       throw new TidelineError('method-not-allowed', 'the log behind this gateway is not a cluster of ours');
     level.assert(LEVEL_OF.logAdministration, 'the deletion of records');
-    const start = await recordsEnd.startOf(SYSTEM_USER, target);
+    // The readers of a compacted topic begin before its log does.
+    const start = await records.earliest(SYSTEM_USER, target, { effects: true });
     const topic = cluster.describe().topics.find(({ name }) => name === target.topic);
     if (topic !== undefined && topic.sharedId === undefined && isCalledCompact(topic)) {
       const message = `topic ${topic.name} keeps every key for its consumers: first give it a retention without compaction, or a ${CLEANUP_POLICY} with delete`;

@@ -67,8 +67,8 @@ export const checkKey = (key: Buffer, limits: GatewayLimits): Buffer => {
 };
 
 /**
- * Checks the key of a record to be written. The empty key is rejected, but an entry that an earlier version stored under it can still be
- * read and removed. @throws TidelineError `key-too-large` | `bad-request`
+ * Checks the key of a record to be written. The empty key is rejected, since no URL's path can name it. An entry that a Kafka producer or
+ * an earlier version stored under it can be read and removed. @throws TidelineError `key-too-large` | `bad-request`
  */
 export const checkRecordKey = (
   { key, value = null, op }: { readonly key: Buffer; readonly value?: Uint8Array | null; readonly op?: Uint8Array },

@@ -41,8 +41,9 @@ export const checkHasView = ({ name, view }: LogTopic, records: () => readonly P
 export const checkHasKeys = (
   { name, compaction }: LogTopic,
   records: () => readonly Pick<RecordInput, 'key'>[],
+  isCalledCompact = false,
 ): void => {
-  if (compaction?.needsKeys && records().some(({ key }) => !key))
+  if ((isCalledCompact || compaction?.needsKeys) && records().some(({ key }) => !key))
     throw new TidelineError(
       'bad-request',
       `topic ${name} is compacted: every record needs a key, and it cannot be cleared`,
