@@ -10,7 +10,7 @@ import type { World } from './world.js';
 const GROUP = 'workers';
 const TIMEOUT_MS = 1500;
 const THINK_MS = 120;
-const TIMES = { sessionTimeoutMs: 2000, rebalanceTimeoutMs: 2000 };
+const TIMES = { sessionTimeoutMs: 2000, rebalanceTimeoutMs: 2000, startsAtEnd: false, effects: false };
 
 /** A member of a consumer group. It commits through random gateways, and sometimes falls silent. */
 export class GroupMember {

@@ -16,7 +16,15 @@ const THINK_MS_MAX = 300;
 const RECORDS_AT_ONCE_MAX = 24;
 const CATCH_UP_MS = 120_000;
 const MEMBER = { group: 'growing-readers', member: 'reader' };
-const JOIN = { clientId: '', clientHost: '', topics: [GROWING], sessionTimeoutMs: 4000, rebalanceTimeoutMs: 2000 };
+const JOIN = {
+  clientId: '',
+  clientHost: '',
+  topics: [GROWING],
+  sessionTimeoutMs: 4000,
+  rebalanceTimeoutMs: 2000,
+  startsAtEnd: false,
+  effects: false,
+};
 const TAIL = { topic: GROWING, partition: null, key: null, keyPrefix: null, type: null, contains: null, where: null };
 
 /** A tail of the whole growing topic, and the one member of a group that consumes it. Both change their gateway all the time. */

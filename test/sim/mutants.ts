@@ -432,7 +432,7 @@ export const MUTANTS = {
     { file: 'libs/client/src/tail-lineage.js', find: '(next.get(birth.parent) ?? 0) <= birth.fence', replace: 'false' },
   ],
   'groups-get-children-early': [
-    { file: 'apps/gateway/src/groups/held-children.js', find: 'held.add(nameOf(child));', replace: ';' },
+    { file: 'apps/gateway/src/groups/held-children.js', find: 'held.push(partition);', replace: ';' },
   ],
   'shares-miss-changes': [{ file: 'libs/views/src/map/view-shares.js', find: 'source.mirror = this;', replace: '' }],
   'shares-of-another-count': [

@@ -126,6 +126,8 @@ export class GroupConsumer {
       topics: [this.topic],
       sessionTimeoutMs,
       rebalanceTimeoutMs,
+      startsAtEnd: this.options.from === 'latest',
+      effects: this.options.effects ?? false,
     };
     for (;;) {
       try {

@@ -125,6 +125,10 @@ export class ConsumerGroup {
     return this.current;
   }
 
+  assignmentOf(memberId: string): Buffer | undefined {
+    return this.members.get(memberId)?.assignment;
+  }
+
   get record(): GroupRecord {
     if (this.members.size === 0) return { ...NO_GROUP, generation: this.generation, protocolType: this.protocolType };
     return {

@@ -115,6 +115,14 @@ export class GroupCoordinator {
     }
   }
 
+  /** Stores offsets while the generation waits for its leader's assignments, and so no member can commit. Otherwise it does nothing. */
+  commitStarts(group: string, { generation }: MemberAt, commits: readonly CommittedOffset[]): Promise<void> {
+    return this.withGroup(group, async (live) => {
+      const { state, record } = live.machine;
+      if (state === 'assigning' && record.generation === generation) await this.storeNext(live, { record, commits });
+    });
+  }
+
   rebalance(group: string): Promise<void> {
     return this.withGroup(group, async ({ machine }) => machine.rebalance(this.nowMs));
   }
@@ -129,7 +137,7 @@ export class GroupCoordinator {
   }
 
   /** Returns the group's state in memory, or null if it is not loaded on this node. */
-  async live(group: string): Promise<Pick<ConsumerGroup, 'state' | 'record'> | null> {
+  async live(group: string): Promise<Pick<ConsumerGroup, 'state' | 'record' | 'assignmentOf'> | null> {
     return (await this.groups.get(group))?.machine ?? null;
   }
 

@@ -44,16 +44,3 @@ export const writeAssignment = (assigned: readonly TopicPartitions[]): Buffer =>
 /** Returns the partitions that a member was given; none where there are no bytes. @throws TidelineError `bad-request` */
 export const readAssignment = (bytes: Buffer): readonly TopicPartitions[] =>
   bytes.length === 0 ? [] : assignment.read(new KafkaReader(bytes), VERSION).assigned;
-
-/** Returns an assignment with only the partitions that `keeps` accepts. The assignor's bytes stay. @throws TidelineError `bad-request` */
-export const filterAssignment = (bytes: Buffer, keeps: (topic: string, partition: number) => boolean): Buffer => {
-  if (bytes.length === 0) return bytes;
-  const read = assignment.read(new KafkaReader(bytes), VERSION);
-  const assigned = read.assigned.map(({ topic, partitions }) => ({
-    topic,
-    partitions: partitions.filter((partition) => keeps(topic, partition)),
-  }));
-  const to = new KafkaWriter();
-  assignment.write(to, { ...read, assigned: assigned.filter(({ partitions }) => partitions.length > 0) }, VERSION);
-  return to.finish();
-};

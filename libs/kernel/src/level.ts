@@ -83,6 +83,8 @@ export const LEVEL_OF = {
   declaredTopics: 6,
   /** 0.4.0: records that discard a projection's dead letters. */
   discards: 6,
+  /** 0.4.0: a member that joins a group tells where it begins, and whether it reads the results of commands. */
+  heldMembers: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

@@ -80,7 +80,7 @@ test(
   async () => {
     const router = node.client['router'];
     const earlier = { group: 'rolling', member: randomUUID() };
-    const times = { sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 60_000 };
+    const times = { sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 60_000, startsAtEnd: false, effects: false };
     const request = { ...earlier, ...times, clientId: '', clientHost: '', topics: ['default'] };
     const { generation: first } = await router.ask(gatewayServiceV1.joinGroup, request, null);
     const stop = consuming('one', { group: 'rolling' }, (_record, { transaction }) => transaction('mixed', COUNT));

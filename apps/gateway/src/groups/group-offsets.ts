@@ -1,5 +1,5 @@
 import type { LogTopic } from '#command-log';
-import { TidelineError, ancestryOf, isTidelineError } from '#kernel';
+import { TidelineError, birthOf, isTidelineError } from '#kernel';
 import type { CommittedOffset, GroupStore, PartitionOfTopic } from '#groups';
 import { SYSTEM_USER } from '../access/user.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
@@ -44,6 +44,9 @@ export class GroupOffsets {
   /** Returns each partition's committed offset, or null. Topics are looked up by name, so one that is not cached yet keeps its offsets. */
   async at(group: string, asked: readonly TopicPartition[]): Promise<readonly (TopicOffset | null)[]> {
     const committed = new Map((await this.store.offsets(group)).map((each) => [partitionName(each), each]));
+    const readTopics = new Set(
+      [...committed.values()].filter(({ offset }) => offset >= 0).map(({ topicId }) => topicId),
+    );
     return Promise.all(
       asked.map(async (place) => {
         const known = await this.placeOf(place).catch((error: unknown) => {
@@ -53,12 +56,11 @@ export class GroupOffsets {
         if (known === null) return null;
         const found = committed.get(partitionName(known));
         if (found !== undefined) return { ...place, offset: found.offset, metadata: found.metadata };
-        // A group that was reading the parent continues with the child's first record, whatever its `auto.offset.reset` says.
-        const ancestry = ancestryOf(this.topics.known(place.topic) ?? {}, place.partition);
-        const read = ancestry
-          .map(({ parent }) => committed.get(partitionName({ ...known, partition: parent })))
-          .find((each) => each !== undefined);
-        return read === undefined || read.offset < 0 ? null : { ...place, offset: ancestry[0].fence + 1, metadata: '' };
+        // A group that was reading the topic begins with a child's first record, whatever its `auto.offset.reset` says.
+        const birth = birthOf(this.topics.known(place.topic) ?? {}, place.partition);
+        return birth === null || !readTopics.has(known.topicId)
+          ? null
+          : { ...place, offset: birth.fence + 1, metadata: '' };
       }),
     );
   }

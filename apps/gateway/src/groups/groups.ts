@@ -1,11 +1,13 @@
 import type { GroupProgress, GroupSummary, PartitionProgress } from '#api';
 import type { GroupCalls } from '#command-log';
-import { readAssignment } from '#kafka';
 import { TidelineError, asOffset, type Offset } from '#kernel';
 import { GroupCoordinator, type GroupRecord, type StoredGroup } from '#groups';
 import { SYSTEM_USER, type User } from '../access/user.js';
+import type { RecordReader } from '../service/records/record-reader.js';
 import type { RecordsEnd } from '../service/records/records-end.js';
 import type { TopicDirectory } from '../service/topic-directory.js';
+import { AddedPartitions } from './added-partitions.js';
+import { assignedTo } from './assignments.js';
 import { GroupLeadership, type LeadershipParts } from './group-leadership.js';
 import { GroupOffsets, positionOf, type TopicOffset, type TopicPartition } from './group-offsets.js';
 import { HeldChildren } from './held-children.js';
@@ -14,6 +16,7 @@ import { TopicConsumers } from './topic-consumers.js';
 
 export interface GroupsParts extends LeadershipParts {
   readonly topics: TopicDirectory;
+  readonly records: RecordReader;
   readonly recordsEnd: RecordsEnd;
   /** Undefined if the log is not a Tideline cluster. */
   readonly calls: GroupCalls | undefined;
@@ -32,7 +35,8 @@ export class Groups {
   /** Null if the log is not a Tideline cluster. */
   readonly coordinator: GroupCoordinator | null = null;
   /** Takes the members' `sync` calls in the coordinator's place. Null if there is no coordinator. */
-  readonly children: HeldChildren | null = null;
+  readonly added: AddedPartitions | null = null;
+  readonly children: HeldChildren;
   /** The coordinator's side of members' calls, which log nodes offer. Null if there is no coordinator. */
   readonly consumers: GroupCalls | null = null;
 
@@ -40,12 +44,13 @@ export class Groups {
     const { system, topics, time, calls } = parts;
     this.store = new ViewGroupStore(system);
     this.offsets = new GroupOffsets(this.store, topics);
+    this.children = new HeldChildren(parts.records);
     const leadership = (this.leadership = new GroupLeadership(parts));
     if (calls === undefined) return;
     this.coordinator = new GroupCoordinator({ store: this.store, leadership, time });
     const coordinating = { ...parts, coordinator: this.coordinator, offsets: this.offsets };
-    this.children = new HeldChildren(coordinating);
-    this.consumers = new TopicConsumers({ ...coordinating, children: this.children });
+    this.added = new AddedPartitions(coordinating);
+    this.consumers = new TopicConsumers({ ...coordinating, added: this.added, children: this.children });
     leadership.serve(this.consumers);
   }
 
@@ -115,7 +120,7 @@ export class Groups {
   close(): void {
     this.leadership.close();
     this.coordinator?.close();
-    this.children?.close();
+    this.added?.close();
   }
 
   private async existing(group: string): Promise<StoredGroup> {
@@ -168,15 +173,3 @@ const summaryOf = (group: string, { members, assigned, protocol }: GroupRecord):
   state: members.length === 0 ? 'empty' : assigned ? 'stable' : 'rebalancing',
   protocol,
 });
-
-/** Members that are not consumers, such as Kafka Connect workers, are assigned other things than partitions. */
-const assignedTo = ({ protocolType }: GroupRecord, assignment: Buffer): readonly TopicPartition[] => {
-  if (protocolType !== 'consumer') return [];
-  try {
-    return readAssignment(assignment).flatMap(({ topic, partitions }) =>
-      partitions.map((partition) => ({ topic, partition })),
-    );
-  } catch {
-    return [];
-  }
-};

@@ -1,23 +1,27 @@
 import { GROUP_JOIN_MS_MAX, type GroupCalls } from '#command-log';
-import {
-  CONSUMER_PROTOCOL,
-  readAssignment,
-  readSubscription,
-  writeAssignment,
-  writeSubscription,
-  type TopicPartitions,
-} from '#kafka';
+import { CONSUMER_PROTOCOL, readSubscription, writeAssignment, writeSubscription, type TopicPartitions } from '#kafka';
 import { TidelineError } from '#kernel';
 import { isEarlierMember, type GroupAssignment, type GroupJoinRequest } from '#wire';
 import type { Joined, GroupCoordinator } from '#groups';
 import type { GatewayTime } from '../service/gateway-options.js';
-import { positionOf, type GroupOffsets, type TopicOffset } from './group-offsets.js';
-import { HeldChildren } from './held-children.js';
+import type { TopicDirectory } from '../service/topic-directory.js';
+import type { AddedPartitions } from './added-partitions.js';
+import { assignedTo } from './assignments.js';
+import { positionOf, type GroupOffsets, type TopicOffset, type TopicPartition } from './group-offsets.js';
+import { HOLD_WITHOUT_POSITION_MS, isAtBirth, positionsIn, type HeldChildren } from './held-children.js';
 
 interface GroupMember {
   readonly group: string;
   readonly member: string;
   readonly generation: number;
+}
+
+/** The children of its assignment that a member has not been told of. */
+interface Withheld {
+  readonly children: readonly TopicPartition[];
+  /** The monotonic time until which a parent without a position counts as unread. */
+  readonly patientUntilMs: number;
+  readonly effects: boolean;
 }
 
 const identityOf = ({ member, generation }: Omit<GroupMember, 'group'>) => ({
@@ -28,13 +32,18 @@ const identityOf = ({ member, generation }: Omit<GroupMember, 'group'>) => ({
 
 /**
  * Serves group members that use the native protocol. When such a member leads its group, the assignment is computed here, in the format of
- * Kafka's consumers, so that both kinds can share a group.
+ * Kafka's consumers, so that both kinds can share a group. A member is told of a held child only when that is due.
  */
 export class TopicConsumers implements GroupCalls {
+  /** By the member's assignment, which the coordinator keeps for one generation. */
+  private readonly withheld = new WeakMap<Buffer, Withheld>();
+
   constructor(
     private readonly parts: {
       readonly coordinator: GroupCoordinator;
+      readonly added: AddedPartitions;
       readonly children: HeldChildren;
+      readonly topics: TopicDirectory;
       readonly offsets: GroupOffsets;
       readonly time: GatewayTime;
     },
@@ -49,8 +58,22 @@ export class TopicConsumers implements GroupCalls {
     });
   }
 
-  heartbeat({ group, ...caller }: GroupMember): Promise<void> {
-    return this.parts.coordinator.heartbeat(group, identityOf(caller));
+  /** A member with a child that has become due is asked to join again, which takes no rebalance. */
+  async heartbeat({ group, ...caller }: GroupMember): Promise<void> {
+    const { coordinator, time } = this.parts;
+    await coordinator.heartbeat(group, identityOf(caller));
+    const assignment = (await coordinator.live(group))?.assignmentOf(caller.member);
+    if (assignment === undefined || assignment.length === 0) return;
+    // A new coordinator does not know what its predecessor has told the member.
+    const withheld = this.withheld.get(assignment) ?? {
+      children: await this.unreadAmong(group, placesOf(assignment)),
+      patientUntilMs: time.clock.monotonicMs() + HOLD_WITHOUT_POSITION_MS,
+      effects: true,
+    };
+    this.withheld.set(assignment, withheld);
+    const held = await this.heldAmong(group, withheld).catch(() => withheld.children);
+    if (held.length < withheld.children.length)
+      throw new TidelineError('rebalancing', 'the member has more partitions now: join again');
   }
 
   async commit({
@@ -66,8 +89,9 @@ export class TopicConsumers implements GroupCalls {
     return this.parts.coordinator.leave(group, { memberId: member, instanceId: null });
   }
 
-  private async joinAndSync({ group, member, topics, ...request }: GroupJoinRequest): Promise<GroupAssignment> {
-    const { coordinator, children, offsets } = this.parts;
+  private async joinAndSync(asked: GroupJoinRequest): Promise<GroupAssignment> {
+    const { group, member, topics, startsAtEnd, effects, ...request } = asked;
+    const { coordinator, added, offsets, time } = this.parts;
     const joined = await coordinator.join(group, {
       ...request,
       memberId: '',
@@ -78,19 +102,56 @@ export class TopicConsumers implements GroupCalls {
       protocols: [{ name: RANGE, metadata: writeSubscription(topics) }],
     });
     const { generation, leader } = joined;
-    const { assignment } = await children.sync(group, {
+    const { assignment } = await added.sync(group, {
       ...identityOf({ member, generation }),
       protocolType: null,
       protocol: null,
       assignments: leader === member ? await this.assign(joined) : [],
     });
-    const places = readAssignment(assignment).flatMap(({ topic, partitions }) =>
-      partitions.map((partition) => ({ topic, partition })),
-    );
+    const assigned = placesOf(assignment);
+    // A member that begins at the end must do so in all partitions at once, or it would skip what arrives meanwhile.
+    const patientUntilMs =
+      this.withheld.get(assignment)?.patientUntilMs ?? time.clock.monotonicMs() + HOLD_WITHOUT_POSITION_MS;
+    const reader = { patientUntilMs: startsAtEnd ? 0 : patientUntilMs, effects };
+    const children = await this.heldAmong(group, { ...reader, children: assigned });
+    if (assignment.length > 0) this.withheld.set(assignment, { ...reader, children });
+    const places = assigned.filter((place) => !children.includes(place));
     const committed = await offsets.at(group, places);
     const partitions = places.map((place, i) => ({ ...place, offset: positionOf(committed[i]) }));
     const hasEarlierMembers = (await coordinator.live(group))?.record.members.some(({ id }) => isEarlierMember(id));
     return { generation, partitions, hasEarlierMembers: hasEarlierMembers ?? true };
+  }
+
+  /** Returns the partitions that are children of which the group has committed no record. */
+  private async unreadAmong(group: string, places: readonly TopicPartition[]): Promise<TopicPartition[]> {
+    const { topics, offsets } = this.parts;
+    const isUnread = ({ topic, partition }: TopicPartition, offset = 0): boolean =>
+      isAtBirth(topics.known(topic) ?? {}, partition, offset);
+    const children = places.filter((place) => isUnread(place));
+    const committed = children.length === 0 ? [] : await offsets.at(group, children);
+    return children.filter((place, i) => isUnread(place, committed[i]?.offset));
+  }
+
+  private async heldAmong(
+    group: string,
+    { children: places, patientUntilMs, effects }: Withheld,
+  ): Promise<TopicPartition[]> {
+    const { children, offsets, topics, time } = this.parts;
+    const held: TopicPartition[] = [];
+    for (const name of new Set(places.map(({ topic }) => topic))) {
+      const topic = topics.known(name);
+      if (topic?.splits === undefined) continue;
+      const own = places.filter((place) => place.topic === name);
+      const isPatient = time.clock.monotonicMs() < patientUntilMs;
+      const reader = { positions: positionsIn(topic, await offsets.of(group)), isPatient, effects };
+      const found = await children.among(
+        topic,
+        own.map(({ partition }) => partition),
+        reader,
+      );
+      held.push(...own.filter(({ partition }) => found.includes(partition)));
+    }
+    return held;
   }
 
   private async assign({ members }: Joined) {
@@ -100,6 +161,9 @@ export class TopicConsumers implements GroupCalls {
     return [...ranges].map(([memberId, assigned]) => ({ memberId, assignment: writeAssignment(assigned) }));
   }
 }
+
+const placesOf = (assignment: Buffer): readonly TopicPartition[] =>
+  assignedTo({ protocolType: CONSUMER_PROTOCOL }, assignment);
 
 interface Subscriber {
   readonly id: string;

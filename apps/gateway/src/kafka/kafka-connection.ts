@@ -16,6 +16,7 @@ import type { Sender } from '../service/memory/arriving-requests.js';
 import { KafkaError } from './errors.js';
 import { HANDLER_TABLE, versionsAnswer } from './handlers/handler-table.js';
 import type { AnyHandler, KafkaClient } from './handlers/handler.js';
+import { HeldFetches } from './held-fetches.js';
 import type { KafkaServer } from './kafka-server.js';
 import { ProducerPace } from './producer-pace.js';
 
@@ -54,6 +55,7 @@ const isProduce = ({ handler }: Request): boolean => handler.sharesConnection ==
 /** One Kafka client's connection. Requests are answered in order, although some run concurrently. */
 export class KafkaConnection implements KafkaClient, Sender {
   readonly host: string;
+  readonly heldFetches: HeldFetches;
   software = '';
   login: SaslLogin | null = null;
   sendsBareTokens = false;
@@ -73,6 +75,7 @@ export class KafkaConnection implements KafkaClient, Sender {
     private readonly server: KafkaServer,
     private readonly socket: Socket,
   ) {
+    this.heldFetches = new HeldFetches(server.services);
     this.host = socket.remoteAddress ?? '';
     this.currentUser = server.access.guest('kafka');
     this.pace = new ProducerPace(server.services.time, () => this.beginNext());

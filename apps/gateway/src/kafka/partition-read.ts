@@ -25,6 +25,8 @@ export class PartitionRead implements PageReader {
   bytes = 0;
   /** Whether the partition has more records than fit into the answer. */
   isFull = false;
+  /** Whether the answer must have no records, because the consumer's group has not finished the partition's parent. */
+  isHeld = false;
   /** The batches found so far. They are parts of shared pages. */
   readonly records: Buffer[] = [];
   readonly arrivedAt: number;
@@ -54,7 +56,7 @@ export class PartitionRead implements PageReader {
   async run(room: Room): Promise<void> {
     const bytesMax = Math.min(this.asked.partitionMaxBytes, this.bytes + room.bytes);
     try {
-      if (this.bytes >= bytesMax && !room.isEmpty) await this.findEnd();
+      if (this.isHeld || (this.bytes >= bytesMax && !room.isEmpty)) await this.findEnd();
       else while (!this.isFull) if (await this.readPage(bytesMax, room.isEmpty)) return;
     } catch (error) {
       const moved = this.recordsEnd === 0 ? newLogStart(error, this.next) : null;
@@ -89,7 +91,7 @@ export class PartitionRead implements PageReader {
     const { server, user, target } = this;
     this.highWatermark = await server.services.recordsEnd.of(user, target);
     this.logStartOffset = await server.logStarts.of(target);
-    this.isFull = true;
+    this.isFull = !this.isHeld;
   }
 
   /** Returns whether the end of the log is reached. */

@@ -184,7 +184,7 @@ export class GatewayServices {
     };
     const { topics, recordsEnd, system } = this;
     this.peers = new GatewayPeers(ports, this.time);
-    const groupParts = { system, topics, recordsEnd, peers: this.peers, time: this.time };
+    const groupParts = { system, topics, records: this.records, recordsEnd, peers: this.peers, time: this.time };
     this.groups = new Groups({ ...ports, ...groupParts, calls: ports.groups });
     this.administration = new Administration({
       cluster,

@@ -40,6 +40,10 @@ const joinRequest = {
   sessionTimeoutMs: u32,
   /** Time that members have to finish their work and rejoin. */
   rebalanceTimeoutMs: u32,
+  /** Whether the member begins at the end of a partition in which the group has no position. */
+  startsAtEnd: since(LEVEL_OF.heldMembers, bool, false),
+  /** Whether the member reads the results of commands. */
+  effects: since(LEVEL_OF.heldMembers, bool, false),
 };
 export type GroupJoinRequest = FieldValues<typeof joinRequest>;
 

@@ -1,6 +1,7 @@
 import { fetch, type RequestOf } from '#kafka';
 import type { Target } from '#command-log';
 import { KafkaError } from '../errors.js';
+import { HELD_CHECK_MS } from '../held-fetches.js';
 import { PartitionRead } from '../partition-read.js';
 import { handler, type KafkaCall } from './handler.js';
 
@@ -19,9 +20,11 @@ export const fetchHandler = handler({
   async answer(request, call) {
     const { clock, scheduler } = call.server.services.time;
     const { fetchWaitMsMax } = call.server.services.limits;
-    const deadlineMs = clock.monotonicMs() + Math.min(Math.max(request.maxWaitMs, 0), fetchWaitMsMax);
+    const arrivedMs = clock.monotonicMs();
     const topics = await Promise.all(request.topics.map((topic) => wantedOf(topic, call)));
     const all = topics.flatMap(({ partitions }) => partitions);
+    const waitMsMax = all.some(({ isHeld }) => isHeld) ? HELD_CHECK_MS : fetchWaitMsMax;
+    const deadlineMs = arrivedMs + Math.min(Math.max(request.maxWaitMs, 0), waitMsMax);
     for (;;) {
       const isAnswer = await readAll(all, request, call);
       const leftMs = deadlineMs - clock.monotonicMs();
@@ -51,7 +54,7 @@ export const fetchHandler = handler({
 /** From this version on topics are named by their ids. */
 const TOPIC_IDS_SINCE = 13;
 
-const wantedOf = async (asked: FetchTopic, { server, client, version }: KafkaCall): Promise<WantedTopic> => {
+const wantedOf = async (asked: FetchTopic, { server, client, clientId, version }: KafkaCall): Promise<WantedTopic> => {
   const byId = version >= TOPIC_IDS_SINCE;
   // The id keeps the read from continuing in a later topic of the same name.
   const idOf = (topic: string): Pick<Target, 'id'> => {
@@ -59,9 +62,15 @@ const wantedOf = async (asked: FetchTopic, { server, client, version }: KafkaCal
     return id === undefined ? {} : { id };
   };
   const named = byId ? await server.topicIds.find(asked.topicId) : { topic: asked.name, ...idOf(asked.name) };
+  const topic = named && client.user.may('read', named.topic) ? server.services.topics.known(named.topic) : null;
+  const held =
+    topic?.splits === undefined
+      ? []
+      : await client.heldFetches.among(topic, asked.partitions, { clientId, host: client.host });
   const partitions = asked.partitions.map(({ partition, ...limits }) => {
     const read = new PartitionRead(server, client.user, { topic: '', ...named, partition }, limits);
     if (named === undefined) read.errorCode = KafkaError.unknownTopicId;
+    read.isHeld = held.includes(partition);
     return read;
   });
   return { asked, partitions };
@@ -103,5 +112,6 @@ const waitForRecords = (all: readonly PartitionRead[], ms: number, { server }: K
       resolve();
     };
     const cancels = [server.services.time.scheduler.after(ms, done)];
-    for (const read of all) if (!read.isDone) cancels.push(server.fetchWaiters.listen(read.target, read.next, done));
+    for (const read of all)
+      if (!read.isDone && !read.isHeld) cancels.push(server.fetchWaiters.listen(read.target, read.next, done));
   });

@@ -71,7 +71,7 @@ export const syncGroupHandler = handler({
   async answer({ groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments }, call) {
     try {
       coordinatorFor(groupId, call);
-      const synced = await call.server.services.groups.children!.sync(groupId, {
+      const synced = await call.server.services.groups.added!.sync(groupId, {
         memberId,
         instanceId: groupInstanceId,
         generation: generationId,

@@ -1,6 +1,7 @@
 import type { AnyApi, RequestOf, WrittenResponseOf } from '#kafka';
 import type { SaslLogin } from '../../access/sasl-login.js';
 import type { User } from '../../access/user.js';
+import type { HeldFetches } from '../held-fetches.js';
 import type { KafkaServer } from '../kafka-server.js';
 
 /** The connection on which a request arrived. */
@@ -16,6 +17,7 @@ export interface KafkaClient {
   sendsBareTokens: boolean;
   /** Bytes of the records that the running fetch has found so far. */
   fetchedBytes: number;
+  readonly heldFetches: HeldFetches;
   /** Switches the connection to this user. The connection closes when the user's credentials become invalid. */
   become(user: User): void;
   /** Runs the tasks of this connection one after the other. */
