@@ -11,7 +11,7 @@ import {
 } from '#wire';
 import { CONDITIONS, checkIsRecord, refuseMisplaced, wrongKind } from './argument-checks.js';
 import type { ArgumentInput, DeleteOptions, RecordToAppend, SetOptions, Transaction } from './client-requests.js';
-import { recordBytes } from './producer/record-limits.js';
+import { contentBytes, recordBytes } from './producer/record-limits.js';
 import { TypedValue, keyBytes, passingKeyBytes, valueBytes, type KeyInput, type ValueInput } from './values.js';
 
 export const NO_OPTIONS: SetOptions = {};
@@ -147,3 +147,6 @@ export const transactionRecords = ({
   const guard = { key: guarded[0].key, op: encodeGuard(guarded, records.length) };
   return { records: [guard, ...records], guards: 1, keys: [...keys, ...guarded.map(({ key }) => key)] };
 };
+
+/** Returns the bytes of a record that count towards `--record-bytes-max`. */
+export const contentBytesOf = (record: RecordToAppend): number => contentBytes(recordInput(record));

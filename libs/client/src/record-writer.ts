@@ -1,6 +1,8 @@
 import {
   NO_OFFSET,
+  LEVEL_OF,
   REQUEST_BYTES_MAX,
+  recordTooLarge,
   THIS_PROGRAM,
   TidelineError,
   assertLevel,
@@ -13,10 +15,9 @@ import {
   type Clock,
   type Layout,
 } from '#kernel';
-import { errorsOfRecords, levelOfCommand } from '#views';
+import { errorsOfRecords, flaggedCommand, isLargeCommand, levelOfCommand } from '#views';
 import {
   RecordUser,
-  flaggedOp,
   decodeOp,
   encodeBatch,
   encodeIdempotentBatch,
@@ -50,7 +51,7 @@ import {
   type RequestPart,
   type SettledPart,
 } from './producer/idempotent-parts.js';
-import { batchesWithin, recordBytes } from './producer/record-limits.js';
+import { batchesWithin, contentBytes, recordBytes, recordBytesMaxOf } from './producer/record-limits.js';
 import { recordInput, transactionRecords } from './record-inputs.js';
 import type { GatewayPool } from './routing/gateway-pool.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
@@ -410,16 +411,22 @@ export class RecordWriter {
 
   /**
    * Adds the user's name, which the gateway verifies, and checks that all nodes know the record's command. A 0.1.0 gateway would append an
-   * unknown command, and the nodes' views would diverge. @throws TidelineError `unsupported-version`
+   * unknown command, and the nodes' views would diverge. @throws TidelineError `unsupported-version` · `record-too-large`
    */
   private prepare(record: RecordInput): RecordInput {
     const { description } = this.router;
+    const bytesMax = recordBytesMaxOf(description);
+    const bytes = contentBytes(record);
+    if (bytes > bytesMax) throw recordTooLarge('the record', bytes, bytesMax);
     if (record.op !== undefined && description !== null && description.level < THIS_PROGRAM.level) {
       const { name, args } = decodeOp(record.op);
       assertLevel(description, levelOfCommand(name, args), name);
+      if (isLargeCommand(record)) assertLevel(description, LEVEL_OF.largeValues, 'commands of more than 1 MiB');
     }
     const signed = RecordUser.sign(record, this.pool.user);
-    return record.op === undefined ? signed : { ...signed, op: flaggedOp(record.op, description?.level ?? 0) };
+    return record.op === undefined
+      ? signed
+      : { ...signed, op: flaggedCommand(record.op, description?.level ?? 0, bytesMax) };
   }
 
   /* ---- partitions and offsets ---- */

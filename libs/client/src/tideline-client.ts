@@ -30,7 +30,7 @@ import {
   encodeOp,
   gatewayServiceV1,
   type ArchiveResponse,
-  type ClusterDescriptionMessage,
+  type GatewayDescription,
   type GatewayAppendResponse,
   type RecordInput,
   type TopicDescriptionMessage,
@@ -572,12 +572,12 @@ export class TidelineClient {
   }
 
   /** Fetches the current description of the cluster: its nodes, topics, partitions and leaders. */
-  describe(): Promise<ClusterDescriptionMessage> {
+  describe(): Promise<GatewayDescription> {
     return this.router.describe();
   }
 
   /** The last description of the cluster, without I/O. */
-  get cluster(): ClusterDescriptionMessage {
+  get cluster(): GatewayDescription {
     assert(this.router.description !== null, 'a connected client has a description');
     return this.router.description;
   }

@@ -85,7 +85,7 @@ describe('a gateway that may have lost messages gets session-expired', () => {
 
   test('when it did not fetch them', async () => {
     await listen('a', interest('news'));
-    for (let i = 0; i < 9; i++) await publish('news', 'x'.repeat(1024 * 1024));
+    for (let i = 0; i < 4; i++) await publish('news', 'x'.repeat(8 * 1024 * 1024));
     await expect(hub.receive({ listener: 'a' })).rejects.toMatchObject({ code: 'session-expired' });
   });
 

@@ -9,7 +9,7 @@ import type { ChannelInterest, ChannelMessage, channelServiceV1 } from '#wire';
 export type ChannelCalls = ServiceClient<typeof channelServiceV1>;
 
 /** The most bytes queued for one listener. Beyond it the listener has lost messages and is dropped. */
-const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
+const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
 /** The most bytes of messages in one answer. */
 const RECEIVED_BYTES_MAX = 1024 * 1024;
 /** Memory that a message takes beside its bytes. */

@@ -85,6 +85,8 @@ export const LEVEL_OF = {
   discards: 6,
   /** 0.4.0: a member that joins a group tells where it begins, and whether it reads the results of commands. */
   heldMembers: 6,
+  /** 0.4.0: commands that are marked to allow values of more than 1 MiB, and the gateway's limit on records in its description. */
+  largeValues: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

@@ -1,6 +1,10 @@
+import { TidelineError } from './errors.js';
+
 /** Limits that are part of the contract with users; each is configurable where it is enforced. Bytes unless the name says otherwise. */
 export const KEY_BYTES_MAX = 4 * 1024;
-export const RECORD_BYTES_MAX = 1024 * 1024;
+export const RECORD_BYTES_MAX = 8 * 1024 * 1024;
+/** The limit that releases before 0.4.0 have for a record with a command, and for a value that a command makes. */
+export const SMALL_RECORD_BYTES_MAX = 1024 * 1024;
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 export const HEADER_BYTES_MAX = 16 * 1024;
 export const JSON_DEPTH_MAX = 64;
@@ -16,3 +20,9 @@ export const BATCH_BYTES_MAX = REQUEST_BYTES_MAX + 64 * 1024;
 export const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
 /** The default of the memory that all requests in flight at a gateway share. */
 export const REQUEST_MEMORY_BYTES = 128 * 1024 * 1024;
+
+/** Returns the refusal of something that exceeds `--record-bytes-max`. */
+export const recordTooLarge = (what: string, size: number, limit: number, details: object = {}): TidelineError =>
+  new TidelineError('record-too-large', `${what} has ${size} bytes, the limit is ${limit} (--record-bytes-max)`, {
+    details: { option: 'record-bytes-max', limit, size, ...details },
+  });

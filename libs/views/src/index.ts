@@ -9,7 +9,9 @@ export { wordsOfUsage } from './types/usage.js';
 export {
   BUILT_IN_COMMANDS,
   BUILT_IN_TYPES,
+  flaggedCommand,
   hasLongResult,
+  isLargeCommand,
   isOnSeveralKeys,
   isReadCommand,
   levelOfCommand,

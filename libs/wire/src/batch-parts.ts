@@ -1,4 +1,4 @@
-import { RECORD_BYTES_MAX, asOffset, type LogTime, type Offset } from '#kernel';
+import { asOffset, type LogTime, type Offset } from '#kernel';
 import {
   BatchBuilder,
   ControlKind,
@@ -15,6 +15,8 @@ import {
 } from './record-batch-v1.js';
 
 const NO_PAYLOAD = Buffer.alloc(0);
+/** A part ends when it has this many bytes. */
+const PART_BYTES = 1024 * 1024;
 /** The most offsets that one batch can take. */
 const BATCH_OFFSETS_MAX = 2 ** 32 - 1;
 
@@ -45,7 +47,7 @@ export class BatchParts {
   add(offset: Offset, record: RecordInput, logTime: LogTime = this.stamp.logTime): void {
     const { builder, stamp } = this;
     const follows = offset === stamp.firstOffset + builder.recordCount && logTime === stamp.logTime;
-    if (!follows || builder.byteLength >= RECORD_BYTES_MAX) {
+    if (!follows || builder.byteLength >= PART_BYTES) {
       this.skipTo(offset);
       this.stamp = { ...this.stamp, logTime };
     }

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { allowLarge, decodeOp, encodeOp, flaggedOp } from './op-v1.js';
+import { allowLarge, decodeOp, encodeOp, flaggedOp, limitedOp } from './op-v1.js';
 
 test('the flag that allows a large collection is appended to an op, where older versions ignore it', () => {
   const op = encodeOp('sadd', [Buffer.from('a')]);
@@ -15,6 +15,13 @@ test('an op has the flags of the highest level among those that flagged it', () 
   const flags = (...levels: number[]): string[] => Object.keys(decodeOp(levels.reduce(flaggedOp, op))).slice(2);
   expect([flags(3), flags(4), flags(4, 4)]).toEqual([[], ['allowsLarge'], ['allowsLarge']]);
   for (const levels of [[5], [4, 5], [5, 4]]) expect(flags(...levels)).toEqual(['allowsLarge', 'allowsLargeStream']);
+});
+
+test('the last limit of an op counts, and a limit whose bytes equal flags is not taken for them', () => {
+  const limited = (op: Uint8Array, limit: number): Buffer => limitedOp(flaggedOp(op, 6), limit);
+  const op = limited(limited(encodeOp('append', []), 0x4_04), 3);
+  expect(decodeOp(op)).toMatchObject({ allowsLargeStream: true, allowsLargeValue: true, valueBytesMax: 3 });
+  expect(decodeOp(flaggedOp(encodeOp('append', []), 5)).allowsLargeValue).toBeUndefined();
 });
 
 test('any name survives encoding, however many others are cached', () => {

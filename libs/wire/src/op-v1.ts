@@ -8,7 +8,11 @@ import { encodeName, readName } from './op-names.js';
  *          varint length, name (UTF-8)
  *          varint count, then count × (varint length, argument bytes)
  *          u8 1, if a collection may exceed 1 MiB afterwards; since level 4, ignored by earlier programs
- *          u8 2, if streams are large, too; since level 5. A client and a gateway may each append their flags, so flags may repeat
+ *          u8 2, if streams are large, too; since level 5
+ *          u8 3, if other values and results are large, too; since level 6
+ *          u8 4, varint bytes: the sender's `--record-bytes-max`, which limits the value that the command computes; since level 6
+ *
+ * A client and a gateway may each append their flags, so flags may repeat. The last limit counts.
  *
  * Names that every map view knows:
  *
@@ -29,8 +33,11 @@ import { encodeName, readName } from './op-names.js';
 export const OP_VERSION = 1;
 const ALLOWS_LARGE = 1;
 const ALLOWS_LARGE_STREAM = 2;
+const ALLOWS_LARGE_VALUE = 3;
+const VALUE_LIMIT = 4;
 const LARGE = Buffer.from([ALLOWS_LARGE]);
 const LARGE_WITH_STREAMS = Buffer.from([ALLOWS_LARGE, ALLOWS_LARGE_STREAM]);
+const LARGE_WITH_VALUES = Buffer.from([ALLOWS_LARGE, ALLOWS_LARGE_STREAM, ALLOWS_LARGE_VALUE]);
 
 /** The features that the cluster's level allowed when the command was sent. They are in the record, so that all hosts build the same entries. */
 export interface OpFlags {
@@ -38,6 +45,10 @@ export interface OpFlags {
   readonly allowsLarge?: true;
   /** Set if a stream may exceed 1 MiB, has ids of 64 bits, and keeps more than 64 kB under `~`. */
   readonly allowsLargeStream?: true;
+  /** Set if any other value may exceed 1 MiB, and a result 8 MiB. */
+  readonly allowsLargeValue?: true;
+  /** The most bytes of a value that the command computes, by the option of its sender. Collections have a fixed limit instead. */
+  readonly valueBytesMax?: number;
 }
 
 export interface Op extends OpFlags {
@@ -78,10 +89,14 @@ export const decodeOp = (bytes: Uint8Array): Op => {
   const args: Buffer[] = [];
   for (let i = 0; i < count; i++) args.push(reader.lengthPrefixed());
   if (reader.remaining === 0 || reader.u8() !== ALLOWS_LARGE) return { name, args };
+  const op: { -readonly [field in keyof Op]: Op[field] } = { name, args, allowsLarge: true };
   while (reader.remaining > 0) {
-    if (reader.u8() === ALLOWS_LARGE_STREAM) return { name, args, allowsLarge: true, allowsLargeStream: true };
+    const flag = reader.u8();
+    if (flag === ALLOWS_LARGE_STREAM) op.allowsLargeStream = true;
+    else if (flag === ALLOWS_LARGE_VALUE) op.allowsLargeValue = true;
+    else if (flag === VALUE_LIMIT && op.allowsLargeValue) op.valueBytesMax = reader.varint();
   }
-  return { name, args, allowsLarge: true };
+  return op;
 };
 
 const withFlags = (op: Uint8Array, flags: Buffer): Buffer => {
@@ -95,9 +110,14 @@ export const allowLarge = (op: Uint8Array): Buffer => withFlags(op, LARGE);
 
 /** Returns the op with all flags that a cluster of this level understands. */
 export const flaggedOp = (op: Uint8Array, level: number): Uint8Array => {
+  if (level >= LEVEL_OF.largeValues) return withFlags(op, LARGE_WITH_VALUES);
   if (level >= LEVEL_OF.largeStreams) return withFlags(op, LARGE_WITH_STREAMS);
   return level >= LEVEL_OF.largeCollections ? allowLarge(op) : op;
 };
+
+/** Returns an op that has the flags of LEVEL_OF.largeValues with a limit on the value that it computes. */
+export const limitedOp = (op: Uint8Array, valueBytesMax: number): Buffer =>
+  withFlags(op, new ByteWriter(8).u8(VALUE_LIMIT).varint(valueBytesMax).finish());
 
 export const PUT_IF = 'put-if';
 export const DEL_IF = 'del-if';

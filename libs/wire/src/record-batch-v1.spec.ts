@@ -322,7 +322,10 @@ describe('validation of what a client encoded', () => {
 
   test('names the record that is too long', () => {
     expect(() => check({ value: Buffer.alloc(101) })).toThrow(
-      expect.objectContaining({ code: 'record-too-large', details: { index: 1, limit: 100 } }),
+      expect.objectContaining({
+        code: 'record-too-large',
+        details: { index: 1, limit: 100, size: 101, option: 'record-bytes-max' },
+      }),
     );
   });
 

@@ -1,7 +1,8 @@
 import {
   HEADER_BYTES_MAX,
   KEY_BYTES_MAX,
-  RECORD_BYTES_MAX,
+  REQUEST_BYTES_MAX,
+  recordTooLarge,
   TidelineError,
   asLogTime,
   asOffset,
@@ -344,9 +345,10 @@ export interface RecordLimits {
   readonly headerBytesMax: number;
 }
 
+/** The limits where no option is known. A record then has the highest limit that `--record-bytes-max` can have. */
 export const RECORD_LIMITS: RecordLimits = {
   keyBytesMax: KEY_BYTES_MAX,
-  recordBytesMax: RECORD_BYTES_MAX,
+  recordBytesMax: REQUEST_BYTES_MAX,
   headerBytesMax: HEADER_BYTES_MAX,
 };
 
@@ -367,9 +369,9 @@ export const validateRecords = (
   if (cursor.recordCount === 0) malformed('no records');
   while (cursor.next()) {
     if (cursor.keyEnd - cursor.keyStart > limits.keyBytesMax) tooLarge(cursor, 'key-too-large', limits.keyBytesMax);
-    if (cursor.recordEnd - cursor.recordStart > limits.recordBytesMax) {
-      tooLarge(cursor, 'record-too-large', limits.recordBytesMax);
-    }
+    const bytes = contentBytes(cursor);
+    if (bytes > limits.recordBytesMax)
+      throw recordTooLarge('the record', bytes, limits.recordBytesMax, { index: cursor.index });
     if (cursor.headersStart >= 0 && cursor.recordEnd - cursor.headersStart > limits.headerBytesMax) {
       tooLarge(cursor, 'record-too-large', limits.headerBytesMax);
     }
@@ -377,8 +379,16 @@ export const validateRecords = (
   }
 };
 
+/** Returns the bytes of the current record that count towards its limit. */
+const contentBytes = (cursor: RecordCursor): number =>
+  cursor.keyEnd -
+  cursor.keyStart +
+  (cursor.valueEnd - cursor.valueStart) +
+  (cursor.opEnd - cursor.opStart) +
+  (cursor.headersStart < 0 ? 0 : cursor.recordEnd - cursor.headersStart);
+
 const tooLarge = (cursor: RecordCursor, code: 'key-too-large' | 'record-too-large', limit: number): never => {
-  const what = code === 'key-too-large' ? 'key' : 'record or its headers';
+  const what = code === 'key-too-large' ? 'key' : 'headers';
   throw new TidelineError(code, `the ${what} of record ${cursor.index} may have ${limit} bytes`, {
     details: { index: cursor.index, limit },
   });

@@ -1,4 +1,3 @@
-import { RECORD_BYTES_MAX } from '#kernel';
 import { ALSO, decodeOp } from './op-v1.js';
 import {
   BatchBuilder,
@@ -19,7 +18,7 @@ import { idempotencySession } from './session.js';
  *     … | continued | continued | last, with the idempotency key | …    takes effect when the last one is committed
  *     … | continued | no-op of the next leader | …                      has no effect: the leader died before a majority had all of them
  */
-const BATCH_BYTES = RECORD_BYTES_MAX;
+const BATCH_BYTES = 1024 * 1024;
 const CONTINUED: BatchSession = { low: 0, high: 0, sequence: 1 };
 
 /** Returns the concatenated batches, as `CommandLog.append` takes them. Tests set `batchBytesMax` to get shorter batches. */

@@ -5,6 +5,7 @@ import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 let gateway: TestGateway;
 beforeAll(async () => {
   gateway = await startTestGateway({
+    argv: ['--record-bytes-max', '1MiB'],
     topics: ['default', 'round', 'lines', 'empty', 'waits', 'times']
       .map((name) => ({ name }))
       .concat([{ name: 'wide', partitions: 4 } as never]),

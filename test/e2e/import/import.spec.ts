@@ -34,6 +34,7 @@ const books = declare('books', { value: z.object({ title: z.string().min(1), cop
 
 beforeAll(async () => {
   gateway = await startTestGateway({
+    argv: ['--record-bytes-max', '1MiB'],
     topics: topics.map((name) => ({ name, ...(name === 'wide' && { partitions: 3 }) })),
   });
   gateway.app.get(GatewayServices).declared.byName = new Map([['books', books]]);
@@ -134,7 +135,7 @@ describe('an import', () => {
   test('of a file with a record that is too large appends nothing and names its line', async () => {
     const lines = Array.from({ length: 3000 }, (_, i) => `{"text":"${(i === 2500 ? 'x' : '').repeat(1_100_000)}"}\n`);
     const printed = await cli('import', file('half', lines.join('')), '-t', 'half');
-    expect(printed).toMatch(/line 2501: .* 1048576 allowed; nothing was appended[^]*exit 2$/);
+    expect(printed).toMatch(/line 2501: .* 1048576 \(--record-bytes-max\); nothing was appended[^]*exit 2$/);
     expect(await recordsOf('half')).toHaveLength(0);
   });
 
@@ -211,7 +212,7 @@ test('importing an export skips and names an entry too large for a record, and i
     writer.end(),
   ]);
   const printed = await cli('import', file('huge.view', whole), '--view', 'default');
-  expect(printed).toMatch(/^1 entries appended to default$.* 1 entries are larger .*: "huge"\nexit 1$/ms);
+  expect(printed).toMatch(/^1 entries appended to default$.* 1 entries exceed --record-bytes-max .*: "huge"\nexit 1$/ms);
   expect((await recordsOf('default')).map(({ key }) => String(key))).toEqual(['small']);
 });
 

@@ -9,7 +9,7 @@ let redis: RawRedis;
 beforeAll(async () => {
   gateway = await startRedisGateway({
     topics: [{ name: 'default' }, { name: 'wide', partitions: 4 }],
-    argv: ['--resp-databases', 'default,wide'],
+    argv: ['--resp-databases', 'default,wide', '--record-bytes-max', '1MiB'],
   });
 });
 afterAll(() => gateway.stop());
@@ -44,7 +44,7 @@ describe('a connection', () => {
   test('stays open after a value that is too long', async () => {
     const large = encodeCommand(['SET', 'large', Buffer.alloc(1024 * 1024 + 1)]);
     expect(await redis.exchange(Buffer.concat([large, Buffer.from(lines('PING'))]))).toBe(
-      '-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n+PONG\r\n',
+      '-ERR string exceeds maximum allowed size: the limit is 1048576 (--record-bytes-max)\r\n+PONG\r\n',
     );
   });
 

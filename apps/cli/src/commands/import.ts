@@ -1,7 +1,8 @@
-import { isTidelineError, type RecordToAppend } from '#client';
+import { isTidelineError, recordBytesMaxOf, type RecordToAppend } from '#client';
 import { LEVEL_OF, assertLevel } from '#kernel';
 import { Option, type Command } from 'commander';
 import { ExitCode, UsageError } from '../exit-code.js';
+import { RecordSizes } from '../import/record-sizes.js';
 import { AppendedBatches, ImportPosition } from '../import/appended-batches.js';
 import { FileTypes, columnOptions } from '../import/file-types.js';
 import { ImportSource } from '../import/import-source.js';
@@ -80,11 +81,12 @@ export const registerImportCommand = (program: Command): void => {
         throw new UsageError('--column and --infer are for records; the entries of a view keep their values');
       let types = new FileTypes(stated, options.infer);
       const source = await ImportSource.open(file);
-      const large = { leftOut: new Set<string>(), inRecords: new Map<string, number>() };
+      const sizes = new RecordSizes();
+      const large = { recordBytesMax: Infinity, leftOut: new Set<string>(), inRecords: new Map<string, number>() };
       let { encoding } = options;
       const read = (): AsyncIterable<readonly (FileRecord | null)[]> =>
         view === undefined
-          ? recordsInFile(source, { ...fileOptions(options), encoding, types })
+          ? recordsInFile(source, { ...fileOptions(options), encoding, types, sizes })
           : entriesInFile(source, large);
       const note = (text: string): void => void process.stderr.write(`tideline: ${source.name}: ${text}\n`);
       try {
@@ -108,6 +110,9 @@ export const registerImportCommand = (program: Command): void => {
           });
         if (total === 0 && view === undefined) note('it is empty: there are no records in it');
         await withClient(command, async ({ client }) => {
+          large.recordBytesMax = recordBytesMaxOf(client.cluster);
+          const tooLarge = sizes.problem(large.recordBytesMax);
+          if (tooLarge !== null) throw new UsageError(`${source.name}: ${tooLarge}; nothing was appended`);
           if (large.inRecords.size > 0)
             assertLevel(await client.describe(), LEVEL_OF.largeCollections, 'collections of more than 1 MiB');
           const target = view ?? topic;
@@ -125,7 +130,7 @@ export const registerImportCommand = (program: Command): void => {
           if (large.leftOut.size === 0) return;
           const keys = [...large.leftOut].slice(0, KEYS_SHOWN).map((key) => JSON.stringify(key));
           process.stderr.write(
-            `tideline: ${large.leftOut.size} entries are larger than a record may be and were left out: ${keys.join(', ')}\n`,
+            `tideline: ${large.leftOut.size} entries exceed --record-bytes-max (${large.recordBytesMax}) and were left out: ${keys.join(', ')}\n`,
           );
           process.exitCode = ExitCode.Failed;
         });

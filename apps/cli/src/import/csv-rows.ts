@@ -1,7 +1,7 @@
 import { UsageError } from '../exit-code.js';
 
 /** The most characters in one row, the same as for a JSON value. */
-const ROW_CHARS_MAX = 8 * 1024 * 1024;
+const ROW_CHARS_MAX = 32 * 1024 * 1024;
 
 export interface CsvRow {
   /** The line on which the row begins, from 1. */

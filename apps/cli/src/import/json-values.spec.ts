@@ -69,7 +69,7 @@ describe('JSON values', () => {
     const megabyte = 'x'.repeat(1024 * 1024);
     values.push('1\n"');
     expect(() => {
-      for (let i = 0; i < 10; i++) values.push(megabyte);
-    }).toThrow(/^line 2 .* longer than 8388608 characters/);
+      for (let i = 0; i < 34; i++) values.push(megabyte);
+    }).toThrow(/^line 2 .* longer than 33554432 characters/);
   });
 });

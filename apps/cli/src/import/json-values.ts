@@ -1,7 +1,7 @@
 import { UsageError } from '../exit-code.js';
 
 /** The most characters in one value. It is far above the record limit, because spaces and escapes are removed. */
-const VALUE_CHARS_MAX = 8 * 1024 * 1024;
+const VALUE_CHARS_MAX = 32 * 1024 * 1024;
 
 /** A value of a file, or a row of its table. */
 export interface Row {

@@ -1,6 +1,7 @@
 import {
   ViewExportReader,
   bytesOfRecord,
+  contentBytesOf,
   isTidelineError,
   refillingRecords,
   restoredRecord,
@@ -8,6 +9,7 @@ import {
 } from '#client';
 import { UsageError } from '../exit-code.js';
 import type { ImportSource } from './import-source.js';
+import type { RecordSizes } from './record-sizes.js';
 import { RecordReader, type RecordOptions } from './record-reader.js';
 import { RowReader, type RowOptions } from './row-reader.js';
 import { TextReader } from './text-reader.js';
@@ -21,6 +23,8 @@ export interface FileOptions extends RecordOptions, RowOptions {
   readonly encoding?: string | undefined;
   /** Null detects the format from the beginning of the file. */
   readonly isTable: boolean | null;
+  /** Notes the size of each record. */
+  readonly sizes?: RecordSizes;
 }
 
 export interface FileRecord extends RecordToAppend {
@@ -42,7 +46,7 @@ export async function* recordsInFile(
   const text = new TextReader(options.encoding);
   const rows = new RowReader(options.isTable, options);
   const records = new RecordReader(options);
-  const recordsOf = (given: readonly Row[]): FileRecord[] => given.map((row) => recordOf(records, row));
+  const recordsOf = (given: readonly Row[]): FileRecord[] => given.map((row) => recordOf(records, row, options.sizes));
   let isFirst = true;
   for await (const piece of source.bytes()) {
     if (isFirst && piece.toString('latin1', EXPORT_MARK.start, EXPORT_MARK.start + 4) === EXPORT_MARK.text)
@@ -54,10 +58,11 @@ export async function* recordsInFile(
   yield recordsOf(rows.end());
 }
 
-const recordOf = (records: RecordReader, row: Row): FileRecord => {
+const recordOf = (records: RecordReader, row: Row, sizes?: RecordSizes): FileRecord => {
   try {
     const record = records.recordOf(row);
-    bytesOfRecord(record);
+    const bytes = bytesOfRecord(record);
+    sizes?.note(record, bytes, row.line);
     return Object.assign(record, { line: row.line });
   } catch (error) {
     if (!(error instanceof UsageError) && !isTidelineError(error)) throw error;
@@ -65,8 +70,13 @@ const recordOf = (records: RecordReader, row: Row): FileRecord => {
   }
 };
 
+/** A larger collection is rebuilt by commands. */
+const WHOLE_BYTES_MAX = 1024 * 1024 - 1024;
+
 /** The keys of exported entries that do not fit in one record. */
 export interface LargeEntries {
+  /** The node's `--record-bytes-max`, once it is known. */
+  recordBytesMax: number;
   /** Entries that no record can hold. */
   readonly leftOut: Set<string>;
   /** Collections that take several records, and how many. */
@@ -87,25 +97,19 @@ export async function* entriesInFile(
     for await (const piece of source.bytes())
       yield reader.push(piece).flatMap((entry) => {
         const record = restoredRecord(entry, Date.now());
-        if (record === null || fitsRecord(record)) return record;
-        const records = refillingRecords(entry, Date.now());
+        if (record === null) return null;
         const key = entry.key.toString();
-        if (records === null) large.leftOut.add(key);
-        else large.inRecords.set(key, records.length);
-        return records;
+        // The choice does not depend on the node's limit, so that every reading of the file yields as many records.
+        const records = contentBytesOf(record) > WHOLE_BYTES_MAX ? refillingRecords(entry, Date.now()) : null;
+        if (records !== null) large.inRecords.set(key, records.length);
+        else if (contentBytesOf(record) > large.recordBytesMax) {
+          large.leftOut.add(key);
+          return null;
+        }
+        return records ?? record;
       });
     reader.finish();
   } catch (error) {
     throw isTidelineError(error) ? new UsageError(error.message) : error;
   }
 }
-
-const fitsRecord = (record: RecordToAppend): boolean => {
-  try {
-    bytesOfRecord(record);
-    return true;
-  } catch (error) {
-    if (isTidelineError(error, 'record-too-large')) return false;
-    throw error;
-  }
-};

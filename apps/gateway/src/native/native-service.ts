@@ -71,7 +71,11 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
     'gateway',
     servedCalls(gatewayServiceV1, {
       // Clients take gateways that name the same node for one process, so a gateway without a node names none.
-      describe: async () => ({ ...(await topics.describe(user)), node: services.ownNode ?? NO_NODE }),
+      describe: async () => ({
+        ...(await topics.describe(user)),
+        node: services.ownNode ?? NO_NODE,
+        recordBytesMax: limits.recordBytesMax,
+      }),
       createTopic: ({ name, ...settings }) => topics.create(user, name, settings),
       alterTopic: ({ name, ...changes }) => topics.alter(user, name, changes),
       deleteTopic: ({ name }) => topics.delete(user, name),

@@ -11,13 +11,12 @@ import { checkSharedRecord, type LogTopic } from '#command-log';
 import { hasLongResult, type ApplyResult } from '#views';
 import type { Reply } from '#redis';
 import { LINEARIZABLE, type Consistency } from '#view-reads';
-import { LONG_RESULTS_MAX } from '../service/writes/awaited-results.js';
+import { RESULTS_BYTES_TOGETHER } from '../service/writes/awaited-results.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { readOnePage, readAtOnePosition } from '../service/reads/long-reads.js';
 import type { User } from '../access/user.js';
 import type { AppendedTogether } from '../service/writes/write-path.js';
 import type { EntryPlan, KeyCall, PlannedRecord } from './commands/command.js';
-import { RECORD_FRAME_BYTES } from './commands/checked-plan.js';
 import { replyOf, replyOfResult } from './errors.js';
 import { appendApart, readApart } from './parted-commands.js';
 import type { RedisSession } from './redis-session.js';
@@ -37,6 +36,7 @@ interface PendingCommand {
 /** Once a partition has this many bytes or records to append, the next write begins a new arrival. */
 const WRITTEN_BYTES_MAX = 1024 * 1024;
 const RECORDS_MAX = 16_384;
+const LONG_RESULTS_MAX = 64;
 /** A command whose records have more bytes is appended in several batches. */
 const BATCH_BYTES_MAX = REQUEST_BYTES_MAX;
 /** A command with more records is also split if their results are needed. */
@@ -163,6 +163,8 @@ class PartitionCommands {
   private writtenBytes = 0;
   /** The number of records whose results may be as long as an entry. */
   private longResults = 0;
+  /** The estimated bytes of those results. */
+  private resultBytes = 0;
   /** The end index of each step in `records`. The records of one step take effect together. */
   private readonly stepEnds: number[] = [];
   private wantsResults = false;
@@ -202,7 +204,8 @@ class PartitionCommands {
   }
 
   get isFullOfWrites(): boolean {
-    const { records, writtenBytes, longResults } = this;
+    const { records, writtenBytes, longResults, resultBytes } = this;
+    if (resultBytes >= RESULTS_BYTES_TOGETHER) return true;
     return writtenBytes >= WRITTEN_BYTES_MAX || records.length >= RECORDS_MAX || longResults >= LONG_RESULTS_MAX;
   }
 
@@ -238,7 +241,10 @@ class PartitionCommands {
 
   write(record: PlannedRecord, wantsResult: boolean): Place {
     this.writtenBytes += bytesOf(record);
-    if (record.op !== undefined && hasLongResult(record.op)) this.longResults++;
+    if (record.op !== undefined && hasLongResult(record.op)) {
+      this.longResults++;
+      this.resultBytes += this.services.writes.resultBytesOf({ topic: this.view, partition: this.partition }, record);
+    }
     if (wantsResult) this.wantsResults = true;
     return { part: this, index: this.records.push(record) - 1 };
   }
@@ -344,6 +350,9 @@ class PartitionCommands {
     return end;
   }
 }
+
+/** Bytes that a record takes at most beside its key, value and op. */
+const RECORD_FRAME_BYTES = 48;
 
 const bytesOf = ({ key, value, op }: PlannedRecord): number =>
   (key?.length ?? 0) + (value?.length ?? 0) + (op?.length ?? 0) + RECORD_FRAME_BYTES;

@@ -1,7 +1,6 @@
 import { TidelineError, emptyKey, toTidelineError, type ErrorCode } from '#kernel';
 import type { Reply } from '#redis';
 import type { ApplyResult } from '#views';
-import { COLLECTION_BYTES_MAX } from '#views';
 
 const SYNTAX_ERROR = 'ERR syntax error';
 const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
@@ -10,7 +9,8 @@ export const CONDITION_FAILED = 'ERR a watched key has changed';
 
 /** The error of a command that has had no effect because of a split. */
 export const TRY_AGAIN = 'TRYAGAIN the database has gained partitions';
-export const TOO_LARGE = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
+/** The beginning of Redis's error for a long string. The limit follows it. */
+export const TOO_LARGE = 'ERR string exceeds maximum allowed size';
 
 /** Redis's exact error texts, which its tests and some clients compare. Any other code gets `ERR` and its own message. */
 const ERROR_TEXTS: Partial<Record<ErrorCode, string>> = {
@@ -20,7 +20,6 @@ const ERROR_TEXTS: Partial<Record<ErrorCode, string>> = {
   overflow: 'ERR increment or decrement would overflow',
   'bad-request': SYNTAX_ERROR,
   syntax: SYNTAX_ERROR,
-  'record-too-large': TOO_LARGE,
   'index-out-of-range': 'ERR index out of range',
   'unknown-entry': 'ERR no such key',
   unauthorized: 'NOAUTH Authentication required.',
@@ -152,12 +151,13 @@ const TEXTS_BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   ],
 ]);
 
-/** Messages about limits and topic settings that Redis does not have. Its texts for a long string or wrong syntax would mislead. */
-const OWN_LIMITS = new RegExp(`the limit is ${COLLECTION_BYTES_MAX}$|^the result is too long|^topic |^a hidden key`);
+/** Messages about topic settings and keys that Redis does not have. Its text for wrong syntax would mislead. */
+const OWN_RULES = /^topic |^a hidden key/;
 
 /** The reply to a command that was rejected and had no effect. */
 export const rejectionReply = ({ code, message }: { readonly code: string; readonly message: string }): Reply => {
-  const text = TEXTS_BY_MESSAGE.get(message) ?? (OWN_LIMITS.test(message) ? undefined : ERROR_TEXTS[code as ErrorCode]);
+  if (message.endsWith('(--record-bytes-max)')) return errorReply(`${TOO_LARGE}: ${message}`);
+  const text = TEXTS_BY_MESSAGE.get(message) ?? (OWN_RULES.test(message) ? undefined : ERROR_TEXTS[code as ErrorCode]);
   return errorReply(text ?? `ERR ${message === '' ? code : message}`);
 };
 

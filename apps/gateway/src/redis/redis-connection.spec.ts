@@ -4,6 +4,7 @@ import { expect, test } from '@jest/globals';
 import { systemClock } from '#kernel';
 import { result } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
+import { DEFAULT_LIMITS } from '../service/gateway-options.js';
 import { RedisConnection } from './redis-connection.js';
 import type { RedisServer } from './redis-server.js';
 
@@ -22,6 +23,7 @@ test("a slow subscriber's unsent messages take little more memory than their siz
   const server = {
     services: {
       time: { clock: systemClock, scheduler },
+      limits: DEFAULT_LIMITS,
       arrivals: { follow: () => undefined },
       memory: { note: () => undefined },
     },

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { ByteWriter, RECORD_BYTES_MAX, REQUEST_BYTES_MAX } from '#kernel';
+import { ByteWriter, REQUEST_BYTES_MAX, SMALL_RECORD_BYTES_MAX } from '#kernel';
 import { RespProtocolError, RespReader, writeReply, type RespLimits, type Reply } from '#redis';
 import type { Sender } from '../service/memory/arriving-requests.js';
 import { Arrival } from './arrival.js';
@@ -10,12 +10,13 @@ import type { RedisServer } from './redis-server.js';
 import { RedisSession, type RedisClient } from './redis-session.js';
 import { sharedBytesOf } from './shared-messages.js';
 
-const LIMITS: RespLimits = {
+/** An argument may exceed a low `--record-bytes-max`, because the text of a script is not a record. */
+const limitsOf = (recordBytesMax: number): RespLimits => ({
   argumentsMax: 1024 * 1024,
-  argumentBytesKeptMax: RECORD_BYTES_MAX,
+  argumentBytesKeptMax: Math.max(recordBytesMax, SMALL_RECORD_BYTES_MAX),
   argumentBytesMax: 512 * 1024 * 1024,
   commandBytesMax: 4 * REQUEST_BYTES_MAX,
-};
+});
 
 /** Limits for a client that has to log in and has not done so yet. */
 const LOGIN_LIMITS: RespLimits = {
@@ -37,7 +38,7 @@ const PENDING_BYTES_MAX = 256 * 1024;
 const SCRIPTS_MAX = 1000;
 const REPLY_BYTES_FIRST = 512;
 /** A subscriber with more unsent bytes is disconnected. */
-const PUSHED_BYTES_MAX = 8 * 1024 * 1024;
+const PUSHED_BYTES_MAX = 32 * 1024 * 1024;
 /** Messages for a slow subscriber are gathered into writes of this size, because many small buffers would waste memory. */
 const GATHERED_BYTES_MIN = 64 * 1024;
 /** A client that reads nothing for this long while replies wait is disconnected. */
@@ -48,7 +49,8 @@ export class RedisConnection implements RedisClient, Sender {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly session: RedisSession;
-  private readonly reader = new RespReader(LIMITS);
+  private readonly limits: RespLimits;
+  private readonly reader = new RespReader(LOGIN_LIMITS);
   private writer = new ByteWriter(REPLY_BYTES_FIRST);
   private working = false;
   /** Bytes of the commands that are parsed and not answered yet. */
@@ -66,6 +68,7 @@ export class RedisConnection implements RedisClient, Sender {
   ) {
     this.remoteAddress = `${socket.remoteAddress}:${socket.remotePort}`;
     this.localAddress = `${socket.localAddress}:${socket.localPort}`;
+    this.limits = limitsOf(server.services.limits.recordBytesMax);
     this.session = new RedisSession(id, server, this);
     const cancelLoginTimeout = server.services.time.scheduler.after(LOGIN_TIMEOUT_MS, () => {
       if (!this.session.user.isIn) this.close();
@@ -181,7 +184,7 @@ export class RedisConnection implements RedisClient, Sender {
       this.runningBytes = 0;
     };
     while (!this.socket.destroyed && !session.quits) {
-      reader.limits = session.user.isIn ? LIMITS : LOGIN_LIMITS;
+      reader.limits = session.user.isIn ? this.limits : LOGIN_LIMITS;
       let args: readonly Buffer[] | null;
       try {
         const { pendingBytes } = reader;

@@ -81,15 +81,17 @@ export class HttpEndpoint implements OnModuleInit, BeforeApplicationShutdown {
 
   private group(fastify: FastifyInstance, kind: BodyKind, register: (scope: RestServer) => void): void {
     const { recordBytesMax, requestBytesMax } = this.services.limits;
-    const [tooLarge, limit] =
+    const [tooLarge, limit, option] =
       kind === 'value'
-        ? (['record-too-large', recordBytesMax] as const)
-        : (['request-too-large', requestBytesMax] as const);
+        ? (['record-too-large', recordBytesMax, 'record-bytes-max'] as const)
+        : (['request-too-large', requestBytesMax, 'request-bytes-max'] as const);
     void fastify.register(async (scope: FastifyInstance) => {
       scope.setErrorHandler((error: FastifyError, request: FastifyRequest, reply: FastifyReply) => {
         const reported =
           error.code === 'FST_ERR_CTP_BODY_TOO_LARGE'
-            ? new TidelineError(tooLarge, `the body has more than ${limit} bytes`, { details: { limit } })
+            ? new TidelineError(tooLarge, `the body has more than ${limit} bytes (--${option})`, {
+                details: { option, limit },
+              })
             : error;
         this.filter.answer(reported, request, reply);
       });

@@ -57,3 +57,13 @@ test('a hidden key is refused below its level, also in a condition', () => {
   for (const record of [{ key }, { key: owner, op: encodeGuard([{ key, condition: { kind: 'absent' } }], 1) }])
     expect(() => new ClusterLevel(cluster).assertKnowsAll([record])).toThrow('know hidden keys yet: upgrade node 1');
 });
+
+test('a command of more than 1 MiB needs all nodes to know it, and a plain record does not', () => {
+  const nodes = [{ id: 1, program: { version: '0.3.0', level: 5 } }];
+  const level = new ClusterLevel({ describe: () => ({ level: 5, nodes }) } as never);
+  const value = Buffer.alloc(1024 * 1024);
+  level.assertKnowsAll([{ value }]);
+  expect(() => level.assertKnowsAll([{ value, op: encodeOp('put-if', []) }])).toThrow(
+    'more than 1 MiB yet: upgrade node 1',
+  );
+});

@@ -1,12 +1,15 @@
-import { LEVEL_OF, THIS_PROGRAM, assertLevel, isHiddenKey } from '#kernel';
+import { LEVEL_OF, RECORD_BYTES_MAX, THIS_PROGRAM, assertLevel, isHiddenKey } from '#kernel';
 import type { ClusterAdmin } from '#command-log';
-import { levelOfCommand } from '#views';
-import { decodeOp, flaggedOp, keysOfRecord, type Op, type RecordInput } from '#wire';
+import { flaggedCommand, isLargeCommand, levelOfCommand } from '#views';
+import { decodeOp, keysOfRecord, type Op, type RecordInput } from '#wire';
 
 /** The last known level that all nodes of the cluster support. LEVEL_OF in libs/kernel lists the features of each level. */
 export class ClusterLevel {
   /** `cluster` is null if the log is not a Tideline cluster. */
-  constructor(private readonly cluster: Pick<ClusterAdmin, 'describe'> | null) {}
+  constructor(
+    private readonly cluster: Pick<ClusterAdmin, 'describe'> | null,
+    private readonly recordBytesMax = RECORD_BYTES_MAX,
+  ) {}
 
   /** @throws TidelineError `unsupported-version`, which names the nodes that hold the level back */
   assert(needed: number, what: string): void {
@@ -36,13 +39,16 @@ export class ClusterLevel {
 
   /** Returns the record with the flags of the cluster's level on its command. */
   withLevelFlags(record: RecordInput): RecordInput {
-    return record.op === undefined ? record : { ...record, op: flaggedOp(record.op, this.current) };
+    return record.op === undefined
+      ? record
+      : { ...record, op: flaggedCommand(record.op, this.current, this.recordBytesMax) };
   }
 
   /** All nodes must know the commands and the hidden keys of records that are to be appended. @throws TidelineError as `assert` */
-  assertKnowsAll(records: readonly Partial<Pick<RecordInput, 'key' | 'op'>>[]): void {
+  assertKnowsAll(records: readonly Partial<Pick<RecordInput, 'key' | 'op' | 'value'>>[]): void {
     if (this.supportsAllFeatures) return;
-    for (const { key = null, op } of records) {
+    for (const { key = null, op, value } of records) {
+      if (isLargeCommand({ op, value })) this.assert(LEVEL_OF.largeValues, 'commands of more than 1 MiB');
       if (op) this.assertKnows(decodeOp(op));
       if (keysOfRecord({ key, op }).some((each) => isHiddenKey(each))) this.assert(LEVEL_OF.hiddenKeys, 'hidden keys');
     }

@@ -136,7 +136,7 @@ export class GatewayServices {
     this.declared = declared;
     this.channels = ports.channels ?? new ChannelHub({ ...this.time, assertLeads: () => undefined });
     this.topics = new TopicDirectory(ports, { views, time: this.time });
-    const level = new ClusterLevel(cluster);
+    const level = new ClusterLevel(cluster, this.limits.recordBytesMax);
     this.level = level;
     this.ownNode = ports.localNode?.id ?? null;
     this.scriptPorts = { calls: ports.scripts, localNode: ports.localNode };

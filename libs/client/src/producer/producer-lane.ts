@@ -34,7 +34,7 @@ export interface StrandedRecords<Receipt> {
 /** Sessions in which a batch is tried before it fails. */
 const SESSIONS_TRIED_MAX = 3;
 const REOPEN_PAUSE_MS = 50;
-/** Commands with long results in one batch. This many results of the largest entry size still fit in one frame. */
+/** Commands with long results in one batch. If their results do not fit in one frame, the gateway refuses the batch, which is then halved. */
 const LONG_RESULTS_MAX = 12;
 /** Initial capacity of a lane's first batch. */
 const FIRST_BATCH_BYTES = 4096;
@@ -358,6 +358,11 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     const invalid = errorsOfRecords(error);
     if (invalid.size > 0) return this.failInvalid(batch, invalid);
     const notAppended = error.outcome === 'rejected';
+    const { index } = error.details;
+    // The gateway that got the batch may have lower limits than the one that described the cluster.
+    if (notAppended && error.code === 'record-too-large' && typeof index === 'number')
+      return this.failInvalid(batch, new Map([[index, error]]));
+    if (notAppended && error.code === 'request-too-large' && batch.completions.length > 1) return this.halve(batch);
     const anotherSessionHelps = error.code === 'session-expired' || error.code === 'sequence-gap';
     if (
       this.exactlyOnce &&
@@ -403,6 +408,34 @@ export class ProducerLane<Receipt extends AppendReceipt> {
     for (const failure of failures) this.options.scheduler.defer(failure);
     this.options.changed();
     if (!this.empty) this.schedule();
+  }
+
+  /** Sends the calls of a batch that is too large again, as two batches. */
+  private halve(batch: Batch<Receipt>): void {
+    if (this.session) this.session.hasInvalid = true;
+    const all = recordInputsOf(batch.bytes);
+    const middle = batch.completions.length >> 1;
+    const halves = [
+      [0, middle],
+      [middle, batch.completions.length],
+    ].map(([from, to]): Batch<Receipt> => {
+      const start = batch.indexes[from];
+      const records = all.slice(start, batch.indexes[to]);
+      return {
+        ...batch,
+        bytes: encodeBatch(records, { createTime: batchCreateTime(batch.bytes) }),
+        records: records.length,
+        completions: batch.completions.slice(from, to),
+        indexes: batch.indexes.slice(from, to).map((index) => index - start),
+        sessionsTried: 0,
+        released: false,
+      };
+    });
+    if (this.exactlyOnce) this.resend.push(...halves);
+    else this.sealed.unshift(...halves);
+    this.options.ended(0, batch.bytes.length + BATCH_HEADER_BYTES - halves[0].bytes.length - halves[1].bytes.length);
+    this.options.changed();
+    this.schedule();
   }
 
   private fail(batch: Batch<Receipt>, error: TidelineError): void {

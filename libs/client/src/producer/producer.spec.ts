@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { HEADER_BYTES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX, TidelineError, asGroupId } from '#kernel';
+import { HEADER_BYTES_MAX, KEY_BYTES_MAX, REQUEST_BYTES_MAX, TidelineError, asGroupId, recordTooLarge } from '#kernel';
 import { batchRecordCount, batchSequence, batchSessionLow, validateRecords, type RecordInput } from '#wire';
 import type { AppendPort, AppendReceipt, AppendTarget, BatchOptions } from './append-port.js';
 import { BatchingProducer } from './batching-producer.js';
@@ -212,7 +212,7 @@ describe('limits', () => {
       return null;
     };
     expect(refused({ key: Buffer.alloc(KEY_BYTES_MAX + 1) })).toBe('key-too-large');
-    expect(refused({ value: Buffer.alloc(2 * 1024 * 1024) })).toBe('record-too-large');
+    expect(refused({ value: Buffer.alloc(REQUEST_BYTES_MAX) })).toBe('record-too-large');
     expect(refused({ headers: [{ name: 'h', value: Buffer.alloc(20_000) }] })).toBe('record-too-large');
     expect(refused({ headers: [{ name: 'content-type', value: Buffer.from('a\0b') }] })).toBe('bad-request');
     expect(refused({ value: 'text' as unknown as Uint8Array })).toBe('bad-request');
@@ -221,16 +221,25 @@ describe('limits', () => {
     expect(producer.pendingRecords).toBe(0);
   });
 
+  test('a call that the gateway finds too large fails alone, and a batch that it finds too large is halved', async () => {
+    const { time, port, send, outcomes, producer } = setUp();
+    const errors = [recordTooLarge('the record', 9, 8, { index: 1 }), new TidelineError('request-too-large', 'no')];
+    port.automatic = true;
+    port.script = (index) => (index < errors.length ? { error: errors[index], appends: false } : null);
+    for (const value of 'abcd') send(value);
+    await time.settle();
+    expect(outcomes.map((outcome) => outcome.split('@')[0])).toEqual(['b: record-too-large/rejected', 'a', 'c', 'd']);
+    expect(port.seen.map((batch) => batchRecordCount(batch))).toEqual([4, 3, 1, 2]);
+    expect([producer.pendingRecords, producer.pendingBytes]).toEqual([0, 0]);
+  });
+
   test("every record that the producer accepts passes the server's validation, also at the limits", async () => {
     const { time, port, producer } = setUp();
     port.automatic = true;
     const records = fc.record(
       {
         key: fc.uint8Array({ maxLength: KEY_BYTES_MAX + 2, size: 'max' }),
-        value: fc.oneof(
-          fc.uint8Array(),
-          fc.integer({ min: RECORD_BYTES_MAX - 200, max: RECORD_BYTES_MAX + 10 }).map((size) => Buffer.alloc(size)),
-        ),
+        value: fc.uint8Array(),
         headers: fc.array(
           fc.record({
             name: fc.string(),

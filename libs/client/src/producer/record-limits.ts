@@ -1,5 +1,12 @@
-import { RECORD_BYTES_MAX, TidelineError } from '#kernel';
-import { RECORD_LIMITS, TTL_MS_MAX, checkHeaders, type RecordInput, type RecordLimits } from '#wire';
+import { SMALL_RECORD_BYTES_MAX, TidelineError, recordTooLarge } from '#kernel';
+import {
+  RECORD_LIMITS,
+  TTL_MS_MAX,
+  checkHeaders,
+  type GatewayDescription,
+  type RecordInput,
+  type RecordLimits,
+} from '#wire';
 
 /** Upper bounds of what the encoding adds. */
 const RECORD_OVERHEAD_BYTES = 48;
@@ -7,7 +14,7 @@ const HEADER_OVERHEAD_BYTES = 8;
 
 /**
  * Validates a record as the server will, and returns an upper bound of its encoded size. The checks must be as strict as the server's,
- * which rejects a whole batch, with other callers' records, for one bad record.
+ * which rejects a whole batch, with other callers' records, for one bad record. Only `--record-bytes-max` is left to the gateway.
  * @throws TidelineError `key-too-large` · `record-too-large` · `bad-request`
  */
 export const recordBytes = (record: RecordInput, limits: RecordLimits = RECORD_LIMITS): number => {
@@ -31,18 +38,29 @@ export const recordBytes = (record: RecordInput, limits: RecordLimits = RECORD_L
     if (headerBytes > headerBytesMax) throw tooLarge('record-too-large', 'headers', headerBytes, headerBytesMax);
     bytes += headerBytes;
   }
-  if (bytes > recordBytesMax) throw tooLarge('record-too-large', 'record', bytes, recordBytesMax);
+  if (bytes > recordBytesMax) throw recordTooLarge('the record', bytes, recordBytesMax);
   if (ttlMs !== undefined) checkMs(ttlMs, 'ttlMs');
   if (timestamp !== undefined) checkMs(timestamp, 'timestamp');
   return bytes;
 };
+
+/** Returns the bytes that count towards `--record-bytes-max`. */
+export const contentBytes = ({ key, value, op, headers }: RecordInput): number => {
+  let bytes = (key?.length ?? 0) + (value?.length ?? 0) + (op?.length ?? 0);
+  if (headers) for (const header of headers) bytes += header.name.length + header.value.length;
+  return bytes;
+};
+
+/** Returns the `--record-bytes-max` of the gateway that has described the cluster. Gateways before 0.4.0 state none. */
+export const recordBytesMaxOf = (description: GatewayDescription | null): number =>
+  description?.recordBytesMax ?? SMALL_RECORD_BYTES_MAX;
 
 /** Splits the records, in order, into as few lists of at most `bytesMax` as possible. @throws as `recordBytes` */
 export const batchesWithin = (
   bytesMax: number,
   records: readonly RecordInput[],
 ): readonly (readonly RecordInput[])[] => {
-  if (records.length * RECORD_BYTES_MAX <= bytesMax) return [records];
+  if (records.length === 1) return [records];
   const batches: (readonly RecordInput[])[] = [];
   let start = 0;
   let bytes = 0;

@@ -22,7 +22,7 @@ import {
   batchSessionHigh,
   batchSessionLow,
   gatewayServiceV1,
-  type ClusterDescriptionMessage,
+  type GatewayDescription,
   type GatewayAppendResponse,
   type RequestCall,
   type TopicDescriptionMessage,
@@ -68,7 +68,7 @@ interface Call<Request, Response> {
  * each other, so a wrong guess only costs an extra hop.
  */
 export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
-  private known: ClusterDescriptionMessage | null = null;
+  private known: GatewayDescription | null = null;
   private readonly topics = new Map<string, TopicDescriptionMessage>();
   /** Leaders by topic and partition, learned from descriptions and append receipts. */
   private readonly leaders = new Map<string, { leader: NodeId; term: Term }[]>();
@@ -94,14 +94,14 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     return this.options.clock;
   }
 
-  get description(): ClusterDescriptionMessage | null {
+  get description(): GatewayDescription | null {
     return this.known;
   }
 
   /* ---- the cluster ---- */
 
   /** Fetches the description of the cluster. Rejects if no gateway answers in time. */
-  async describe(timeoutMs = this.options.timeoutMs): Promise<ClusterDescriptionMessage> {
+  async describe(timeoutMs = this.options.timeoutMs): Promise<GatewayDescription> {
     const { describe } = gatewayServiceV1;
     let from: Gateway | null = null;
     const description = await this.send(
@@ -114,7 +114,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     return description;
   }
 
-  private learn(description: ClusterDescriptionMessage, from: Gateway): void {
+  private learn(description: GatewayDescription, from: Gateway): void {
     if (this.closed) return;
     this.known = description;
     this.options.pool.learn(description, from);
@@ -135,7 +135,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
   }
 
   /** The client's own region is the region of the first seed address that describes the cluster. */
-  private learnRegion({ node, nodes }: ClusterDescriptionMessage, from: Gateway): void {
+  private learnRegion({ node, nodes }: GatewayDescription, from: Gateway): void {
     const region = nodes.find(({ id }) => id === node)?.region;
     const isKnown = nodes.some((each) => each.region === this.region);
     if (this.options.pool.isSeed(from) && region !== undefined && !isKnown) this.region = region;

@@ -33,6 +33,7 @@ export interface Basis {
   readonly cwd: string;
   readonly 'kafka-topics': readonly string[];
   readonly 'memory-max': number;
+  readonly 'request-bytes-max': number;
 }
 
 export interface OptionSpec<T> {
@@ -385,17 +386,18 @@ export const OPTION_TABLE = {
     'interval between comparisons of view checksums (digests) with other nodes',
   ),
 
-  'record-bytes-max': limit(
-    ALL,
-    kind.byteSize({ min: 1024, max: REQUEST_BYTES_MAX }),
-    RECORD_BYTES_MAX,
-    'maximum size of a record: key, value and headers',
-  ),
   'request-bytes-max': limit(
     ALL,
     kind.byteSize({ min: 1024, max: REQUEST_BYTES_MAX }),
     REQUEST_BYTES_MAX,
     'maximum size of a client request; log nodes have their own fixed limit of about 16 MiB per batch',
+  ),
+  'record-bytes-max': limit(
+    ALL,
+    kind.byteSize({ min: 1024, max: REQUEST_BYTES_MAX }),
+    (basis) => Math.min(RECORD_BYTES_MAX, basis['request-bytes-max']),
+    'maximum size of a record (key, value and headers), and of a string or JSON document that commands build',
+    { fallbackText: '8MiB, at most request-bytes-max' },
   ),
   'key-bytes-max': limit(ALL, kind.byteSize({ min: 16, max: 64 * 1024 }), KEY_BYTES_MAX, 'maximum size of a key'),
   'header-bytes-max': limit(

@@ -267,7 +267,11 @@ describe('option errors', () => {
     ['a duration that is too short', ['--heartbeat-ms=1ms'], '10ms to 20s'],
     ['a segment that is no multiple of a block', ['--segment-bytes=64000001'], 'a multiple of 4KiB'],
     ['a segment that cannot hold a request', ['--segment-bytes=8MiB'], 'largest request'],
-    ['a record that exceeds the request', ['--request-bytes-max=64KiB'], 'more than request-bytes-max'],
+    [
+      'a record that exceeds the request',
+      ['--request-bytes-max=64KiB', '--record-bytes-max=1MiB'],
+      'more than request-bytes-max',
+    ],
     ['a host with a port', ['--bind=127.0.0.1:80'], 'without a port'],
     ['an invalid address', ['--bind=300.1.1.1'], 'host name or an IP address'],
     ['two services on one port', ['--nest-port=7401'], '7401 is the native-port as well'],
@@ -383,4 +387,9 @@ describe('--help', () => {
     expect(wantsHelp(['--snapshots-kept', '1', '--help'])).toBe(true);
     expect(wantsHelp(['--snapshots-kept', '1'])).toBe(false);
   });
+});
+
+test('records have 8 MiB by default, or the size of a request if that is less', () => {
+  const limits = [[], ['--request-bytes-max=2MiB']].map((argv) => load({ argv }).recordBytesMax);
+  expect(limits).toEqual([8 * 1024 * 1024, 2 * 1024 * 1024]);
 });

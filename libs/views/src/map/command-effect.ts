@@ -78,7 +78,7 @@ export const effectsOf = (
     if ('effect' in made) return made;
     assert(made.effects.length === states.length, 'a command has an effect for each of its keys');
     const effects = made.effects.map((effect, i) => checkEffect(effect, states[i] !== null, found, op));
-    const answer = checkAnswer(made.result);
+    const answer = checkAnswer(made.result, op);
     return (
       (effects.find(({ effect }) => effect === 'reject') as Rejection | undefined) ??
       ('effect' in answer ? answer : made)
@@ -97,14 +97,14 @@ export const answerOf = (
 
 const readWith = (
   { command }: FoundCommand,
-  { name }: Op,
+  op: Op,
   states: readonly (CommandState | null)[],
   args: readonly Buffer[],
   at: ReadContext,
 ): Result | Rejection => {
-  if ('read' in command) return checkAnswer(command.read(states[0], args, at));
-  if ('readAll' in command) return checkAnswer(command.readAll(states, args, at));
-  return reject('bad-request', `${name} writes, and so it has to be a record`);
+  if ('read' in command) return checkAnswer(command.read(states[0], args, at), op);
+  if ('readAll' in command) return checkAnswer(command.readAll(states, args, at), op);
+  return reject('bad-request', `${op.name} writes, and so it has to be a record`);
 };
 
 const run = <Answer>(

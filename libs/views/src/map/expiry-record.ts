@@ -1,7 +1,7 @@
 import type { EntryToArchive, RecordHeader, RecordInput } from '#wire';
 import { jsonOfCollection } from '../types/collection-commands.js';
 
-/** A longer value is left out, since a log would refuse it forever. Only collections grow this large. */
+/** A longer value is left out, since a log would refuse it forever. With the default of `--record-bytes-max`, only collections grow this large. */
 const VALUE_BYTES_MAX = 8 * 1024 * 1024;
 const COLLECTION_TYPE_PREFIX = 'application/vnd.tideline.';
 

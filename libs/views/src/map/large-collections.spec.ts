@@ -3,7 +3,7 @@ import { allowLarge, encodeOp, resultToJson } from '#wire';
 import { BatchSource } from '../testing/batch-source.js';
 import { blocksOf, restoreMapView } from '../testing/snapshot-bytes.js';
 import { BUILT_IN_TYPES } from '../types/built-in-types.js';
-import { COLLECTION_BYTES_MAX, COMPUTED_VALUE_BYTES_MAX } from '../types/data-type.js';
+import { COLLECTION_BYTES_MAX } from '../types/data-type.js';
 import { MapView } from './map-view.js';
 
 const KEY = Buffer.from('k');
@@ -42,7 +42,7 @@ describe('a collection', () => {
     expect(set.run(false, 'sadd', ...numbered(70_000))).toBe('');
     expect(set.run(false, 'sadd', ...numbered(20_000, 70_000))).toBe('record-too-large');
     expect(set.run(true, 'sadd', ...numbered(20_000, 70_000))).toBe('');
-    expect(set.length).toBeGreaterThan(COMPUTED_VALUE_BYTES_MAX);
+    expect(set.length).toBeGreaterThan(1024 * 1024);
     expect(set.run(false, 'srem', 'member 1')).toBe('record-too-large');
     expect(set.run(true, 'srem', 'member 1')).toBe('');
   });

@@ -26,7 +26,7 @@ import {
   type DataType,
   type FoundCommand,
 } from '../types/data-type.js';
-import { entriesOf } from '../types/run-command.js';
+import { entriesOf, opOfRead } from '../types/run-command.js';
 import {
   answerOf,
   commandState,
@@ -39,7 +39,7 @@ import {
 import type { EntryWriter } from './entry-writer.js';
 import { isAt, placeOf, type RecordPlace } from './record-place.js';
 
-/** Bytes of results in one answer. Commands beyond the limit are rejected, and must be sent again. */
+/** Bytes of results in one answer. Commands beyond the limit are rejected, except for the first, and must be sent again. */
 const RESULTS_TOGETHER_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface RecordCommandsOptions {
@@ -326,11 +326,11 @@ export class RecordCommands {
   /** Returns the answers of read-only commands at `time`. Commands that write are rejected with `bad-request`. */
   answers(commands: readonly KeyCommand[], time: LogTime): ApplyResult[] {
     let bytes = 0;
-    return commands.map((command) => {
-      if (bytes > RESULTS_TOGETHER_BYTES_MAX) return rejected('request-too-large', 'the results are too long together');
+    return commands.map((command, index) => {
+      if (bytes > RESULTS_TOGETHER_BYTES_MAX) return TOO_LONG_TOGETHER;
       const answer = this.answer(command, time);
       if (commands.length > 1 && answer.value !== null) bytes += resultBytes(answer.value);
-      return answer;
+      return index > 0 && bytes > RESULTS_TOGETHER_BYTES_MAX ? TOO_LONG_TOGETHER : answer;
     });
   }
 
@@ -343,7 +343,9 @@ export class RecordCommands {
     });
   }
 
-  private answer({ key, ...op }: KeyCommand, time: LogTime): ApplyResult {
+  private answer(command: KeyCommand, time: LogTime): ApplyResult {
+    const { key } = command;
+    const op = opOfRead(command);
     const { state } = this;
     const found = this.commands.find(op.name);
     if (!found) return rejected('unknown-command', unknownCommand(op.name));
@@ -372,3 +374,5 @@ export const rejected = (code: string, message: string, entryOffset: Offset = as
   value: null,
   entryOffset,
 });
+
+const TOO_LONG_TOGETHER = rejected('request-too-large', 'the results are too long together');

@@ -1,11 +1,4 @@
-import {
-  KEY_BYTES_MAX,
-  RECORD_BYTES_MAX,
-  TOPIC_NAME_PATTERN,
-  TidelineError,
-  JSON_DEPTH_MAX,
-  nameProblem,
-} from '#kernel';
+import { KEY_BYTES_MAX, TOPIC_NAME_PATTERN, TidelineError, JSON_DEPTH_MAX, nameProblem } from '#kernel';
 import { TTL_MS_MAX } from '#wire';
 import { isDeclaredTopic, nameOfTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
 import { depthOfText } from '../types/json/json-text.js';
@@ -107,7 +100,7 @@ export const isReservedKey = (key: Uint8Array): boolean =>
 
 export const VIEW_VERSION_MAX = 2 ** 31 - 1;
 /** Largest state that a method may return. */
-export const STATE_BYTES_MAX = RECORD_BYTES_MAX;
+export const STATE_BYTES_MAX = 1024 * 1024;
 const INDEXES_MAX = 16;
 const INDEX_NAME_PATTERN = /^[a-zA-Z0-9._-]{1,64}$/;
 /** Limits on the number of one state's values in one index, and on the bytes of each value. */

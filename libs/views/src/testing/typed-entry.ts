@@ -1,6 +1,6 @@
-import { FIRST_PROGRAM, asOffset } from '#kernel';
-import { ALSO, encodeOp, flaggedOp, resultToJson } from '#wire';
-import { otherKeysOf } from '../types/built-in-types.js';
+import { FIRST_PROGRAM, RECORD_BYTES_MAX, asOffset } from '#kernel';
+import { ALSO, encodeOp, resultToJson } from '#wire';
+import { flaggedCommand, otherKeysOf } from '../types/built-in-types.js';
 import { CommandTable } from '../types/command-table.js';
 import type { DataType } from '../types/data-type.js';
 import { MapView } from '../map/map-view.js';
@@ -22,6 +22,7 @@ export class TypedEntry {
   readonly key = Buffer.from('k');
   /** The cluster level whose flags the commands of `apply` get. */
   level = FIRST_PROGRAM.level;
+  recordBytesMax = RECORD_BYTES_MAX;
   private readonly table: CommandTable;
 
   constructor(readonly dataTypes: readonly DataType[]) {
@@ -32,7 +33,7 @@ export class TypedEntry {
   /** Applies the command as a record of its own. */
   apply(name: string, args: readonly Argument[] = [], ttlMs?: number): ApplyResult {
     const offset = asOffset(this.source.nextOffset);
-    const op = flaggedOp(encodeOp(name, args.map(argumentBytes)), this.level);
+    const op = flaggedCommand(encodeOp(name, args.map(argumentBytes)), this.level, this.recordBytesMax);
     this.view.applyBatches(this.source.records([{ key: this.key, op, ...(ttlMs === undefined ? {} : { ttlMs }) }]));
     return this.view.results({ firstOffset: offset, lastOffset: offset })[0];
   }

@@ -1,7 +1,7 @@
-import { ByteReader, FIRST_PROGRAM, type TidelineError } from '#kernel';
-import { ALSO, decodeOp } from '#wire';
+import { ByteReader, FIRST_PROGRAM, LEVEL_OF, SMALL_RECORD_BYTES_MAX, type TidelineError } from '#kernel';
+import { ALSO, decodeOp, flaggedOp, limitedOp } from '#wire';
 import { CommandTable } from './command-table.js';
-import { isRead, type Command, type CommandInput, type DataType } from './data-type.js';
+import { isCollection, isRead, type Command, type CommandInput, type DataType } from './data-type.js';
 import { bitmapType } from './bitmap/bitmap.js';
 import { counterType } from './counter/counter.js';
 import { hashType } from './hash/hash.js';
@@ -40,6 +40,36 @@ export const levelOfCommand = (name: string, args: readonly Buffer[]): number =>
   return typeof since === 'number' ? since : since(args);
 };
 
+/** Whether a record with a command is too large for the nodes before LEVEL_OF.largeValues, which would reject what it makes. */
+export const isLargeCommand = ({
+  op,
+  value,
+}: {
+  readonly op?: Uint8Array;
+  readonly value?: Uint8Array | null;
+}): boolean => op !== undefined && op.length + (value?.length ?? 0) > SMALL_RECORD_BYTES_MAX;
+
+const nameOf = (op: Uint8Array): string => {
+  const reader = new ByteReader(op);
+  reader.u8();
+  return reader.string();
+};
+
+/**
+ * Returns the op with the flags of the cluster's level. Only a command that may compute a long value also gets the sender's limit, so
+ * that the records of all others are the same from every gateway, and a retry through another gateway is recognised.
+ */
+export const flaggedCommand = (op: Uint8Array, level: number, recordBytesMax: number): Uint8Array => {
+  const flagged = flaggedOp(op, level);
+  if (level < LEVEL_OF.largeValues) return flagged;
+  const found = BUILT_IN_COMMANDS.find(nameOf(op));
+  // An op of the view itself, such as a guard, stores nothing.
+  if (found === undefined) return flagged;
+  const { type, command } = found;
+  const isBounded = type.name === '' || type === counterType || isCollection(type.name) || isRead(command);
+  return isBounded ? flagged : limitedOp(flagged, recordBytesMax);
+};
+
 /** Whether a command is read-only, and so need not be a record. */
 export const isReadCommand = (name: string): boolean => {
   const command = commandOf(name);
@@ -48,9 +78,7 @@ export const isReadCommand = (name: string): boolean => {
 
 /** Tells whether the result of a record may be as long as an entry, so that only a few of them can be kept. */
 export const hasLongResult = (op: Uint8Array): boolean => {
-  const reader = new ByteReader(op);
-  reader.u8();
-  const command = commandOf(reader.string());
+  const command = commandOf(nameOf(op));
   if (command === undefined || isRead(command)) return command !== undefined;
   const { takesContent = false } = command;
   return typeof takesContent === 'boolean' ? takesContent : takesContent(decodeOp(op).args);

@@ -60,12 +60,13 @@ export const commandsOfCollection = (dataType: string, value: Buffer): Refilling
   const commands: { name: string; args: Buffer[] }[] = [];
   let bytes = Infinity;
   for (const item of refill.items(value)) {
-    if (bytes > COMMAND_BYTES) {
+    const itemBytes = item.reduce((sum, { length }) => sum + length, 0);
+    if (bytes + itemBytes > COMMAND_BYTES) {
       commands.push({ name: refill.name, args: [] });
       bytes = 0;
     }
     commands[commands.length - 1].args.push(...item);
-    for (const { length } of item) bytes += length;
+    bytes += itemBytes;
   }
   return commands;
 };

@@ -1,4 +1,4 @@
-import { RECORD_BYTES_MAX, type ErrorCode, type LogTime, type Offset } from '#kernel';
+import { SMALL_RECORD_BYTES_MAX, type ErrorCode, type LogTime, type Offset } from '#kernel';
 import type { OpFlags, Result } from '#wire';
 import type { BlockedValue } from '../memory/blocked-value.js';
 import type { Arity } from './usage.js';
@@ -158,21 +158,36 @@ export interface Rejection {
   readonly message: string;
 }
 
-/** Largest value that a command may make of an entry; more is `record-too-large`. */
-export const COMPUTED_VALUE_BYTES_MAX = RECORD_BYTES_MAX;
-/** Size limit of a collection whose record allows large values. The collection must fit in one response between nodes. */
+/** Size limit of any entry whose record allows large values. The entry must fit in one response between nodes. */
 export const COLLECTION_BYTES_MAX = 16 * 1024 * 1024;
-/** Data types whose entries lie in blocks when they are large. Streams do, too, but have a flag of their own. */
-const COLLECTIONS: ReadonlySet<string> = new Set(['hash', 'list', 'set', 'sorted-set']);
+/** Data types whose entries lie in blocks when they are large. */
+const COLLECTIONS: ReadonlySet<string> = new Set(['hash', 'list', 'set', 'sorted-set', 'stream']);
+
+export const isCollection = (dataType: string): boolean => COLLECTIONS.has(dataType);
 
 /** Returns the size limit of a value that a command makes. `dataType` is the entry's type after the command. */
-export const valueBytesMax = ({ allowsLarge, allowsLargeStream }: OpFlags, dataType: string): number =>
-  (dataType === 'stream' ? allowsLargeStream : allowsLarge && COLLECTIONS.has(dataType))
-    ? COLLECTION_BYTES_MAX
-    : COMPUTED_VALUE_BYTES_MAX;
+export const valueBytesMax = (flags: OpFlags, dataType: string): number => {
+  if (isCollection(dataType))
+    return (dataType === 'stream' ? flags.allowsLargeStream : flags.allowsLarge)
+      ? COLLECTION_BYTES_MAX
+      : SMALL_RECORD_BYTES_MAX;
+  if (!flags.allowsLargeValue) return SMALL_RECORD_BYTES_MAX;
+  return Math.min(flags.valueBytesMax ?? Infinity, COLLECTION_BYTES_MAX);
+};
 
-/** Limit on an encoded result. Longer results are rejected, because those of writes are kept in memory and in snapshots. */
-export const RESULT_BYTES_MAX = 8 * 1024 * 1024;
+/** Returns the rejection of a command that would make a value of this length, or null if the value is within the limit. */
+export const lengthProblem = (length: number, flags: OpFlags, dataType: string): Rejection | null => {
+  const bytesMax = valueBytesMax(flags, dataType);
+  if (length <= bytesMax) return null;
+  const option = bytesMax === flags.valueBytesMax && !isCollection(dataType) ? ' (--record-bytes-max)' : '';
+  const message = `the entry would have ${length} bytes, the limit is ${bytesMax}${option}`;
+  return { effect: 'reject', code: 'record-too-large', message };
+};
+
+/** Limit on an encoded result: the largest entry and its framing. The results of writes are kept in memory and in snapshots. */
+export const RESULT_BYTES_MAX = COLLECTION_BYTES_MAX + 64 * 1024;
+/** Limit on the result of a record without the flag `allowsLargeValue`. */
+export const SMALL_RESULT_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface FoundCommand {
   readonly type: DataType;

@@ -1,10 +1,11 @@
 import { assert } from '#kernel';
-import { resultBytes, type Op, type Result } from '#wire';
+import { resultBytes, type Op, type OpFlags, type Result } from '#wire';
 import { BlockedValue } from '../memory/blocked-value.js';
 import {
   RESULT_BYTES_MAX,
+  SMALL_RESULT_BYTES_MAX,
+  lengthProblem,
   rejectionOf,
-  valueBytesMax,
   type CommandEffect,
   type CommandInput,
   type CommandState,
@@ -14,6 +15,9 @@ import {
 } from './data-type.js';
 import { reject } from './effects.js';
 import { wrongArity } from './usage.js';
+
+/** Returns a read that is not a record as an op. No replica repeats such a read, so it needs no flags of a level. */
+export const opOfRead = ({ name, args }: Op): Op => ({ name, args, allowsLargeValue: true });
 
 /** Which entries the commands of a type are for. */
 export type CommandEntries = NonNullable<DataType['entries']>;
@@ -74,19 +78,16 @@ export const checkEffect = (effect: CommandEffect, live: boolean, { type }: Foun
   if (kind === 'reject') return effect;
   const isValue = kind !== 'put' || Buffer.isBuffer(effect.value) || effect.value instanceof BlockedValue;
   assert(isValue, 'a command put something else than a buffer');
-  if (kind === 'put') {
-    const { length } = effect.value;
-    const bytesMax = valueBytesMax(op, effect.dataType ?? type.name);
-    if (length > bytesMax)
-      return reject('record-too-large', `the entry would have ${length} bytes, the limit is ${bytesMax}`);
-  }
-  const answer = effect.result === undefined ? null : checkAnswer(effect.result);
+  const tooLong = kind === 'put' ? lengthProblem(effect.value.length, op, effect.dataType ?? type.name) : null;
+  if (tooLong !== null) return tooLong;
+  const answer = effect.result === undefined ? null : checkAnswer(effect.result, op);
   return answer !== null && 'effect' in answer ? answer : effect;
 };
 
-export const checkAnswer = (answer: Result | Rejection): Result | Rejection => {
+export const checkAnswer = (answer: Result | Rejection, flags: OpFlags): Result | Rejection => {
   if ('effect' in answer) return answer;
   const bytes = resultBytes(answer);
   assert(bytes > 0, 'a command has no such result');
-  return bytes > RESULT_BYTES_MAX ? reject('record-too-large', 'the result is too long; ask for less') : answer;
+  const bytesMax = flags.allowsLargeValue ? RESULT_BYTES_MAX : SMALL_RESULT_BYTES_MAX;
+  return bytes > bytesMax ? reject('record-too-large', 'the result is too long; ask for less') : answer;
 };

@@ -111,8 +111,12 @@ export const gatewayLoginV1 = requestCall(
   message({ name: text }),
 );
 
+/** The cluster, and the `--record-bytes-max` of the gateway that describes it. */
+const gatewayDescription = joined(clusterDescription, optionalField(LEVEL_OF.largeValues, 'recordBytesMax', varint));
+export type GatewayDescription = Decoded<typeof gatewayDescription>;
+
 export const gatewayServiceV1 = {
-  describe: requestCall(0x0401, nothing, clusterDescription),
+  describe: requestCall(0x0401, nothing, gatewayDescription),
   append: requestCall(
     0x0402,
     message({

@@ -4,9 +4,6 @@ import type { RedisSession } from '../redis-session.js';
 import { TrackedCommand } from '../tracking/tracked-command.js';
 import type { KeyedRecord, Plan } from './command.js';
 
-/** Bytes that a record takes at most beside its key, value and op. */
-export const RECORD_FRAME_BYTES = 48;
-
 /** The keys of the entries that a plan reads or writes. */
 export const keysOf = (plan: Plan): readonly Buffer[] => {
   if (plan.does === 'script') return plan.keys;
@@ -56,7 +53,7 @@ export const checked = <P extends Plan>(plan: P, session: RedisSession): P => {
       allowRecord(user, view, record);
       if (key === null) continue;
       checkRecordKey(record as KeyedRecord, limits);
-      checkRecordBytes(key.length + (value?.length ?? 0) + (op?.length ?? 0) + RECORD_FRAME_BYTES, limits);
+      checkRecordBytes(key.length + (value?.length ?? 0) + (op?.length ?? 0), limits);
     }
     server.services.schemas.check(view, plan.records);
     if (plan.inOnePartition) server.onePartition(keysOf(plan), session);

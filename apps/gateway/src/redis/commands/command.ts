@@ -1,4 +1,4 @@
-import { RECORD_BYTES_MAX } from '#kernel';
+import { SMALL_RECORD_BYTES_MAX } from '#kernel';
 import { isReadCommand, otherKeysOf, validateCommand } from '#views';
 import { encodeOp, result, type RecordInput } from '#wire';
 import type { Reply } from '#redis';
@@ -135,7 +135,7 @@ const KEY_AND_FRAME_BYTES = 8 * 1024;
 export const planOne = (key: Buffer, name: string, args: readonly Buffer[] = []): EntryPlan => {
   if (isReadCommand(name)) return { does: 'read', calls: [callOf(key, name, args)], combine: first };
   const record = recordOf(key, name, args);
-  const parts = record.op!.length > RECORD_BYTES_MAX - KEY_AND_FRAME_BYTES ? partsOf(name, args) : null;
+  const parts = record.op!.length > SMALL_RECORD_BYTES_MAX - KEY_AND_FRAME_BYTES ? partsOf(name, args) : null;
   if (parts !== null) {
     const records = parts.map((part) => ({ key, op: encodeOp(name, part) }));
     return { does: 'write', records, combine: (replies) => replyOfParts(name, replies) };

@@ -46,7 +46,6 @@ export const CONFIG_VALUES: Readonly<Record<string, string>> = {
   'list-max-ziplist-size': '-2',
   maxmemory: '0',
   'maxmemory-policy': 'noeviction',
-  'proto-max-bulk-len': '1048576',
   'set-max-intset-entries': '512',
   timeout: '0',
   'zset-max-listpack-entries': '128',

@@ -1,12 +1,12 @@
-import { RECORD_BYTES_MAX } from '#kernel';
+import { SMALL_RECORD_BYTES_MAX } from '#kernel';
 import type { Reply } from '#redis';
 import { errorReply } from '../errors.js';
 import { wordOf } from './arguments.js';
 
 /** Bytes of arguments in one part of a command, which leaves room in a record for the key and the framing. */
-const PART_BYTES_MAX = RECORD_BYTES_MAX / 2;
+const PART_BYTES_MAX = SMALL_RECORD_BYTES_MAX / 2;
 /** Bytes that the length of an argument takes at most. */
-const LENGTH_BYTES = 3;
+const LENGTH_BYTES = 4;
 
 /** Arguments per item, of the commands that have the same effect in parts. */
 const ITEM_LENGTHS: ReadonlyMap<string, number> = new Map([

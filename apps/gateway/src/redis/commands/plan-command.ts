@@ -46,7 +46,10 @@ export const planCommand = (command: readonly Buffer[], oversized: boolean, sess
         `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
       );
     }
-    if (oversized) throw new RedisError(TOO_LARGE);
+    if (oversized)
+      throw new RedisError(
+        `${TOO_LARGE}: the limit is ${session.server.services.limits.recordBytesMax} (--record-bytes-max)`,
+      );
     atOnce ||= NOT_QUEUED.has(name);
     if (!atOnce) return queue(known, args, session);
     const plan = checked(known.plan(args, session), session);

@@ -83,6 +83,7 @@ const config = subcommands('server', {
       const values: Readonly<Record<string, string>> = {
         ...CONFIG_VALUES,
         'notify-keyspace-events': KEYSPACE_EVENTS,
+        'proto-max-bulk-len': String(server.services.limits.recordBytesMax),
         port: String(server.settings.port),
         databases: String(server.settings.databases.length),
         maxclients: String(server.settings.connectionsMax),

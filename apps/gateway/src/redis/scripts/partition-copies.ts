@@ -46,7 +46,13 @@ export class PartitionCopies {
   ) {
     this.place = { view, partition, at };
     this.access = { partition, seenOffset: at.offset, appended: [] };
-    this.copies = new EntryCopies(BUILT_IN_COMMANDS, at.time ?? asLogTime(0), this, services.level.current);
+    this.copies = new EntryCopies(
+      BUILT_IN_COMMANDS,
+      at.time ?? asLogTime(0),
+      this,
+      services.level.current,
+      services.limits.recordBytesMax,
+    );
   }
 
   /** Begins at a barrier. @throws (rejects) TidelineError */

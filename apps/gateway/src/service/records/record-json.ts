@@ -1,5 +1,5 @@
 import { toUSVString } from 'node:util';
-import { CONTENT_TYPE_HEADER, JSON_TYPE, TidelineError, emptyKey, type ErrorCode } from '#kernel';
+import { CONTENT_TYPE_HEADER, JSON_TYPE, TidelineError, recordTooLarge, emptyKey, type ErrorCode } from '#kernel';
 import {
   REMOVING_COMMANDS,
   TTL_MS_MAX,
@@ -82,15 +82,7 @@ export const checkRecordKey = (
 
 /** @throws TidelineError `record-too-large` */
 export const checkRecordBytes = (bytes: number, limits: GatewayLimits): void => {
-  if (bytes > limits.recordBytesMax) {
-    throw new TidelineError(
-      'record-too-large',
-      `the record has ${bytes} bytes, the limit is ${limits.recordBytesMax}`,
-      {
-        details: { limit: limits.recordBytesMax, size: bytes },
-      },
-    );
-  }
+  if (bytes > limits.recordBytesMax) throw recordTooLarge('the record', bytes, limits.recordBytesMax);
 };
 
 const keyOf = (record: Record<string, unknown>, limits: GatewayLimits): Buffer | null => {

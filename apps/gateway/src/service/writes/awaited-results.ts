@@ -1,4 +1,4 @@
-import { COMMANDS_MAX, RECORD_BYTES_MAX, TidelineError, NO_OFFSET, asOffset, isTidelineError } from '#kernel';
+import { COMMANDS_MAX, SMALL_RECORD_BYTES_MAX, TidelineError, NO_OFFSET, asOffset, isTidelineError } from '#kernel';
 import type { CommandLog, Target } from '#command-log';
 import {
   RESULT_BYTES_MAX,
@@ -16,10 +16,12 @@ import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 
 /** Bytes of results that a view keeps for one gateway until it fetches them. */
 const RESULTS_BYTES_MAX = 64 * 1024 * 1024;
-/** The number of commands with long results that can always be appended together. */
-export const LONG_RESULTS_MAX = RESULTS_BYTES_MAX / RECORD_BYTES_MAX;
+/** Further commands can always be appended together with those whose results are estimated below this. */
+export const RESULTS_BYTES_TOGETHER = RESULTS_BYTES_MAX - RESULT_BYTES_MAX;
+/** A view keeps this multiple of RESULTS_BYTES_MAX for a while (libs/views result-ring.ts), so an estimate may be that much too low. */
+const VIEW_RESERVE = 4;
 /** Commands whose result is bounded by the entry of their one key. The result of any other command is not estimated. */
-const ON_ONE_KEY = /^([lrs]pop|zpop(min|max)|get(del|ex|set)|set)$/;
+const ON_ONE_KEY = /^([lrs]pop|zpop(min|max)|get(del|ex|set)?|set)$/;
 
 export interface AwaitedResultsParts {
   readonly log: CommandLog;
@@ -95,8 +97,10 @@ export class AwaitedResults {
     const long = records.filter(({ op }) => op !== undefined && hasLongResult(op));
     if (long.length === 0) return NOTHING;
     let bytes = 0;
-    for (const record of long) bytes += this.resultBytesMaxOf(target, record);
-    if (bytes > bytesMax) await this.checkLength(target, records, bytesMax);
+    // A lower limit is that of one message, for which there is no reserve.
+    const reserve = bytesMax < RESULTS_BYTES_MAX ? 1 : VIEW_RESERVE;
+    for (const record of long) bytes += this.resultBytesOf(target, record, reserve);
+    if (bytes > bytesMax && long.length > 1) await this.checkLength(target, records, bytesMax);
     const id = `${target.topic}/${target.partition}`;
     let queue = this.queues.get(id);
     if (queue === undefined) this.queues.set(id, (queue = { bytes: 0, waiting: [] }));
@@ -105,18 +109,18 @@ export class AwaitedResults {
   }
 
   /**
-   * Returns an upper bound of the result's length. An entry whose view is in another process may have any length.
-   * Data added to the entry meanwhile is in flight, so the gateway's request limits bound it.
+   * Estimates the length of a result. A value of unknown length, such as one in another process, counts as the largest record divided by
+   * `reserve`. Data added to the entry meanwhile is in flight, so the gateway's request limits bound it.
    */
-  private resultBytesMaxOf({ topic, partition }: Target, { key, op }: RecordInput): number {
+  resultBytesOf({ topic, partition }: Target, { key, op }: RecordInput, reserve = VIEW_RESERVE): number {
+    const unknown = Math.max(SMALL_RECORD_BYTES_MAX, this.parts.limits.recordBytesMax / reserve);
     const { name, args } = decodeOp(op!);
-    if (!key || !ON_ONE_KEY.test(name)) return RECORD_BYTES_MAX;
+    if (!key || !ON_ONE_KEY.test(name)) return unknown;
     const asked = { view: topic, partition, key: Buffer.from(key), at: { offset: NO_OFFSET, time: null } };
     const found = this.parts.views.getNow?.(asked) ?? null;
-    if (found === null) return RECORD_BYTES_MAX;
-    // Without a count argument, the result is one element.
-    const max = args.length === (name === 'spop' ? 1 : 0) ? RECORD_BYTES_MAX : RESULT_BYTES_MAX;
-    return found.entry === null ? 0 : Math.min(lengthOfValue(found.entry), max);
+    if (found === null) return unknown;
+    const isOneElement = name.includes('pop') && args.length === (name === 'spop' ? 1 : 0);
+    return found.entry === null ? 0 : Math.min(lengthOfValue(found.entry), isOneElement ? unknown : RESULT_BYTES_MAX);
   }
 
   private enter(queue: Queue, bytes: number): Promise<void> | void {

@@ -1,4 +1,4 @@
-import { ConcurrencyLimit, LEVEL_OF, RECORD_BYTES_MAX, TRANSACTION_BYTES_MAX, TidelineError, type Rng } from '#kernel';
+import { ConcurrencyLimit, LEVEL_OF, TRANSACTION_BYTES_MAX, TidelineError, type Rng } from '#kernel';
 import { recordBytes } from '#client';
 import { NO_SESSIONS, type AppendResult, type CommandLog, type ProducerSessions, type Target } from '#command-log';
 import { encodeTransaction, type RecordInput } from '#wire';
@@ -24,7 +24,7 @@ export class LongTransactions {
   /** @throws TidelineError for a record that is too large */
   isLong(records: readonly RecordInput[]): boolean {
     const { batchBytesMax } = this.parts.limits;
-    return records.length * RECORD_BYTES_MAX > batchBytesMax && bytesOf(records) > batchBytesMax;
+    return bytesOf(records) > batchBytesMax;
   }
 
   /** The size of the largest transaction that the cluster accepts. */

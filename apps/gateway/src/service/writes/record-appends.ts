@@ -56,7 +56,7 @@ export class RecordAppends {
     const { log, limits, time } = this.parts;
     return this.byEachCount(topic, records, place, (target, part, partitions) => {
       const batch = encodeIdempotentBatch(part, idempotencyKey, time.clock.wallMs());
-      return appendRepeatedBatch(batch, (sent) =>
+      return appendRepeatedBatch(batch, limits.recordBytesMax, (sent) =>
         log.append(target, sent, { timeoutMs: limits.writeTimeoutMs, partitions }),
       );
     });
@@ -77,7 +77,9 @@ export class RecordAppends {
     );
     const parts = isLong
       ? this.byEachCount(target.topic, records, place, (to, part, partitions) =>
-          appendRepeated(part, (sent) => longTransactions.append(to, sent, idempotencyKey, partitions)),
+          appendRepeated(part, this.parts.limits.recordBytesMax, (sent) =>
+            longTransactions.append(to, sent, idempotencyKey, partitions),
+          ),
         )
       : this.once(target.topic, records, idempotencyKey!, place);
     return parts.then((all) => allProduced(all)[0]);

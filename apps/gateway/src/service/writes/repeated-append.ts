@@ -1,4 +1,5 @@
-import { LEVEL_OF, isTidelineError } from '#kernel';
+import { LEVEL_OF, RECORD_BYTES_MAX, isTidelineError } from '#kernel';
+import { flaggedCommand } from '#views';
 import {
   batchCreateTime,
   batchSequence,
@@ -7,7 +8,6 @@ import {
   decodeOp,
   encodeBatch,
   encodeOp,
-  flaggedOp,
   recordInputsOf,
   type RecordInput,
 } from '#wire';
@@ -16,22 +16,32 @@ import {
  * The log recognises a retry by its bytes, and these depend on one thing besides the request: commands carry the flags of the level that
  * their sender knew. An upgrade, or a gateway that has just started, changes that between two attempts. So a request that conflicts with its
  * idempotency key is sent again with the flags of each other level. If it is a retry, it gets the first answer.
+ * A few commands also carry their sender's `--record-bytes-max`. Of that, only this gateway's value and the default are tried.
  */
 
-/** The levels at which `flaggedOp` changes. */
+/** The levels before LEVEL_OF.largeValues at which `flaggedOp` changes. */
 const LEVELS_OF_FLAGS = [LEVEL_OF.firstRelease, LEVEL_OF.largeCollections, LEVEL_OF.largeStreams];
+
+/** Returns each level and limit that an earlier attempt may have had. */
+const sendersOf = (recordBytesMax: number): (readonly [level: number, recordBytesMax: number])[] => [
+  ...LEVELS_OF_FLAGS.map((level) => [level, recordBytesMax] as const),
+  ...[...new Set([recordBytesMax, RECORD_BYTES_MAX])].map((limit) => [LEVEL_OF.largeValues, limit] as const),
+];
 
 type Append<Appended> = (records: readonly RecordInput[]) => Promise<Appended>;
 
 /** Appends records under an idempotency key. @throws (rejects) `idempotency-conflict` if the key was used for another request */
 export const appendRepeated = <Appended>(
   records: readonly RecordInput[],
+  recordBytesMax: number,
   append: Append<Appended>,
-): Promise<Appended> => append(records).catch((error: unknown) => appendWithOtherFlags(() => records, append, error));
+): Promise<Appended> =>
+  append(records).catch((error: unknown) => appendWithOtherFlags(() => records, recordBytesMax, append, error));
 
 /** Appends a batch that a client has encoded, and handles a conflict as `appendRepeated` does. */
 export const appendRepeatedBatch = <Appended>(
   batch: Buffer,
+  recordBytesMax: number,
   append: (batch: Buffer) => Promise<Appended>,
 ): Promise<Appended> =>
   append(batch).catch((error: unknown) => {
@@ -39,6 +49,7 @@ export const appendRepeatedBatch = <Appended>(
     const header = { createTime: batchCreateTime(batch), session };
     return appendWithOtherFlags(
       () => recordInputsOf(batch),
+      recordBytesMax,
       (records) => append(encodeBatch(records, header)),
       error,
     );
@@ -47,12 +58,13 @@ export const appendRepeatedBatch = <Appended>(
 /** @throws (rejects) the error, unless it is a conflict that the flags explain */
 const appendWithOtherFlags = async <Appended>(
   sent: () => readonly RecordInput[],
+  recordBytesMax: number,
   append: Append<Appended>,
   error: unknown,
 ): Promise<Appended> => {
   const records = isTidelineError(error, 'idempotency-conflict') ? sent() : [];
-  for (const level of LEVELS_OF_FLAGS) {
-    const others = records.map((record) => withFlagsOf(level, record));
+  for (const [level, limit] of sendersOf(recordBytesMax)) {
+    const others = records.map((record) => withFlagsOf(level, limit, record));
     if (others.every((other, i) => other === records[i])) continue;
     try {
       return await append(others);
@@ -64,9 +76,9 @@ const appendWithOtherFlags = async <Appended>(
 };
 
 /** Returns the record itself if it has no command, or has these flags already. */
-const withFlagsOf = (level: number, record: RecordInput): RecordInput => {
+const withFlagsOf = (level: number, recordBytesMax: number, record: RecordInput): RecordInput => {
   if (record.op === undefined) return record;
   const { name, args } = decodeOp(record.op);
-  const op = flaggedOp(encodeOp(name, args), level);
+  const op = flaggedCommand(encodeOp(name, args), level, recordBytesMax);
   return Buffer.compare(op, record.op) === 0 ? record : { ...record, op };
 };

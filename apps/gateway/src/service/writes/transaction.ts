@@ -4,7 +4,7 @@ import type { ApplyResult } from '#views';
 import { encodeGuard, type KeyCondition } from '#wire';
 import { checkCommand, checkCommandCount, recordsOfCommand, type EntryCommand } from '../records/commands.js';
 import type { GatewayLimits } from '../gateway-options.js';
-import { checkKey, checkRecordKey } from '../records/record-json.js';
+import { checkKey, checkRecordBytes, checkRecordKey } from '../records/record-json.js';
 
 /** Several conditions and commands: the commands are applied in one step, or, where a condition does not hold, not at all. */
 export interface Transaction {
@@ -41,7 +41,10 @@ export const recordsOfTransaction = (
   for (const command of commands) {
     const { key, op, value } = command;
     if (op) checkCommand({ key, op, ...(value && { value }) }, limits);
-    else checkRecordKey({ key, ...(value && { value }) }, limits);
+    else {
+      checkRecordKey({ key, ...(value && { value }) }, limits);
+      checkRecordBytes(key.length + (value?.length ?? 0), limits);
+    }
     records.push(...recordsOfCommand(command));
     places.push(records.length - 1);
   }

@@ -189,6 +189,11 @@ export class WritePath {
     return this.appends.longTransactions.bytesMax;
   }
 
+  /** Returns the bytes that are reserved for the result of a record whose command has a long result. */
+  resultBytesOf(target: Target, record: RecordInput): number {
+    return this.awaited.resultBytesOf(target, record);
+  }
+
   /**
    * Appends the records of one request. Records of one partition take consecutive offsets; records without a key share one partition.
    * @throws (rejects) `unknown-topic` · `unknown-view` (acks applied without view) · errors of the log and the view. If only some
@@ -390,7 +395,7 @@ export class WritePath {
     const deadlineMs = this.deadlineMs(options.timeoutMs);
     const stated = options.partitions ? { partitions: options.partitions } : {};
     const append = (): Promise<AppendResult> =>
-      appendRepeatedBatch(batch, (sent) =>
+      appendRepeatedBatch(batch, limits.recordBytesMax, (sent) =>
         log.append(target, sent, { timeoutMs: this.remainingMs(deadlineMs), ...stated }),
       );
     if (!applied) return { ...(await append()), ...topics.leaderOf(target), results: [] };

@@ -1,5 +1,6 @@
 import { result, type Result } from '#wire';
-import { COMPUTED_VALUE_BYTES_MAX, type Problem, type Read, type Write } from '../data-type.js';
+import type { Problem, Read, Write } from '../data-type.js';
+import { BITS_MAX, SMALL_BITS_MAX, levelOfBits } from './bit-limits.js';
 import { integerOf, integerProblem, isWord } from '../arguments.js';
 import { answer, change, reject } from '../effects.js';
 
@@ -15,6 +16,11 @@ interface Step {
   readonly by: bigint;
   readonly overflow: (typeof OVERFLOWS)[number];
 }
+
+const OUTSIDE = reject(
+  'index-out-of-range',
+  'an offset is a whole number within the largest entry, or # and the number of a field',
+);
 
 /** Parses `get type at`, `set type at value`, `incrby type at n`, and `overflow wrap|sat|fail`, which applies to later steps. */
 const stepsOf = (args: readonly Buffer[]): Step[] | Problem => {
@@ -39,11 +45,7 @@ const stepsOf = (args: readonly Buffer[]): Step[] | Problem => {
     const isCounted = place[0] === 0x23;
     const offset = integerOf(isCounted ? place.subarray(1) : place);
     const at = (offset ?? -1) * (isCounted ? bits : 1);
-    if (at < 0 || at + bits > COMPUTED_VALUE_BYTES_MAX * 8)
-      return reject(
-        'index-out-of-range',
-        'an offset is a whole number within the largest entry, or # and the number of a field',
-      );
+    if (at < 0 || at + bits > BITS_MAX) return OUTSIDE;
     const problem = value === undefined ? null : integerProblem(value, 'value');
     if (problem !== null) return problem;
     const by = value === undefined ? 0n : BigInt(integerOf(value)!);
@@ -104,14 +106,23 @@ const stepsProblem = (args: readonly Buffer[]): Problem => {
   return Array.isArray(steps) ? null : steps;
 };
 
+const endOf = (steps: readonly Step[]): number => steps.reduce((end, { at, bits }) => Math.max(end, at + bits), 0);
+
+const levelOfSteps = (args: readonly Buffer[]): number => {
+  const steps = stepsOf(args);
+  return levelOfBits(Array.isArray(steps) ? endOf(steps) : 0);
+};
+
 const NO_BYTES = Buffer.alloc(0);
 const tooLarge = () => reject('overflow', 'a field has a number beyond 2^53 − 1 either way');
 
 export const bitfield: Write = {
   usage: 'key [GET type offset|SET type offset value|INCRBY type offset increment|OVERFLOW WRAP|SAT|FAIL]…',
+  since: levelOfSteps,
   validate: stepsProblem,
-  apply: (state, args, record) => {
+  apply: (state, args, record, flags) => {
     const steps = stepsOf(args) as Step[];
+    if (!flags.allowsLargeValue && endOf(steps) > SMALL_BITS_MAX) return OUTSIDE;
     const writes = steps.filter(({ operation }) => operation !== 'get');
     const old = state?.value ?? NO_BYTES;
     const length = Math.max(old.length, ...writes.map(({ at, bits }) => Math.ceil((at + bits) / 8)));
@@ -125,6 +136,7 @@ export const bitfield: Write = {
 
 export const bitfieldRo: Read = {
   usage: 'key [GET type offset]…',
+  since: levelOfSteps,
   validate: (args) =>
     stepsProblem(args) ??
     ((stepsOf(args) as Step[]).every(({ operation }) => operation === 'get')

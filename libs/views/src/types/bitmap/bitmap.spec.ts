@@ -49,7 +49,7 @@ test('a string is a bitmap', () => {
 test('offsets beyond the size limit and values other than 0 and 1 are rejected', () => {
   const e = entry();
   expect([
-    e.problem('setbit', 2 ** 23, 1),
+    e.problem('setbit', 2 ** 27, 1),
     e.problem('setbit', -1, 1),
     e.problem('setbit', 1, 2),
     e.problem('bitcount', 1),

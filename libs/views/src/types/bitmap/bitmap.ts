@@ -1,11 +1,10 @@
 import { result } from '#wire';
-import { COMPUTED_VALUE_BYTES_MAX, type DataType, type Problem, type Read, type Write } from '../data-type.js';
+import type { DataType, Problem, Read, Write } from '../data-type.js';
 import { integerOf, integersAt, isWord, stringRangeOf, withinProblem } from '../arguments.js';
 import { change, reject } from '../effects.js';
+import { BITS_MAX, levelOfBits } from './bit-limits.js';
 import { bitfield, bitfieldRo } from './bitfield.js';
 
-/** Bits of the largest entry. */
-export const BITS_MAX = COMPUTED_VALUE_BYTES_MAX * 8;
 const NO_BYTES = Buffer.alloc(0);
 
 const BITS_OF_BYTE = Uint8Array.from({ length: 256 }, (_, byte) => {
@@ -16,6 +15,8 @@ const BITS_OF_BYTE = Uint8Array.from({ length: 256 }, (_, byte) => {
 
 const positionProblem = (at: Buffer): Problem => withinProblem(at, 'offset', 0, BITS_MAX - 1);
 
+const levelOfPosition = ([at]: readonly Buffer[]): number => levelOfBits(((at && integerOf(at)) ?? 0) + 1);
+
 const bitProblem = (bit: Buffer): Problem =>
   isWord(bit, '0') || isWord(bit, '1') ? null : reject('not-an-integer', 'a bit is 0 or 1');
 
@@ -25,6 +26,7 @@ const bitAt = (bytes: Buffer, position: number): number =>
 
 const setbit: Write = {
   usage: 'key offset value',
+  since: levelOfPosition,
   validate: ([at, bit]) => positionProblem(at) ?? bitProblem(bit),
   apply: (state, [at, bit], record) => {
     const position = integerOf(at)!;
@@ -40,6 +42,7 @@ const setbit: Write = {
 
 const getbit: Read = {
   usage: 'key offset',
+  since: levelOfPosition,
   validate: ([at]) => positionProblem(at),
   read: (state, [at]) => result.integer(state ? bitAt(state.value, integerOf(at)!) : 0),
 };

@@ -1,21 +1,20 @@
-import { LEVEL_OF, asLogTime, asOffset, type LogTime } from '#kernel';
-import {
-  ALSO,
-  RESTORE_ENTRY,
-  decodeOp,
-  encodeOp,
-  flaggedOp,
-  result,
-  type KeyCondition,
-  type Op,
-  type Result,
-} from '#wire';
+import { LEVEL_OF, RECORD_BYTES_MAX, asLogTime, asOffset, type LogTime } from '#kernel';
+import { ALSO, RESTORE_ENTRY, decodeOp, encodeOp, result, type KeyCondition, type Op, type Result } from '#wire';
 import { isWord } from '../arguments.js';
+import { flaggedCommand } from '../built-in-types.js';
 import { commandsOfCollection } from '../collection-commands.js';
 import type { ApplyResult, KeyCommand } from '../../state/view-query.js';
-import type { CommandEffect, CommandRecord, CommandState, Commands, FoundCommand, Rejection } from '../data-type.js';
+import {
+  lengthProblem,
+  type CommandEffect,
+  type CommandRecord,
+  type CommandState,
+  type Commands,
+  type FoundCommand,
+  type Rejection,
+} from '../data-type.js';
 import { answer } from '../effects.js';
-import { checkAnswer, checkEffect, runCommand } from '../run-command.js';
+import { checkAnswer, checkEffect, opOfRead, runCommand } from '../run-command.js';
 import { takeStep, type Step, type SteppedEntry } from './step.js';
 import { STEP_BYTES_MAX, bytesOfStep, stepsOps, type StepChain } from './step-chain.js';
 
@@ -102,6 +101,7 @@ export class EntryCopies {
     private readonly source: CopySource | null = null,
     /** The cluster's level, which decides the flags of commands. */
     private readonly level: number = LEVEL_OF.scripts,
+    private readonly recordBytesMax: number = RECORD_BYTES_MAX,
   ) {}
 
   /** `state` is the entry at this offset of the view, or null if there was none. */
@@ -161,12 +161,14 @@ export class EntryCopies {
   read({ key, name, args }: KeyCommand): ApplyResult {
     const found = this.commands.find(name);
     if (found === undefined || !('read' in found.command)) return this.apply({ key, op: encodeOp(name, args) });
-    return resultOf(takeStep(this.commands, this.at(key), NO_STEP, this.recordOf(key), ignored, { name, args }).effect);
+    return resultOf(
+      takeStep(this.commands, this.at(key), NO_STEP, this.recordOf(key), ignored, opOfRead({ name, args })).effect,
+    );
   }
 
   /** Applies the record to the copies as a view would. @throws MissingCopy */
   apply({ key, op: given, value, ttlMs, contentType }: Step & { readonly key: Buffer }): ApplyResult {
-    const step = { op: given && flaggedOp(given, this.level), value, ttlMs, contentType };
+    const step = { op: given && flaggedCommand(given, this.level, this.recordBytesMax), value, ttlMs, contentType };
     const op = step.op === undefined ? null : decodeOp(step.op);
     if (op !== null) {
       // An ALSO record has no effect itself; the multi-key command after it does the work.
@@ -176,6 +178,10 @@ export class EntryCopies {
       if (op.name === 'smove') return this.moveMember(key, op.args);
       const found = this.commands.find(op.name);
       if (found !== undefined && 'keys' in found.command) return this.applyToKeys(key, found, op);
+    } else if (value && this.level < LEVEL_OF.largeValues) {
+      // A view would reject the record of this entry's steps alone, and apply those of the other entries.
+      const tooLong = lengthProblem(value.length, {}, '');
+      if (tooLong !== null) return resultOf(tooLong);
     }
     const copy = this.at(key);
     const { effect, state, expiresByDefault } = takeStep(this.commands, copy, step, this.recordOf(key), ignored, op);
@@ -231,7 +237,7 @@ export class EntryCopies {
     let effects: readonly CommandEffect[] = [];
     const made = runCommand(found, op, record, entries, ignored, (states, given): CommandEffect | Rejection => {
       if ('readAll' in command) {
-        const read = checkAnswer(command.readAll(states, given, { key, time: this.time }));
+        const read = checkAnswer(command.readAll(states, given, { key, time: this.time }), op);
         return 'effect' in read ? read : answer(read);
       }
       if (!('applyAll' in command)) return { effect: 'none' };
@@ -241,7 +247,7 @@ export class EntryCopies {
       const rejected = checked.find(({ effect }) => effect === 'reject');
       if (rejected !== undefined) return rejected;
       effects = checked;
-      const checkedResult = checkAnswer(all.result);
+      const checkedResult = checkAnswer(all.result, op);
       return 'effect' in checkedResult ? checkedResult : answer(checkedResult);
     });
     if (made.effect === 'reject') return resultOf(made);

@@ -1,4 +1,4 @@
-import { RECORD_BYTES_MAX } from '#kernel';
+import { SMALL_RECORD_BYTES_MAX } from '#kernel';
 import { STEPS, encodeOp } from '#wire';
 import { encodeStep, type Step } from './step.js';
 
@@ -8,8 +8,8 @@ export interface StepChain {
   readonly earlier: StepChain | null;
 }
 
-/** Steps share a record up to this size, which leaves room for its key and headers. */
-export const STEP_BYTES_MAX = RECORD_BYTES_MAX - 32 * 1024;
+/** Steps share a record up to this size, which leaves room for its key and headers. A larger step has a record of its own. */
+export const STEP_BYTES_MAX = SMALL_RECORD_BYTES_MAX - 32 * 1024;
 /** The most bytes of a step's flags, time to live and lengths. */
 const STEP_FRAME_BYTES = 16;
 

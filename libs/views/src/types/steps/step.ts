@@ -88,7 +88,7 @@ export const takeStep = (
     if ('apply' in command)
       return checkEffect(command.apply(state, checkedArgs, own, decoded), state !== null, found, decoded);
     if (!('read' in command)) return reject('bad-request', `${name} is no step: it has several keys`);
-    const read = checkAnswer(command.read(state, checkedArgs, { key: record.key, time: record.logTime }));
+    const read = checkAnswer(command.read(state, checkedArgs, { key: record.key, time: record.logTime }), decoded);
     return 'effect' in read ? read : answer(read);
   });
   const { type } = found;

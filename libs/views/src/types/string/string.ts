@@ -1,6 +1,6 @@
 import { asLogTime } from '#kernel';
 import { result } from '#wire';
-import { COMPUTED_VALUE_BYTES_MAX, type DataType, type Read, type Write } from '../data-type.js';
+import { lengthProblem, type DataType, type Read, type Write } from '../data-type.js';
 import { integerOf, integerProblem, integersAt, isWord, stringRangeOf, withinProblem } from '../arguments.js';
 import { answer, change, reject } from '../effects.js';
 
@@ -68,16 +68,13 @@ const getrange: Read = {
 const setrange: Write = {
   usage: 'key offset value',
   validate: ([at]) => withinProblem(at, 'offset', 0),
-  apply: (state, [at, bytes], record) => {
+  apply: (state, [at, bytes], record, flags) => {
     const old = state?.value ?? NO_BYTES;
     if (bytes.length === 0) return answer(result.integer(old.length));
     const offset = integerOf(at)!;
     const length = Math.max(old.length, offset + bytes.length);
-    if (length > COMPUTED_VALUE_BYTES_MAX)
-      return reject(
-        'record-too-large',
-        `the string would have ${length} bytes, the limit is ${COMPUTED_VALUE_BYTES_MAX}`,
-      );
+    const tooLong = lengthProblem(length, flags, '');
+    if (tooLong !== null) return tooLong;
     const value = Buffer.alloc(length);
     old.copy(value);
     bytes.copy(value, offset);
