@@ -5,6 +5,7 @@ import { PeerHosts } from '../../apps/materializer/src/other-hosts/peer-hosts.js
 import { serveViewQuery } from '../../apps/materializer/src/serve-view-query.js';
 import { SnapshotStore } from '../../apps/materializer/src/snapshots/snapshot-store.js';
 import { ViewHost } from '../../apps/materializer/src/view-host.js';
+import type { ViewDeclaration } from '#views';
 import { derivedViewsOn } from './checkers/derived-views.js';
 import { OffsetSums } from './checkers/same-outcomes.js';
 import { enterCluster } from '../../apps/raft-log/src/enter-cluster.js';
@@ -70,7 +71,7 @@ export class Machine {
   /** False: the process starts without the world's projection. */
   runsProjection = true;
   /** Views that only this machine has, from its next start on. */
-  ownViews: readonly (new () => object)[] = [];
+  ownViews: readonly ViewDeclaration[] = [];
   private hasJoined = false;
   private isRemoved = false;
   /** The reason why the node can no longer take full part, such as a damaged or replaced disk; null if it can. */

@@ -11,6 +11,7 @@ export interface Replacement {
 }
 
 const SIMULATED_DISK = 'libs/storage/src/testing/simulated-disk.js';
+const TOPIC_BOOKMARKS = 'apps/materializer/src/partition/topic-bookmarks.js';
 
 /** Defects that prove that the simulator would find them: replacements of text, made in a copy of the compiled program. */
 export const MUTANTS = {
@@ -244,6 +245,25 @@ export const MUTANTS = {
   /** A batch is appended although another host has moved the bookmark since it was read. */
   'any-host-moves-a-bookmark': [
     { file: 'libs/wire/src/bookmark.js', find: 'batchSequence(batch) === sequenceAfter(current)', replace: 'true' },
+  ],
+  'children-ignore-frozen-bookmarks': [
+    { file: TOPIC_BOOKMARKS, find: 'return this.allFrozen.reduce(', replace: 'return [].reduce(' },
+  ],
+  'one-writer-for-all-counts': [{ file: TOPIC_BOOKMARKS, find: 'splits * WRITERS_PER_COUNT', replace: '0' }],
+  'bookmarked-batches-state-no-count': [
+    {
+      file: 'apps/materializer/src/partition/bookmarked-writer.js',
+      find: 'const { partitions } = this.target;',
+      replace: 'const partitions = undefined;',
+    },
+  ],
+  'frozen-bookmarks-of-any-replica': [{ file: TOPIC_BOOKMARKS, find: 'this.splits[split].to', replace: '0' }],
+  'children-ignore-published-versions': [
+    {
+      file: 'apps/materializer/src/derived/view-publisher.js',
+      find: '? this.inherited : writer.bookmark',
+      replace: '? NO_BOOKMARK : writer.bookmark',
+    },
   ],
   'archives-not-copied': [
     {
@@ -556,6 +576,11 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'parents-snapshotted-first': 'split-late-snapshots',
   'shares-of-another-count': 'split-late-host',
   'clears-miss-children': 'split-clear',
+  'children-ignore-frozen-bookmarks': 'split-targets-late-host',
+  'one-writer-for-all-counts': 'split-targets-late-host',
+  'bookmarked-batches-state-no-count': 'split-targets',
+  'frozen-bookmarks-of-any-replica': 'split-targets-late-host',
+  'children-ignore-published-versions': 'split-targets-late-host',
   'extents-miss-acknowledged-writes': 'slow-leader',
   'lagging-replicas-end-pages': 'slow-leader',
   'moves-leave-projections': 'moved-projection',

@@ -1,4 +1,5 @@
 import { REQUEST_BYTES_MAX, randomBelow, randomChance, type Rng } from '#kernel';
+import type { ViewDeclaration } from '#views';
 import type { DiskFaults } from '../../libs/storage/src/testing/index.js';
 import type { MutantName } from './mutants.js';
 import { REGIONS_MAX } from './regions.js';
@@ -28,8 +29,8 @@ export interface Swarm {
   readonly isUpgraded: boolean;
   /** Whether the hosts run a projection of `things`. */
   readonly hasProjection: boolean;
-  /** The projections of a scenario's own topics. */
-  readonly moreViews?: readonly (new () => object)[];
+  /** The projections and derived views of a scenario's own topics. */
+  readonly moreViews?: readonly ViewDeclaration[];
   /** Whether they run derived views of `things`. */
   readonly hasDerivedViews: boolean;
   /** Whether every second node has a later version of a view inside the one that publishes. */

@@ -211,7 +211,7 @@ export class World {
     for (const machine of this.machines) machine.start();
     this.queue.settle();
     this.sample();
-    if (swarm.hasDerivedViews && swarm.copies !== 'all') this.publishedRows.createTopic();
+    if (swarm.hasDerivedViews && swarm.copies !== 'all') this.publishedRows.start();
     if (swarm.readLease) for (const machine of this.machines) this.askBarriers(machine);
     if (swarm.copies === 'all') this.spreadEverywhere();
     else if (swarm.evictions) this.forwardedExpiries.start();

@@ -191,8 +191,11 @@ export class LocalLogNode implements LogNode, LocalNode {
     return firstOffset;
   }
 
-  async bookmark(group: GroupId, writer: number): Promise<Bookmark> {
-    return this.group(group).state.sessions.bookmarks.of(writer);
+  async bookmark(group: GroupId, writer: number, fencedAt = 0): Promise<Bookmark> {
+    const { state, leader } = this.group(group);
+    if ((state.split?.partitions ?? 0) >= fencedAt) return state.sessions.bookmarks.of(writer);
+    const details = leader === this.id ? {} : { leader };
+    throw new TidelineError('not-ready', `node ${this.id} has not committed the split of group ${group}`, { details });
   }
 
   barrier(group: GroupId, isUntimed?: boolean): Promise<NodeBarrier> {

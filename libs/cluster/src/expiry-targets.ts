@@ -13,7 +13,7 @@ export const checkExpiryTarget = (source: string, target: string, { topics, memb
     if (next === source)
       throw new TidelineError('bad-request', `expired entries would go round in a circle: ${path.join(' → ')}`);
   }
-  if (topics.get(target)?.growth !== undefined)
+  if (topics.get(target)?.growth !== undefined && members.level < LEVEL_OF.splitTargets)
     throw new TidelineError('bad-request', `topic ${target} is gaining partitions: name it in expiredTo afterwards`);
   if (topics.has(target)) return;
   const message = `expiredTo names ${target}, which is no topic of this cluster: create it first`;

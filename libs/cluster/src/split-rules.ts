@@ -11,7 +11,7 @@ import {
   type NodeId,
   type TopicChanges,
 } from '#kernel';
-import type { Beat, RecordInput } from '#wire';
+import type { Beat, RecordInput, SplitObstacle } from '#wire';
 import { ClusterMetadata } from './metadata.js';
 import { copiesIn } from './places.js';
 import { groupsOf, isBeingSplit, placeKey, recordOf, type Place, type TopicEntry } from './records.js';
@@ -40,6 +40,8 @@ const refusal = (message: string, details: Readonly<Record<string, unknown>> = {
 
 const COMPACTION_NEEDS_ONE_COUNT = 'the readers of a compacted topic could miss keys that move, or keep deleted ones';
 
+const UNTIL_UPGRADED = 'until all nodes run 0.4.0 or later';
+
 /** Returns the names of the views that nodes build from the topic's logs. */
 export const viewsOf = ({ name, view, partitions }: TopicEntry, beats: ReadonlyMap<NodeId, Beat>): Set<string> => {
   const reports = [...beats.values()].flatMap(({ views }) => views);
@@ -47,10 +49,11 @@ export const viewsOf = ({ name, view, partitions }: TopicEntry, beats: ReadonlyM
   return new Set([...(view.kind === 'map' ? [name] : []), ...ofTopic.map((report) => report.name)]);
 };
 
-/** Returns why the topic cannot be split as things are, or null. */
+/** Returns why the topic cannot be split into `count` partitions as things are, or null. */
 export const obstacleTo = (
   topic: TopicEntry,
   { metadata, beats }: Pick<SplitContext, 'metadata' | 'beats'>,
+  count = groupsOf(topic).length,
 ): string | null => {
   const { name, partitions, view } = topic;
   if (name === GROUPS_TOPIC) return 'it belongs to the system';
@@ -58,14 +61,28 @@ export const obstacleTo = (
     return 'Kafka Streams places the records of a changelog by task, not by key';
   if (topic.compact === true) return COMPACTION_NEEDS_ONE_COUNT;
   const source = [...metadata.topics.values()].find(({ expiredTo }) => expiredTo === name);
-  if (source !== undefined)
-    return `the expired entries of ${source.name} go to it, and could arrive twice: first run tideline topic alter ${source.name} --no-expired-to`;
+  if (source !== undefined && metadata.members.level < LEVEL_OF.splitTargets)
+    return `the expired entries of ${source.name} go to it, and could arrive twice ${UNTIL_UPGRADED}`;
   const hasFarCopies = partitions.some((group) => copiesIn(metadata.places.get(group)?.far ?? {}).length > 0);
   const { home, far } = regionsOf(topic, metadata.members);
   if (hasFarCopies || (far.length > 0 && !topic.spread))
     return `its replicas in other regions may lag behind the split, and a recovery could not use them: first run tideline topic alter ${name} --regions ${home}, and add the regions again afterwards`;
   const reported = [...beats.values()].flatMap(({ splitObstacles = [] }) => splitObstacles);
-  return reported.find((each) => each.topic === name)?.reason ?? null;
+  return reported.flatMap((each) => (each.topic === name ? (reasonOf(each, count, metadata) ?? []) : []))[0] ?? null;
+};
+
+/** Returns null if a reported obstacle does not apply to this count. */
+const reasonOf = (
+  { reason, dividesTopic }: SplitObstacle,
+  count: number,
+  { topics }: ClusterMetadata,
+): string | null => {
+  if (dividesTopic === undefined) return reason;
+  const present = topics.get(dividesTopic)?.partitions.length;
+  if (present === undefined || present % count === 0) return null;
+  let needed = 2 * present;
+  while (needed % count !== 0) needed += present;
+  return `${reason}: first run tideline topic alter ${dividesTopic} --partitions ${needed}`;
 };
 
 const checkCount = ({ name, partitions: { length } }: TopicEntry, count: number, takesAny: boolean): void => {
@@ -137,7 +154,7 @@ export const decideSplit = (
   checkCount(topic, count, unordered && !hasViews);
   const nodes = [...metadata.members.nodes.values()].filter(({ state }) => state !== 'gone');
   assertLevel({ level: metadata.members.level, nodes }, LEVEL_OF.splits, 'topics that gain partitions');
-  const obstacle = obstacleTo(topic, now);
+  const obstacle = obstacleTo(topic, now, count);
   if (obstacle !== null) throw refusal(`topic ${name} cannot gain partitions: ${obstacle}`);
   checkPause(topic, now);
   checkRoom(topic, beats);

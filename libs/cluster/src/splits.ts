@@ -1,4 +1,13 @@
-import { TidelineError, childrenOf, nodeOfCopy, type Clock, type GroupId, type NodeId, type Scheduler } from '#kernel';
+import {
+  LEVEL_OF,
+  TidelineError,
+  childrenOf,
+  nodeOfCopy,
+  type Clock,
+  type GroupId,
+  type NodeId,
+  type Scheduler,
+} from '#kernel';
 import type { Beat, FencePoint, RecordInput, SplitStatus, SplitStep } from '#wire';
 import { ClusterMetadata } from './metadata.js';
 import { viewHostsOf } from './places.js';
@@ -172,7 +181,9 @@ export class Splitter {
       const latest = metadata.topicOf(groups[0]);
       if (latest?.growth === undefined || latest.partitions.length !== counts.from) return [];
       const { growth, ...rest } = latest;
-      const splits = [...(rest.splits ?? []), { ...counts, fences, atMs: clock.wallMs(), keys: growth.keys }];
+      const { level } = metadata.members;
+      const split = { ...counts, fences, atMs: clock.wallMs(), keys: growth.keys };
+      const splits = [...(rest.splits ?? []), level >= LEVEL_OF.splitTargets ? { ...split, level } : split];
       return [recordOfTopic({ ...rest, partitions: groups, splits, isSettling: true })];
     });
   }

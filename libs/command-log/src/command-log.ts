@@ -143,6 +143,9 @@ export interface ProducerSessions {
 
 /** A log that keeps the bookmarks of the cluster's own writers (libs/wire bookmark.ts). */
 export interface BookmarkedLog {
-  /** Returns the writer's committed bookmark. It may be outdated, and an append after it then fails with `condition-failed`. */
-  bookmark(target: Target, writer: number): Promise<Bookmark>;
+  /**
+   * Returns the writer's committed bookmark. It may be outdated, and an append after it then fails with `condition-failed`. With `fencedAt`,
+   * it is no older than the fence that gave the topic this count of partitions.
+   */
+  bookmark(target: Target, writer: number, fencedAt?: number): Promise<Bookmark>;
 }

@@ -37,8 +37,8 @@ export interface LogNode {
   barrier(group: GroupId, isUntimed?: boolean): Promise<NodeBarrier>;
   /** Opens a session; resolves with its id when that is committed. */
   openSession(group: GroupId): Promise<number>;
-  /** The writer's bookmark as of the batches that are committed on this node. */
-  bookmark(group: GroupId, writer: number): Promise<Bookmark>;
+  /** The writer's bookmark as of the batches that are committed on this node. Rejects with `not-ready` if they lack the fence of this count. */
+  bookmark(group: GroupId, writer: number, fencedAt?: number): Promise<Bookmark>;
   extent(group: GroupId): Promise<LogExtent>;
   base(group: GroupId): Promise<LogBaseMessage>;
   offsetAtTime(group: GroupId, time: LogTime): Promise<Offset>;

@@ -106,8 +106,8 @@ export class RemoteLogNode implements LogNode {
     return this.call(logServiceV1.openSession, { group });
   }
 
-  bookmark(group: GroupId, writer: number): Promise<Bookmark> {
-    return this.call(logServiceV1.bookmark, { group, writer });
+  bookmark(group: GroupId, writer: number, fencedAt = 0): Promise<Bookmark> {
+    return this.call(logServiceV1.bookmark, { group, writer, fencedAt });
   }
 
   offsetAtTime(group: GroupId, time: LogTime): Promise<Offset> {

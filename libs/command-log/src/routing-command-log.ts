@@ -308,11 +308,11 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
     });
   }
 
-  bookmark(target: Target, writer: number): Promise<Bookmark> {
+  bookmark(target: Target, writer: number, fencedAt?: number): Promise<Bookmark> {
     return this.calls.onLeader(target, {
       timeoutMs: this.timeoutMs,
       repeatable: true,
-      run: (node, group) => node.bookmark(group, writer),
+      run: (node, group) => node.bookmark(group, writer, fencedAt),
     });
   }
 

@@ -87,6 +87,8 @@ export const LEVEL_OF = {
   heldMembers: 6,
   /** 0.4.0: commands that are marked to allow values of more than 1 MiB, and the gateway's limit on records in its description. */
   largeValues: 6,
+  /** 0.4.0: splits that record the cluster's level, and after which the cluster's own writers have new bookmarks. */
+  splitTargets: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

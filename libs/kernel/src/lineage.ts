@@ -26,6 +26,8 @@ export interface Split {
   /** When the new count was published, ms since the epoch. */
   readonly atMs: number;
   readonly keys: (typeof SPLIT_KEYS)[number];
+  /** The cluster's level when the new count was published; absent below level 6. */
+  readonly level?: number;
 }
 
 export interface WithSplits {

@@ -67,7 +67,7 @@ export type { SortFunction, SortedRange } from './projection/sorted-range.js';
 export { type ViewEvent } from './projection/view-event.js';
 export { expiryRecordOf } from './map/expiry-record.js';
 export type { Removal, RemovalOutbox, RemovalRound } from './removal/removal-outbox.js';
-export { comparePlaces } from './removal/removal-place.js';
+export { comparePlaces, type RemovalPlace } from './removal/removal-place.js';
 export { DIGEST_MARK_RECORDS, type DigestMark } from './snapshots/digest-marks.js';
 export { decodeSnapshotTable } from './snapshots/snapshot-v2.js';
 export { SnapshotEntries, SnapshotReader } from './snapshots/snapshot-reader.js';

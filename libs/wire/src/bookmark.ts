@@ -48,7 +48,7 @@ export const batchBookmark = (header: Uint8Array): Bookmark => ({
   rank: batchSessionHigh(header) - IDEMPOTENCY_HIGH_MIN,
 });
 
-/** Encodes a batch that moves the writer's bookmark to `to`. `writer` is below 2^32. */
+/** Encodes a batch that moves the writer's bookmark to `to`. `writer` is below 2^51. */
 export const encodeBookmarkedBatch = (records: readonly RecordInput[], writer: number, to: Bookmark): Buffer =>
   encodeBatch(records, { createTime: to.time, session: bookmarkSession(writer, to) });
 

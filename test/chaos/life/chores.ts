@@ -12,7 +12,6 @@ export type Chore = (operator: Operator) => Promise<void>;
 const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold', 'usage-totals'];
 /** A new version needs the whole log, so `orders` keeps it. */
 export const TRIMMED_TOPICS = ['payments', 'ledger'];
-/** The target of `expiredTo` cannot be split. */
 const SPLIT_TOPICS = ['orders', 'payments', 'ledger', 'carts'];
 const BETWEEN_SPLITS_MS = 10 * 60_000;
 const PARTITIONS_MAX = 8;

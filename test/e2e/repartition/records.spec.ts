@@ -220,11 +220,24 @@ test.concurrent(
 );
 
 test.concurrent(
-  'the target of expiredTo is refused with the reason',
+  'each expiry arrives once while its source and its target gain partitions',
   async () => {
-    await create('gone');
+    await create('gone', 2);
     await node.client.createTopic('brief', { expiredTo: 'gone' });
-    await expect(grow('gone', 2)).rejects.toThrow('the expired entries of brief go to it');
+    const [rounds] = await during(
+      () => Promise.all([node.client.alterTopic('gone', { partitions: 3, unordered: true }), grow('brief', 2)]),
+      (round) => node.client.set('brief', `brief-${round}`, `${round}`, { ttlMs: 10 + (round % 10) * 20 }),
+    );
+    await untilTrue('all expiries', async () => (await recordsIn('gone')).length >= rounds);
+    const arrived = await recordsIn('gone');
+    expect(arrived.map(({ key }) => key).sort()).toEqual(
+      keysOf(rounds + 1, 'brief')
+        .slice(1)
+        .sort(),
+    );
+    expect(arrived.filter(({ key, partition }) => ![2, 3].some((count) => placeOf(key, count) === partition))).toEqual(
+      [],
+    );
   },
   TIMEOUT_MS,
 );

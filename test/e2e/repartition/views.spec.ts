@@ -35,13 +35,11 @@ const doubled = table<number>('stock')
   .map((value) => 2 * value)
   .view({ name: 'doubled', version: 1, partitioned: true });
 const writes = events('stock').aggregate({ writes: count() }).view({ name: 'writes', version: 1 });
-const published = table('default')
-  .aggregate({ rows: count() })
-  .view({ name: 'published', version: 1, publishTo: 'copy' });
+const published = table<number>('meters').view({ name: 'published', version: 1, partitioned: true, publishTo: 'copy' });
 
 let node: TestNode;
 beforeAll(async () => {
-  const topics = ['orders', 'rekeyed', 'stock:2', 'copy', 'cache'];
+  const topics = ['orders', 'rekeyed', 'stock:2', 'meters', 'copy', 'cache'];
   const options = { 'resp-databases': 'cache' };
   node = await startTestNode({ topics, views: [Totals, All, rows, doubled, writes, published], options });
 }, TIMEOUT_MS);
@@ -209,6 +207,32 @@ test.concurrent(
 );
 
 test.concurrent(
+  'a partitioned view publishes no row twice while its target and then its source gain partitions',
+  async () => {
+    const { client } = node;
+    await expect(grow('meters', 2)).rejects.toThrow('first run tideline topic alter copy --partitions 2');
+    const last = new Map<string, number>();
+    const repeated: string[] = [];
+    const tail = client.tail('copy', { from: 'earliest' }).subscribe(({ key, value }) => {
+      if (!(Number(String(value)) > (last.get(String(key)) ?? 0))) repeated.push(`${String(key)}=${String(value)}`);
+      last.set(String(key), Number(String(value)));
+    });
+    const [rounds] = await during(
+      () => grow('copy', 4).then(() => grow('meters', 2)),
+      (round) =>
+        client.append(
+          'meters',
+          KEYS.map((key) => ({ key, value: json(round) })),
+        ),
+    );
+    await untilTrue('the last rows', async () => KEYS.every((key) => last.get(key) === rounds));
+    tail.unsubscribe();
+    expect(repeated).toEqual([]);
+  },
+  TIMEOUT_MS,
+);
+
+test.concurrent(
   'a size limit is divided by the new count',
   async () => {
     const { client } = node;
@@ -294,7 +318,6 @@ test.concurrent(
       'cannot be both split and compacted',
     );
     await expect(grow('rekeyed', 2)).rejects.toThrow('projection all has its own `key`');
-    await expect(grow('copy', 2)).rejects.toThrow('view published publishes to it');
   },
   TIMEOUT_MS,
 );

@@ -5,6 +5,7 @@ import type { Checker, GroupRecord } from '../observer.js';
 import { EVENTS, THINGS } from '../place.js';
 import { LIMITED_ENTRIES } from '../reference-view.js';
 import type { ShadowEntry } from '../shadow-log.js';
+import { splitWhileWritten } from '../target-splits.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
 
@@ -51,11 +52,13 @@ class Source {
 
 /**
  * 49: every entry that expires or is evicted after `expiredTo` was set reaches that topic exactly once, with its last value and the cause,
- * and nothing else does. The checker sets `expiredTo` itself, while the cluster is at work.
+ * and nothing else does. A key's entries arrive in order, also across splits of the target. The checker sets `expiredTo` itself, while the cluster is at work.
  */
 export class ForwardedExpiriesChecker implements Checker {
   /** The source's group and the offset of each entry that has arrived. */
   readonly arrived = new Set<string>();
+  /** The offset of the last entry that has arrived, by the source's group and the key. */
+  private readonly lastOffsets = new Map<string, number>();
   private readonly sources = new Map<number, Source>();
 
   constructor(private readonly world: World) {}
@@ -65,6 +68,7 @@ export class ForwardedExpiriesChecker implements Checker {
     for (const { group, topic } of hasEvictions ? [...things, events] : things)
       this.sources.set(group, new Source(topic));
     this.setUp();
+    splitWhileWritten(this.world, EXPIRED, () => this.arrived.size);
   }
 
   /** Creates the target, and then points one source after the other at it. */
@@ -88,17 +92,22 @@ export class ForwardedExpiriesChecker implements Checker {
     if (this.sources.size === 0) return;
     const batch = Buffer.from(entry.bytes!);
     this.sources.get(record.id)?.follow(batch);
-    const source = batchHasBookmark(batch) ? this.sources.get(batchWriter(batch)) : undefined;
+    // The higher bits of a writer count the splits of the target.
+    const group = batchWriter(batch) % 2 ** 32;
+    const source = batchHasBookmark(batch) ? this.sources.get(group) : undefined;
     if (source === undefined) return;
     for (const { key, value, type, headers, timestamp } of decodeRecords(batch)) {
       const offset = Number(String(headers.find(({ name }) => name === 'tideline-offset')!.value));
-      const id = `${batchWriter(batch)}/${offset}`;
+      const id = `${group}/${offset}`;
       const text = `${key!.toString('latin1')} ${type}`;
       const removed = source.removed.get(offset);
       const isTrue = removed?.text === text && removed.time === timestamp && (removed.value?.equals(value!) ?? true);
       must(isTrue, 49, () => `entry ${id} arrives as ${text} at ${timestamp}, and was ${JSON.stringify(removed)}`);
       must(!this.arrived.has(id), 49, () => `entry ${id} (${text}) arrives twice`);
       this.arrived.add(id);
+      const ofKey = `${group}/${key!.toString('latin1')}`;
+      must(offset > (this.lastOffsets.get(ofKey) ?? 0), 49, () => `entry ${id} (${text}) arrives after a later one`);
+      this.lastOffsets.set(ofKey, offset);
     }
   };
 

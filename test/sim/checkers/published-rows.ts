@@ -3,6 +3,7 @@ import { batchHasBookmark, batchIsStart, decodeRecords } from '#wire';
 import type { Checker, GroupRecord } from '../observer.js';
 import { EVENTS } from '../place.js';
 import type { ShadowEntry } from '../shadow-log.js';
+import { splitWhileWritten } from '../target-splits.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
 import { PUBLISHED, SECOND_VERSION_ADDS, innerVersionOn } from './derived-views.js';
@@ -13,15 +14,20 @@ const ARRIVAL_MS = 30_000;
 /** 48: the topic of `publishTo` converges to its view, repeats no record, and sets no key back. The view's rows are growing numbers. */
 export class PublishedRowsChecker implements Checker {
   records = 0;
-  private groups: readonly number[] = [];
+  private readonly groups = new Set<number>();
   /** The topic's entries. */
   private readonly entries = new Map<string, number>();
   private readonly highest = new Map<string, number>();
 
   constructor(private readonly world: World) {}
 
+  start(): void {
+    this.createTopic();
+    splitWhileWritten(this.world, PUBLISHED, () => this.records);
+  }
+
   /** The initial topics must be created first, since the checkers derive their group numbers from their order. */
-  createTopic(): void {
+  private createTopic(): void {
     const { world } = this;
     const machine = world.leader(META_GROUP);
     const topics = machine?.controller?.metadata.topics;
@@ -34,8 +40,8 @@ export class PublishedRowsChecker implements Checker {
   committed = (record: GroupRecord, entry: ShadowEntry): void => {
     if (!this.world.swarm.hasDerivedViews || !batchHasBookmark(entry.bytes!) || batchIsStart(entry.bytes!)) return;
     for (const { controller } of this.world.up)
-      this.groups = controller?.metadata.topics.get(PUBLISHED)?.partitions ?? this.groups;
-    if (!this.groups.includes(record.id)) return;
+      for (const group of controller?.metadata.topics.get(PUBLISHED)?.partitions ?? []) this.groups.add(group);
+    if (!this.groups.has(record.id)) return;
     for (const { key, value } of decodeRecords(Buffer.from(entry.bytes!))) {
       const name = key!.toString();
       const row = value === null ? undefined : Number(value.toString());

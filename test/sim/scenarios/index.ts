@@ -14,6 +14,7 @@ import {
   CRASH_BESIDE_READERS,
   HOST_TWO_SPLITS_BEHIND,
 } from './split-steps.js';
+import { HOST_BEHIND_THE_TARGETS, SPLIT_TARGETS } from './split-targets.js';
 import { CLEAR_AT_THE_FENCE, STALE_PRODUCER } from './split-writers.js';
 import {
   elected,
@@ -47,6 +48,8 @@ export const SCENARIOS = {
   'split-readers': CRASH_BESIDE_READERS,
   'split-late-snapshots': CHILD_WITHOUT_SNAPSHOTS,
   'split-late-host': HOST_TWO_SPLITS_BEHIND,
+  'split-targets': SPLIT_TARGETS,
+  'split-targets-late-host': HOST_BEHIND_THE_TARGETS,
   'split-clear': CLEAR_AT_THE_FENCE,
   'split-stale-producer': STALE_PRODUCER,
   /** B commits with C while A is cut off. C crashes, and A and C elect a leader, which must have all of B's commits. */

@@ -1,4 +1,5 @@
 import { META_GROUP } from '#kernel';
+import type { Group } from '#replica';
 import type { Machine } from '../machine.js';
 import { misplacedCopy } from '../misplaced.js';
 import { FAULT_KINDS, type Swarm } from '../swarm.js';
@@ -94,6 +95,13 @@ export const hide = (world: World, hidden: Machine): void => {
     world.network.block(id, hidden.id);
     world.network.block(hidden.id, id);
   }
+};
+
+/** Makes one replica ignore its peers, while the node's other replicas go on. Returns the function that ends this. */
+export const holdBack = (replica: Group): (() => void) => {
+  const receive = replica.receive.bind(replica);
+  replica.receive = () => undefined;
+  return () => void (replica.receive = receive);
 };
 
 export const setClocks = (world: World, offsetMs: number): void => {

@@ -114,7 +114,10 @@ export const components = {
       expiredSince: integer,
       nextPartitions: { ...integer, description: 'The count of partitions to which the topic is growing' },
       splits: array(
-        object({ ...integers('from', 'to', 'atMs'), fences: array(integer), keys: Type.Enum([...SPLIT_KEYS]) }),
+        object(
+          { ...integers('from', 'to', 'atMs'), fences: array(integer), keys: Type.Enum([...SPLIT_KEYS]) },
+          integers('level'),
+        ),
       ),
       configs: Type.Record(Type.String(), string, { description: "The configs that Kafka's clients have set, if any" }),
     },

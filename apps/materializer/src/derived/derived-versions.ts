@@ -113,8 +113,8 @@ export class DerivedVersions {
     const { kind, defaultTtlMs, maxIdleMs, maxEntries, maxBytes } = target.view;
     if (kind === 'none') return `${named} has no view to compare the rows with`;
     if ((defaultTtlMs ?? maxIdleMs ?? maxEntries ?? maxBytes) !== null) return `${named} expires or evicts entries`;
-    if (plan.isPartitioned && target.partitions !== partitions)
-      return `${named} must have ${partitions} partitions, as the partitioned view has`;
+    if (plan.isPartitioned && target.partitions % partitions !== 0)
+      return `${named} must have ${partitions} partitions, as the partitioned view has, or a multiple of that`;
     return '';
   }
 

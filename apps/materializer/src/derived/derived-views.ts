@@ -101,6 +101,15 @@ export class DerivedViews {
     const rejection = hasOldNodes ? NOT_UPGRADED : '';
     this.topics = topics;
     for (const versions of this.byName.values()) versions.place(topics, rejection);
+    for (const view of this.running) if (view.publisher !== null) this.publish(view);
+  }
+
+  /** Gives a view with `publishTo` the publisher for the topic's present count of partitions. */
+  private publish(view: RunningView): void {
+    const target = this.topics.find(({ id }) => id === view.placement.target?.id);
+    if (target === undefined || target.partitions === view.publisher?.topic.partitions) return;
+    view.publisher?.close();
+    view.publisher = new ViewPublisher(view, target, this.parts);
   }
 
   /** Streams a partition of this host's map views or projections. */
@@ -150,8 +159,7 @@ export class DerivedViews {
     if (view === versions?.newest && view.isLive && !this.served.has(view)) {
       this.served.add(view);
       versions.promote();
-      const { target } = view.placement;
-      if (target !== null) view.publisher = new ViewPublisher(view, target, this.parts);
+      this.publish(view);
       this.host.events.next({ type: 'version-served', view: name, version });
     }
     this.keepLimits();

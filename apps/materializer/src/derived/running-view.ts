@@ -35,12 +35,13 @@ export interface Placement {
   readonly layout: DataflowLayout;
   /** The topic of each source. */
   readonly topics: readonly LogTopic[];
-  /** The topic of `publishTo`. */
+  /** The topic of `publishTo`. It may gain partitions without a new build. */
   readonly target: LogTopic | null;
 }
 
 /** The part of a view that appends its changes to a topic. */
 export interface Publisher {
+  readonly topic: LogTopic;
   readonly lag: number;
   readonly bytes: number;
   readonly problem: string;
@@ -49,7 +50,7 @@ export interface Publisher {
 }
 
 export const placementIdOf = ({ plan, layout, topics, target }: Placement): string =>
-  JSON.stringify([plan.id, layout, topics.map(({ id }) => id), target?.id, target?.partitions]);
+  JSON.stringify([plan.id, layout, topics.map(({ id }) => id), target?.id]);
 
 /** One version of a derived view on this host: its feeds, its dataflow, and the readers that wait for it. */
 export class RunningView {

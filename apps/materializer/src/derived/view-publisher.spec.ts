@@ -15,10 +15,10 @@ afterEach(async () => {
   for (const close of closing.splice(0).reverse()) await close();
 });
 
-const open = (target: object = {}) => {
+const open = (target: object = {}, partitions = 1) => {
   const time = new VirtualTime();
   const topics = [
-    { name: 'numbers', partitions: 1 },
+    { name: 'numbers', partitions },
     { name: 'changes', partitions: 1, ...target },
   ];
   const log = new MemoryCommandLog({ topics, clock: time, scheduler: time });
@@ -128,9 +128,9 @@ test.each([
   [{ name: 'other' }, 'is no topic: create it first'],
   [{ view: { kind: 'none' } }, 'has no view to compare the rows with'],
   [{ view: { kind: 'map', maxEntries: 10 } }, 'expires or evicts entries'],
-  [{ partitions: 2 }, 'must have 1 partitions, as the partitioned view has'],
+  [{ partitions: 3 }, 'must have 2 partitions, as the partitioned view has, or a multiple of that'],
 ])('a view is rejected if its topic has %j', async (target, reason) => {
-  const { start, wait } = open(target);
+  const { start, wait } = open(target, 2);
   const host = start(multiples(1, { partitioned: true }));
   await wait(100);
   expect((await host.projections())[0].rejection).toBe(`publishTo names changes, which ${reason}`);

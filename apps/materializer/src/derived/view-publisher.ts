@@ -14,8 +14,9 @@ import {
 import { TopicDifferences, type Entry, type Projection, type ReadPoint, type Work } from '#views';
 import { NO_BOOKMARK, type Bookmark, type PartitionPlace, type RecordInput } from '#wire';
 import { Subscription, concatMap } from 'rxjs';
-import { BookmarkedWriter } from '../partition/bookmarked-writer.js';
+import type { BookmarkedWriter } from '../partition/bookmarked-writer.js';
 import { PositionWaiters } from '../partition/position-waiters.js';
+import { TopicBookmarks } from '../partition/topic-bookmarks.js';
 import { FeedReader } from './feed-reader.js';
 import { assertMayFollow, positionOf, rankOfBookmark, rankOfRows, type PublisherRank } from './publisher-rank.js';
 import type { Publisher, RunningView, RunningViewHost } from './running-view.js';
@@ -39,7 +40,7 @@ const LATEST: ReadPoint = { ...AS_IT_IS, maxLagMs: 0 };
  * Every host follows the topic's map view, and knows in which keys it differs from its own rows. One host appends the differences, fenced
  * by a bookmark. A host that takes over first reads the bookmark, and then brings both the topic and its rows up to date. If its append
  * succeeds, nobody has appended in between, so it repeats no record and sets no key back. A host whose code is older than that of
- * the last batch appends nothing (publisher-rank.ts).
+ * the last batch appends nothing (publisher-rank.ts). Of a view with p partitions, partition q mod p writes partition q of the topic.
  */
 export class ViewPublisher implements Publisher {
   private readonly partitions = new Map<number, PartitionPublisher>();
@@ -47,13 +48,19 @@ export class ViewPublisher implements Publisher {
 
   constructor(
     view: RunningView,
-    private readonly topic: LogTopic,
+    readonly topic: LogTopic,
     host: RunningViewHost,
   ) {
     const { subscription } = this;
+    const { plan, topics, layout } = view.placement;
+    const writer = WRITER_MIN + (murmur2(Buffer.from(plan.definition.name)) >>> 1);
     for (const [own, rows] of view.dataflow.result.partitions) {
-      for (const partition of view.placement.plan.isPartitioned ? [own] : Array(topic.partitions).keys())
-        this.partitions.set(partition, new PartitionPublisher(view, { topic, partition, rows, subscription }, host));
+      const hosted = { topic: topics[0].name, partition: own };
+      const bookmarks = new TopicBookmarks(host, topic, { writer, hostsBefore: () => host.hosts.hostsBefore(hosted) });
+      for (let partition = own; partition < topic.partitions; partition += layout.partitions) {
+        const place = { topic, partition, rows, hosted, bookmarks, subscription };
+        this.partitions.set(partition, new PartitionPublisher(view, place, host));
+      }
       subscription.add(
         rows.onChange((change) =>
           change.type === 'put' ? this.compare(change.entry.key, change.entry) : this.compare(change.key, null),
@@ -119,6 +126,9 @@ interface PublishedPartition {
   readonly partition: number;
   /** The partition of the view whose rows go to this partition of the topic. */
   readonly rows: Projection;
+  /** The partition whose hosts also host these rows. */
+  readonly hosted: PartitionPlace;
+  readonly bookmarks: TopicBookmarks;
   readonly subscription: Subscription;
 }
 
@@ -127,12 +137,12 @@ class PartitionPublisher {
   readonly feed: FeedReader;
   problem: TidelineError | null = null;
   private readonly writer: BookmarkedWriter;
-  /** The partition whose hosts also host these rows. */
-  private readonly hosted: PartitionPlace;
   /** Waiters for an offset of the topic. */
   private readonly waiters: PositionWaiters;
   /** The bookmark after this host's last batch, once `differences` reflects that batch. */
   private continuesFrom: Bookmark | null = null;
+  /** The last bookmark from before the topic's last split. It counts until the partition has a bookmark of the present count. */
+  private inherited = NO_BOOKMARK;
   private isWorking = false;
 
   constructor(
@@ -140,16 +150,11 @@ class PartitionPublisher {
     private readonly place: PublishedPartition,
     private readonly host: RunningViewHost,
   ) {
-    const { topic, partition, rows, subscription } = place;
-    const { plan, topics } = view.placement;
+    const { topic, partition, rows, bookmarks, subscription } = place;
     this.differences = new TopicDifferences(rows, topic.name, partition);
     this.feed = new FeedReader(this.differences.input, topic, host);
     this.waiters = new PositionWaiters(host.clock, host.scheduler);
-    this.hosted = { topic: topics[0].name, partition: plan.isPartitioned ? partition : 0 };
-    this.writer = new BookmarkedWriter(host, this.feed.target, {
-      writer: WRITER_MIN + (murmur2(Buffer.from(plan.definition.name)) >>> 1),
-      hostsBefore: () => host.hosts.hostsBefore(this.hosted),
-    });
+    this.writer = bookmarks.writerOf(partition);
     const applied = this.feed.read().pipe(concatMap(() => inTurns(this.applyChunk(), host, subscription)));
     subscription.add(applied.subscribe());
     subscription.add(() => this.waiters.failAll(new TidelineError('not-ready', 'the view is being closed')));
@@ -170,7 +175,7 @@ class PartitionPublisher {
 
   /** A host of 0.3.0 computes other rows under the same version, and would undo those of this one. So it is left to publish. */
   get earlierHost(): NodeId | undefined {
-    return this.host.hosts.hostBelow(LEVEL_OF.derivedRules, this.hosted);
+    return this.host.hosts.hostBelow(LEVEL_OF.derivedRules, this.place.hosted);
   }
 
   private get isPending(): boolean {
@@ -213,7 +218,7 @@ class PartitionPublisher {
     if (isTakeover) await this.takeOver();
     const { records, rank } = await this.batchAt(isTakeover ? LATEST : AS_IT_IS);
     if (records.length === 0) return true;
-    const last = rankOfBookmark(writer.bookmark!);
+    const last = rankOfBookmark(writer.bookmark!.sequence === NO_BOOKMARK.sequence ? this.inherited : writer.bookmark!);
     assertMayFollow(rank, last, place.topic.name);
     const hasLevel = last.inner > 0 || host.hosts.level >= LEVEL_OF.derivedRules;
     const timestamp = place.rows.logTime;
@@ -232,7 +237,9 @@ class PartitionPublisher {
     const { name } = this.view.placement.plan.definition;
     const { sequence } = await writer.read();
     await this.topicAt((await host.log.barrier(feed.target, { timeoutMs: WAIT_MS })).offset);
-    if (sequence !== NO_BOOKMARK.sequence || differences.isTopicEmpty) return;
+    if (sequence !== NO_BOOKMARK.sequence) return;
+    this.inherited = await this.place.bookmarks.inherited(this.place.partition);
+    if (this.inherited.sequence !== NO_BOOKMARK.sequence || differences.isTopicEmpty) return;
     // The entries may be those of another host's first batch.
     if ((await writer.read()).sequence !== sequence) return this.takeOver();
     const message = `topic ${topic} has entries that view ${name} did not write; delete them, or name another topic`;

@@ -1,12 +1,12 @@
-import type { LogTopic } from '#command-log';
 import { pause, retryDelayMs, toTidelineError } from '#kernel';
 import { comparePlaces, expiryRecordOf, type Removal, type RemovalOutbox, type RemovalRound } from '#views';
 import type { RecordInput } from '#wire';
 import { audit, repeat, startWith, type Subscription } from 'rxjs';
-import { BookmarkedWriter, type WriterIdentity } from '../partition/bookmarked-writer.js';
+import type { WriterIdentity } from '../partition/bookmarked-writer.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import { after } from '../partition/scheduled.js';
+import { TopicBookmarks } from '../partition/topic-bookmarks.js';
 
 /** Time in which removals gather for a round. */
 const GATHER_MS = 20;
@@ -35,9 +35,7 @@ export interface ExpiryTarget extends WriterIdentity {
 class ExpiryForwarder {
   private readonly outbox: RemovalOutbox;
   private readonly subscription: Subscription;
-  /** The writers by target partition. */
-  private readonly writers = new Map<number, BookmarkedWriter>();
-  private topic: LogTopic | null = null;
+  private bookmarks: TopicBookmarks | null = null;
   private isWorking = false;
   /** Whether records were applied since the current round began. */
   private hasApplied = false;
@@ -74,6 +72,11 @@ class ExpiryForwarder {
     return this.subscription.closed;
   }
 
+  /** A round is given up when the target gains partitions, because its removals are grouped by the old count. */
+  private get isRoundOver(): boolean {
+    return this.isStopped || this.bookmarks?.isOutdated === true;
+  }
+
   private async work(): Promise<void> {
     const { outbox, partition } = this;
     this.hasApplied = true;
@@ -82,13 +85,19 @@ class ExpiryForwarder {
     while (this.hasApplied || outbox.forwarded.time < partition.view.logTime) {
       this.hasApplied = false;
       if (!outbox.mayHaveMore) break;
+      if (this.isRoundOver) this.bookmarks = null;
       await this.retry(async () => {
-        this.topic ??= await this.host.log.topic(this.target.topic);
+        this.bookmarks ??= new TopicBookmarks(this.host, await this.host.log.topic(this.target.topic), this.target);
+        await this.bookmarks.readFrozen();
       });
       const round = await this.collect();
       if (round === null) return;
       await Promise.all([...round.byPartition].map(([to, removals]) => this.retry(() => this.send(to, removals))));
       if (this.isStopped) return;
+      if (this.isRoundOver) {
+        this.hasApplied = true;
+        continue;
+      }
       outbox.release(round);
       this.released();
     }
@@ -107,23 +116,23 @@ class ExpiryForwarder {
     let steps: Generator<void, RemovalRound> | undefined;
     let left = await this.host.share.next();
     while (!this.isStopped) {
-      const step = (steps ??= this.outbox.collect(this.topic!.partitions)).next();
+      const step = (steps ??= this.outbox.collect(this.bookmarks!.topic.partitions)).next();
       if (step.done === true) return step.value;
       if (left() <= 0) left = await this.host.share.next();
     }
     return null;
   }
 
-  /** Repeats the attempt until it succeeds or the forwarder is stopped. */
+  /** Repeats the attempt until it succeeds or the round is over. */
   private async retry(attempt: () => Promise<void>): Promise<void> {
     const { events, scheduler } = this.host;
     const { view, partition } = this.partition.source;
-    for (let failures = 0; !this.isStopped; failures++) {
+    for (let failures = 0; !this.isRoundOver; failures++) {
       try {
         await attempt();
         break;
       } catch (thrown) {
-        if (this.isStopped) break;
+        if (this.isRoundOver) break;
         const error = (this.partition.forwardError = toTidelineError(thrown));
         events.next({ type: 'forward-failed', view, partition, error });
         await pause(scheduler, retryDelayMs(failures, RETRY));
@@ -132,12 +141,13 @@ class ExpiryForwarder {
     this.partition.forwardError = null;
   }
 
-  /** Resolves when the bookmark of the target partition has passed all these removals. */
-  private async send(to: number, removals: readonly Removal[]): Promise<void> {
-    const writer = this.writerOf(to);
+  /** Resolves when all these removals have arrived, or the round is over. */
+  private async send(to: number, due: readonly Removal[]): Promise<void> {
+    const writer = this.bookmarks!.writerOf(to);
+    const removals = this.bookmarks!.unsent(due, (removal) => this.outbox.entryOf(removal).key);
     const { view, partition } = this.partition.source;
     let from = 0;
-    while (!this.isStopped) {
+    while (!this.isRoundOver) {
       const bookmark = writer.bookmark ?? (await writer.read());
       while (from < removals.length && comparePlaces(removals[from], bookmark) <= 0) from++;
       if (from === removals.length) return writer.rest();
@@ -154,14 +164,6 @@ class ExpiryForwarder {
       await pause(this.host.scheduler, POLL_MS);
       if (!this.isStopped) await writer.read();
     }
-  }
-
-  private writerOf(partition: number): BookmarkedWriter {
-    const { name: topic, id } = this.topic!;
-    const writer =
-      this.writers.get(partition) ?? new BookmarkedWriter(this.host, { topic, id, partition }, this.target);
-    this.writers.set(partition, writer);
-    return writer;
   }
 
   /** Returns the records of one batch. */

@@ -12,10 +12,12 @@ const HOSTS_BEFORE_MAX = 4;
 export const hostsBefore = (node: NodeId | undefined, hosts: readonly NodeId[] = []): number =>
   node === undefined ? 0 : hosts.includes(node) ? hosts.indexOf(node) : hosts.length;
 
+export type WriterHost = Pick<PartitionHost, 'log' | 'bookmarks' | 'clock'>;
+
 export interface WriterIdentity {
   /** The writer's number in the target's log. All its hosts use the same. */
   readonly writer: number;
-  hostsBefore(): number;
+  readonly hostsBefore: () => number;
 }
 
 /**
@@ -33,8 +35,9 @@ export class BookmarkedWriter {
   private waitingSinceMs: number | null = null;
 
   constructor(
-    private readonly host: Pick<PartitionHost, 'log' | 'bookmarks' | 'clock'>,
-    private readonly target: Target,
+    private readonly host: WriterHost,
+    /** The partition, and the count of partitions by which the records are placed. */
+    private readonly target: Target & { readonly partitions: number },
     private readonly identity: WriterIdentity,
   ) {}
 
@@ -65,7 +68,8 @@ export class BookmarkedWriter {
     this.hasAppendedLast = false;
     try {
       const batch = encodeBookmarkedBatch(records, this.identity.writer, next);
-      this.lastOffset = (await this.host.log.append(this.target, batch)).lastOffset;
+      const { partitions } = this.target;
+      this.lastOffset = (await this.host.log.append(this.target, batch, { partitions })).lastOffset;
     } catch (error) {
       if (isTidelineError(error, 'condition-failed')) return false;
       throw error;

@@ -1,4 +1,4 @@
-import { childrenOf } from '#kernel';
+import { LEVEL_OF, childrenOf } from '#kernel';
 import { firstTopicOf } from '#views';
 import type { SplitObstacle } from '#wire';
 import type { HostedViews } from '../hosted-views.js';
@@ -83,8 +83,16 @@ export const splitObstaclesOf = (views: HostedViews): SplitObstacle[] => [
   ),
   ...[...views.derived.byName.values()].flatMap(({ name, plans: [plan] }) => {
     if (plan.publishTo === null) return [];
-    const target = { topic: plan.publishTo, reason: `view ${name} publishes to it` };
-    const reason = `the partitioned view ${name} must have as many partitions as topic ${plan.publishTo}, to which it publishes`;
-    return plan.isPartitioned ? [target, { topic: firstTopicOf(plan), reason }] : [target];
+    const source = {
+      topic: firstTopicOf(plan),
+      reason: `the partitioned view ${name} publishes to topic ${plan.publishTo}, whose count must be a multiple of the view's`,
+      dividesTopic: plan.publishTo,
+    };
+    const target = {
+      topic: plan.publishTo,
+      reason: `view ${name} publishes to it, and not all nodes run 0.4.0 or later`,
+    };
+    const hasLevel = views.derived.parts.hosts.level >= LEVEL_OF.splitTargets;
+    return [...(plan.isPartitioned ? [source] : []), ...(hasLevel ? [] : [target])];
   }),
 ];

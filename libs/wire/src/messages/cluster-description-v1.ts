@@ -153,7 +153,10 @@ export const partitionsChange = joined(
   optionalField(LEVEL_OF.splits, 'unordered', bool),
 );
 
-const split = message({ from: varint, to: varint, fences: list(offset), atMs: u64, keys: choice(...SPLIT_KEYS) });
+const split = joined(
+  message({ from: varint, to: varint, fences: list(offset), atMs: u64, keys: choice(...SPLIT_KEYS) }),
+  optionalField(LEVEL_OF.splitTargets, 'level', varint),
+);
 
 /** `nextPartitions` is present while the topic grows to that count. */
 const lineage = joined(

@@ -95,8 +95,11 @@ export type ViewCopy = Decoded<typeof viewCopy>;
 const view = message({ name: text, copies: list(viewCopy) });
 export type ViewReport = Decoded<typeof view>;
 
-/** A reason why a node's views could not follow a split of this topic. */
-const splitObstacle = message({ topic: text, reason: text });
+/** A reason why a node's views could not follow a split of this topic. It does not apply if the new count divides that of `dividesTopic`. */
+const splitObstacle = joined(
+  message({ topic: text, reason: text }),
+  optionalField(LEVEL_OF.splitTargets, 'dividesTopic', text),
+);
 export type SplitObstacle = Decoded<typeof splitObstacle>;
 
 const nodeReport = message({

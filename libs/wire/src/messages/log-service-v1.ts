@@ -18,6 +18,7 @@ import {
   u32,
   u64,
   varint,
+  type Codec,
   type Decoded,
   type FieldValues,
 } from '../codec.js';
@@ -101,6 +102,13 @@ const group = message({ group: groupId });
 /** The count of partitions that the keys of an append were checked against; 0 for a topic that was never split. */
 const statedCount = since(LEVEL_OF.splits, varint, 0);
 
+/** A writer's number exceeds 32 bits only in a cluster of the later level. */
+const writerNumber: Codec<number> = {
+  bytesMin: u32.bytesMin,
+  write: (to, value) => (to.level >= LEVEL_OF.splitTargets ? u64 : u32).write(to, value),
+  read: (from) => (from.level >= LEVEL_OF.splitTargets ? u64 : u32).read(from),
+};
+
 const fencePoint = message({ offset, logTime });
 export type FencePoint = Decoded<typeof fencePoint>;
 
@@ -126,10 +134,10 @@ export const logServiceV1 = {
   barrier: requestCall(0x0204, joined(group, optionalMember(LEVEL_OF.untimedBarriers, 'isUntimed', bool)), logBarrier),
   openSession: requestCall(0x0205, group, u64),
   offsetAtTime: requestCall(0x0206, message({ group: groupId, time: logTime }), offset),
-  /** The committed bookmark of a writer (bookmark.ts). */
+  /** The committed bookmark of a writer (bookmark.ts). A node that has not committed the fence of the count `fencedAt` answers `not-ready`. */
   bookmark: requestCall(
     0x020d,
-    message({ group: groupId, writer: u32 }),
+    message({ group: groupId, writer: writerNumber, fencedAt: since(LEVEL_OF.splitTargets, varint, 0) }),
     message({ sequence: u32, time: u64, rank: u64 }),
   ),
   transferLeadership: requestCall(0x0207, message({ group: groupId, to: nodeId }), nothing),
