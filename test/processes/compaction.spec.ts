@@ -272,7 +272,7 @@ describe.each([
       retention: { ms: 3_600_000 },
     });
     const topic = new TopicRequests(kafka, 'keyed');
-    expect([await topic.offsetAt(EARLIEST), await topic.offsetAt(LATEST)]).toEqual([1, 1]);
+    expect([await topic.offsetAt(EARLIEST), await topic.offsetAt(LATEST)]).toEqual([0, 0]);
     expect(await topic.send(record('x', { key: null }))).toMatchObject({ errorCode: 87 });
     await expect(client.append('keyed', [{ value: text('x') }])).rejects.toThrow('every record needs a key');
     expect(await (await post('/topics/keyed/records', { records: [{ value: 'x' }] })).text()).toContain(

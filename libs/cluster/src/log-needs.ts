@@ -4,6 +4,7 @@ import {
   allowsTrimming,
   asOffset,
   nodeOfCopy,
+  partitionBytesOf,
   segmentAgeMsOf,
   type GroupId,
   type NodeId,
@@ -209,11 +210,12 @@ const DELETED_SEGMENT_AGE_MS = 5_000;
  */
 export const trimLogs = (
   node: ReplicaNode,
-  topics: Iterable<Pick<TopicEntry, 'partitions' | 'retention' | 'splits'>>,
+  topics: Iterable<Pick<TopicEntry, 'partitions' | 'retention' | 'splits' | 'configs'>>,
   neededFrom: ReadonlyMap<GroupId, Offset>,
 ): void => {
   let closed = 0;
-  for (const { partitions, retention, splits = [] } of topics) {
+  for (const { partitions, retention, splits = [], configs } of topics) {
+    const dividingSplits = partitionBytesOf(configs) === null ? splits : [];
     for (const [partition, id] of partitions.entries()) {
       const group = node.group(id);
       const needed = neededFrom.get(id);
@@ -232,7 +234,9 @@ export const trimLogs = (
             bytes: retention.bytes === null ? null : Math.floor(retention.bytes / count),
           });
         // Segments from before a fence keep the allowance that they had, or a split would delete most of the history at once.
-        const earlier = splits.find(({ from, fences }) => partition < from && retainedAmong(from) <= fences[partition]);
+        const earlier = dividingSplits.find(
+          ({ from, fences }) => partition < from && retainedAmong(from) <= fences[partition],
+        );
         const retained = retainedAmong(earlier?.from ?? partitions.length);
         group.trimBefore(asOffset(Math.min(needed, Math.max(retained, deletableBefore))));
       }

@@ -6,6 +6,7 @@ import {
   asGroupId,
   asNodeId,
   asTerm,
+  partitionBytesOf,
   topicSettingsOf,
   withConfigs,
   type GroupId,
@@ -133,6 +134,13 @@ const isGrowth = (value: unknown): value is Growth => {
   return hasChildren && typeof isFencing === 'boolean' && SPLIT_KEYS.includes(keys as 'free');
 };
 
+/** A size that Kafka's clients have set is that of each partition, so the topic's size follows the count. */
+const retentionAt = ({ retention, partitions }: TopicSettings, configs: TopicConfigs): TopicSettings['retention'] => {
+  const each = partitionBytesOf(configs);
+  if (retention === 'state' || retention.bytes === null || each === null) return retention;
+  return { ...retention, bytes: Math.min(Math.max(retention.bytes, each * partitions), Number.MAX_SAFE_INTEGER) };
+};
+
 export const parseTopicEntry = (json: string): TopicEntry | null => {
   const { name, partitions, configs, expiredSince, splits, growth, isSettling, ...given } = parseObject(json) ?? {};
   if (typeof name !== 'string' || !TOPIC_NAME_PATTERN.test(name)) return null;
@@ -140,15 +148,17 @@ export const parseTopicEntry = (json: string): TopicEntry | null => {
   const settings = topicSettingsOf({ ...given, partitions: partitions.length });
   if (typeof settings === 'string') return null;
   const texts = Object.entries(configs ?? {}).filter(([, value]) => typeof value === 'string');
+  const kept = Object.fromEntries(texts) as TopicConfigs;
   return {
     ...settings,
+    retention: retentionAt(settings, kept),
     name,
     partitions: partitions.map(asGroupId),
     ...(isCount(expiredSince) && { expiredSince }),
     ...(Array.isArray(splits) && splits.every(isSplit) && { splits }),
     ...(isGrowth(growth) && { growth }),
     ...(isSettling === true && { isSettling }),
-    ...withConfigs(Object.fromEntries(texts) as TopicConfigs),
+    ...withConfigs(kept),
     ...(configs === undefined && isTrimmedMap(settings) && { wasCalledCompact: true }),
   };
 };

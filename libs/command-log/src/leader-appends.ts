@@ -1,4 +1,4 @@
-import { LEVEL_OF, TidelineError, newCountIn, repartitioned, type Clock, type GroupId } from '#kernel';
+import { LEVEL_OF, TidelineError, hasHashedKeys, newCountIn, repartitioned, type Clock, type GroupId } from '#kernel';
 import { batchSequence, batchSessionHigh, batchSessionLow, hasMisplacedKeys, isProducer, packBatch } from '#wire';
 import { ClusterMap } from './cluster-map.js';
 import type { AppendOptions, AppendResult, LogTopic, Target } from './command-log.js';
@@ -26,14 +26,14 @@ export class LeaderAppends {
   async append(
     target: Target,
     batch: Buffer,
-    { partitions: madeBy, packs, timeoutMs }: AppendOptions & { readonly timeoutMs: number },
+    { packs, timeoutMs, ...placing }: AppendOptions & { readonly timeoutMs: number },
   ): Promise<AppendResult> {
     const { map, clock } = this.parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const stored = packs && map.current.level >= LEVEL_OF.packedBatches ? packBatch(batch) : batch;
     for (let sent = stored, leftMs = timeoutMs; ; sent = Buffer.from(stored)) {
       const topic = map.topicIfKnown(target.topic);
-      const stated = topic?.splits === undefined ? 0 : this.countFor(batch, topic, target.partition, madeBy);
+      const stated = topic?.splits === undefined ? 0 : this.countFor(batch, topic, target.partition, placing);
       try {
         return await this.send(target, sent, stated, leftMs);
       } catch (error) {
@@ -49,7 +49,9 @@ export class LeaderAppends {
     }
   }
 
-  private countFor(batch: Buffer, topic: LogTopic, partition: number, madeBy = topic.partitions): number {
+  private countFor(batch: Buffer, topic: LogTopic, partition: number, placing: AppendOptions): number {
+    const { partitions: madeBy = topic.partitions, keepsPartition = false } = placing;
+    if (keepsPartition && !hasHashedKeys(topic)) return topic.partitions;
     const isStale = madeBy < topic.partitions || hasMisplacedKeys(batch, topic, partition, this.parts.clock.wallMs());
     return isStale ? ONLY_AS_REPEAT : topic.partitions;
   }

@@ -13,7 +13,7 @@ import { partitionOf } from './key-hash.js';
 /**
  * Where keys go after a split.
  * - `hashed`: the topic has a view or a projection, so every key goes where `partitionOf` says.
- * - `free`: writers choose. For a while, keys that were placed by the old count are moved.
+ * - `free`: writers choose. For a while, keys that were placed by the old count are moved, unless a Kafka producer placed them.
  * - `unordered`: the count is no multiple of the old one, so a key's records may be in any two partitions.
  */
 export const SPLIT_KEYS = ['hashed', 'free', 'unordered'] as const;
@@ -47,6 +47,9 @@ export const layoutOf = ({ partitions, splits }: WithSplits & { readonly partiti
   partitions: partitions.length,
   ...(splits && { splits }),
 });
+
+/** Whether the topic was split, and its keys must be where `partitionOf` says. */
+export const hasHashedKeys = ({ splits }: WithSplits): boolean => splits?.at(-1)?.keys === 'hashed';
 
 /** Returns the splits whose old counts may still be in use. */
 export const recentSplits = ({ splits = [] }: WithSplits, nowMs: number): readonly Split[] =>

@@ -39,3 +39,9 @@ export const keepsEveryKey = (configs: TopicConfigs = {}): boolean =>
 
 export const hasCompactPolicy = (configs: TopicConfigs = {}): boolean =>
   policiesOf(configs[CLEANUP_POLICY] ?? '').includes('compact');
+
+/** Returns the size limit of each partition if a config sets one, else null. A size that was set in another way is that of the whole topic. */
+export const partitionBytesOf = (configs: TopicConfigs = {}): number | null => {
+  const bytes = Number(configs[RETENTION_BYTES]);
+  return bytes >= 0 ? bytes : null;
+};

@@ -135,7 +135,7 @@ test.each([
     ];
     const given = [record('1', { key: Buffer.alloc(0) }), record('2', { key: Buffer.alloc(5_000), headers })];
     const { errorCode, baseOffset, logStartOffset } = await topic.sendBatch(batchOf(given, producer));
-    expect([errorCode, logStartOffset]).toEqual([0, 1]);
+    expect([errorCode, logStartOffset]).toEqual([0, 0]);
     expect((await topic.read(0)).records).toEqual(given.map((each, i) => ({ ...each, offset: baseOffset + i })));
   },
 );

@@ -28,11 +28,12 @@ export const record = (value: string | Buffer | null, overrides: Partial<KafkaRe
 export const batchOf = (records: readonly KafkaRecord[], options: Omit<BatchToWrite, 'records'> = {}): Buffer =>
   writeBatch({ records: records.map((each, offset) => ({ ...each, offset })), ...options });
 
-/** The usual requests about partition 0 of a topic. */
+/** The usual requests about one partition of a topic. */
 export class TopicRequests {
   constructor(
     private readonly kafka: RawKafka,
     readonly name: string,
+    readonly partition = 0,
   ) {}
 
   static async create(
@@ -65,12 +66,12 @@ export class TopicRequests {
   }
 
   async sendBatch(records: Buffer, acks = -1) {
-    const topics = [{ name: this.name, partitions: [{ index: 0, records }] }];
+    const topics = [{ name: this.name, partitions: [{ index: this.partition, records }] }];
     return (await this.kafka.ask(produce, { acks, timeoutMs: 1000, topics })).topics[0].partitions[0];
   }
 
   async read(fetchOffset: number, { maxWaitMs = 0, minBytes = 1, partitionMaxBytes = MIB } = {}) {
-    const topics = [{ name: this.name, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes }] }];
+    const topics = [{ name: this.name, partitions: [{ partition: this.partition, fetchOffset, partitionMaxBytes }] }];
     const answer = await this.kafka.ask(fetch, { maxWaitMs, minBytes, maxBytes: 16 * MIB, topics }, 12);
     const [partition] = answer.topics[0].partitions;
     const batches = [...readBatches(partition.records ?? Buffer.alloc(0))];
@@ -79,7 +80,7 @@ export class TopicRequests {
   }
 
   async offsetAt(timestamp: number): Promise<number> {
-    const topics = [{ name: this.name, partitions: [{ partition: 0, timestamp }] }];
+    const topics = [{ name: this.name, partitions: [{ partition: this.partition, timestamp }] }];
     return (await this.kafka.ask(listOffsets, { topics })).topics[0].partitions[0].offset;
   }
 }

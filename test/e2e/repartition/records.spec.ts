@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Kafka, Partitioners, logLevel } from 'kafkajs';
 import { TidelineClient } from '#client';
-import { createPartitions, produce } from '#kafka';
+import { EARLIEST, LATEST, createPartitions, produce } from '#kafka';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { untilTrue } from '../../support/until-true.js';
 import { RawKafka } from '../kafka/raw-kafka.js';
-import { batchOf, record } from '../kafka/requests.js';
+import { TopicRequests, batchOf, record } from '../kafka/requests.js';
 import { NumbersByKey, callRest, during, keysOf, placeOf } from './split-node.js';
 
 const TIMEOUT_MS = 90_000;
@@ -131,9 +131,9 @@ test.concurrent(
 );
 
 test.concurrent(
-  'the batches of an idempotent Kafka producer with the old count are forwarded once',
+  'the batches of an idempotent Kafka producer with the old count are forwarded once, if the topic has a view',
   async () => {
-    await create('forwarded');
+    await node.client.createTopic('forwarded');
     const send = async (round: number, index = 0, keys = KEYS, baseSequence = (round - 1) * KEYS.length) => {
       const records = batchOf(
         keys.map((key) => record(`${round}`, { key: Buffer.from(key) })),
@@ -161,6 +161,82 @@ test.concurrent(
           0,
         )) === 0,
     );
+  },
+  TIMEOUT_MS,
+);
+
+test.concurrent(
+  'without a view, the records of Kafka’s producers stay where they were sent, also during a split',
+  async () => {
+    await create('chosen');
+    const acknowledged: { key: string; value: string; partition: number }[] = [];
+    const sequences = [0, 0];
+    const send = async (partition: number, round: number, isIdempotent: boolean) => {
+      const [key, value] = [KEYS[round % KEYS.length], `${round}-${isIdempotent}`];
+      const producer = isIdempotent ? { producerId: 8, producerEpoch: 0, baseSequence: sequences[partition]++ } : {};
+      const records = batchOf([record(value, { key: Buffer.from(key) })], producer);
+      const topics = [{ name: 'chosen', partitions: [{ index: partition, records }] }];
+      const [answer] = (await raw.ask(produce, { acks: -1, timeoutMs: 30_000, topics })).topics[0].partitions;
+      expect(answer.errorCode).toBe(0);
+      acknowledged.push({ key, value, partition });
+    };
+    const kinds = [true, false];
+    await during(() => grow('chosen', 2), ...kinds.map((kind) => (round: number) => send(0, round, kind)));
+    for (const round of KEYS.keys())
+      for (const partition of [0, 1]) await Promise.all(kinds.map((kind) => send(partition, 12_000 + round, kind)));
+    const sorted = (records: readonly object[]) => records.map((each) => JSON.stringify(each)).toSorted();
+    expect(sorted(await recordsIn('chosen'))).toEqual(sorted(acknowledged));
+  },
+  TIMEOUT_MS,
+);
+
+const growByKafka = async (name: string, count: number, assignments: { brokerIds: number[] }[] | null = null) => {
+  const request = { topics: [{ name, count, assignments }], timeoutMs: 60_000, validateOnly: false };
+  return (await raw.ask(createPartitions, request)).results[0].errorCode;
+};
+
+test.concurrent(
+  'growth keeps the size that Kafka’s clients were told for each partition, and otherwise that of the topic',
+  async () => {
+    await TopicRequests.create(raw, 'sized-by-config', { 'retention.bytes': '1000000' });
+    for (const name of ['sized-as-told', 'sized-as-whole'])
+      await node.client.createTopic(name, { view: { kind: 'none' }, retention: { ms: null, bytes: 1_000_000 } });
+    await Promise.all([grow('sized-by-config', 4), growByKafka('sized-as-told', 4), grow('sized-as-whole', 4)]);
+    const topics = ['by-config', 'as-told', 'as-whole'].map((name) => node.client.describeTopic(`sized-${name}`));
+    expect((await Promise.all(topics)).map(({ retention }) => retention)).toEqual(
+      [4_000_000, 4_000_000, 1_000_000].map((bytes) => ({ ms: null, bytes })),
+    );
+  },
+  TIMEOUT_MS,
+);
+
+test.concurrent(
+  'Kafka’s clients find an added partition at offset 0, and lag counts neither the parent’s nor deleted records',
+  async () => {
+    const parent = await TopicRequests.create(raw, 'zero');
+    const child = new TopicRequests(raw, 'zero', 1);
+    const endsOf = (topic: TopicRequests) => Promise.all([topic.offsetAt(EARLIEST), topic.offsetAt(LATEST)]);
+    expect(await endsOf(parent)).toEqual([0, 0]);
+    const { baseOffset } = await parent.send(...KEYS.map((key) => record(key)));
+    const replicas = { brokerIds: [1] };
+    expect([await growByKafka('zero', 2, [replicas, replicas]), await growByKafka('zero', 2, [replicas])]).toEqual([
+      39, 0,
+    ]);
+    expect([await endsOf(parent), await endsOf(child)]).toEqual([
+      [0, baseOffset + KEYS.length],
+      [0, 0],
+    ]);
+    expect(await child.read(0)).toMatchObject({ errorCode: 0, logStartOffset: 0, highWatermark: 0 });
+    const { baseOffset: first } = await child.send(record('first'));
+    expect(await child.read(0)).toMatchObject({ logStartOffset: 0, highWatermark: first + 1, values: ['first'] });
+
+    expect((await callRest(node, 'PUT', '/groups/zero/offsets', { topic: 'zero', to: 'earliest' })).status).toBe(200);
+    const lags = async (): Promise<number[]> =>
+      (await callRest(node, 'GET', '/groups/zero')).body.partitions.map(({ lag }: { lag: number }) => lag);
+    expect((await lags())[1]).toBeLessThan(KEYS.length / 2);
+    await callRest(node, 'POST', '/topics/zero/trim', { before: 'latest' });
+    expect(await lags()).toEqual([0, 0]);
+    expect([(await parent.read(0)).errorCode, await parent.offsetAt(EARLIEST)]).toEqual([1, baseOffset + KEYS.length]);
   },
   TIMEOUT_MS,
 );

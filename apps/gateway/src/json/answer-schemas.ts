@@ -196,7 +196,10 @@ export const components = {
           description: 'Next offset that the group reads; null if it has committed none',
         },
         endOffset: { ...orNull(integer), description: 'Offset after the last record; null if currently unavailable' },
-        lag: { ...orNull(integer), description: 'endOffset minus committedOffset' },
+        lag: {
+          ...orNull(integer),
+          description: 'The offsets from committedOffset to endOffset, without those of deleted records',
+        },
         member: orNull(string),
       }),
     ),

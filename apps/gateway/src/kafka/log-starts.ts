@@ -5,6 +5,12 @@ import type { GatewayServices } from '../service/gateway-services.js';
 const FRESH_MS = 1_000;
 const UNKNOWN = -1;
 
+/**
+ * Returns the start or the end of a partition as Kafka's clients are told it. Offsets begin at 1, and some clients take a start above 0 for
+ * lost records. No record lies between the two, so a reader at 0 misses nothing.
+ */
+export const kafkaBoundOf = (offset: number): number => (offset === 1 ? 0 : offset);
+
 /** The start offsets that answers to Produce name. Each partition is asked once a second at most, since they only inform. */
 export class LogStarts {
   private readonly known = new Map<string, Promise<number>>();
@@ -22,7 +28,7 @@ export class LogStarts {
     const name = `${target.topic}/${target.partition}`;
     let start = this.known.get(name);
     if (start === undefined) {
-      start = this.services.records.earliest(SYSTEM_USER, target, { effects: true }).catch(() => UNKNOWN);
+      start = this.services.records.earliest(SYSTEM_USER, target, { effects: true }).then(kafkaBoundOf, () => UNKNOWN);
       this.known.set(name, start);
     }
     return start;

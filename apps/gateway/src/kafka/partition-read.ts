@@ -1,10 +1,10 @@
 import { asOffset, type Offset } from '#kernel';
 import type { LogExtent, Target } from '#command-log';
 import type { User } from '../access/user.js';
-import { newLogStart } from '../service/records/record-reader.js';
 import { KafkaError, fetchErrorNumberOf } from './errors.js';
 import type { FetchedBatch } from './fetched-batches.js';
 import type { KafkaServer } from './kafka-server.js';
+import { kafkaBoundOf } from './log-starts.js';
 import type { PageReader } from './shared-pages.js';
 
 export interface Room {
@@ -59,13 +59,8 @@ export class PartitionRead implements PageReader {
       if (this.isHeld || (this.bytes >= bytesMax && !room.isEmpty)) await this.findEnd();
       else while (!this.isFull) if (await this.readPage(bytesMax, room.isEmpty)) return;
     } catch (error) {
-      const moved = this.recordsEnd === 0 ? newLogStart(error, this.next) : null;
-      if (moved !== null) {
-        this.next = moved;
-        await this.run(room);
-      }
       // The records found so far are sent, and the next fetch meets the error.
-      else if (this.bytes > 0) this.isFull = true;
+      if (this.bytes > 0) this.isFull = true;
       else this.errorCode = fetchErrorNumberOf(error);
     }
   }
@@ -89,7 +84,7 @@ export class PartitionRead implements PageReader {
   /** Finds the offsets of a partition for whose records there is no room. */
   private async findEnd(): Promise<void> {
     const { server, user, target } = this;
-    this.highWatermark = await server.services.recordsEnd.of(user, target);
+    this.highWatermark = kafkaBoundOf(await server.services.recordsEnd.of(user, target));
     this.logStartOffset = await server.logStarts.of(target);
     this.isFull = !this.isHeld;
   }

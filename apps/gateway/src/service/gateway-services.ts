@@ -112,6 +112,8 @@ export class GatewayServices {
   readonly peers: GatewayPeers;
   readonly groups: Groups;
   private readonly producer: RecordProducer;
+  /** Batches the records of Kafka's producers, which choose their partitions. */
+  private readonly kafkaProducer: RecordProducer;
   private readonly streamParts: AllStreamParts;
 
   constructor(given: GatewayParts) {
@@ -165,7 +167,8 @@ export class GatewayServices {
     this.producer = new GatewayProducer({ ...parts, cluster });
     this.writes = new WritePath({ ...parts, producer: this.producer });
     this.reads = new FollowingReads({ ...parts, readSeconds });
-    this.producers = new ProducerAppends({ ...parts, cluster, producer: this.producer });
+    this.kafkaProducer = new GatewayProducer({ ...parts, cluster, keepsPartition: true });
+    this.producers = new ProducerAppends({ ...parts, cluster, producer: this.kafkaProducer });
     this.recordsEnd = new RecordsEnd(parts);
     const recordParts = { ...parts, recordsEnd: this.recordsEnd };
     this.records = new RecordReader({ ...recordParts, compacted: new CompactedReads(recordParts) });
@@ -182,9 +185,9 @@ export class GatewayServices {
       reads: new ReadPath(systemParts),
       groups: new GroupsTopic(systemParts),
     };
-    const { topics, recordsEnd, system } = this;
+    const { topics, records, recordsEnd, system } = this;
     this.peers = new GatewayPeers(ports, this.time);
-    const groupParts = { system, topics, records: this.records, recordsEnd, peers: this.peers, time: this.time };
+    const groupParts = { system, topics, records, recordsEnd, peers: this.peers, time: this.time };
     this.groups = new Groups({ ...ports, ...groupParts, calls: ports.groups });
     this.administration = new Administration({
       cluster,
@@ -258,6 +261,6 @@ export class GatewayServices {
     this.topics.close();
     this.system.topics.close();
     this.groups.close();
-    await Promise.all([this.peers.close(), this.producer.close()]);
+    await Promise.all([this.peers.close(), this.producer.close(), this.kafkaProducer.close()]);
   }
 }

@@ -11,6 +11,7 @@ import {
 import type { Target } from '#command-log';
 import { checkPartition } from '#view-reads';
 import { KafkaError, errorNumberOf, rejectionOf, type Rejection } from '../errors.js';
+import { kafkaBoundOf } from '../log-starts.js';
 import { handler, type AnyHandler, type KafkaCall } from './handler.js';
 
 const SUCCESS = { errorCode: KafkaError.none, errorMessage: null };
@@ -33,8 +34,8 @@ const deleteRecordsHandler = handler({
     topics: await byPartition(topics, async (topic, { partition, offset }) => {
       try {
         const before = offset === HIGH_WATERMARK ? null : offset;
-        const lowWatermark = await server.services.deletion.deleteBefore(client.user, { topic, partition }, before);
-        return { partition, lowWatermark, errorCode: KafkaError.none };
+        const start = await server.services.deletion.deleteBefore(client.user, { topic, partition }, before);
+        return { partition, lowWatermark: kafkaBoundOf(start), errorCode: KafkaError.none };
       } catch (error) {
         const number = errorNumberOf(error);
         const errorCode = number === KafkaError.invalidRequest ? KafkaError.policyViolation : number;

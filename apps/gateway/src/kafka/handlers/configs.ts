@@ -38,7 +38,7 @@ interface Resource {
   readonly resourceName: string;
 }
 
-const topicOf = async (name: string, { server, client }: KafkaCall): Promise<ConfiguredTopic> => {
+export const topicOf = async (name: string, { server, client }: KafkaCall): Promise<ConfiguredTopic> => {
   client.user.know(name);
   // This call fetches a topic that this node has not cached yet.
   await server.services.topics.topic(name);

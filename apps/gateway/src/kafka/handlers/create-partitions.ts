@@ -1,6 +1,8 @@
 import { createPartitions, type RequestOf } from '#kafka';
-import { isTidelineError, toTidelineError } from '#kernel';
+import { RETENTION_BYTES, isTidelineError, toTidelineError, type ConfigChanges } from '#kernel';
 import { KafkaError, KafkaRefusal, rejectionOf, type Rejection } from '../errors.js';
+import { configsOf, type ConfiguredTopic } from '../topic-configs.js';
+import { topicOf } from './configs.js';
 import { handler, type KafkaCall } from './handler.js';
 
 type Request = RequestOf<typeof createPartitions>;
@@ -23,23 +25,33 @@ export const createPartitionsHandler = handler({
 const grow = async (
   { name, count, assignments }: Request['topics'][number],
   { timeoutMs, validateOnly }: Request,
-  { server, client }: KafkaCall,
+  call: KafkaCall,
 ): Promise<void> => {
+  const { server, client } = call;
   const { topics } = server.services;
   client.user.allowAll('admin', name);
-  if (assignments !== null && assignments.length > 0)
-    throw new KafkaRefusal(
-      KafkaError.invalidReplicaAssignment,
-      'Tideline places the replicas itself: leave the assignment out',
-    );
-  const { partitions } = await topics.topic(name);
+  const topic = await topicOf(name, call);
+  const { partitions } = topic;
   if (count <= partitions)
     throw new KafkaRefusal(KafkaError.invalidPartitions, `topic ${name} has ${partitions} partitions already`);
-  await topics.alter(client.user, name, { partitions: count, unordered: true, isTrial: validateOnly });
+  // The cluster places replicas itself, so only the size of an assignment counts.
+  if (assignments !== null && assignments.length > 0 && assignments.length !== count - partitions)
+    throw new KafkaRefusal(
+      KafkaError.invalidReplicaAssignment,
+      `the assignment has ${assignments.length} partitions, and ${count - partitions} are added`,
+    );
+  const changes = { partitions: count, unordered: true, isTrial: validateOnly };
+  await topics.alter(client.user, name, changes, sizeAsDescribed(topic));
   if (validateOnly || timeoutMs <= 0) return;
   await topics.untilPartitions(name, count, timeoutMs).catch((error: unknown) => {
     throw new KafkaRefusal(KafkaError.requestTimedOut, toTidelineError(error).message);
   });
+};
+
+/** Kafka's clients are told a size for the whole topic as one for each partition. It becomes a config, so that growth does not divide it. */
+const sizeAsDescribed = (topic: ConfiguredTopic): ConfigChanges | undefined => {
+  const { value, isSet } = configsOf(topic).find(({ name }) => name === RETENTION_BYTES)!;
+  return isSet && topic.configs?.[RETENTION_BYTES] === undefined ? { [RETENTION_BYTES]: value } : undefined;
 };
 
 const refusalOf = (error: unknown): Rejection => {

@@ -2,6 +2,7 @@ import { fetch, type RequestOf } from '#kafka';
 import type { Target } from '#command-log';
 import { KafkaError } from '../errors.js';
 import { HELD_CHECK_MS } from '../held-fetches.js';
+import { kafkaBoundOf } from '../log-starts.js';
 import { PartitionRead } from '../partition-read.js';
 import { handler, type KafkaCall } from './handler.js';
 
@@ -43,7 +44,7 @@ export const fetchHandler = handler({
           errorCode: read.errorCode,
           highWatermark: read.highWatermark,
           lastStableOffset: read.highWatermark,
-          logStartOffset: read.logStartOffset,
+          logStartOffset: kafkaBoundOf(read.logStartOffset),
           records: read.records,
         })),
       })),

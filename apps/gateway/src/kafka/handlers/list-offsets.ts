@@ -3,6 +3,7 @@ import { EARLIEST, EARLIEST_LOCAL, LATEST, MAX_TIMESTAMP, listOffsets } from '#k
 import type { Target } from '#command-log';
 import { usesAppendTime } from '../config-table.js';
 import { KafkaError, errorNumberOf } from '../errors.js';
+import { kafkaBoundOf } from '../log-starts.js';
 import { handler, type KafkaCall } from './handler.js';
 
 /** The answer if no record is at or after the requested time. */
@@ -36,9 +37,9 @@ const find = async (
   const { records, topics } = server.services;
   const { user } = client;
   if (time === EARLIEST || time === EARLIEST_LOCAL)
-    return { offset: await records.earliest(user, target, { effects: true }) };
+    return { offset: kafkaBoundOf(await records.earliest(user, target, { effects: true })) };
   const end = await records.latest(user, target);
-  if (time === LATEST) return { offset: end };
+  if (time === LATEST) return { offset: kafkaBoundOf(end) };
   if (time < 0 && time !== MAX_TIMESTAMP)
     throw new TidelineError('unsupported-version', `${time} stands for no offset`);
   if (!usesAppendTime(await topics.topic(target.topic))) {

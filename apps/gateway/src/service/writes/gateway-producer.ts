@@ -1,5 +1,5 @@
 import { BatchingProducer, type AppendReceipt } from '#client';
-import { asOffset, toTidelineError, type Offset } from '#kernel';
+import { asOffset, hasHashedKeys, toTidelineError, type Offset } from '#kernel';
 import { spansRegions, type ClusterAdmin, type CommandLog, type ProducerSessions, type Target } from '#command-log';
 import type { RecordInput, RecordLimits } from '#wire';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
@@ -38,6 +38,7 @@ export class GatewayProducer implements RecordProducer {
     cluster,
     limits,
     time,
+    keepsPartition = false,
   }: {
     readonly log: CommandLog;
     readonly sessions: ProducerSessions;
@@ -45,6 +46,8 @@ export class GatewayProducer implements RecordProducer {
     readonly cluster: Pick<ClusterAdmin, 'describe'> | null;
     readonly limits: GatewayLimits;
     readonly time: GatewayTime;
+    /** See `AppendOptions.keepsPartition`. */
+    readonly keepsPartition?: boolean;
   }) {
     this.time = time;
     this.producer = new BatchingProducer(
@@ -52,8 +55,13 @@ export class GatewayProducer implements RecordProducer {
         get hasSeveralRegions() {
           return cluster !== null && spansRegions(cluster.describe());
         },
-        layoutOf: (name) => log.topics.find((topic) => topic.name === name),
-        append: (target, batch, { timeoutMs }) => log.append(target, batch, { timeoutMs, packs: this.packs(target) }),
+        layoutOf: (name) => {
+          const topic = log.topics.find((each) => each.name === name);
+          // The lanes move no record of a topic whose splits they do not know.
+          return topic && keepsPartition && !hasHashedKeys(topic) ? { partitions: topic.partitions } : topic;
+        },
+        append: (target, batch, { timeoutMs }) =>
+          log.append(target, batch, { timeoutMs, keepsPartition, packs: this.packs(target) }),
         openSession: (target) => sessions.openSession(target),
       },
       { ...time, timeoutMs: limits.writeTimeoutMs, awaitsCallers: true },

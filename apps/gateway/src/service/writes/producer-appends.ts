@@ -38,7 +38,7 @@ export class ProducerAppends {
     this.stale = new StaleProducers(parts);
   }
 
-  /** Appends the records of a producer that does not number them. They share a batch with other writes. */
+  /** Appends the records of a producer that does not number them. They share a batch with those of other such producers. */
   async appendPlain(
     user: User,
     target: Target,
@@ -109,7 +109,8 @@ export class ProducerAppends {
   private async appendOrForward(target: Target, batch: Buffer, producer: PackingProducer): Promise<AppendResult> {
     const { log, limits } = this.parts;
     try {
-      return await log.append(target, batch, { timeoutMs: limits.writeTimeoutMs, packs: producer.packs });
+      const options = { timeoutMs: limits.writeTimeoutMs, keepsPartition: true, packs: producer.packs };
+      return await log.append(target, batch, options);
     } catch (error) {
       if (newCountIn(error) === null) throw error;
       return this.stale.forward(target, batch, producer);

@@ -1,5 +1,5 @@
 import type { AppendResult, ClusterAdmin, Target } from '#command-log';
-import { TidelineError, birthOf, partitionOf, recentSplits, type Birth } from '#kernel';
+import { TidelineError, birthOf, hasHashedKeys, partitionOf, recentSplits, type Birth } from '#kernel';
 import { encodeForwarded, recordInputsOf, type ProducerBatch, type RecordInput } from '#wire';
 import { RecordAppends, allProduced } from './record-appends.js';
 import type { WritePathParts } from './write-path.js';
@@ -10,8 +10,8 @@ const QUIET_MS = 1_000;
 const ADMISSIONS_MAX = 100_000;
 
 /**
- * Idempotent Kafka producers that place keys by an earlier count, or by another hash. Such a producer binds a batch to its partition, so a
- * refusal would lose the batch. Its records are forwarded instead:
+ * Idempotent Kafka producers that place the keys of a view by an earlier count, or by another hash. Such a producer binds a batch to its
+ * partition, so a refusal would lose the batch. Its records are forwarded instead:
  *
  *     1  the partition's leader finds that the batch comes next, and refuses it as `repartitioned`
  *     2  its parts go to their partitions, under an idempotency key that names the batch
@@ -71,9 +71,8 @@ export class StaleProducers {
   private recentBirthOf({ topic: name, partition }: Target): Birth | null {
     const { topics, time } = this.parts;
     const topic = topics.known(name);
-    return topic?.splits === undefined
-      ? null
-      : birthOf({ splits: recentSplits(topic, time.clock.wallMs()) }, partition);
+    if (topic === null || !hasHashedKeys(topic)) return null;
+    return birthOf({ splits: recentSplits(topic, time.clock.wallMs()) }, partition);
   }
 }
 
