@@ -89,6 +89,10 @@ export const LEVEL_OF = {
   largeValues: 6,
   /** 0.4.0: splits that record the cluster's level, and after which the cluster's own writers have new bookmarks. */
   splitTargets: 6,
+  /** 0.4.0: the option `del` of the commands that set an expiry. */
+  deletingExpiry: 6,
+  /** 0.4.0: the figures of a view count its expiring, expired and evicted entries. */
+  expiryCounts: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

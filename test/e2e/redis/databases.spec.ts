@@ -42,17 +42,31 @@ describe('of the sixteen databases', () => {
     expect(await nodes[2].exchange('SELECT 1\r\nGET n\r\nFLUSHDB\r\nGET n\r\nSELECT 0\r\nGET n\r\n')).toBe(
       '+OK\r\n$1\r\n2\r\n+OK\r\n$-1\r\n+OK\r\n$4\r\nkept\r\n',
     );
-    expect(await hasTopic('redis-1')).toBe(true);
+    expect(await (await fetch(`${url}/redis-1`)).json()).toMatchObject({ retention: 'state' });
+  });
+
+  test('COPY takes an entry with its time to live to another one, and replaces only if it is told to', async () => {
+    await nodes[0].exchange('HSET original f v\r\nEXPIRE original 1000\r\n');
+    const copies =
+      'COPY original twin DB 1\r\nHSET original g w\r\nCOPY original twin DB 1\r\nCOPY absent twin DB 1\r\n';
+    expect(await nodes[0].exchange(`${copies}EXISTS twin\r\n`)).toBe(':1\r\n:1\r\n:0\r\n:0\r\n:0\r\n');
+    expect(await nodes[1].exchange('SELECT 1\r\nHLEN twin\r\nTTL twin\r\n')).toMatch(
+      /^\+OK\r\n:1\r\n:(1000|9\d\d)\r\n$/,
+    );
+    expect(await nodes[0].exchange('COPY original twin DB 1 REPLACE\r\nSELECT 1\r\nHLEN twin\r\n')).toBe(
+      ':1\r\n+OK\r\n:2\r\n',
+    );
   });
 });
 
 describe('keyspace events', () => {
-  test('reach the subscribers of each node once for an expired key, also in a database that is new', async () => {
+  test('reach the subscribers of each node once for an expired key, also in a new database, and never for a deleted one', async () => {
     const listeners = nodes.slice(1);
     for (const listener of listeners) {
       listener.write('PSUBSCRIBE __keyevent@*__:expired\r\n');
       await listener.next(':1\r\n');
     }
+    await nodes[0].exchange('SELECT 2\r\nMSET a 1 b 1 c 1\r\nEXPIRE a 0\r\nPEXPIREAT b 5 NX\r\nGETEX c EXAT 5\r\n');
     await nodes[0].exchange(
       'SELECT 2\r\nSET deleted 1 PX 300\r\nDEL deleted\r\nSET first 1 PX 500\r\nSET last 1 PX 800\r\n',
     );

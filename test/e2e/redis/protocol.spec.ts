@@ -284,3 +284,8 @@ describe('commands that write several keys', () => {
     expect(await redis.exchange(lines(...commands))).toBe(':3\r\n:3\r\n$1\r\n2\r\n:2\r\n:0\r\n');
   });
 });
+
+test('XADD takes its options in any order', async () => {
+  const commands = lines('XADD optional MAXLEN 1 NOMKSTREAM * f v', 'XADD optional LIMIT 5 MAXLEN ~ 1 7-1 f v');
+  expect(await redis.exchange(commands)).toBe('$-1\r\n$3\r\n7-1\r\n');
+});

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import request from 'supertest';
 import { systemClock, systemScheduler } from '#kernel';
@@ -199,4 +200,32 @@ describe('a script', () => {
     expect(numbers).toEqual(Array.from({ length: 400 }, (_, i) => i + 1));
     for (const client of clients) client.close();
   });
+});
+
+test('a loop of SCAN within pcall sees every key once', async () => {
+  await redis.command('MSET', ...Array.from({ length: 1000 }, (_, n) => [`key${n}`, 'v']).flat());
+  const loop = `local cursor, n = '0', 0
+    repeat local page = redis.call('SCAN', cursor, 'COUNT', 2) cursor = page[1] n = n + #page[2] until cursor == '0'
+    return n`;
+  expect(await run(`return select(2, pcall(function() ${loop} end))`)).toBe(':1000\r\n');
+});
+
+test('FLUSHDB in a script removes the stored keys and those that the script has written before it', async () => {
+  await redis.command('MSET', 'a', 1, 'b', 2);
+  const text =
+    "redis.call('set', 'c', 3) redis.call('flushdb') redis.call('incr', 'a') return redis.call('exists', 'b', 'c')";
+  expect([await run(text), await redis.exchange('KEYS *\r\nGET a\r\n')]).toEqual([
+    ':0\r\n',
+    '*1\r\n$1\r\na\r\n$1\r\n1\r\n',
+  ]);
+  expect(await redis.exchange("MULTI\r\nFLUSHDB\r\nEVAL 'return 1' 0\r\nEXEC\r\nDBSIZE\r\n")).toMatch(
+    /\+OK\r\n:1\r\n:0\r\n$/,
+  );
+});
+
+test('a transaction may load a script and run it', async () => {
+  const digest = createHash('sha1').update('return 48').digest('hex');
+  expect(await redis.exchange(`MULTI\r\nSCRIPT LOAD 'return 48'\r\nEVALSHA ${digest} 0\r\nEXEC\r\n`)).toMatch(
+    /\r\n:48\r\n$/,
+  );
 });

@@ -15,7 +15,7 @@ const ARCHIVE_LIMIT_MAX = 1000;
 const described = Type.Union([ref('View'), ref('Projection')]);
 
 const statsToJson = (stats: ViewStats, health: readonly PartitionHealth[]) => {
-  const partitions = stats.partitions.map((partition) => ({
+  const partitions = stats.partitions.map(({ expiryCounts: _forRedis, ...partition }) => ({
     ...partition,
     lag: Math.max(0, partition.commitOffset - partition.offset),
   }));

@@ -62,7 +62,7 @@ export class Arrival {
     private readonly services: GatewayServices,
     private readonly user: User,
     private readonly database: LogTopic,
-    private readonly session: Pick<RedisSession, 'readOnly' | 'writtenTo'>,
+    private readonly session: Pick<RedisSession, 'readOnly' | 'writtenTo' | 'server'>,
   ) {}
 
   /** Adds a reply that is already known, keeping its position among the other commands. */
@@ -130,6 +130,11 @@ export class Arrival {
 
   private replyTo(command: PendingCommand): Reply {
     command.plan.tracked?.report((key) => this.part(key).access);
+    const { totals } = this.session.server.counts;
+    for (const { part, index } of placesOf(command)) {
+      if (part.hasFound(index)) totals.hits++;
+      else totals.misses++;
+    }
     return combinedReply(command);
   }
 
@@ -251,6 +256,11 @@ class PartitionCommands {
 
   hasAnswered(index: number): boolean {
     return this.answersError !== null || index < this.answeredBefore + this.answers.length;
+  }
+
+  /** Whether the key of an answered call had an entry. */
+  hasFound(index: number): boolean {
+    return (this.answers.at(index - this.answeredBefore)?.entryOffset ?? 0) > 0;
   }
 
   resultOf(index: number, isCertain = false): Reply {

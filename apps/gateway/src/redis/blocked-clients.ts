@@ -11,6 +11,8 @@ interface BlockingRequest {
   readonly session: RedisSession;
   readonly database: LogTopic;
   readonly keys: readonly Buffer[];
+  /** True if the command removes nothing, so that one write may serve all such clients. */
+  readonly onlyReads?: boolean;
   /** 0 means no timeout. */
   readonly timeoutMs: number;
   /** Tries the command, and resolves with null if there is no element. `again` is false on the first attempt. */
@@ -19,6 +21,8 @@ interface BlockingRequest {
 
 /** The most keys that the clients of one gateway wait for. */
 const KEYS_MAX = 10_000;
+/** The longest delay of a timer. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** A blocked client, which waits for any of its keys. */
 class Waiting {
@@ -54,7 +58,9 @@ class Waiting {
 /** A key with its blocked clients, longest waiting first. */
 interface AwaitedKey {
   readonly id: string;
-  readonly waiting: Set<Waiting>;
+  /** The clients that take elements. */
+  readonly takers: Set<Waiting>;
+  readonly readers: Set<Waiting>;
   readonly watch: Subscription;
 }
 
@@ -64,7 +70,7 @@ const notifyFirst = (waiting: ReadonlySet<Waiting>): void => {
   first?.notify();
 };
 
-/** The clients blocked in BLPOP and similar commands. A push wakes one client on each gateway, and the fastest gets the element. */
+/** The clients blocked in BLPOP and similar commands. A push wakes one taker on each gateway, and the fastest gets the element. It wakes all readers. */
 export class BlockedClients {
   private readonly keys = new Map<string, AwaitedKey>();
   private readonly waiting = new Map<RedisSession, Waiting>();
@@ -77,16 +83,15 @@ export class BlockedClients {
 
   /** Resolves with null on a timeout, or when `release` is called without an error. */
   async wait(request: BlockingRequest): Promise<Reply | null> {
-    const { session, timeoutMs, attempt } = request;
+    const { session, timeoutMs, attempt, onlyReads = false } = request;
     const atOnce = await attempt(false);
     if (atOnce !== null || session.hasLeft || session.ended) return atOnce;
     const waiting = new Waiting();
     const awaited = new Set<AwaitedKey>();
-    const cancel =
-      timeoutMs === 0 ? () => undefined : this.services.time.scheduler.after(timeoutMs, () => waiting.end());
+    const cancel = timeoutMs === 0 ? () => undefined : this.endAfter(timeoutMs, waiting);
     try {
       for (const key of request.keys) awaited.add(this.awaitedKey(request.database, key));
-      for (const key of awaited) key.waiting.add(waiting);
+      for (const key of awaited) (onlyReads ? key.readers : key.takers).add(waiting);
       this.waiting.set(session, waiting);
       // An element may have arrived since the first attempt.
       waiting.notify();
@@ -99,9 +104,9 @@ export class BlockedClients {
       cancel();
       this.waiting.delete(session);
       for (const key of awaited) {
-        key.waiting.delete(waiting);
-        if (key.waiting.size > 0) notifyFirst(key.waiting);
-        else {
+        key.readers.delete(waiting);
+        if (key.takers.delete(waiting)) notifyFirst(key.takers);
+        if (key.takers.size + key.readers.size === 0) {
           key.watch.unsubscribe();
           this.keys.delete(key.id);
         }
@@ -118,6 +123,15 @@ export class BlockedClients {
     return true;
   }
 
+  /** Returns the function that cancels the timeout. */
+  private endAfter(ms: number, waiting: Waiting): () => void {
+    let cancel = this.services.time.scheduler.after(Math.min(ms, TIMER_MS_MAX), () => {
+      if (ms > TIMER_MS_MAX) cancel = this.endAfter(ms - TIMER_MS_MAX, waiting);
+      else waiting.end();
+    });
+    return () => cancel();
+  }
+
   private awaitedKey({ name: view }: LogTopic, key: Buffer): AwaitedKey {
     const id = `${view}/${key.toString('latin1')}`;
     let awaited = this.keys.get(id);
@@ -126,9 +140,12 @@ export class BlockedClients {
         throw new TidelineError('overloaded', `clients wait for ${KEYS_MAX} keys already`);
       const place = { view, key: Buffer.from(key) };
       const { reads, time } = this.services;
-      const waiting = new Set<Waiting>();
-      const watch = restartingWatch(() => reads.puts(place), time.scheduler).subscribe(() => notifyFirst(waiting));
-      awaited = { id, waiting, watch };
+      const [takers, readers] = [new Set<Waiting>(), new Set<Waiting>()];
+      const watch = restartingWatch(() => reads.puts(place), time.scheduler).subscribe(() => {
+        notifyFirst(takers);
+        for (const reader of readers) reader.notify();
+      });
+      awaited = { id, takers, readers, watch };
       this.keys.set(id, awaited);
     }
     return awaited;

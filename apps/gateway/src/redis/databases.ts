@@ -1,8 +1,8 @@
 import { Subscription, type Observable } from 'rxjs';
-import { asLogTime, isTidelineError } from '#kernel';
+import { asLogTime, isTidelineError, toTidelineError } from '#kernel';
 import type { LogTopic } from '#command-log';
 import type { Reply } from '#redis';
-import { BUILT_IN_COMMANDS, EntryCopies } from '#views';
+import { BUILT_IN_COMMANDS, EntryCopies, isLasting } from '#views';
 import { SYSTEM_USER, type User } from '../access/user.js';
 import type { EntryPlan } from './commands/command.js';
 import { replyOfResult } from './errors.js';
@@ -29,12 +29,15 @@ export const isUnused = async (server: RedisServer, database: number): Promise<b
   }
 };
 
-/** Creates the topic of a database for a user with any right to it. @throws (rejects) TidelineError `forbidden` · `no-leader` … */
+/**
+ * Creates the topic of a database for a user with any right to it. Redis clients read no history, so it keeps none.
+ * @throws (rejects) TidelineError `forbidden` · `no-leader` …
+ */
 export const createDatabase = async (server: RedisServer, database: number, user: User): Promise<LogTopic> => {
   const { topics } = server.services;
   const name = server.settings.databases[database];
   user.know(name);
-  if (await isUnused(server, database)) await topics.create(SYSTEM_USER, name, {});
+  if (await isUnused(server, database)) await topics.create(SYSTEM_USER, name, { retention: 'state' });
   return topics.view(name);
 };
 
@@ -93,4 +96,28 @@ export const watchDatabase = async <Item>(
     if (known !== null) void follow({ ...known.topic, name: known.view });
   });
   watches.add(changes);
+};
+
+/** The time that the check of the databases waits for a view. */
+const LOADED_WAIT_MS = 1_000;
+
+/** Whether all databases can be read, except those that waiting would not help. */
+export const areLoaded = async ({ services: { topics, reads }, settings }: RedisServer): Promise<boolean> => {
+  if (topics.knownView(settings.databases[0]) === null) return false;
+  const answers = settings.databases.flatMap((view) => {
+    const partitions = topics.knownView(view)?.topic.partitions ?? 0;
+    return Array.from({ length: partitions }, (_, partition) =>
+      reads.getMany(
+        SYSTEM_USER,
+        { view, partition, partitions, keys: [], bytesMax: 0 },
+        { kind: 'default' },
+        LOADED_WAIT_MS,
+      ),
+    );
+  });
+  return (await Promise.allSettled(answers)).every((answer) => {
+    if (answer.status === 'fulfilled') return true;
+    const error = toTidelineError(answer.reason);
+    return isLasting(error) || !['not-ready', 'timeout', 'no-leader', 'unknown-view'].includes(error.code);
+  });
 };

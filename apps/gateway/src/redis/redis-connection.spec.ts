@@ -7,6 +7,7 @@ import { SYSTEM_USER } from '../access/user.js';
 import { DEFAULT_LIMITS } from '../service/gateway-options.js';
 import { RedisConnection } from './redis-connection.js';
 import type { RedisServer } from './redis-server.js';
+import { TrafficCounts } from './traffic-counts.js';
 
 test("a slow subscriber's unsent messages take little more memory than their size", () => {
   const chunks: Buffer[] = [];
@@ -27,6 +28,7 @@ test("a slow subscriber's unsent messages take little more memory than their siz
       arrivals: { follow: () => undefined },
       memory: { note: () => undefined },
     },
+    counts: new TrafficCounts(systemClock),
     access: { guest: () => SYSTEM_USER },
     subscriptions: { remove: () => Promise.resolve() },
     blocked: { release: () => false },

@@ -124,6 +124,7 @@ export class RedisConnection implements RedisClient, Sender {
 
   private received(chunk: Buffer): void {
     if (this.session.quits) return;
+    this.server.counts.totals.inputBytes += chunk.length;
     this.reader.push(chunk);
     if (!this.session.user.isIn && this.reader.pendingBytes > LOGIN_BYTES_MAX) return this.close();
     if (!this.working) void this.work();
@@ -199,7 +200,7 @@ export class RedisConnection implements RedisClient, Sender {
         await answerAll();
         continue;
       }
-      server.commandsProcessed++;
+      server.counts.totals.commands++;
       const plan = planCommand(args, reader.oversized, session);
       if (plan.does === 'script' ? arrival !== null : scripts.length > 0) await answerAll();
       if (plan.does === 'script') {
@@ -252,6 +253,7 @@ export class RedisConnection implements RedisClient, Sender {
     this.send();
     if (this.socket.writableLength + bytes.length > PUSHED_BYTES_MAX) return this.close();
     this.sharedUnsent.add(bytes);
+    this.server.counts.totals.outputBytes += bytes.length;
     this.socket.write(bytes, () => this.sharedUnsent.delete(bytes));
     this.server.services.memory.note(0);
   }
@@ -268,6 +270,7 @@ export class RedisConnection implements RedisClient, Sender {
 
   private write(reply: Reply): void {
     const { session } = this;
+    if (reply.tag === 'error') this.server.counts.totals.errors++;
     if (session.repliesSkipped > 0) session.repliesSkipped--;
     else writeReply(this.writer, reply, session.version);
   }
@@ -276,6 +279,7 @@ export class RedisConnection implements RedisClient, Sender {
     const { writer } = this;
     if (writer.position === 0 || this.socket.destroyed) return;
     const bytes = writer.finish();
+    this.server.counts.totals.outputBytes += bytes.length;
     // Bytes that have to wait are copied, so that they do not keep the spare room of their buffer in memory.
     this.socket.write(this.socket.writableNeedDrain ? Buffer.from(bytes) : bytes);
     this.writer = new ByteWriter(REPLY_BYTES_FIRST);

@@ -17,7 +17,10 @@ export const redisDoor: Door = {
     const listener = await listenForSockets(gateway, port, (socket) => server.accept(socket), {
       name: 'Redis',
       allowHalfOpen: true,
-      refusalOf: ({ message }) => `-ERR max number of clients reached: ${message}\r\n`,
+      refusalOf: ({ message }) => {
+        server.counts.totals.rejectedConnections++;
+        return `-ERR max number of clients reached: ${message}\r\n`;
+      },
     });
     return {
       port: listener.port,

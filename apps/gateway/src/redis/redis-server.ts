@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { partitionOf } from '#kernel';
 import type { LogTopic } from '#command-log';
@@ -10,7 +11,7 @@ import { Arrival } from './arrival.js';
 import { BlockedClients } from './blocked-clients.js';
 import type { Plan } from './commands/command.js';
 import { COMMAND_TABLE } from './commands/command-table.js';
-import { createDatabase, isUnused, replyWithoutEntries, seemsUnused } from './databases.js';
+import { areLoaded, createDatabase, isUnused, replyWithoutEntries, seemsUnused } from './databases.js';
 import { KeyspaceEvents } from './keyspace-events.js';
 import { crossSlot, replyOf } from './errors.js';
 import { RedisConnection } from './redis-connection.js';
@@ -18,6 +19,7 @@ import type { RedisSession } from './redis-session.js';
 import { Scripts, type ScriptParts } from './scripts/scripts.js';
 import { Sentinel } from './sentinel.js';
 import { Tracking } from './tracking/tracking.js';
+import { TrafficCounts } from './traffic-counts.js';
 import { Subscriptions } from './subscriptions.js';
 
 /** A projection or a derived view is read under its own name, and refuses writes under it. */
@@ -44,8 +46,11 @@ export class RedisServer {
   readonly tracking: Tracking;
   readonly keyspaceEvents = new KeyspaceEvents(this);
   readonly startedMs: number;
-  connectionsReceived = 0;
-  commandsProcessed = 0;
+  /** Tells this run of the gateway from all others. */
+  readonly runId = randomBytes(20).toString('hex');
+  readonly counts: TrafficCounts;
+  private lastConnectionId = 0;
+  private wasLoaded = false;
 
   constructor(
     readonly services: GatewayServices,
@@ -58,14 +63,21 @@ export class RedisServer {
     this.sentinel = new Sentinel(this);
     this.scripts = new Scripts(this, scriptParts);
     this.tracking = new Tracking(this);
+    this.counts = new TrafficCounts(services.time.clock);
     this.startedMs = services.time.clock.monotonicMs();
   }
 
   accept(socket: Socket): void {
-    this.connectionsReceived++;
-    const id = this.connectionsReceived;
+    this.counts.totals.connections++;
+    const id = ++this.lastConnectionId;
     this.connections.set(id, new RedisConnection(id, this, socket));
     socket.once('close', () => this.connections.delete(id));
+  }
+
+  /** Whether the databases could not be read yet since this gateway's start. Clients hold back their commands meanwhile. */
+  async isLoading(): Promise<boolean> {
+    if (!this.wasLoaded && (await areLoaded(this))) this.wasLoaded = true;
+    return !this.wasLoaded;
   }
 
   /** The topic of the view that a database number stands for. An unused database gets its topic now. @throws (rejects) TidelineError `unknown-view` */
@@ -101,8 +113,10 @@ export class RedisServer {
       }
     }
     plan.tracked?.client.hold();
-    if (plan.does === 'read' && seemsUnused(this, session.database) && (await isUnused(this, session.database)))
+    if (plan.does === 'read' && seemsUnused(this, session.database) && (await isUnused(this, session.database))) {
+      this.counts.totals.misses += plan.calls.length;
       return replyWithoutEntries(plan);
+    }
     const arrival = new Arrival(this.services, session.user, await this.database(session), session);
     arrival.add(plan);
     const [reply] = await arrival.replies();

@@ -90,6 +90,11 @@ export class Subscriptions {
     this.closed = true;
   }
 
+  /** Returns the number of channels or patterns that have subscribers on this gateway. */
+  namesOf(kind: ChannelKind): number {
+    return this.channels[kind].size;
+  }
+
   private count(kind: ChannelKind, name: string, change: number): void {
     const channel = this.channels[kind].get(name) ?? { subscribers: new Set(), clients: 0 };
     channel.clients += change;

@@ -51,6 +51,9 @@ export const statsOf = (name: string, { topic, definition, partitions }: HostedV
     digest: view.digest,
     entries: liveEntries,
     bytes: view.bytes,
+    ...(definition === null && {
+      expiryCounts: { ...view.expiryCounts, expiring: view.expiryCounts.expiring - (view.entries - liveEntries) },
+    }),
   }));
   const sum = (pick: (partition: (typeof stats)[number]) => number): number =>
     stats.reduce((total, partition) => total + pick(partition), 0);

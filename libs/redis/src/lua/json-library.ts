@@ -201,6 +201,13 @@ export const jsonLibrary = (state: JsonState): NativeLibrary => ({
   encode_keep_buffer: configuring(state, { name: 'keepsBuffer', words: SWITCH }),
   encode_invalid_numbers: configuring(state, { name: 'encodesInvalidNumbers', words: [...SWITCH, 'null'] }),
   decode_invalid_numbers: configuring(state, { name: 'decodesInvalidNumbers', words: SWITCH }),
+  // The prelude takes this function for `cjson.new`. It replaces all settings, by their text or by nil for the defaults, and returns the old ones.
+  swap_settings: (lua) => {
+    const old = JSON.stringify(state.json);
+    state.json = lua.type(1) === TYPE.nil ? JSON_DEFAULTS : (JSON.parse(lua.text(1)) as JsonSettings);
+    lua.pushText(old);
+    return 1;
+  },
   null: null,
   _NAME: 'cjson',
   _VERSION: '2.1.0',

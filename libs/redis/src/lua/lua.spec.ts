@@ -41,6 +41,14 @@ describe('a Lua script', () => {
     ['return string.format("%d %5.1f %s %%", 1700000000000, 1.26, "a")', '1700000000000   1.3 a %'],
     ['return {unpack({1, 2, 3})}', [1, 2, 3]],
     ['return cjson.encode({a = {1, 2}, b = cjson.null})', '{"a":[1,2],"b":null}'],
+    [
+      'local own = cjson.new() own.encode_number_precision(2) return {own.encode(1.234), cjson.encode(1.234)}',
+      ['1.2', '1.234'],
+    ],
+    [
+      'cjson.encode_number_precision(2) pcall(cjson.new().decode, "{") return {cjson.new().encode(1.234), cjson.encode(1.234)}',
+      ['1.234', '1.2'],
+    ],
     ['return cjson.decode(ARGV[1]).x[2]', 'ä'],
     ['return cmsgpack.unpack(cmsgpack.pack({1, "two", {3}}))[3][1]', 3],
     ['return struct.unpack(">I4", struct.pack(">I4", 258))', 258],

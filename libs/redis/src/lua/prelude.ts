@@ -15,6 +15,25 @@ local function readonly(content, shownMetatable)
   return proxy
 end
 
+-- A new cjson has settings of its own, which are in force during its calls.
+local cjson, pcall, type, swap_settings = cjson, pcall, type, cjson.swap_settings
+cjson.swap_settings = nil
+function cjson.new()
+  local module, own = {}, nil
+  local function finish(outer, ok, ...)
+    own = swap_settings(outer)
+    if not ok then error((...), 0) end
+    return ...
+  end
+  for name, member in pairs(cjson) do
+    module[name] = type(member) ~= 'function' and member or function(...)
+      local outer = swap_settings(own)
+      return finish(outer, pcall(member, ...))
+    end
+  end
+  return module
+end
+
 local globals = {}
 for name in ([[
   _VERSION assert error gcinfo getmetatable ipairs loadstring next pairs pcall rawequal rawget rawset select setmetatable tonumber tostring

@@ -36,6 +36,8 @@ export class EntryWriter {
   readonly defaultTtlMs: number;
   /** Entries evicted since the process started. */
   evictedCount = 0;
+  /** Visible entries that were removed after their expiry, since the process started. */
+  expiredCount = 0;
   /** Null if the view has no size limit. */
   private readonly limit: SizeLimit | null = null;
 
@@ -143,6 +145,7 @@ export class EntryWriter {
 
   private removeDue(slot: Slot, bucket: number): void {
     const due = slot.load(bucket);
+    if (!due.isHidden) this.expiredCount++;
     this.scans.remove(due);
     this.limit?.leave(due);
     if (this.changes.any) this.changes.expired(due.key, asOffset(due.offset));

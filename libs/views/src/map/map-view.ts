@@ -171,6 +171,13 @@ export class MapView {
     return this.writer.removals.queueBytes;
   }
 
+  /** The visible entries in memory that have an expiry, and those that have expired or were evicted since the process started. */
+  get expiryCounts(): { readonly expiring: number; readonly expired: number; readonly evicted: number } {
+    let expiring = 0;
+    for (const slot of this.state.slots) if (slot) expiring += slot.expiring - slot.hiddenExpiring;
+    return { expiring, expired: this.writer.expiredCount, evicted: this.writer.evictedCount };
+  }
+
   /** Entries evicted since the process started. */
   get evictedCount(): number {
     return this.writer.evictedCount;

@@ -55,6 +55,8 @@ export class Slot extends SlotIndex {
   expiring = 0;
   /** Entries with a hidden key. */
   hidden = 0;
+  /** Entries with both. */
+  hiddenExpiring = 0;
   /**
    * The digest: a sum over the entries that were put and neither overwritten nor deleted *while alive*. An expired entry stays in the sum
    * for ever, so it does not matter when, or whether, a host has removed it.
@@ -167,6 +169,7 @@ export class Slot extends SlotIndex {
     const expiresAt = this.entry.expiryOf(draft);
     if (expiresAt !== Infinity) {
       this.expiring++;
+      if (draft.isHidden) this.hiddenExpiring++;
       // The heap may have an item for the same time already.
       if (expiresAt !== oldExpiry) {
         this.expiries.push(expiresAt, draft.hash);
@@ -432,6 +435,7 @@ export class Slot extends SlotIndex {
     this.liveBytes += entry.end - entry.start;
     if (entry.expiresAt !== Infinity) {
       this.expiring++;
+      if (entry.isHidden) this.hiddenExpiring++;
       this.expiries.push(entry.expiresAt, hash);
     }
     this.addToDigest(hash, location, entry.offset, entry.digestLaneA(hash));
@@ -477,6 +481,7 @@ export class Slot extends SlotIndex {
     } else this.removeFromDigest(hash, location, entry, alive);
     if (entry.expiresAt === Infinity) return;
     this.expiring--;
+    if (entry.isHidden) this.hiddenExpiring--;
     this.expiriesChanged = true;
   }
 

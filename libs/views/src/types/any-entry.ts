@@ -1,4 +1,4 @@
-import { LIFETIME_MS_MAX, asLogTime } from '#kernel';
+import { FIRST_PROGRAM, LEVEL_OF, LIFETIME_MS_MAX, asLogTime } from '#kernel';
 import { result } from '#wire';
 import type { CommandEffect, CommandRecord, CommandState, DataType, Problem, Read, Write } from './data-type.js';
 import { integerOf, integerProblem, isWord } from './arguments.js';
@@ -25,7 +25,18 @@ const type: Read = {
 
 const CONDITIONS = ['nx', 'xx', 'gt', 'lt'] as const;
 
-const conditionsProblem = (conditions: readonly Buffer[]): Problem => {
+/** Whether the last option says that a time in the past deletes the entry, as in Redis. */
+const deletes = (options: readonly Buffer[]): boolean => isWord(options.at(-1), 'del');
+
+const conditionsIn = (options: readonly Buffer[]): readonly Buffer[] =>
+  deletes(options) ? options.slice(0, -1) : options;
+
+const levelOfExpiry = (args: readonly Buffer[]): number =>
+  deletes(args) ? LEVEL_OF.deletingExpiry : FIRST_PROGRAM.level;
+
+const conditionsProblem = (options: readonly Buffer[]): Problem => {
+  const conditions = conditionsIn(options);
+  if (conditions.length > 2) return 'an expiry has at most two conditions';
   const unknown = conditions.find((word) => !CONDITIONS.some((known) => isWord(word, known)));
   if (unknown !== undefined) return reject('syntax', `a condition is one of ${CONDITIONS.join(', ')}`);
   const has = (word: string): boolean => conditions.some((one) => isWord(one, word));
@@ -41,16 +52,18 @@ const conditionHolds = (condition: Buffer, { expiresAt }: CommandState, wanted: 
   return expiresAt === null || wanted < expiresAt;
 };
 
-/** A time in the past expires the entry at once. */
+/** A time in the past expires the entry at once, unless the options say to delete it. */
 const expireAt = (
   state: CommandState | null,
   wanted: number,
-  conditions: readonly Buffer[],
+  options: readonly Buffer[],
   { logTime }: CommandRecord,
-): CommandEffect =>
-  state !== null && conditions.every((condition) => conditionHolds(condition, state, wanted))
-    ? { effect: 'renew', expiresAt: asLogTime(Math.max(wanted, logTime)), result: result.integer(1) }
-    : answer(result.integer(0));
+): CommandEffect => {
+  if (state === null || !conditionsIn(options).every((condition) => conditionHolds(condition, state, wanted)))
+    return answer(result.integer(0));
+  if (wanted <= logTime && deletes(options)) return { effect: 'delete', result: result.integer(1) };
+  return { effect: 'renew', expiresAt: asLogTime(Math.max(wanted, logTime)), result: result.integer(1) };
+};
 
 /** Restarts the entry's idle time. Returns 1 if the entry exists. */
 const touch: Write = {
@@ -63,7 +76,8 @@ const touch: Write = {
 
 /** Sets a time to live, counted from the command's log time. Returns 1 if the entry exists and the conditions hold. */
 const expire: Write = {
-  usage: 'key milliseconds [NX|XX] [GT|LT]',
+  usage: 'key milliseconds [NX|XX] [GT|LT] [DEL]',
+  since: levelOfExpiry,
   validate: ([ttl, ...conditions]) =>
     (integerOf(ttl) ?? Infinity) > LIFETIME_MS_MAX
       ? reject('not-an-integer', `the time to live is a whole number of milliseconds up to ${LIFETIME_MS_MAX}`)
@@ -73,7 +87,8 @@ const expire: Write = {
 
 /** Takes a time in milliseconds since the Unix epoch; otherwise as `expire`. */
 const pexpireat: Write = {
-  usage: 'key milliseconds [NX|XX] [GT|LT]',
+  usage: 'key milliseconds [NX|XX] [GT|LT] [DEL]',
+  since: levelOfExpiry,
   validate: ([time, ...conditions]) => integerProblem(time, 'time') ?? conditionsProblem(conditions),
   apply: (state, [time, ...conditions], record) => expireAt(state, integerOf(time)!, conditions, record),
 };

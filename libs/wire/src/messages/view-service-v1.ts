@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '#kernel';
 import {
   bool,
   bytes,
@@ -9,6 +10,7 @@ import {
   nothing,
   offset,
   optional,
+  optionalField,
   rest,
   text,
   u32,
@@ -49,16 +51,22 @@ export const page = message({ entries: list(entry), more: bool, position });
 /** `found` has the format in entry-v1.ts and is decoded by `readAllFound`. A gateway forwards it without decoding. */
 export const foundTogether = message({ position, found: rest });
 
-const viewPartitionStats = message({
-  partition: varint,
-  offset,
-  logTime,
-  commitOffset: offset,
-  /** Rolling digest of the state, hex: equal at equal offsets on all hosts. */
-  digest: text,
-  entries: varint,
-  bytes: varint,
-});
+/** The live entries that have an expiry, and the entries that have expired or were evicted since the host loaded the view. */
+const expiryCounts = message({ expiring: varint, expired: varint, evicted: varint });
+
+const viewPartitionStats = joined(
+  message({
+    partition: varint,
+    offset,
+    logTime,
+    commitOffset: offset,
+    /** Rolling digest of the state, hex: equal at equal offsets on all hosts. */
+    digest: text,
+    entries: varint,
+    bytes: varint,
+  }),
+  optionalField(LEVEL_OF.expiryCounts, 'expiryCounts', expiryCounts),
+);
 export type ViewPartitionStats = Decoded<typeof viewPartitionStats>;
 
 const viewStats = message({

@@ -17,7 +17,8 @@ import {
 import { typeCommand } from './type-commands.js';
 
 const SECONDS = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+/** Times have 63 bits in Redis. */
+const TIMEOUT_MS_MAX = 2 ** 62;
 
 /** @throws RedisError */
 export const timeoutMsOf = (argument: Buffer, unitMs = 1000): number => {

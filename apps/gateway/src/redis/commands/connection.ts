@@ -6,7 +6,7 @@ import { integerOf, wordOf } from './arguments.js';
 import { clientTracking } from './client-tracking.js';
 import { answer, command, fields, list, text, type CommandRows, type Plan, wait } from './command.js';
 import { subcommands } from './subcommands.js';
-import { REDIS_VERSION } from './server.js';
+import { REDIS_VERSION } from './info.js';
 
 const NO_PASSWORD =
   'ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?';

@@ -1,8 +1,8 @@
-import { LIFETIME_MS_MAX } from '#kernel';
+import { LEVEL_OF, LIFETIME_MS_MAX } from '#kernel';
 import { TTL_MS_MAX, result } from '#wire';
 import type { Reply } from '#redis';
 import { LINEARIZABLE } from '#view-reads';
-import { RedisError, syntaxError } from '../errors.js';
+import { RedisError } from '../errors.js';
 import { integerOf, wordOf } from './arguments.js';
 import {
   answer,
@@ -17,6 +17,7 @@ import {
   type PlanOf,
   wait,
 } from './command.js';
+import { copy } from './copy.js';
 import { subcommands } from './subcommands.js';
 
 /** The latest time that is accepted, in ms: times have 63 bits in Redis. A time beyond the limit of views is kept as that limit. */
@@ -49,18 +50,25 @@ const checkConditions = (options: readonly Buffer[]): void => {
   }
 };
 
-/** Builds EXPIRE and its variants. A time in the past removes the entry. */
+const DEL = Buffer.from('del');
+
+/** Builds EXPIRE and its variants. A time in the past deletes the entry, so that it causes no `expired` event. */
 const expire = (name: string, unitMs: number, absolute: boolean) =>
-  command('write', `key ${unitMs === 1 ? 'milliseconds' : 'seconds'} [NX|XX|GT|LT]`, ([key, time, ...options]) => {
-    const ms = integerOf(time) * unitMs;
-    if (Math.abs(ms) > (absolute ? TIME_MS_MAX : TTL_MS_MAX)) {
-      throw new RedisError(`ERR invalid expire time in '${name}' command`);
-    }
-    checkConditions(options);
-    const most = absolute ? TTL_MS_MAX : LIFETIME_MS_MAX;
-    const within = Buffer.from(String(Math.max(-most, Math.min(ms, most))));
-    return planOne(key, absolute ? 'pexpireat' : 'expire', [within, ...options]);
-  });
+  command(
+    'write',
+    `key ${unitMs === 1 ? 'milliseconds' : 'seconds'} [NX|XX|GT|LT]`,
+    ([key, time, ...options], { server }) => {
+      const ms = integerOf(time) * unitMs;
+      if (Math.abs(ms) > (absolute ? TIME_MS_MAX : TTL_MS_MAX)) {
+        throw new RedisError(`ERR invalid expire time in '${name}' command`);
+      }
+      checkConditions(options);
+      const most = absolute ? TTL_MS_MAX : LIFETIME_MS_MAX;
+      const within = Buffer.from(String(Math.max(-most, Math.min(ms, most))));
+      const mayDelete = (absolute || ms <= 0) && server.services.level.has(LEVEL_OF.deletingExpiry);
+      return planOne(key, absolute ? 'pexpireat' : 'expire', [within, ...options, ...(mayDelete ? [DEL] : [])]);
+    },
+  );
 
 /** Rounds a reply in ms to the nearest second. The codes −1 and −2 stay. */
 const inSeconds = (name: string) =>
@@ -132,16 +140,7 @@ export const keys: CommandRows = {
   pexpireat: expire('pexpireat', 1, true),
   ttl: inSeconds('pttl'),
   expiretime: inSeconds('pexpiretime'),
-  copy: command('write', 'source destination [DB index] [REPLACE]', ([source, destination, ...options], session) => {
-    const replace: Buffer[] = [];
-    for (let at = 0; at < options.length; at++) {
-      const option = wordOf(options[at]);
-      if (option === 'REPLACE') replace[0] = options[at];
-      else if (option !== 'DB' || ++at === options.length) throw syntaxError();
-      else if (integerOf(options[at]) !== session.database) throw new RedisError('ERR DB index is out of range');
-    }
-    return planOne(source, 'copy', [destination, ...replace]);
-  }),
+  copy,
   bitop: command('write', 'AND|OR|XOR|NOT destination key…', ([operation, destination, ...keys]) =>
     planOne(destination, 'bitop', [operation, ...keys]),
   ),

@@ -53,10 +53,13 @@ const evaluateKnown = (isReadOnly: boolean) =>
     return planScript(script, args, isReadOnly);
   });
 
-const load = (text: Buffer, { server: { scripts }, user }: RedisSession): Plan =>
-  wait(async () => {
+const load = (text: Buffer, { server: { scripts }, user }: RedisSession): Plan => {
+  // The script is known from now on, because a transaction plans its EVALSHA before this command runs.
+  const script = scripts.known.add(text);
+  return wait(async () => {
     const interpreter = await scripts.load();
-    const script = scripts.known.add(text);
+    // A SCRIPT FLUSH of the same transaction may have run since.
+    scripts.known.add(text);
     try {
       return (await interpreter.check(script, user.name)) ?? result.bytes(Buffer.from(script.digest));
     } catch (error) {
@@ -64,6 +67,7 @@ const load = (text: Buffer, { server: { scripts }, user }: RedisSession): Plan =
       throw error;
     }
   });
+};
 
 export const scripting: CommandRows = {
   eval: evaluate(false),

@@ -3,16 +3,12 @@ import type { Reply } from '#redis';
 import { RedisError, wrongArity } from '../errors.js';
 import { matchesGlob } from '#kernel';
 import { KEYSPACE_EVENTS, checkKeyspaceEvents } from '../keyspace-events.js';
-import type { RedisServer } from '../redis-server.js';
-import type { RedisSession } from '../redis-session.js';
 import { integerOf } from './arguments.js';
-import { answer, command, fields, list, text, type CommandRows, wait } from './command.js';
+import { answer, command, fields, list, text, type CommandRows } from './command.js';
 import type { NamedCommand } from './command-table.js';
 import { CONFIG_PARAMETERS, CONFIG_VALUES } from './config-parameters.js';
+import { info } from './info.js';
 import { subcommands } from './subcommands.js';
-
-/** The version of Redis whose protocol and commands the gateway has. */
-export const REDIS_VERSION = '7.2.0';
 
 /** The row of a command in COMMAND INFO: name, number of arguments, flags, first key, last key, step … */
 const describe = ({ name, kind, mayBlock, shape }: NamedCommand): Reply => {
@@ -108,80 +104,13 @@ const config = subcommands('server', {
   ],
   resetstat: [
     '',
-    (_args, { user }) => {
+    (_args, { user, server }) => {
       user.allowEverywhere('admin');
+      server.counts.reset();
       return answer(result.ok);
     },
   ],
 });
-
-/** Returns the fields of INFO by section title. */
-const sectionsOf = (
-  server: RedisServer,
-  keys: readonly number[],
-  hasRole: boolean,
-): Readonly<Record<string, Readonly<Record<string, string | number>>>> => {
-  const { settings, services, connections } = server;
-  const { system, user } = process.cpuUsage();
-  const uptimeSeconds = Math.floor((services.time.clock.monotonicMs() - server.startedMs) / 1000);
-  return {
-    Server: {
-      redis_version: REDIS_VERSION,
-      redis_mode: 'standalone',
-      process_id: process.pid,
-      tcp_port: settings.port,
-      uptime_in_seconds: uptimeSeconds,
-      uptime_in_days: Math.floor(uptimeSeconds / 86_400),
-    },
-    Clients: {
-      connected_clients: connections.size,
-      maxclients: settings.connectionsMax,
-      blocked_clients: server.blocked.count,
-      tracking_clients: server.tracking.clients.size,
-    },
-    Memory: {
-      used_memory: process.memoryUsage().rss,
-      number_of_cached_scripts: server.scripts.known.count,
-      maxmemory: 0,
-      maxmemory_policy: 'noeviction',
-    },
-    // Clients wait until `loading` is 0.
-    Persistence: {
-      loading: services.topics.knownView(settings.databases[0]) === null ? 1 : 0,
-      aof_enabled: 1,
-      rdb_changes_since_last_save: 0,
-    },
-    Stats: {
-      total_connections_received: server.connectionsReceived,
-      total_commands_processed: server.commandsProcessed,
-      ...server.tracking.stats,
-    },
-    Replication: { ...(hasRole && { role: 'master' }), connected_slaves: 0 },
-    CPU: { used_cpu_sys: (system / 1e6).toFixed(6), used_cpu_user: (user / 1e6).toFixed(6) },
-    Cluster: { cluster_enabled: 0 },
-    Keyspace: Object.fromEntries(
-      keys.flatMap((count, db) => (count > 0 ? [[`db${db}`, `keys=${count},expires=0,avg_ttl=0`]] : [])),
-    ),
-  };
-};
-
-const ALL_SECTIONS = new Set(['all', 'default', 'everything']);
-
-const info = async (asked: readonly string[], session: RedisSession): Promise<Reply> => {
-  const { server, user } = session;
-  // ioredis leaves a node whose first INFO has another role than the one it asked Sentinel for, and a node serves in both roles.
-  const hasRole = session.hasAskedInfo || asked.length > 0 || !session.libraryName.startsWith('ioredis');
-  session.hasAskedInfo = true;
-  const stats = await server.services.reads.stats(user);
-  const keys = server.settings.databases.map((name) => stats.find(({ view }) => view === name)?.entries ?? 0);
-  const wanted = Object.entries(sectionsOf(server, keys, hasRole)).filter(
-    ([title]) => asked.length === 0 || asked.some((name) => ALL_SECTIONS.has(name) || name === title.toLowerCase()),
-  );
-  const lines = wanted.map(([title, fields]) =>
-    [`# ${title}`, ...Object.entries(fields).map(([name, value]) => `${name}:${value}`), ''].join('\r\n'),
-  );
-  return result.text(lines.join('\r\n'));
-};
 
 export const server: CommandRows = {
   command: (name) => {
@@ -192,14 +121,7 @@ export const server: CommandRows = {
     return { ...all, subcommands: row.subcommands };
   },
   config,
-  info: command('server', '[section…]', (names, session) =>
-    wait(() =>
-      info(
-        names.map((name) => name.toString().toLowerCase()),
-        session,
-      ),
-    ),
-  ),
+  info,
   // Every acknowledged write is already on a majority.
   wait: command('server', 'numreplicas timeout', (args, { server }) => {
     args.forEach(integerOf);

@@ -23,25 +23,30 @@ import {
 import { subcommands } from './subcommands.js';
 import { typeCommand } from './type-commands.js';
 
-/** Returns the index of XADD's id argument, which follows its options. */
-const placeOfId = (args: readonly Buffer[]): number => {
-  const isWord = (at: number, ...words: readonly string[]): boolean =>
-    at < args.length && words.includes(wordOf(args[at]));
-  let at = isWord(0, 'NOMKSTREAM') ? 1 : 0;
-  if (!isWord(at, 'MAXLEN', 'MINID')) return at;
-  at += isWord(at + 1, '~', '=') ? 3 : 2;
-  return isWord(at, 'LIMIT') ? at + 2 : at;
+/** Returns XADD's options, which Redis takes in any order, in the order of the data type. */
+const optionsOfAdd = (args: readonly Buffer[]): readonly Buffer[] => {
+  const wordAt = (at: number): string => (at < args.length ? wordOf(args[at]) : '');
+  const options: Record<'noStream' | 'trimming' | 'limit', readonly Buffer[]> = {
+    noStream: [],
+    trimming: [],
+    limit: [],
+  };
+  for (let at = 0; ;) {
+    const word = wordAt(at);
+    const isTrimming = word === 'MAXLEN' || word === 'MINID';
+    const name = isTrimming ? 'trimming' : word === 'NOMKSTREAM' ? 'noStream' : word === 'LIMIT' ? 'limit' : null;
+    if (name === null || options[name].length > 0) return Object.values(options).flat();
+    const length = name === 'noStream' ? 1 : isTrimming && ['~', '='].includes(wordAt(at + 1)) ? 3 : 2;
+    options[name] = args.slice(at, (at += length));
+  }
 };
 
 /** The gateway supplies the time of a new id, so that a script knows the id before the entry is in the log. */
 const xadd = ([key, ...args]: readonly Buffer[], { server }: RedisSession): Plan => {
-  const place = placeOfId(args);
-  const dated = Buffer.from(`*${server.services.time.clock.wallMs()}`);
-  return planOne(
-    key,
-    'xadd',
-    args.map((arg, at) => (at === place && arg.toString() === '*' ? dated : arg)),
-  );
+  const options = optionsOfAdd(args);
+  const entry = args.slice(options.length);
+  if (entry[0]?.toString() === '*') entry[0] = Buffer.from(`*${server.services.time.clock.wallMs()}`);
+  return planOne(key, 'xadd', [...options, ...entry]);
 };
 
 interface Reading {
@@ -120,7 +125,9 @@ const xread = (args: readonly Buffer[], session: RedisSession): Plan => {
         return found.tag === 'no-list' || isOtherType ? null : found;
       };
       const database = await server.database(session);
-      return (await server.blocked.wait({ session, database, keys, timeoutMs, attempt })) ?? result.noList;
+      return (
+        (await server.blocked.wait({ session, database, keys, timeoutMs, attempt, onlyReads: true })) ?? result.noList
+      );
     },
   };
 };

@@ -1,5 +1,6 @@
 import { TTL_MS_MAX, result } from '#wire';
 import { RedisError, syntaxError, wrongArity } from '../errors.js';
+import type { RedisSession } from '../redis-session.js';
 import { integerOf, wordOf } from './arguments.js';
 import { checkFinite } from './collections.js';
 import {
@@ -59,12 +60,14 @@ const setFor = (name: string, option: 'EX' | 'PX') =>
     planPut([{ key, value, ...expiryOf(option, ttl, name) }]),
   );
 
-const getex = ([key, ...options]: readonly Buffer[]): Plan => {
+const getex = ([key, ...options]: readonly Buffer[], { server }: RedisSession): Plan => {
   if (options.length === 0) return planOne(key, 'get');
   const option = wordOf(options[0]);
   if (option === 'PERSIST' && options.length === 1) return planOne(key, 'getex', options);
   if (!Object.hasOwn(EXPIRY_UNITS_MS, option) || options.length !== 2) throw syntaxError();
-  return { does: 'write', records: [expiring(expiryOf(option, options[1], 'getex'), key, 'getex')], combine: first };
+  const expiry = expiryOf(option, options[1], 'getex');
+  if ('pxat' in expiry && integerOf(expiry.pxat) <= server.services.time.clock.wallMs()) return planOne(key, 'getdel');
+  return { does: 'write', records: [expiring(expiry, key, 'getex')], combine: first };
 };
 
 const mset = (args: readonly Buffer[]): Plan => {

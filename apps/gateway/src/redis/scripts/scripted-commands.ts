@@ -1,3 +1,4 @@
+import { isHiddenKey } from '#kernel';
 import { MissingCopy, type CopiesSize, type EntryCopies } from '#views';
 import {
   SCRIPT_MEMORY_BYTES_MAX,
@@ -10,11 +11,12 @@ import {
 } from '#redis';
 import type { User } from '../../access/user.js';
 import { checked, keysOf } from '../commands/checked-plan.js';
-import type { EntryPlan, KeyedRecord, Plan } from '../commands/command.js';
-import { RedisError, RefusedCommand, argumentErrorReply, errorReply, replyOf, replyOfResult } from '../errors.js';
+import { planPut, recordOf, type EntryPlan, type KeyedRecord, type Plan } from '../commands/command.js';
+import { RefusedCommand, argumentErrorReply, errorReply, replyOfResult } from '../errors.js';
 import type { RedisServer } from '../redis-server.js';
 import { RedisSession } from '../redis-session.js';
 import type { TrackedCommand } from '../tracking/tracked-command.js';
+import { OutsideAnswers } from './outside-answers.js';
 import type { PartitionCopies } from './partition-copies.js';
 
 /** Commands that `redis.call` has beside those on entries. */
@@ -29,8 +31,14 @@ const WRITES_MAX = 200_000;
 /** No further job joins a group that has this many bytes of writes and copies, or this many keys. */
 const GROUP_BYTES = 4 * 1024 * 1024;
 const GROUP_ENTRIES = 4096;
-/** The memory of a message or an answer beside its text. */
+/** The memory of a message beside its text. */
 const KEPT_BYTES = 256;
+
+const ALL_KEYS = [Buffer.from('keys'), Buffer.from('*')];
+
+const tooManyKeys = (): ScriptStopped => new ScriptStopped('size', `used more than ${ENTRIES_MAX} keys`);
+
+const isFlush = (plan: Plan): boolean => plan.does === 'write' && plan.records[0].key === null;
 
 type WaitPlan = Extract<Plan, { readonly does: 'wait' }>;
 
@@ -72,9 +80,8 @@ export class ScriptedCommands implements ScriptHost {
   private readonly copies: EntryCopies;
   /** Messages to publish once the writes are in the log. */
   private readonly published: (() => void)[] = [];
-  /** The answers to this job's commands that need more than entries, such as KEYS. */
-  private readonly answers = new Map<string, Reply>();
-  /** The memory of this job's messages and questions. */
+  private readonly answers: OutsideAnswers;
+  /** The memory of this job's messages. */
   private keptBytes = 0;
   private tracked: TrackedCommand | undefined;
   /** The state before this job. */
@@ -87,6 +94,7 @@ export class ScriptedCommands implements ScriptHost {
     private readonly interpreter: Interpreter,
   ) {
     this.session = scriptSession(server, place);
+    this.answers = new OutsideAnswers(this.session);
     this.copies = partition.copies;
     this.owner = place.user.name;
     this.runMsMax = server.services.limits.scriptMsMax;
@@ -148,7 +156,10 @@ export class ScriptedCommands implements ScriptHost {
   /** Runs a command of a transaction. It pauses, because there may be thousands. @throws (rejects) as `runScript` */
   async runCommand(plan: EntryPlan): Promise<Reply> {
     if (this.isTurnOver) await this.pause();
-    return this.fetching(() => this.execute(plan));
+    if (!isFlush(plan)) return this.fetching(() => this.execute(plan));
+    // With the keys at hand, the flush has nothing to wait for.
+    await this.answers.ask(ALL_KEYS);
+    return this.fetching(() => this.flush() as Reply);
   }
 
   /** The version of an entry that WATCH compares. @throws (rejects) TidelineError */
@@ -190,12 +201,14 @@ export class ScriptedCommands implements ScriptHost {
     try {
       const plan = checked(known.plan(args, this.session), this.session);
       if (plan.does === 'answer') reply = plan.reply;
+      else if (isFlush(plan)) reply = this.flush();
       else if (plan.does === 'read' || plan.does === 'write') reply = this.execute(plan);
       else if (plan.does === 'script') reply = plan.runNow?.(this) ?? errorReply(NOT_ALLOWED);
       else if (publishes) reply = this.publishLater(args, plan);
-      else reply = ALLOWED.has(name) ? this.ask(command, plan) : errorReply(NOT_ALLOWED);
+      else reply = ALLOWED.has(name) ? this.answers.ask(command) : errorReply(NOT_ALLOWED);
     } catch (error) {
       if (error instanceof MissingCopy) return this.partition.fetch(error.keys);
+      if (error instanceof ScriptStopped) throw error;
       if (name === 'select' && error instanceof RefusedCommand) return errorReply('ERR a script works on one database');
       reply = argumentErrorReply(name, error);
     }
@@ -220,27 +233,25 @@ export class ScriptedCommands implements ScriptHost {
     return { tag: 'integer', value: 0 };
   }
 
-  /** Returns the answer to a command that runs outside the script, once it has arrived. */
-  private ask(command: readonly Buffer[], { run }: WaitPlan): Reply | Promise<void> {
-    const question = command.map((word) => `${word.length} ${word.toString('latin1')}`).join('');
-    const fetch = async (): Promise<void> => {
-      this.keptBytes += KEPT_BYTES + question.length;
-      try {
-        this.answers.set(question, await run());
-      } catch (error) {
-        this.answers.set(question, replyOf(error, { wrote: false }));
-      }
-    };
-    return this.answers.get(question) ?? fetch();
+  /** Carries out FLUSHDB by deleting the keys of the view, and those that the group has written. @throws MissingCopy */
+  private flush(): Reply | Promise<void> {
+    const stored = this.answers.ask(ALL_KEYS);
+    if (!('tag' in stored) || stored.tag !== 'list') return stored;
+    if (stored.value.length > ENTRIES_MAX) throw tooManyKeys();
+    const keys = stored.value.flatMap((key) => (key.tag === 'bytes' ? key.value : []));
+    const own = this.copies.keys.filter((key) => !isHiddenKey(key));
+    const records = [...keys, ...own].map((key) => recordOf(key, 'del'));
+    return this.execute(planPut(records));
   }
 
   /** @throws ScriptStopped */
   private checkSize(): void {
     const { before } = this;
     const { entries, steps, logBytes, valueBytes } = this.copies.size;
-    if (entries - before.entries > ENTRIES_MAX) throw new ScriptStopped('size', `used more than ${ENTRIES_MAX} keys`);
+    if (entries - before.entries > ENTRIES_MAX) throw tooManyKeys();
     if (steps - before.steps > WRITES_MAX) throw new ScriptStopped('size', `made more than ${WRITES_MAX} writes`);
-    if (valueBytes - before.valueBytes + this.keptBytes > SCRIPT_MEMORY_BYTES_MAX) throw outOfMemory();
+    if (valueBytes - before.valueBytes + this.keptBytes + this.answers.bytes > SCRIPT_MEMORY_BYTES_MAX)
+      throw outOfMemory();
     if (logBytes - before.logBytes <= GROUP_BYTES) return;
     const { transactionBytesMax } = this.server.services.writes;
     if (logBytes - before.logBytes > transactionBytesMax) {
@@ -253,7 +264,6 @@ export class ScriptedCommands implements ScriptHost {
     const keys = keysOf(plan);
     this.checkPlace(keys);
     if (keys.length > 1) this.copies.ensureCopied(keys);
-    if (plan.does === 'write' && keys.length < plan.records.length) throw new RedisError(NOT_ALLOWED);
     this.tracked?.add(plan);
     if (plan.does === 'read') return plan.combine(plan.calls.map((call) => replyOfResult(this.copies.read(call))));
     return plan.combine(plan.records.map((record) => replyOfResult(this.copies.apply(record as KeyedRecord))));
