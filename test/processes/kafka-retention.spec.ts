@@ -136,12 +136,12 @@ test('deleted records are gone for every reader at once and after a restart, and
   expect(await new TopicRequests(kafka, 'purged').read(start + 1)).toMatchObject({ errorCode: 0, values: [] });
 }, 120_000);
 
-test('records are not deleted from a compacted topic, and a view keeps the entries of deleted records', async () => {
+test('records are not deleted from a compacted topic, and with the policy delete their entries go too', async () => {
   expect(await deleteBefore('default', -1)).toMatchObject({ errorCode: 44 });
   const topic = await TopicRequests.create(kafka, 'windows', { 'cleanup.policy': 'compact,delete' });
-  await topic.send(record('kept'));
+  await topic.send(record('deleted'));
   expect(await deleteBefore('windows', -1)).toMatchObject({ errorCode: 0 });
   await restart();
   expect((await new TopicRequests(kafka, 'windows').read(0)).values).toEqual([]);
-  expect(await (await get('/views/windows/entries/k')).text()).toBe('kept');
+  expect((await get('/views/windows/entries/k')).status).toBe(404);
 }, 60_000);

@@ -26,6 +26,7 @@ import {
   type Layout,
   type NodeId,
   type Scheduler,
+  NO_OFFSET,
 } from '#kernel';
 import {
   BUILT_IN_TYPES,
@@ -36,6 +37,8 @@ import {
   type ProjectionDefinition,
   type ViewDeclaration,
   type ViewDefinition,
+  type MapView,
+  type ViewQuery,
 } from '#views';
 import type { SplitObstacle, ViewPart, ViewReport } from '#wire';
 import { Subject, Subscription } from 'rxjs';
@@ -62,6 +65,7 @@ import type { PeerHosts } from './other-hosts/peer-hosts.js';
 import { ProjectionVersions, type VersionHost } from './projections/projection-versions.js';
 import { ViewReader } from './reads/view-reader.js';
 import { HostBackups } from './snapshots/host-backups.js';
+import { RetentionUpkeep } from './maintenance/retention-upkeep.js';
 import { SnapshotRounds } from './maintenance/snapshot-rounds.js';
 import { archiveNameOf, type SnapshotSource, type SnapshotStore } from './snapshots/snapshot-store.js';
 import { codeChangeText, type HostEvent } from './host-events.js';
@@ -80,7 +84,7 @@ const TURN_BUDGET_MS = 4;
 export interface ViewHostOptions extends Pick<DerivedViewsOptions, 'network' | 'heapBytes'> {
   readonly log: CommandLog;
   /** Describes the other hosts and their partitions, if the log is a Tideline cluster. */
-  readonly cluster?: Pick<ClusterAdmin, 'changes' | 'describe'>;
+  readonly cluster?: Pick<ClusterAdmin, 'changes'> & NonNullable<PartitionHost['cluster']>;
   /** Without it, no entry goes to the topic of `expiredTo`. */
   readonly bookmarks?: BookmarkedLog;
   /** The log node of this process, if it has one. */
@@ -116,7 +120,7 @@ export interface ViewHostOptions extends Pick<DerivedViewsOptions, 'network' | '
  * The views that this process hosts: the projections, and a map view of the same name for each topic that has one. They are built from the
  * committed log alone. The host follows the cluster's description: a new topic gets its view, and a deleted one loses it.
  */
-export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
+export class ViewHost extends ViewReader implements ViewQuery, VersionHost, ViewCopies {
   readonly events = new Subject<HostEvent>();
   readonly upkeep: HostUpkeep;
   readonly memoryMax: ViewMemoryMax;
@@ -137,6 +141,7 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
   /** Partitions whose snapshots are being removed, by `keyOf`. */
   private readonly discarding = new Set<string>();
   private readonly forwardings = new WeakMap<PartitionStart, ExpiryForwarding>();
+  private readonly retentions = new WeakMap<MapView, RetentionUpkeep>();
   private closed = false;
 
   constructor(private readonly options: ViewHostOptions) {
@@ -193,8 +198,10 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     const expiry = new Expiry(parts);
     const outcomes = new OutcomeUpkeep(parts);
     served.subscribe((partition) => {
-      if (partition.projection === null && partition.shared === null)
+      if (partition.projection === null && partition.shared === null) {
         outcomes.follow(partition, views.named(partition.source.view).settings);
+        this.retentions.set(partition.view, new RetentionUpkeep(partition, parts));
+      }
       const { codeChange, source } = partition;
       if (codeChange !== null)
         events.next({ type: 'code-changed', view: source.view, text: codeChangeText(source, codeChange) });
@@ -466,6 +473,15 @@ export class ViewHost extends ViewReader implements VersionHost, ViewCopies {
     );
   }
 
+  async untilTtlChanged(
+    request: Parameters<ViewQuery['untilTtlChanged']>[0],
+  ): ReturnType<ViewQuery['untilTtlChanged']> {
+    const { view: topic, partition, topicId: id, atMs, timeoutMs } = request;
+    const view = await this.mapAt({ topic, partition, id }, NO_OFFSET, timeoutMs);
+    await this.retentions.get(view)?.untilChanged(atMs);
+    return { position: { offset: view.offset, logTime: view.logTime } };
+  }
+
   /** Replaces all projections and derived views with these. @throws TidelineError `bad-option`; nothing has changed then */
   changeProjections(definitions: readonly ViewDefinition[]): void {
     const planned = new PlannedViews(definitions);
@@ -595,11 +611,11 @@ const sourceOf = ({ id }: LogTopic, view: string, partition: number): SnapshotSo
 const firstCountOf = ({ splits, partitions }: Layout): number => splits?.[0].from ?? partitions;
 
 /** Returns the options for a partition of the topic's map view, which are the same on every host. */
-const viewOptionsOf = ({ view, ...topic }: LogTopic): MapViewOptions => ({
+const viewOptionsOf = ({ view, ttlChange, ...topic }: LogTopic): MapViewOptions => ({
   partitions: firstCountOf(topic),
   dataTypes: BUILT_IN_TYPES,
   archive: view.archive,
-  defaultTtlMs: view.defaultTtlMs,
+  defaultTtlMs: ttlChange === undefined ? view.defaultTtlMs : ttlChange.firstMs,
   maxIdleMs: view.maxIdleMs,
   maxEntries: view.maxEntries,
   maxBytes: view.maxBytes,

@@ -48,7 +48,8 @@ import { checkBesideSplit, decideSplit } from './split-rules.js';
 import { Splitter, splitSteps, topicsBeingSplit, type SplitLeader, type SplitNodes } from './splits.js';
 import { takeoverOf } from './takeover.js';
 import { TermState } from './term-state.js';
-import { alterTopic, assertDistinctName, createTopic, deleteTopic, type TopicSpec } from './topics.js';
+import { alterTopic, assertDistinctName, createTopic, deleteTopic, recordOfTopic, type TopicSpec } from './topics.js';
+import { lateTtlChanges } from './ttl-changes.js';
 
 /** Commands that wait for their turn; beyond it the answer is `overloaded`. */
 const COMMANDS_MAX = 1000;
@@ -537,6 +538,8 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     if (nodes.length > 0) return nodes;
     const revived = isSettled ? [] : revivals(metadata, new ReportedCopies(state.reports.beats(metadata.members)));
     if (revived.length > 0) return revived.map(([id, place]) => recordOf(placeKey(id), place));
+    const late = lateTtlChanges(metadata, clock.wallMs());
+    if (late.length > 0) return late.map(recordOfTopic);
     const steps = splitSteps(this.nodesNow);
     if (steps.length > 0) return steps;
     const { configuration } = group;

@@ -16,6 +16,7 @@ import {
   type Term,
   type TopicConfigs,
   type TopicSettings,
+  type TtlChange,
   type WithConfigs,
   type WithSplits,
 } from '#kernel';
@@ -72,6 +73,8 @@ export interface TopicEntry extends Omit<TopicSettings, 'partitions'>, WithConfi
   readonly wasCalledCompact?: true;
   /** When `expiredTo` got its value, ms since 1970; absent if that was at the topic's creation. */
   readonly expiredSince?: number;
+  /** Present if the view's TTL is not the one that the topic was created with, or has not always been. */
+  readonly ttlChange?: TtlChange;
   readonly growth?: Growth;
   /** Present from the publication of a split until its views have snapshots. */
   readonly isSettling?: true;
@@ -141,8 +144,14 @@ const retentionAt = ({ retention, partitions }: TopicSettings, configs: TopicCon
   return { ...retention, bytes: Math.min(Math.max(retention.bytes, each * partitions), Number.MAX_SAFE_INTEGER) };
 };
 
+const isTtlChange = (value: unknown): value is TtlChange => {
+  const { atMs, firstMs, formerMs } = (value ?? {}) as Record<string, unknown>;
+  return isCount(atMs) && [firstMs, formerMs].every((ms) => ms === null || isCount(ms));
+};
+
 export const parseTopicEntry = (json: string): TopicEntry | null => {
-  const { name, partitions, configs, expiredSince, splits, growth, isSettling, ...given } = parseObject(json) ?? {};
+  const { name, partitions, configs, expiredSince, ttlChange, splits, growth, isSettling, ...given } =
+    parseObject(json) ?? {};
   if (typeof name !== 'string' || !TOPIC_NAME_PATTERN.test(name)) return null;
   if (!Array.isArray(partitions) || !partitions.every((group) => isNumberUpTo(group, GROUP_MAX))) return null;
   const settings = topicSettingsOf({ ...given, partitions: partitions.length });
@@ -156,6 +165,7 @@ export const parseTopicEntry = (json: string): TopicEntry | null => {
     partitions: partitions.map(asGroupId),
     ...(isCount(expiredSince) && { expiredSince }),
     ...(Array.isArray(splits) && splits.every(isSplit) && { splits }),
+    ...(isTtlChange(ttlChange) && { ttlChange }),
     ...(isGrowth(growth) && { growth }),
     ...(isSettling === true && { isSettling }),
     ...withConfigs(kept),

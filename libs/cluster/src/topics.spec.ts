@@ -6,6 +6,7 @@ import { ClusterMetadata } from './metadata.js';
 import { recordOf } from './records.js';
 import { Reports } from './reports.js';
 import { alterTopic, createTopic, type TopicSpec } from './topics.js';
+import { lateTtlChanges } from './ttl-changes.js';
 
 const WEEK = { ms: 7 * 86_400_000, bytes: null };
 const NODE = asNodeId(1);
@@ -30,6 +31,7 @@ const start = (level: number = LEVEL_OF.kafkaTopics) => {
   };
   return {
     apply,
+    metadata,
     topic: (name: string) => metadata.topics.get(name),
     create: (spec: TopicSpec) => apply(createTopic(spec, metadata, [NODE])),
     alter: (changes: ConfiguredTopicChanges) => apply(alterTopic(asGroupId(1), changes, metadata, 0)),
@@ -102,4 +104,38 @@ test('compaction needs a view, and a cluster whose nodes all know it', () => {
   const early = start(LEVEL_OF.compaction - 1);
   early.create({ name: 'a' });
   expect(() => early.alter({ compact: true })).toThrow('compacted topics');
+});
+
+const HOUR = { ms: 3_600_000, bytes: null };
+const WINDOWS: TopicSpec = {
+  name: 'a',
+  compact: true,
+  view: { defaultTtlMs: 2 * HOUR.ms },
+  configs: { 'cleanup.policy': 'compact,delete', 'retention.ms': String(2 * HOUR.ms) },
+};
+
+test('the TTL of a compacted topic follows its configs, and the topic remembers the first', () => {
+  const { create, alter, topic } = start(LEVEL_OF.changedTtl);
+  create(WINDOWS);
+  alter({ retention: HOUR, configs: { 'cleanup.policy': 'compact' } });
+  const firstMs = 2 * HOUR.ms;
+  expect(topic('a')).toMatchObject({
+    view: { defaultTtlMs: null },
+    ttlChange: { atMs: 1, firstMs, formerMs: firstMs },
+  });
+  alter({ retention: { ms: 1, bytes: null }, configs: { 'cleanup.policy': 'delete', 'retention.ms': '0' } });
+  expect(topic('a')).toMatchObject({ view: { defaultTtlMs: 1 }, ttlChange: { atMs: 2, firstMs, formerMs: null } });
+});
+
+test.each([
+  ['raised', WEEK, String(WEEK.ms), [{ view: { defaultTtlMs: WEEK.ms }, ttlChange: { formerMs: WEEK.ms } }]],
+  ['lowered', HOUR, String(HOUR.ms), [{ view: { defaultTtlMs: HOUR.ms } }]],
+  ['left out by a client that wrote the policy back', HOUR, null, []],
+])('when the level rises, a TTL catches up with a retention that was %s', (_how, retention, ms, late) => {
+  const { create, alter, apply, metadata } = start(LEVEL_OF.changedTtl - 1);
+  create(WINDOWS);
+  alter({ retention, configs: { 'retention.ms': ms } });
+  expect(lateTtlChanges(metadata, 0)).toEqual([]);
+  apply([recordOf('level', { level: LEVEL_OF.changedTtl })]);
+  expect(lateTtlChanges(metadata, 0)).toMatchObject(late);
 });

@@ -39,6 +39,7 @@ import { choosePlaces } from './places.js';
 import { differencesOf, isTrimmedMap, placeKey, recordOf, settingsOf, topicKey, type TopicEntry } from './records.js';
 import { SPREAD_REGIONS, assertRegionsKnown, checkRegions, regionsOf } from './regions.js';
 import { assertFilesFor } from './room.js';
+import { withTtlOfConfigs } from './ttl-changes.js';
 
 /* The records that create, alter and delete a topic; none if nothing would change. Pure. */
 
@@ -219,7 +220,12 @@ export const alterTopic = (
   checkCompaction(settings, configs, metadata.members);
   const { partitions: _partitions, view: _view, ...changed } = settings;
   const mark = retention || becomesCompacted ? {} : { wasCalledCompact };
-  const altered = { ...unmarked, ...mark, ...changed, configs };
+  const given = { ...unmarked, ...mark, ...changed, configs };
+  // A retention that comes with configs follows from them.
+  const altered =
+    retention && configChanges
+      ? withTtlOfConfigs(given, { before: topic, level: metadata.members.level, wallMs })
+      : given;
   if (settings.expiredTo === before.expiredTo) return [recordOfTopic(altered)];
   if (expiredTo) checkExpiryTarget(topic.name, expiredTo, metadata);
   const { expiredTo: _expiredTo, expiredSince: _expiredSince, ...rest } = altered;

@@ -89,7 +89,7 @@ export const successorIdOf = (clusterId: string, rng: Rng): string =>
 export const topicIdOf = (clusterId: string, firstGroup: GroupId): string => `${originOf(clusterId)}-${firstGroup}`;
 
 export const logTopicOf = (clusterId: string, topic: TopicDescription): LogTopic => {
-  const { name, partitions, view, reads, configs, sharedId, splits, nextPartitions } = topic;
+  const { name, partitions, view, reads, configs, sharedId, splits, nextPartitions, ttlChange } = topic;
   const compaction = sharedId === undefined ? compactionOf(topic) : null;
   return {
     name,
@@ -99,6 +99,7 @@ export const logTopicOf = (clusterId: string, topic: TopicDescription): LogTopic
     ...(reads.consistency !== 'linearizable' && { reads }),
     ...withConfigs(configs),
     ...(compaction && { compaction }),
+    ...(ttlChange && { ttlChange }),
     ...(splits && { splits }),
     ...(nextPartitions && { nextPartitions }),
   };

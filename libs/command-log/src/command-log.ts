@@ -1,4 +1,13 @@
-import type { Compaction, LogTime, Offset, TopicReads, ViewSettings, WithConfigs, WithSplits } from '#kernel';
+import type {
+  Compaction,
+  TtlChange,
+  LogTime,
+  Offset,
+  TopicReads,
+  ViewSettings,
+  WithConfigs,
+  WithSplits,
+} from '#kernel';
 import type { Appended, BarrierPoint, Bookmark, FetchResult, LogExtent, Tailed } from '#wire';
 import type { Observable } from 'rxjs';
 
@@ -29,6 +38,8 @@ export interface LogTopic extends WithConfigs, WithSplits {
   readonly reads?: TopicReads;
   /** Present if the map view stands in for the older part of the log. */
   readonly compaction?: Compaction;
+  /** Present if the TTL in `view` has been changed. */
+  readonly ttlChange?: TtlChange;
   /** Present if other programs write the topic by their own rules. */
   readonly shared?: SharedTopic;
 }

@@ -1,6 +1,14 @@
 import { isReservedName } from './names.js';
-import { CLEANUP_POLICY, RETENTION_MS, policiesOf, type WithConfigs } from './topic-configs.js';
+import {
+  CLEANUP_POLICY,
+  RETENTION_MS,
+  keepsEveryKey,
+  policiesOf,
+  type TopicConfigs,
+  type WithConfigs,
+} from './topic-configs.js';
 import type { TopicSettings } from './topic-settings.js';
+import { LIFETIME_MS_MAX } from './view-settings.js';
 
 const TOMBSTONE_MS_DEFAULT = 86_400_000;
 
@@ -10,7 +18,7 @@ export interface Compaction {
   readonly historyMs: number | null;
   /** The time for which readers still get a tombstone after the history, ms. */
   readonly tombstoneMs: number;
-  /** The age from which readers do not get an entry although the view has it, ms; null: there is no such age. */
+  /** The age at which Kafka's policy `delete` removes a record, ms; null: there is no such age. */
   readonly keptMs: number | null;
   /** Whether records without a key are refused. */
   readonly needsKeys: boolean;
@@ -20,6 +28,22 @@ export interface Compaction {
    */
   readonly isImplied: boolean;
 }
+
+/** The last change of a compacted topic's TTL. Each partition follows at one place of its log (libs/wire retention-batches.ts). */
+export interface TtlChange {
+  /** When the change was recorded, ms since 1970. Each change has a later time than the one before. */
+  readonly atMs: number;
+  /** The TTL that the topic was created with, which holds at the start of its logs; null: none. */
+  readonly firstMs: number | null;
+  /** The time for which the view or the log kept a record before the change; null: for ever. */
+  readonly formerMs: number | null;
+}
+
+/** Returns the TTL that Kafka's configs give the entries of a compacted topic, or null for none. */
+export const ttlOfConfigs = (configs: TopicConfigs): number | null => {
+  const ms = keepsEveryKey(configs) ? -1 : Number(configs[RETENTION_MS] ?? -1);
+  return ms < 0 || ms > LIFETIME_MS_MAX ? null : Math.max(1, ms);
+};
 
 const IMPLIED: Compaction = { historyMs: null, tombstoneMs: 0, keptMs: null, needsKeys: false, isImplied: true };
 

@@ -93,6 +93,8 @@ export const LEVEL_OF = {
   deletingExpiry: 6,
   /** 0.4.0: the figures of a view count its expiring, expired and evicted entries. */
   expiryCounts: 6,
+  /** 0.4.0: a compacted topic's TTL follows its configs: the mark in its record, the control batches that change or delete entries, and the call that waits for them. */
+  changedTtl: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

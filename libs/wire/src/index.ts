@@ -90,4 +90,5 @@ export * from './outcome-batches.js';
 export * from './batch-parts.js';
 export * from './effect-batches.js';
 export * from './split-batches.js';
+export * from './retention-batches.js';
 export * from './start-record.js';

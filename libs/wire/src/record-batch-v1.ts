@@ -80,6 +80,9 @@ export const ControlKind = {
   Forwarded: 8,
   /** Says where a version of a projection begins: see start-record.ts. */
   Start: 9,
+  /** The two kinds that change the entries of a map view: see retention-batches.ts. */
+  ChangeTtl: 10,
+  DeleteEntries: 11,
 } as const;
 export type ControlKind = (typeof ControlKind)[keyof typeof ControlKind];
 

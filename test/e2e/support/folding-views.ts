@@ -240,6 +240,10 @@ export class FoldingViews implements ViewQuery {
     return this.compacted();
   }
 
+  untilTtlChanged(): Promise<never> {
+    return this.compacted();
+  }
+
   effects(): Promise<never> {
     return this.compacted();
   }

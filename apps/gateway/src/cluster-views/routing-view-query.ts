@@ -137,6 +137,7 @@ export class RoutingViewQuery implements ViewQuery {
   readonly compacted = this.read('compacted');
   readonly effects = this.read('effects');
   readonly nextExpiry = this.read('nextExpiry');
+  readonly untilTtlChanged = this.read('untilTtlChanged');
   readonly lookup = this.read('lookup');
   readonly range = this.read('range');
   readonly parked = this.read('parked');

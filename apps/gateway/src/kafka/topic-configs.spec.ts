@@ -1,6 +1,13 @@
 import { expect, test } from '@jest/globals';
 import { changedConfigs, type Retention } from '#kernel';
-import { alteration, configsOf, configuredTopic, replacingAll, type ConfiguredTopic } from './topic-configs.js';
+import {
+  alteration,
+  configsOf,
+  configuredTopic,
+  raisesTtl,
+  replacingAll,
+  type ConfiguredTopic,
+} from './topic-configs.js';
 
 const PLACES = { partitions: 8, copies: 3, replicas: 3 };
 const ALL = { ms: null, bytes: null };
@@ -69,11 +76,28 @@ test('replacing all configs keeps a policy that is not named', () => {
   expect(retention).toEqual(HOUR);
 });
 
-test('the log keeps what a changed policy promises for longer than the TTL of the view', () => {
+test('a raised retention leaves the history as it is, and raises the TTL', () => {
   const windows = created({ 'cleanup.policy': 'compact,delete', 'retention.ms': '86400000' });
-  expect(alteration(windows, edits({ 'retention.ms': '7200000' })).retention).toEqual(HOUR);
-  expect(alteration(windows, edits({ 'retention.ms': '90000000' })).retention).toEqual({ ms: 90_000_000, bytes: null });
-  expect(alteration(windows, edits({ 'cleanup.policy': 'compact' })).retention).toEqual(ALL);
+  const changes: Record<string, string>[] = [
+    { 'retention.ms': '7200000' },
+    { 'retention.ms': '90000000' },
+    { 'cleanup.policy': 'compact' },
+  ];
+  const altered = changes.map((configs) => alteration(windows, edits(configs)));
+  expect(altered.map(({ retention }) => retention)).toEqual([HOUR, HOUR, HOUR]);
+  expect(altered.map(({ configs }) => raisesTtl(windows, configs))).toEqual([false, true, true]);
+});
+
+test('a log that 0.3.0 has kept for a raised retention stays as long, since it has keys that the view has lost', () => {
+  const retention = { ms: 90_000_000, bytes: null };
+  const raised = { ...created({ 'cleanup.policy': 'compact,delete', 'retention.ms': '90000000' }), retention };
+  expect(alteration(raised, edits({ 'retention.ms': '99000000' })).retention).toEqual(retention);
+});
+
+test('a policy that is written back keeps the retention that a TTL implies', () => {
+  const topic: ConfiguredTopic = { ...native(HOUR), compact: true, view: { kind: 'map', defaultTtlMs: 7_200_000 } };
+  const { configs } = alteration(topic, edits({ 'cleanup.policy': 'compact,delete' }));
+  expect(configs).toEqual({ 'cleanup.policy': 'compact,delete', 'retention.ms': '7200000' });
 });
 
 test('until the cluster can compact, the log of a compacted topic is never trimmed', () => {

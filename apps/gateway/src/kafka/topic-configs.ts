@@ -3,7 +3,6 @@ import {
   COMPACTION_LAG_MS_MAX,
   COMPACTION_LAG_MS_MIN,
   HISTORY_DEFAULT,
-  LIFETIME_MS_MAX,
   RETENTION_BYTES,
   RETENTION_MS,
   TidelineError,
@@ -12,6 +11,7 @@ import {
   hasCompactPolicy,
   keepsEveryKey,
   policiesOf,
+  ttlOfConfigs,
   type ConfigChanges,
   type GivenTopicSettings,
   type Retention,
@@ -108,17 +108,14 @@ const retentionOf = (configs: TopicConfigs, partitions: number): Exclude<Retenti
     ? { ms: null, bytes: null }
     : { ms: limitOf(configs[RETENTION_MS]), bytes: limitOf(configs[RETENTION_BYTES], partitions) };
 
-/**
- * Returns the retention of a compacted topic. A view's TTL is fixed, so if the configs promise keys for longer, or promise every record,
- * the log keeps them.
- */
+/** Returns the retention of a compacted topic. If the configs promise every record, the log keeps them. */
 const historyOf = (
   configs: TopicConfigs,
-  { view, partitions }: Pick<ConfiguredTopic, 'view' | 'partitions'>,
+  { partitions }: Pick<ConfiguredTopic, 'partitions'>,
 ): Exclude<Retention, 'state'> => {
   const promised = retentionOf(configs, partitions);
   const promisedMs = promised.ms ?? Infinity;
-  if (!hasCompactPolicy(configs) || (view.defaultTtlMs ?? Infinity) < promisedMs) return promised;
+  if (!hasCompactPolicy(configs)) return promised;
   const lagMs = Math.min(HISTORY_DEFAULT.ms, Number(configs[COMPACTION_LAG_MS_MAX] ?? Infinity));
   const ms = Math.min(promisedMs, Math.max(HISTORY_MS_MIN, lagMs, Number(configs[COMPACTION_LAG_MS_MIN] ?? 0)));
   return ms >= Number.MAX_SAFE_INTEGER ? promised : { ms, bytes: promised.bytes };
@@ -168,15 +165,14 @@ export const configuredTopic = (
   checkInSync(configs, copies);
   const retention = retentionOf(configs, partitions);
   if (!hasCompactPolicy(configs)) return { configs, retention, view: { kind: 'none' } };
-  const defaultTtlMs = retention.ms !== null && retention.ms <= LIFETIME_MS_MAX ? retention.ms : null;
-  const view = { kind: 'map', defaultTtlMs } as const;
+  const view = { kind: 'map', defaultTtlMs: ttlOfConfigs(configs) } as const;
   if (!mayCompact) return { configs, retention, view };
-  return { configs, retention: historyOf(configs, { view, partitions }), view, compact: true };
+  return { configs, retention: historyOf(configs, { partitions }), view, compact: true };
 };
 
 /**
- * Returns what the edits change. The retention is null if they do not concern it. A topic's view stays as it was created, and a
- * compacted topic stays compacted, since its view has the only copy of the older records.
+ * Returns what the edits change. The retention is null if they do not concern it. A compacted topic stays compacted, since its
+ * view has the only copy of the older records. The cluster gives that view the TTL of the configs.
  * @throws TidelineError `bad-option`
  */
 export const alteration = (
@@ -189,7 +185,11 @@ export const alteration = (
   const after = changedConfigs(set, changes);
   // A tool that writes back what it has read must not replace a retention that configs only approximate.
   const concerned = topic.compact ? [...RETENTION_CONFIGS, ...HISTORY_CONFIGS] : RETENTION_CONFIGS;
-  if (concerned.every((name) => after[name] === set[name])) return { configs: changes, retention: null };
+  if (concerned.every((name) => after[name] === set[name])) {
+    // A stored policy would hide the retention that a TTL implies.
+    const isTtlImplied = topic.compact && CLEANUP_POLICY in changes && RETENTION_MS in set;
+    return { configs: { ...changes, ...(isTtlImplied && { [RETENTION_MS]: set[RETENTION_MS] }) }, retention: null };
+  }
   // Without a policy of its own, a topic with a view would be described by the policy that the view implies.
   const policy = after[CLEANUP_POLICY] ?? (topic.view.kind === 'map' ? 'delete' : null);
   const limits = { [RETENTION_MS]: after[RETENTION_MS] ?? null, [RETENTION_BYTES]: after[RETENTION_BYTES] ?? null };
@@ -198,6 +198,10 @@ export const alteration = (
     retention: topic.compact ? historyOf(after, topic) : retentionOf(after, topic.partitions),
   };
 };
+
+/** Whether the configs of an alteration promise the entries of a compacted topic for longer than its view keeps them now. */
+export const raisesTtl = ({ compact, view, configs }: ConfiguredTopic, changes: ConfigChanges): boolean =>
+  compact === true && (ttlOfConfigs(changedConfigs(configs, changes)) ?? Infinity) > (view.defaultTtlMs ?? Infinity);
 
 /** Returns the edits that replace all configs of a topic. The policy changes only if it is named, so that no slip lets keys be trimmed. */
 export const replacingAll = (topic: ConfiguredTopic, given: readonly ConfigEdit[]): readonly ConfigEdit[] => [

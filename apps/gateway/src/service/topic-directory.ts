@@ -120,7 +120,7 @@ export class TopicDirectory extends ViewDirectory {
     const { topics } = await this.describe(user);
     const wanted = topics.filter(({ name }) => only === undefined || name === only);
     return Promise.all(
-      wanted.map(async (topic) => {
+      wanted.map(async ({ ttlChange: _ttlChange, ...topic }) => {
         const partitions = topic.partitions.map(async (partition) => {
           const target = { topic: topic.name, partition: partition.partition };
           const extent = await this.ports.log.extent(target, { timeoutMs: EXTENT_TIMEOUT_MS }).catch(() => null);

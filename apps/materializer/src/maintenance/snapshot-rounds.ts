@@ -115,10 +115,17 @@ export class SnapshotRounds {
     const { store, clock, intervalMs, retentionOf } = this.options;
     const { source, backlog, view } = hosted;
     const retention = retentionOf(source.topicId);
-    const ageMs = retention === null ? null : segmentAgeMsOf(retention);
-    if (retention === null || ageMs === null || hosted.haltedError !== null) return;
-    this.evictResults(hosted, retention, ageMs);
-    const cleanFrom = Math.max(this.recordsSegmentEnd(hosted, ageMs), this.resultsEvictedBefore.get(hosted) ?? 0);
+    const ageMs = (retention === null ? null : segmentAgeMsOf(retention)) ?? Infinity;
+    if (retention === null || hosted.haltedError !== null) return;
+    let cleanFrom: number = view.retention.lastRemoval;
+    if (ageMs < Infinity) {
+      this.evictResults(hosted, retention, ageMs);
+      cleanFrom = Math.max(
+        cleanFrom,
+        this.recordsSegmentEnd(hosted, ageMs),
+        this.resultsEvictedBefore.get(hosted) ?? 0,
+      );
+    } else if (cleanFrom === 0) return;
     if (isDelayed || store.allSnapshotsInclude(source, asOffset(cleanFrom))) return;
     const nowMs = clock.monotonicMs();
     const pauseMs = Math.min(intervalMs, ageMs, delayMsMaxOf(store.kept));

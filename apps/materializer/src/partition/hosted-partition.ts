@@ -38,7 +38,9 @@ export interface PartitionHost {
   /** Present if the log is a Tideline cluster. */
   readonly bookmarks?: BookmarkedLog;
   /** Absent if the log is not a Tideline cluster. */
-  readonly cluster?: Pick<ClusterAdmin, 'describe'> | undefined;
+  readonly cluster?:
+    | (Pick<ClusterAdmin, 'describe'> & Partial<Pick<ClusterAdmin, 'refresh' | 'deleteBefore'>>)
+    | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** The budget for background work in each turn of the event loop. */

@@ -106,7 +106,7 @@ export interface ViewReaderOptions {
 }
 
 /** Answers from the views of a host, as soon as they have applied what the reader must see. */
-export class ViewReader implements ViewQuery {
+export class ViewReader implements Omit<ViewQuery, 'untilTtlChanged'> {
   private readonly pace: AnswerPace;
   private readonly watchBacklog: WatchBacklog;
 

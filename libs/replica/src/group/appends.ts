@@ -12,6 +12,7 @@ import {
 } from '#kernel';
 import {
   ControlKind,
+  batchChangesEntries,
   batchFirstOffset,
   batchIsContinued,
   batchIsControl,
@@ -165,7 +166,7 @@ export class Appends {
     }
     const mayBeGiven = batchIsStart(batch)
       ? batchHasBookmark(batch)
-      : batchIsForwarded(batch) && isProducer(batchSessionHigh(batch));
+      : batchChangesEntries(batch) || (batchIsForwarded(batch) && isProducer(batchSessionHigh(batch)));
     if (batchIsControl(batch) && !mayBeGiven)
       return new TidelineError('bad-request', 'control batches are written by the log itself');
     return null;

@@ -5,6 +5,7 @@ import {
   batchFirstOffset,
   batchLastOffset,
   decodeFrom,
+  encodeEntryDeletion,
   encodeOp,
   forEachBatch,
   type LogRecord,
@@ -33,9 +34,10 @@ const pairsOf = (records: readonly LogRecord[]): string[] =>
 
 class Topic {
   readonly source = new BatchSource();
-  view = new MapView(OPTIONS);
+  view: MapView;
 
   constructor(private readonly compaction: Compaction | null = COMPACTED) {
+    this.view = new MapView({ ...OPTIONS, defaultTtlMs: compaction?.keptMs ?? null });
     this.view.compacted.configure(compaction);
   }
 
@@ -147,6 +149,21 @@ test('a tombstone stays for as long as it is the last record, also across restar
   expect(tidied()).toEqual(['a=1', 'c=null']);
   topic.write(put('d', '1'));
   expect(tidied()).toEqual(['a=1', 'd=1']);
+});
+
+test.each(['1', null])('a last record with the value %s outlives the retention until the log deletes it', (value) => {
+  const topic = new Topic({ ...COMPACTED, keptMs: 5000 });
+  const { view } = topic;
+  const last = topic.write(put('a', '1'), put('b', null), put('c', value));
+  topic.pass(5000);
+  expect(pairsOf(topic.read())).toContain(`c=${value}`);
+  view.expire({ until: view.logTime, max: 10 });
+  while (view.compacted.tidy(0));
+  expect(pairsOf(topic.read())).toEqual([`c=${value}`]);
+  expect(view.compacted.endOfRecordsUntil(view.compacted.expiredUntil(view.logTime))).toBe(last + 1);
+  view.applyBatches(topic.source.control(encodeEntryDeletion(last + 1)));
+  expect(() => topic.read()).toThrow(`below the log start ${last + 1}`);
+  expect(view.compacted.isEmpty).toBe(true);
 });
 
 test('the empty key has an entry and a tombstone like any other, also in a snapshot', () => {

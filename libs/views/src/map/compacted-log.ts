@@ -1,11 +1,20 @@
-import { NO_TERM, asGroupId, asLogTime, asOffset, isHiddenKey, type Compaction, type Offset } from '#kernel';
+import {
+  NO_TERM,
+  TidelineError,
+  asGroupId,
+  asLogTime,
+  asOffset,
+  isHiddenKey,
+  type Compaction,
+  type Offset,
+} from '#kernel';
 import { BatchParts, headersWithEffect, type Command, type Effect, type RecordCursor, type RecordInput } from '#wire';
 import { decodeDetails, encodeDetails } from '../memory/record-details.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
 import { Tombstones } from '../memory/tombstones.js';
 import type { ViewState } from '../state/view-state.js';
 import { OffsetOrder, type OrderedItem } from './offset-order.js';
-import { ReplacedRecords, type KeptRecord } from './replaced-records.js';
+import { ReplacedRecords, copyOfRecord, type KeptRecord } from './replaced-records.js';
 
 /** A reader counts as present for this long after its last call, and a replaced entry is kept for as long. */
 export const READER_HOLD_MS = 5 * 60_000;
@@ -47,6 +56,12 @@ export class CompactedLog {
   private effectsReadMs: number | null = null;
   /** The offset of the last write or deletion that readers get, since the view was opened. */
   private lastChange = 0;
+  /** The offset below which the log has deleted its records, as far as that happened since the view was opened. */
+  private earliest = 0;
+  /** The newest entry that has left the view by the default TTL. */
+  private newestExpired = { offset: 0, logTime: 0 };
+  /** A copy of that entry while it is the last record, until the log deletes it. */
+  private expiredLast: KeptRecord | null = null;
   /** Whether the view must report its changes by `writing` and `deleting`. */
   isFollowing = false;
 
@@ -54,8 +69,8 @@ export class CompactedLog {
   constructor(
     private readonly state: ViewState,
     private readonly record: RecordCursor,
-    /** The TTL of entries that are written without one; −1: none. */
-    private readonly defaultTtlMs: number,
+    /** The TTL of entries that are written without one is −1 if there is none. */
+    private readonly writer: { readonly defaultTtlMs: number },
   ) {}
 
   configure(compaction: Compaction | null): void {
@@ -98,7 +113,8 @@ export class CompactedLog {
   /** The offset of the partition's last record. As in Kafka, readers get it at any age, because many read until they have it. */
   private get lastOffset(): number {
     const { entry, tombstones } = this.state;
-    return this.isCompacted ? Math.max(this.lastChange, entry.highestAdopted, tombstones?.newestOffset ?? 0) : 0;
+    const offset = Math.max(this.lastChange, entry.highestAdopted, tombstones?.newestOffset ?? 0);
+    return this.isCompacted && offset >= this.earliest ? offset : 0;
   }
 
   private get hasReaders(): boolean {
@@ -116,7 +132,10 @@ export class CompactedLog {
   /** Called before an entry is stored over `old`. Returns the details to store with it. */
   writing(key: Buffer, old: StoredEntry | null): Buffer | null {
     const { tombstones } = this.state;
-    if (!isHiddenKey(key)) this.lastChange = this.record.offset;
+    if (!isHiddenKey(key)) {
+      this.lastChange = this.record.offset;
+      this.expiredLast = null;
+    }
     if (old !== null) this.keepReplaced(old, false);
     const tombstone = old === null ? (tombstones?.find(key) ?? null) : null;
     if (tombstone !== null) {
@@ -142,6 +161,50 @@ export class CompactedLog {
     if (isNeeded) this.replaced.add(this.recordOf(old, isTombstone), this.nowMs);
   }
 
+  /* ---- retention ---- */
+
+  /** The age at which the topic's policy deletes records, ms; Infinity: never. The TTL counts too, since it is in the order of the log. */
+  get retentionMs(): number {
+    const { keptMs = null, historyMs = null } = this.compaction ?? {};
+    const { defaultTtlMs } = this.writer;
+    return keptMs === null || historyMs === null || defaultTtlMs < 0
+      ? Infinity
+      : Math.max(keptMs, historyMs, defaultTtlMs);
+  }
+
+  /** Returns the log time up to which records have expired at `time`, if the TTL stays as it is until then; 0: none have. */
+  expiredUntil(time: number): number {
+    return Math.max(this.state.changedTtl?.expiredUntil ?? 0, time - this.retentionMs);
+  }
+
+  /** Returns the offset after the newest record that is known to be from `until` or earlier; 0 if none is. */
+  endOfRecordsUntil(until: number): number {
+    const { newestOffset: offset = 0, newestTime: logTime = 0 } = this.state.tombstones ?? {};
+    const known = [this.newestExpired, { offset, logTime }].filter((each) => each.offset > 0 && each.logTime <= until);
+    return Math.max(0, ...known.map((each) => each.offset + 1));
+  }
+
+  /** Whether the view has neither entries nor tombstones. */
+  get isEmpty(): boolean {
+    return this.state.entries === 0 && (this.state.tombstones?.isEmpty ?? true);
+  }
+
+  /** Called before an expired entry leaves the view. */
+  expiring(entry: StoredEntry): void {
+    const { offset, logTime } = entry;
+    const isOfRetention = this.writer.defaultTtlMs >= 0 && logTime + this.writer.defaultTtlMs <= this.state.logTime;
+    if (!isOfRetention || entry.isHidden || offset < this.newestExpired.offset) return;
+    this.newestExpired = { offset, logTime };
+    if (offset === this.lastOffset && this.retentionMs < Infinity)
+      this.expiredLast = copyOfRecord(this.recordOf(entry, false));
+  }
+
+  /** Called when the log deletes the records below an offset. */
+  deletedBefore(offset: number): void {
+    this.earliest = Math.max(this.earliest, offset);
+    if (this.lastOffset === 0) this.expiredLast = null;
+  }
+
   /** Drops some of what no reader needs any more. Returns whether there may be more to drop. */
   tidy(nowMs: number): boolean {
     const { state, compaction } = this;
@@ -153,7 +216,8 @@ export class CompactedLog {
     if (state.tombstones?.isEmpty) state.tombstones = null;
     this.follow();
     const lifetimeMs = (compaction?.historyMs ?? 0) + (this.isCompacted ? compaction!.tombstoneMs : READER_HOLD_MS);
-    return state.tombstones?.dropUntil(state.logTime - lifetimeMs, DROP_STEP, this.lastOffset) ?? false;
+    const until = Math.max(state.logTime - lifetimeMs, this.expiredUntil(state.logTime));
+    return state.tombstones?.dropUntil(until, DROP_STEP, this.lastOffset) ?? false;
   }
 
   /* ---- pages ---- */
@@ -169,12 +233,18 @@ export class CompactedLog {
     return this.order.prepare();
   }
 
-  /** Returns batches that take the offsets from `from` up to `nextOffset`. */
+  /** Returns batches that take the offsets from `from` up to `nextOffset`. @throws TidelineError `offset-out-of-range` */
   page({ from, below, notBefore, bytesMax }: CompactedRange): {
     readonly batches: Buffer;
     readonly nextOffset: Offset;
   } {
     if (from >= below) return { batches: NO_BYTES, nextOffset: from };
+    const { earliest, lastOffset } = this;
+    if (from < earliest) {
+      const details = { logStartOffset: earliest, isDeleted: true };
+      throw new TidelineError('offset-out-of-range', `offset ${from} is below the log start ${earliest}`, { details });
+    }
+    const keptFrom = this.state.logTime - (this.compaction?.keptMs ?? Infinity);
     const made: Buffer[] = [];
     const stamp = { firstOffset: from, term: NO_TERM, logTime: asLogTime(0), group: asGroupId(0) };
     const parts = new BatchParts({ ...stamp, createTime: 0 }, made);
@@ -186,6 +256,7 @@ export class CompactedLog {
         break;
       }
       if (record === null || record.logTime < notBefore || isHiddenKey(record.key)) continue;
+      if (record.logTime < keptFrom && offset !== lastOffset) continue;
       parts.add(asOffset(offset), this.inputOf(record), asLogTime(record.logTime));
       bytes += record.key.length + (record.value?.length ?? 0) + (record.details?.length ?? 0) + BATCHES_BYTES;
     }
@@ -210,6 +281,8 @@ export class CompactedLog {
       if (this.replaced.at(item.offset) === null) yield { offset: item.offset, record: this.lookUp(item) };
     }
     yield* replacedUpTo(below);
+    const { expiredLast: last } = this;
+    if (last !== null && last.offset >= from && last.offset < below) yield { offset: last.offset, record: last };
   }
 
   private lookUp({ slot, hash, offset }: OrderedItem): KeptRecord | null {
@@ -217,7 +290,8 @@ export class CompactedLog {
     const isTombstone = slots[slot.number] !== slot;
     let found: KeptRecord | null = null;
     slot.forEachOf(hash, (stored) => {
-      if (stored.offset === offset && (isTombstone || stored.expiresAt > logTime))
+      const isExpiredLast = offset === this.lastOffset && stored.logTime + this.retentionMs <= logTime;
+      if (stored.offset === offset && (isTombstone || stored.expiresAt > logTime || isExpiredLast))
         found = this.recordOf(stored, isTombstone);
     });
     return found;
@@ -236,7 +310,7 @@ export class CompactedLog {
   private inputOf(record: KeptRecord): RecordInput {
     const { key, value, logTime, ttlEnd, details } = record;
     const { timestamp = logTime, type, op = null, headers = [] } = details === null ? {} : decodeDetails(details);
-    const hasOwnTtl = ttlEnd !== Infinity && ttlEnd - logTime !== this.defaultTtlMs;
+    const hasOwnTtl = ttlEnd !== Infinity && ttlEnd - logTime !== this.writer.defaultTtlMs;
     const ttlMs = hasOwnTtl ? Math.max(1, ttlEnd - logTime) : undefined;
     return {
       key,

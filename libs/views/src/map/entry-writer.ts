@@ -33,7 +33,7 @@ export class EntryWriter {
   /** A DataView of the buffer that holds the keys given to `put`, for copying by words; null if there is none. */
   words: DataView | null = null;
   /** Time to live of entries that are written without one; −1: none. */
-  readonly defaultTtlMs: number;
+  defaultTtlMs: number;
   /** Entries evicted since the process started. */
   evictedCount = 0;
   /** Visible entries that were removed after their expiry, since the process started. */
@@ -49,8 +49,8 @@ export class EntryWriter {
     { archive = false, defaultTtlMs, maxEntries = null, maxBytes = null }: EntryWriterOptions,
   ) {
     this.removals = new Removals(state, archive, (slot, bucket) => this.removeDue(slot, bucket));
-    this.defaultTtlMs = defaultTtlMs ?? -1;
-    this.compacted = new CompactedLog(state, record, this.defaultTtlMs);
+    this.defaultTtlMs = state.changedTtl?.ttlMs ?? defaultTtlMs ?? -1;
+    this.compacted = new CompactedLog(state, record, this);
     if (maxEntries === null && maxBytes === null) return;
     // Keys are spread evenly by their hash, so partitions fill evenly.
     const shareOf = (limit: number | null): number => Math.ceil((limit ?? Infinity) / state.partitions);
@@ -120,6 +120,28 @@ export class EntryWriter {
     this.afterStoring(slot, slot.put(bucket, draft), hash);
   }
 
+  /** Gives a live entry another expiry, or none for −1. It keeps its log time and its place in the order of use. */
+  setExpiry(slot: Slot, bucket: number, hash: number, expiresAt: number): void {
+    const { draft } = this;
+    const { logTime } = draft;
+    const old = slot.load(bucket);
+    draft.copy(hash, old, old.isInBlocks ? this.state.blocked.valueOf(old) : null);
+    draft.logTime = old.logTime;
+    draft.expiresAt = expiresAt;
+    const now = slot.put(bucket, draft);
+    draft.logTime = logTime;
+    if (this.changes.any) this.changes.put(this.state.entryOf(slot.load(now)));
+  }
+
+  /** Removes a live entry whose record is deleted, so that it leaves no tombstone. */
+  erase(slot: Slot, bucket: number, offset: Offset): void {
+    const old = slot.load(bucket);
+    this.scans.remove(old);
+    this.limit?.leave(old);
+    if (this.changes.any) this.changes.deleted(old.key, offset);
+    slot.remove(bucket, true);
+  }
+
   remove(slot: Slot, bucket: number, offset: Offset): void {
     const old = slot.load(bucket);
     const alive = old.expiresAt > this.draft.logTime;
@@ -146,6 +168,7 @@ export class EntryWriter {
   private removeDue(slot: Slot, bucket: number): void {
     const due = slot.load(bucket);
     if (!due.isHidden) this.expiredCount++;
+    if (this.compacted.isFollowing) this.compacted.expiring(due);
     this.scans.remove(due);
     this.limit?.leave(due);
     if (this.changes.any) this.changes.expired(due.key, asOffset(due.offset));

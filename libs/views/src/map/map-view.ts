@@ -47,6 +47,7 @@ import { EntryWriter, type EntryWriterOptions } from './entry-writer.js';
 import { scanHashes, type HashScanRequest } from './hash-scan.js';
 import { KeyScans, type ScanRequest } from './key-scans.js';
 import { RecordCommands, rejected, type RecordCommandsOptions } from './record-commands.js';
+import { ViewRetention } from './view-retention.js';
 import { ViewShares, type SharePlan } from './view-shares.js';
 
 /** All options but the callbacks and `dataTypes` determine the state, and must be the same on every host and across restarts. */
@@ -88,6 +89,7 @@ export class MapView {
   private readonly scans: KeyScans;
   private readonly writer: EntryWriter;
   private readonly commands: RecordCommands;
+  readonly retention: ViewRetention;
   private readonly cursor = new RecordCursor();
   /** Whether the next batch belongs to the transaction of the last one. */
   private isContinued = false;
@@ -108,6 +110,7 @@ export class MapView {
     this.scans = new KeyScans(state);
     this.writer = new EntryWriter(state, this.scans, this.cursor, options);
     this.commands = new RecordCommands(state, this.writer, options);
+    this.retention = new ViewRetention(state, this.writer);
   }
 
   /** The last offset applied. */
@@ -218,6 +221,7 @@ export class MapView {
     return (
       this.state.snapshotVersion >= VERSION ||
       this.state.isSplit ||
+      this.state.changedTtl !== null ||
       this.outcomes.ruleChanges.size > 0 ||
       this.rule.changeOffset > 0 ||
       this.compacted.isCompacted
@@ -314,8 +318,10 @@ export class MapView {
     state.logTime = asLogTime(logTime);
     state.results.time = state.logTime;
     this.writer.draft.logTime = logTime;
-    if (batchIsControl(bytes, at) && batchControlKind(bytes, at) === ControlKind.Noop)
-      this.rejectCutOff(batchFirstOffset(bytes, at));
+    if (batchIsControl(bytes, at)) {
+      if (batchControlKind(bytes, at) === ControlKind.Noop) this.rejectCutOff(batchFirstOffset(bytes, at));
+      else this.retention.applyControl(bytes, at);
+    }
     let applied = 0;
     try {
       cursor.reset(bytes, at);

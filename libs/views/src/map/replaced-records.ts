@@ -19,6 +19,12 @@ export interface KeptRecord extends Effect {
 const bytesOf = ({ key, value, details }: KeptRecord): number =>
   RECORD_FIXED_BYTES + key.length + (value?.length ?? 0) + (details?.length ?? 0);
 
+/** Returns a record that does not refer to the view's memory. */
+export const copyOfRecord = (record: KeptRecord): KeptRecord => {
+  const [key, value, details] = [record.key, record.value, record.details].map((bytes) => bytes && Buffer.from(bytes));
+  return { ...record, key: key!, value, details };
+};
+
 /** Copies of the entries and tombstones that were overwritten lately, for readers that have not reached their successors yet. */
 export class ReplacedRecords {
   /** The records by offset, in the order of their replacement. */
@@ -29,10 +35,7 @@ export class ReplacedRecords {
   bytes = 0;
 
   add(record: KeptRecord, nowMs: number): void {
-    const [key, value, details] = [record.key, record.value, record.details].map(
-      (bytes) => bytes && Buffer.from(bytes),
-    );
-    this.records.set(record.offset, { ...record, key: key!, value, details, replacedMs: nowMs });
+    this.records.set(record.offset, { ...copyOfRecord(record), replacedMs: nowMs });
     this.queue.push(record.offset);
     this.bytes += bytesOf(record);
     this.dropBefore(-Infinity);

@@ -123,6 +123,7 @@ export class ViewShares implements EntryMirror {
     source.rule.freeze(fence)(rule);
     for (const [partition, share] of this.shares) {
       Object.assign(share, { offset: fence, logTime: source.logTime, isSplit: true });
+      share.changedTtl = source.changedTtl;
       for (const name of source.contentTypes.names) share.contentTypes.load(name);
       for (const name of source.dataTypes.names) share.dataTypes.load(name);
       share.rule.read(new ByteReader(rule.finish()));

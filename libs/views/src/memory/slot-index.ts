@@ -175,6 +175,13 @@ export class SlotIndex {
     }
   }
 
+  /** Calls `change` for each entry that is wanted. It may replace or remove that entry. */
+  changeEach(isWanted: (entry: StoredEntry) => boolean, change: (bucket: number, hash: number) => void): void {
+    const found: number[] = [];
+    this.forEach((hash, entry) => isWanted(entry) && found.push(hash, entry.usedAt));
+    for (let i = 0; i < found.length; i += 2) change(this.findUsedAt(found[i], found[i + 1]), found[i]);
+  }
+
   /** Returns the hashes of all keys, in no order. */
   hashes(): Uint32Array {
     const { index, indexStart } = this;

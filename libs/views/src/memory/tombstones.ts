@@ -32,8 +32,9 @@ export class Tombstones implements SlotContext {
   readonly totals = new SlotTotals();
   readonly blocked = new BlockedEntries();
   private readonly draft = new EntryDraft();
-  /** The highest offset of a tombstone that readers get. */
+  /** The highest offset of a tombstone that readers get, and its log time. */
   newestOffset = 0;
+  newestTime = 0;
 
   get bytes(): number {
     return this.totals.sizes.bytes + this.arena.idleBytes + this.indexes.idleBytes;
@@ -57,7 +58,10 @@ export class Tombstones implements SlotContext {
     draft.offset = offset;
     draft.logTime = draft.expiresAt = logTime;
     draft.details = details;
-    if (offset > this.newestOffset && !isHiddenKey(key)) this.newestOffset = offset;
+    if (offset > this.newestOffset && !isHiddenKey(key)) {
+      this.newestOffset = offset;
+      this.newestTime = logTime;
+    }
     const number = slotOf(draft.hash);
     const slot = (this.slots[number] ??= new Slot(number, this));
     slot.put(slot.find(draft.hash, key, 0, key.length), draft);
@@ -86,6 +90,16 @@ export class Tombstones implements SlotContext {
     }
     keptItem?.slot.expiries.push(keptItem.earliest, keptItem.hash);
     return left === 0;
+  }
+
+  dropBelow(offset: number): void {
+    for (const slot of this.slots) {
+      slot?.changeEach(
+        (tombstone) => tombstone.offset < offset,
+        (bucket) => slot.remove(bucket, true),
+      );
+      slot?.reclaim(Infinity);
+    }
   }
 
   /** Returns the bodies of its sections in a snapshot (snapshot-v3.ts). Each holds the memory of a slot until it is released. */

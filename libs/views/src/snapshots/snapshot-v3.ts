@@ -16,6 +16,7 @@ import { damaged } from './snapshot-v2.js';
  *    10 tombstones of one slot, as stored entries with empty values                                 (memory/tombstones.ts)
  *    11 split    u32 count of partitions, if the view has passed a fence                            (map/view-shares.ts)
  *    12 converted, without a body, if the view needs no rebuild for its topic's compaction          (map/compacted-log.ts)
+ *    13 ttl      u64 atMs · u64 ttlMs, 0 for none · u64 expiredUntil, if the TTL has changed        (map/view-retention.ts)
  *
  * Entries may have details (stored-entry.ts).
  *
@@ -70,5 +71,12 @@ export const OPTIONAL_SECTIONS: readonly OptionalSection[] = [
     kind: 12,
     freeze: ({ isConverted }) => (isConverted ? [() => undefined] : []),
     read: (_reader, state) => (state.isConverted = true),
+  },
+  {
+    kind: 13,
+    freeze: ({ changedTtl: ttl }) =>
+      ttl === null ? [] : [(out) => out.u64(ttl.atMs).u64(Math.max(0, ttl.ttlMs)).u64(ttl.expiredUntil)],
+    read: (reader, state) =>
+      (state.changedTtl = { atMs: reader.u64(), ttlMs: reader.u64() || -1, expiredUntil: reader.u64() }),
   },
 ];

@@ -42,6 +42,16 @@ export interface ViewStateOptions {
   readonly maxIdleMs?: number | null;
 }
 
+/** The last change of the default TTL that a view has applied. */
+export interface ChangedTtl {
+  /** See TtlChange in libs/kernel. */
+  readonly atMs: number;
+  /** −1: none. */
+  readonly ttlMs: number;
+  /** The log time up to which records had expired under the earlier TTLs; 0: none had. */
+  readonly expiredUntil: number;
+}
+
 /** The whole state of one partition of a map view, as a snapshot holds it. */
 export class ViewState implements SlotContext {
   offset: Offset = asOffset(0);
@@ -60,6 +70,8 @@ export class ViewState implements SlotContext {
   storesTombstones = true;
   /** Whether the entries have their records' details, and the deletions their tombstones, as far as the log could still tell. */
   isConverted = false;
+  /** Null while the TTL of the view's options holds. */
+  changedTtl: ChangedTtl | null = null;
   /** The topic's count of partitions at the view's offset. */
   partitions: number;
   /** Whether the state is a share that was made at a fence, or comes from one. */

@@ -18,6 +18,10 @@ export class BatchSource {
     return this.stamp(encodeControlBatch(ControlKind.TimeRecord, new Uint8Array(0), this.logTime), 1);
   }
 
+  control(batch: Buffer): Buffer {
+    return this.stamp(batch, 1);
+  }
+
   private stamp(batch: Buffer, offsets: number): Buffer {
     stampBatch(batch, {
       firstOffset: asOffset(this.nextOffset),

@@ -147,6 +147,13 @@ const expiredSince = optionalField(LEVEL_OF.expiredTo, 'expiredSince', u64);
 
 export const compact = optionalField(LEVEL_OF.compaction, 'compact', bool);
 
+/** See TtlChange in libs/kernel. */
+const ttlChange = optionalField(
+  LEVEL_OF.changedTtl,
+  'ttlChange',
+  message({ atMs: u64, firstMs: optional(u64), formerMs: optional(u64) }),
+);
+
 /** See TopicChanges in libs/kernel. */
 export const partitionsChange = joined(
   optionalField(LEVEL_OF.splits, 'partitions', varint),
@@ -166,7 +173,7 @@ const lineage = joined(
 
 const topic = joined(
   joined(message({ name: text, ...topicSettings, partitions: list(partition) }), lineage),
-  joined(joined(topicConfigs, compact), joined(expiredTo, expiredSince)),
+  joined(joined(joined(topicConfigs, compact), joined(expiredTo, expiredSince)), ttlChange),
 );
 export type TopicDescriptionMessage = Decoded<typeof topic>;
 

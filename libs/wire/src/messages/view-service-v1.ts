@@ -163,6 +163,11 @@ export const viewServiceV1 = {
    * The topic need not have a map view. Hosts before 0.3.0 do not know this call.
    */
   nextExpiry: requestCall(0x030d, message({ ...ofMap, offset }), message({ nextExpiry: optional(logTime), position })),
+  /**
+   * Answers once the partition has followed the change of its topic's TTL at `atMs`, and the records that have expired by then are deleted.
+   * Hosts before 0.4.0 do not know this call.
+   */
+  untilTtlChanged: requestCall(0x030e, message({ ...ofMap, atMs: u64 }), message({ position })),
   /** Scans keys with a numeric cursor that any host can continue: 0 first, then `next`, null at the end. `limit` is approximate. */
   scanHashes: requestCall(
     0x0309,

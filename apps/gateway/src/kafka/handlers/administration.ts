@@ -34,7 +34,7 @@ const deleteRecordsHandler = handler({
     topics: await byPartition(topics, async (topic, { partition, offset }) => {
       try {
         const before = offset === HIGH_WATERMARK ? null : offset;
-        const start = await server.services.deletion.deleteBefore(client.user, { topic, partition }, before);
+        const start = await server.services.deletion.deleteWithEntries(client.user, { topic, partition }, before);
         return { partition, lowWatermark: kafkaBoundOf(start), errorCode: KafkaError.none };
       } catch (error) {
         const number = errorNumberOf(error);

@@ -1,10 +1,11 @@
-import { TidelineError } from '#kernel';
+import { LEVEL_OF, TidelineError } from '#kernel';
 import { BROKER_RESOURCE, TOPIC_RESOURCE, alterConfigs, describeConfigs, incrementalAlterConfigs } from '#kafka';
 import { CONFIG_TABLE } from '../config-table.js';
 import { KafkaError, rejectionOf, type Rejection } from '../errors.js';
 import {
   alteration,
   configsOf,
+  raisesTtl,
   replacingAll,
   type ConfigEdit,
   type ConfiguredTopic,
@@ -90,8 +91,12 @@ const alter = async (
     client.user.allowAll('admin', name);
     if (resourceType !== TOPIC_RESOURCE) throw new TidelineError('bad-request', 'brokers take no configurations');
     const topic = await topicOf(name, call);
+    const { topics, level, deletion } = server.services;
     const { configs, retention } = alteration(topic, editsOf(topic));
-    if (!validateOnly) await server.services.topics.alter(client.user, name, { retention }, configs);
+    if (retention !== null && raisesTtl(topic, configs))
+      level.assert(LEVEL_OF.changedTtl, 'a longer retention of a compacted topic');
+    if (!validateOnly) await topics.alter(client.user, name, { retention }, configs);
+    if (!validateOnly && retention !== null) await deletion.untilTtlChanged(name);
     return { errorCode: KafkaError.none, errorMessage: null };
   } catch (error) {
     return rejectionOf(error);

@@ -104,7 +104,7 @@ export class CompactedReads {
     const { target, compaction, from, patience } = read;
     if (from >= historyStart || !this.mayUseView(read)) return null;
     const { parts } = this;
-    const { earliest, lastOffset, now } = await this.starts.of(target, compaction, from);
+    const { earliest, lastOffset } = await this.starts.of(target, compaction, from);
     if (from < earliest) {
       const details = { logStartOffset: earliest, isDeleted: true };
       throw new TidelineError('offset-out-of-range', `offset ${from} is below the log start ${earliest}`, { details });
@@ -112,7 +112,7 @@ export class CompactedReads {
     // A reader must not get beyond the end of the records, or its lag would be negative.
     const below = asOffset(Math.min(historyStart, await parts.recordsEnd.of(SYSTEM_USER, target)));
     if (from >= below) return null;
-    const notBefore = asLogTime(Math.max(read.since ?? 0, now - (compaction.keptMs ?? Infinity)));
+    const notBefore = asLogTime(read.since ?? 0);
     const range = { from, below, notBefore, bytesMax: Math.min(read.maxBytes, PAGE_BYTES_MAX) };
     const page = await askMap(parts, target, patience, (map) => parts.views.compacted({ ...map, ...range }));
     if (page === null) return null;

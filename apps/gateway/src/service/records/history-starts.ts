@@ -13,8 +13,6 @@ export interface HistoryStart {
   /** The first offset that readers get from the view. It is above 1 if records were deleted on request. */
   readonly earliest: Offset;
   readonly lastOffset: Offset;
-  /** The log time of the lookup. This node's clock may be wrong. */
-  readonly now: number;
 }
 
 interface Known {
@@ -53,11 +51,12 @@ export class HistoryStarts {
     const atMs = time.clock.monotonicMs();
     const extent = await log.extent(target);
     const { firstOffset, trimmedRecordsEnd = firstOffset, lastOffset, deletedBefore = asOffset(1) } = extent;
+    // This node's clock may be wrong.
     const now = extent.now ?? Math.floor(time.clock.wallMs());
     const ofTime = historyMs === null ? 1 : await log.offsetAtTime(target, asLogTime(Math.max(0, now - historyMs)));
     const offset = asOffset(Math.max(trimmedRecordsEnd, Math.min(ofTime, lastOffset + 1)));
     known.atMs = atMs;
-    known.start = { offset, earliest: deletedBefore, lastOffset, now };
+    known.start = { offset, earliest: deletedBefore, lastOffset };
     return known.start;
   }
 }

@@ -1,8 +1,12 @@
 import { CLEANUP_POLICY, LEVEL_OF, TidelineError, allowsTrimming, asOffset, keepsEveryKey, type Offset } from '#kernel';
 import type { ClusterAdmin, CommandLog, Target, TopicDescription } from '#command-log';
+import type { ViewQuery } from '#views';
+import { encodeEntryDeletion } from '#wire';
 import { SYSTEM_USER, type User } from '../../access/user.js';
 import type { ClusterLevel } from '../cluster-level.js';
+import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import type { TopicDirectory } from '../topic-directory.js';
+import { askMap } from './map-calls.js';
 import type { RecordReader } from './record-reader.js';
 import type { RecordsEnd } from './records-end.js';
 
@@ -14,7 +18,7 @@ const isCalledCompact = ({ configs, view, retention, compact }: TopicDescription
       : view.kind === 'map' && !allowsTrimming(retention)
     : keepsEveryKey(configs);
 
-/** Deletes the oldest records of partitions on request. Views keep their entries. */
+/** Deletes the oldest records of partitions, on request or for a changed retention. */
 export class RecordDeletion {
   constructor(
     private readonly parts: {
@@ -25,11 +29,14 @@ export class RecordDeletion {
       readonly records: Pick<RecordReader, 'earliest'>;
       readonly recordsEnd: RecordsEnd;
       readonly level: ClusterLevel;
+      readonly views: Pick<ViewQuery, 'untilTtlChanged'>;
+      readonly limits: GatewayLimits;
+      readonly time: GatewayTime;
     },
   ) {}
 
   /**
-   * Deletes the records below an offset, or all records if it is null. Returns the partition's new start.
+   * Deletes the records below an offset, or all records if it is null. Views keep their entries. Returns the partition's new start.
    * @throws (rejects) TidelineError `forbidden` · `unknown-topic` · `offset-out-of-range` · `bad-request` for a compacted topic …
    */
   async deleteBefore(user: User, target: Target, offset: number | null): Promise<Offset> {
@@ -56,5 +63,32 @@ export class RecordDeletion {
     if (before <= start) return start;
     await cluster.deleteBefore(target, before);
     return before;
+  }
+
+  /** Deletes like `deleteBefore`. A compacted topic also loses the entries of those records, since its view is a part of its log. */
+  async deleteWithEntries(user: User, target: Target, offset: number | null): Promise<Offset> {
+    const { log, topics, level } = this.parts;
+    const start = await this.deleteBefore(user, target, offset);
+    const { id, compaction } = await topics.topic(target.topic);
+    // An earlier request may have failed between the two steps, so the second is made even if no record was left to delete.
+    const before = Math.min(offset ?? start, start);
+    if (compaction?.isImplied === false && before > 1 && level.has(LEVEL_OF.changedTtl))
+      await log.append({ ...target, id }, encodeEntryDeletion(before));
+    return start;
+  }
+
+  /** Waits until the partitions of a topic have followed its last change of TTL. One that does not answer in time follows later. */
+  async untilTtlChanged(name: string): Promise<void> {
+    const { parts } = this;
+    const topic = parts.topics.known(name);
+    if (topic?.ttlChange === undefined) return;
+    const { id, partitions, ttlChange } = topic;
+    const patience = { waitMs: parts.limits.readTimeoutMs, isCancelled: () => false };
+    const followed = Array.from({ length: partitions }, (_, partition) =>
+      askMap(parts, { topic: name, id, partition }, patience, (map) =>
+        parts.views.untilTtlChanged({ ...map, atMs: ttlChange.atMs }),
+      ),
+    );
+    await Promise.allSettled(followed);
   }
 }
