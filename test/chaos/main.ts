@@ -224,9 +224,9 @@ class ChaosRun {
       pace: pace(LEASES_SHARE),
       rng: rng.fork(),
     });
-    // Older versions cannot split, and neither can topics with copies in other regions.
+    // Older versions cannot split.
     const count =
-      options.upgradeFrom === '' && options.regions === 1 ? Math.min(SPLITS_MAX, Math.ceil(2 * options.minutes)) : 0;
+      options.upgradeFrom === '' ? Math.min(SPLITS_MAX, Math.ceil(2 * options.minutes)) : 0;
     const splitLoad = new SplitLoad(
       native.map(({ client }) => client),
       { count, everyMs: (options.minutes * 60_000) / (2 * count + 1) },

@@ -34,7 +34,7 @@ const untilCopies = (node: LaunchedProcess, topic: string, expected: RegExp): Pr
 
 const ENTRY = '/v1/views/default/entries/greeting';
 
-test('the home region moves without rejecting appends, and another region takes over a lost one', async () => {
+test('the home region moves without rejecting appends, and another region takes over a lost one during a split', async () => {
   const { agree, list, directory } = (machines = await separateMachines());
   const views = join(directory, 'views.ts');
   writeFileSync(views, countsText('default', 1));
@@ -94,6 +94,12 @@ test('the home region moves without rejecting appends, and another region takes 
   expect(refused).toEqual([]);
   expect(appended).toBeGreaterThan(0);
 
+  expect((await ask(au, 'PATCH', '/v1/topics/orders', { partitions: 2 })).ok).toBe(true);
+  await untilTrue('a child beside its parent', async () => {
+    const { partitions } = (await (await ask(eu[0], 'GET', '/v1/topics/orders')).json()) as { partitions: Partition[] };
+    return partitions.length === 2 && String(partitions[1].learners) === String(partitions[0].learners);
+  });
+
   expect((await ask(eu[0], 'PUT', ENTRY, { from: 'eu' })).ok).toBe(true);
   await untilTrue('the entry in au', async () => (await ask(au, 'GET', `${ENTRY}?consistency=stale`)).ok);
   await untilTrue(
@@ -101,12 +107,22 @@ test('the home region moves without rejecting appends, and another region takes 
     async () => (await ask(au, 'GET', '/v1/views/prices/entries/b?consistency=stale')).ok,
   );
   const { id } = (await (await ask(au, 'GET', '/v1/cluster')).json()) as { id: string };
+  // The request stays open until the split is done, and home is lost before that.
+  void ask(eu[0], 'PATCH', '/v1/topics/default', { partitions: 4 }).catch(() => undefined);
+  const defaultInAu = async (): Promise<{ partitions: Partition[]; nextPartitions?: number }> =>
+    (await ask(au, 'GET', '/v1/topics/default')).json() as never;
+  await untilTrue('the split in au', async () => {
+    const { partitions, nextPartitions = partitions.length } = await defaultInAu();
+    return nextPartitions === 4;
+  });
   for (const node of eu) node.kill('SIGKILL');
   await untilTrue('the loss to be noticed', async () => {
     const answer = await ask(au, 'POST', '/v1/cluster/recover', { lost: 'eu', id });
     return answer.ok;
   });
-  await untilTrue('writes in au', async () => (await ask(au, 'PUT', '/v1/views/default/entries/after', {})).ok);
+  await untilTrue('the split to go on', async () => (await defaultInAu()).partitions?.length === 4);
+  for (const key of 'abcdefgh')
+    await untilTrue('writes in au', async () => (await ask(au, 'PUT', `/v1/views/default/entries/${key}`, {})).ok);
   expect(await (await ask(au, 'GET', ENTRY)).json()).toEqual({ from: 'eu' });
   expect(await countInAu()).toBe(1002);
   await untilCompactedInAu();

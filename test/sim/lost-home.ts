@@ -3,7 +3,6 @@ import { SimulatedDisk, openMemberDirectory } from '../../libs/storage/src/testi
 import {
   META_GROUP,
   TidelineError,
-  asGroupId,
   asNodeId,
   asOffset,
   isTidelineError,
@@ -14,10 +13,12 @@ import {
   type NodeId,
   type SeededRng,
 } from '#kernel';
+import { isBeingSplit, type TopicEntry } from '#cluster';
 import { batchFirstOffset, batchIsControl, decodeRecords, encodeBatch, forEachBatch } from '#wire';
 import { RecoveryChecker } from './checkers/recovery.js';
 import { Connections, ProcessTransport } from './connections.js';
 import { EventQueue } from './event-queue.js';
+import { HomeSplit } from './home-split.js';
 import { Network } from './network.js';
 import type { Swarm } from './swarm.js';
 import type { Trace } from './trace.js';
@@ -31,7 +32,6 @@ import { must, rethrowViolation } from './violation.js';
 const HOME = 'eu';
 const TOPIC = 'orders';
 const PARTITIONS = 2;
-const GROUPS = Array.from({ length: PARTITIONS }, (_, i) => asGroupId(i + 1));
 const PORTS = { log: 7410, peer: 7411 };
 const DATA = 'data';
 const EPOCH_MS = 1_700_000_000_000;
@@ -47,7 +47,8 @@ const CLUSTERS = [
  * home comes back. outage: the operator does nothing, and home is down until after its nodes are marked away.
  */
 export const COURSES = ['any', 'any', 'any', 'alone', 'alone', 'outage'] as const;
-export type Course = (typeof COURSES)[number];
+/** Scenarios have two more, which go on as `any`. split: home is lost during a split. torn-split: a step never reaches the other regions. */
+export type Course = (typeof COURSES)[number] | 'split' | 'torn-split';
 const SETTLED_MS = 60_000;
 const WRITE_EVERY_MS = 120;
 const ATTEMPT_EVERY_MS = 700;
@@ -180,6 +181,8 @@ export class LostHome {
   readonly nodes: HomeNode[] = [];
   readonly voters: readonly NodeId[];
   readonly checker = new RecoveryChecker();
+  /** The partitions that the recovery has listed as lost. */
+  lost: readonly string[] = [];
   private written = 0;
   /** The time at which the network was finally healed; 0 until then. */
   private healedAtMs = 0;
@@ -198,7 +201,7 @@ export class LostHome {
     const clusters = CLUSTERS.filter((regions) => {
       if (course === 'alone') return regions.filter((region) => region === 'au').length > 1;
       // With fewer than three regions, the metadata would have no leader during the outage.
-      return course === 'any' || new Set(regions).size === 3;
+      return course !== 'outage' || new Set(regions).size === 3;
     });
     const regions = clusters[randomBelow(rng, clusters.length)];
     this.voters = regions.flatMap((region, i) => (region === HOME ? asNodeId(i + 1) : []));
@@ -207,23 +210,32 @@ export class LostHome {
       this.nodes.push(new HomeNode(asNodeId(i + 1), region, this, rng.fork()));
   }
 
-  private get home(): HomeNode[] {
+  get home(): HomeNode[] {
     return this.nodes.filter(({ region }) => region === HOME);
   }
 
-  private get survivors(): HomeNode[] {
+  get survivors(): HomeNode[] {
     return this.nodes.filter(({ region }) => region !== HOME);
+  }
+
+  /** The topic, as a surviving node knows it. */
+  private get topic(): TopicEntry | undefined {
+    return this.survivors[0].log?.follower?.metadata.topics.get(TOPIC);
+  }
+
+  private get groups(): readonly GroupId[] {
+    return this.topic?.partitions ?? [];
   }
 
   private between(min: number, max: number): number {
     return min + (this.rng.nextU32() / 2 ** 32) * (max - min);
   }
 
-  private after(ms: number, task: () => void): void {
+  after(ms: number, task: () => void): void {
     this.queue.after(ms, 0, task);
   }
 
-  private runUntil(condition: () => boolean, ms: number): boolean {
+  runUntil(condition: () => boolean, ms: number): boolean {
     const end = this.queue.now + ms;
     while (!condition()) {
       if (this.queue.step(end) < 0) {
@@ -246,17 +258,21 @@ export class LostHome {
     );
     for (const node of this.nodes) this.write(node);
     this.runUntil(() => false, this.between(500, 3000));
+    const split = course.endsWith('split') ? new HomeSplit(this, TOPIC, rng, course === 'torn-split') : null;
+    split?.play();
     trace.note(`region ${HOME} loses power`);
     for (const node of this.home) node.crash();
+    // The messages that are on their way are still ignored.
+    if (split !== null) this.after(100, () => split.release());
     const recoversMs = this.between(0, randomChance(rng, 0.3) ? 14_000 : 3000);
     if (course === 'outage') {
       this.runUntil(() => false, this.between(18_000, 25_000));
       for (const node of this.home) this.after(this.between(0, 1000), () => node.start());
     } else this.after(recoversMs, () => this.recover());
-    if (course === 'any' && randomChance(rng, 0.6))
+    if ((course === 'any' || split !== null) && randomChance(rng, 0.6))
       this.after(recoversMs + this.between(0, 1500), () => this.interrupt());
     const backMs =
-      course === 'alone'
+      course === 'alone' || course === 'torn-split'
         ? recoversMs + 8000
         : Math.max(300, recoversMs + (randomChance(rng, 0.6) ? this.between(-500, 2500) : this.between(0, 15_000)));
     if (randomChance(rng, 0.3)) this.after(backMs - 200, () => this.cutOff());
@@ -273,10 +289,15 @@ export class LostHome {
         43,
         'nodes that are gone go on though all hear each other',
       );
+    if (this.lost.length > 0) return this.checkLost(split);
     const fromMs = queue.now;
+    const takesWrites = (): boolean =>
+      this.topic !== undefined &&
+      !isBeingSplit(this.topic) &&
+      this.groups.every((group) => checker.lastAckMs(group) > fromMs);
     must(
-      this.runUntil(() => GROUPS.every((group) => checker.lastAckMs(group) > fromMs), 60_000),
-      43,
+      this.runUntil(takesWrites, 60_000),
+      split === null ? 43 : 68,
       () =>
         `no writes are taken: ${this.nodes
           .filter(({ log }) => log !== null)
@@ -291,6 +312,14 @@ export class LostHome {
     );
     this.runUntil(() => false, QUIET_MS);
     this.compare();
+  }
+
+  /** 68: after a recovery a topic takes writes in all partitions, unless a step of its split was missing and it was listed as lost. */
+  private checkLost(split: HomeSplit | null): void {
+    must(split?.isTorn === true, 68, `${this.lost.join(' ')} are listed as lost`);
+    this.runUntil(() => false, QUIET_MS);
+    const isRevived = this.survivors.some(({ log }) => this.groups.some((group) => log?.node.group(group)?.isLeader));
+    must(!isRevived, 68, `${this.lost.join(' ')} are listed as lost, and revived`);
   }
 
   /** Whether every node knows that the copies at home vote, and that each other region has one copy. */
@@ -316,7 +345,7 @@ export class LostHome {
   /** Whether all copies on running nodes have the whole log. */
   private get areAllUpToDate(): boolean {
     const up = this.nodes.flatMap(({ log }) => log ?? []);
-    return [META_GROUP, ...GROUPS].every((id) => {
+    return [META_GROUP, ...this.groups].every((id) => {
       const copies = up.flatMap(({ node }) => node.group(id) ?? []);
       const end = copies.find(({ isEstablishedLeader }) => isEstablishedLeader)?.lastOffset;
       return copies.every(({ commitOffset }) => commitOffset === end);
@@ -327,7 +356,7 @@ export class LostHome {
   private write(node: HomeNode): void {
     this.after(this.between(0, 2 * WRITE_EVERY_MS), () => {
       if (this.hasEnded) return;
-      const partition = randomBelow(this.rng, PARTITIONS);
+      const partition = randomBelow(this.rng, node.log?.commandLog.topics.at(0)?.partitions ?? PARTITIONS);
       const batch = encodeBatch([{ value: Buffer.from(`${node.id}.${this.written++}`) }], { createTime: 0 });
       void node.log?.commandLog.append({ topic: TOPIC, partition }, batch, { timeoutMs: 1000 }).catch(() => undefined);
       this.write(node);
@@ -356,8 +385,10 @@ export class LostHome {
     trace.note(`node ${asked.id} is to recover the cluster`);
     checker.begin(this.home);
     asked.log!.commandLog.recover({ lost: HOME, id: 'test', without: [] }).then(
-      ({ givenUp }) =>
+      ({ givenUp, lost }) =>
         end(() => {
+          this.lost = lost;
+          this.hasEnded = lost.length > 0;
           trace.note(`recovered without nodes ${givenUp.join(' ')}`);
           checker.recovered(givenUp, queue.now);
           this.isRecovering = false;
@@ -412,7 +443,7 @@ export class LostHome {
 
   /** Compares the leaders' final logs with all acknowledged writes. */
   private compare(): void {
-    for (const group of GROUPS) {
+    for (const group of this.groups) {
       const leader = this.nodes.find(({ log }) => log?.node.group(group)?.isEstablishedLeader === true);
       must(leader !== undefined, 43, `group ${group} has no leader`);
       this.checker.ends(group, this.read(leader, group));

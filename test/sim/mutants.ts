@@ -11,6 +11,7 @@ export interface Replacement {
 }
 
 const SIMULATED_DISK = 'libs/storage/src/testing/simulated-disk.js';
+const SPLITS = 'libs/cluster/src/splits.js';
 const TOPIC_BOOKMARKS = 'apps/materializer/src/partition/topic-bookmarks.js';
 
 /** Defects that prove that the simulator would find them: replacements of text, made in a copy of the compiled program. */
@@ -265,6 +266,14 @@ export const MUTANTS = {
       replace: '? NO_BOOKMARK : writer.bookmark',
     },
   ],
+  'fences-before-regions-know': [{ file: SPLITS, find: 'async (id)=>hasRecord(id)', replace: 'async ()=>true' }],
+  'births-before-far-fences': [
+    { file: SPLITS, find: 'const point = await this.ask(group, step);', replace: 'const point = await this.ask(group, step); if (step.after === null) return point;' },
+  ],
+  'counts-before-far-births': [
+    { file: SPLITS, find: 'const point = await this.ask(group, step);', replace: 'const point = await this.ask(group, step); if (step.after !== null) return point;' },
+  ],
+  'torn-splits-are-revived': [{ file: 'libs/cluster/src/recovery.js', find: 'return groups.every(', replace: 'return [].every(' }],
   'archives-not-copied': [
     {
       file: 'apps/materializer/src/partition/partition-start.js',
@@ -305,14 +314,14 @@ export const MUTANTS = {
     },
   ],
   'far-snapshots-count': [
-    { file: 'libs/cluster/src/log-needs.js', find: 'home === null || near.length === 0', replace: 'true' },
+    { file: 'libs/cluster/src/regions.js', find: 'home === null || near.length === 0', replace: 'true' },
   ],
   /** Partitions are recovered elsewhere as soon as a region does not answer, before an operator declares it lost. */
   'partitions-revived-before-nodes-are-gone': [
     {
       file: 'libs/cluster/src/recovery.js',
-      find: "nodes.get(id)?.leaving === 'lost'",
-      replace: "nodes.get(id)?.state === 'away'",
+      find: "node?.leaving === 'lost'",
+      replace: "node?.state === 'away'",
     },
     {
       file: 'libs/cluster/src/recovery.js',
@@ -576,6 +585,10 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'parents-snapshotted-first': 'split-late-snapshots',
   'shares-of-another-count': 'split-late-host',
   'clears-miss-children': 'split-clear',
+  'fences-before-regions-know': 'split-lost-home',
+  'births-before-far-fences': 'split-lost-home',
+  'counts-before-far-births': 'split-lost-home',
+  'torn-splits-are-revived': 'split-torn',
   'children-ignore-frozen-bookmarks': 'split-targets-late-host',
   'one-writer-for-all-counts': 'split-targets-late-host',
   'bookmarked-batches-state-no-count': 'split-targets',

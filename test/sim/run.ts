@@ -39,6 +39,11 @@ export interface Script {
   play(world: World, growing: GrowingTopic | null): void;
 }
 
+/** A scenario in which the home region is lost. */
+export interface HomeScript extends Pick<Script, 'swarm'> {
+  readonly course: Course;
+}
+
 /** The course of a lost-home run that reveals each mutant. */
 const COURSE_OF: Partial<Record<MutantName, Course>> = {
   'partitions-revived-before-nodes-are-gone': 'outage',
@@ -53,13 +58,13 @@ const losesHome = (seed: number, { mutant, script, nodes }: Parameters<typeof ru
   return script === undefined && nodes === undefined && seed % LOST_HOME_EVERY === LOST_HOME_EVERY - 2;
 };
 
-const runLostHome = (seed: number, swarm: Swarm, rng: SeededRng, mutant?: MutantName): RunResult => {
+const runLostHome = (seed: number, swarm: Swarm, rng: SeededRng, given?: Course): RunResult => {
   let run: LostHome | null = null;
   const trace = new Trace(() => run?.queue.now ?? 0);
   const trap = new WallTimeTrap((task) => run?.queue.defer(task));
   let failure: RunResult['failure'] = null;
   try {
-    const course = (mutant && COURSE_OF[mutant]) ?? COURSES[randomBelow(rng, COURSES.length)];
+    const course = given ?? COURSES[randomBelow(rng, COURSES.length)];
     run = new LostHome(swarm, trace, rng, course);
     run.play();
   } catch (error) {
@@ -76,7 +81,7 @@ const runLostHome = (seed: number, swarm: Swarm, rng: SeededRng, mutant?: Mutant
     operations: checker?.count ?? 0,
     commits: checker?.count ?? 0,
     faults: { region: 1 },
-    coverage: { recoveries: checker?.isRecovered === true ? 1 : 0 },
+    coverage: { recoveries: checker?.isRecovered === true ? 1 : 0, lostPartitions: run?.lost.length ?? 0 },
     failure,
   };
 };
@@ -119,14 +124,16 @@ const failureOf = (error: unknown, trace: Trace | undefined): RunResult['failure
 /** Runs one seed, from the first start to the last check. It is synchronous, and must not be called within a promise reaction. */
 export const runSeed = (
   seed: number,
-  options: { readonly mutant?: MutantName; readonly script?: Script; readonly nodes?: number } = {},
+  options: { readonly mutant?: MutantName; readonly script?: Script | HomeScript; readonly nodes?: number } = {},
 ): RunResult => {
   forgetViolations();
   Object.assign(BLOCK_SIZES, TINY_BLOCKS);
   const root = new SeededRng(seed);
   const drawn = drawSwarm(root.fork(), options.mutant ?? null, options.nodes ?? null);
   const swarm = options.script?.swarm(drawn) ?? drawn;
-  if (losesHome(seed, options)) return runLostHome(seed, { ...swarm, regions: 1 }, root.fork(), options.mutant);
+  const { script, mutant } = options;
+  if (script !== undefined && 'course' in script) return runLostHome(seed, swarm, root.fork(), script.course);
+  if (losesHome(seed, options)) return runLostHome(seed, { ...swarm, regions: 1 }, root.fork(), mutant && COURSE_OF[mutant]);
   if (losesDisks(seed, options)) return runLostDisks(seed, { ...swarm, regions: 1 }, root.fork());
   let world: World | null = null;
   let nemesis: Nemesis | null = null;
@@ -147,8 +154,8 @@ export const runSeed = (
     for (let i = 0; i < swarm.scripters; i++) new ScriptClient(world, i + 1, root.fork()).start();
     if (swarm.hasCompaction && options.script === undefined) compacting = new CompactingClient(world, root.fork());
     if (swarm.hasSplits) growing = new GrowingTopic(world, root.fork());
-    if (options.script === undefined) world.run(swarm.safetyMs);
-    else options.script.play(world, growing);
+    if (script === undefined) world.run(swarm.safetyMs);
+    else script.play(world, growing);
     nemesis.stop();
     compacting?.stop();
     growing?.end();

@@ -271,9 +271,9 @@ const withScripts = (swarm: Swarm, rng: Rng): Swarm => ({
   hasMixedVersions: randomChance(rng, 0.3),
 });
 
-/** A split needs snapshots, and is refused with copies in other regions. Gateways remember an old count by their wall clocks. */
+/** A split needs snapshots. Gateways remember an old count by their wall clocks. */
 const withSplits = (swarm: Swarm, rng: Rng): Swarm => {
-  const maySplit = swarm.copies !== 'all' && swarm.regions === 1 && swarm.snapshotEveryMs > 0;
+  const maySplit = swarm.copies !== 'all' && swarm.snapshotEveryMs > 0;
   const hasSplits = maySplit && swarm.everyMs.clockJump === 0 && randomChance(rng, 0.8);
   const hasSplitReaders = hasSplits && randomChance(rng, 0.5);
   return { ...swarm, hasSplits, hasSplitReaders, isUpgraded: randomChance(rng, 0.25) };

@@ -1,8 +1,8 @@
 import {
   canElect,
   isOrphaned,
+  lostPartitions,
   newestCopy,
-  partitionsOnlyOn,
   revivalTerm,
   type ClusterMetadata,
   type NodeRecord,
@@ -175,11 +175,12 @@ export class RegionRecovery implements RecoveryCalls {
     const isDecided = survivors.some((survivor) => survivor.without.some((node) => ids.includes(node)));
     const heard = region.filter((node) => answers.has(node.id));
     if (heard.length > 0 && !isDecided) throw regionAnswers(lost, heard);
+    const logs = survivors.flatMap((survivor) => survivor.logs);
     const plan: Recovery = {
       home: homeAmong(left, metadata.members.cluster.home),
       nodes: left.map((node) => node.id),
       givenUp: ids,
-      lost: partitionsOnlyOn(metadata, ids),
+      lost: lostPartitions(metadata, ids, logs),
     };
     if (id === null) return plan;
     const { clusterId } = this.log.directory.membership!;
@@ -190,7 +191,10 @@ export class RegionRecovery implements RecoveryCalls {
     if (ids.length === 0) return plan;
     const leader = await this.leadMetadata(left, ids);
     await this.log.nodeAt(leader).controller.giveUp({ nodes: ids, home: plan.home });
-    return plan;
+    // The revived metadata may know of a later step of a split than this node did.
+    const isKnown = (): boolean => ids.every((node) => metadata.members.nodes.get(node)?.state === 'gone');
+    for (const untilMs = this.nowMs + NOTICED_WITHIN_MS; !isKnown() && this.nowMs < untilMs; ) await this.pause();
+    return { ...plan, lost: lostPartitions(metadata, ids, logs) };
   }
 
   /**

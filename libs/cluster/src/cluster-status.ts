@@ -21,6 +21,7 @@ import type { NodeRecord } from './records.js';
 import { regionsOf } from './regions.js';
 import { ReportedCopies, type Reports } from './reports.js';
 import { filledText, isDiskNearlyFull, isMemoryNearlyFull, mostToFree, reportedBytesOf, viewBytesOf } from './room.js';
+import { lackedSplitProblems } from './split-regions.js';
 import { splitStatuses } from './splits.js';
 import { predecessorsOf } from './takeover.js';
 import { handoversOf } from './view-handover.js';
@@ -119,6 +120,7 @@ export const clusterStatus = ({
       ...noLeaderProblems(partitions, beats, { names: places, members }),
       ...missingCopyProblems(metadata, lostNodes(members, wallMs)),
       ...farVoterProblems(metadata),
+      ...lackedSplitProblems(metadata, reports, wallMs),
       ...[...beats].flatMap(([id, beat]) => problemsOf(id, beat, places)),
       ...reportedProblems(beats),
       ...viewProblems(metadata, reported),

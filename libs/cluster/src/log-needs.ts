@@ -15,7 +15,7 @@ import type { Beat, LogCopy } from '#wire';
 import type { ClusterMetadata, Members } from './metadata.js';
 import { viewHostsAfter, viewHostsOf } from './places.js';
 import { groupsOf, type TopicEntry } from './records.js';
-import { regionsOf } from './regions.js';
+import { homeHostsAmong } from './regions.js';
 import { ReportedCopies, type Reports } from './reports.js';
 import { topicsBeingSplit } from './splits.js';
 
@@ -124,13 +124,7 @@ const keepsKeys = ({ compact, retention, configs }: TopicEntry): boolean =>
 
 const neededLogs = ({ partitions, members }: ClusterMetadata): NeededLog[] =>
   partitions.map(({ group, topic, place }) => {
-    const { home } = regionsOf(topic, members);
-    const voting = [...place.voters, ...(place.move?.in ?? [])].map(nodeOfCopy);
-    // Snapshots in other regions do not count, so that the home region can trim its log while those regions are cut off.
-    const countedOf = (hosts: readonly NodeId[]): readonly NodeId[] => {
-      const near = hosts.filter((id) => voting.includes(id) || members.nodes.get(id)?.region === home);
-      return home === null || near.length === 0 ? hosts : near;
-    };
+    const countedOf = (hosts: readonly NodeId[]): readonly NodeId[] => homeHostsAmong(hosts, { topic, place }, members);
     return {
       group,
       mapView: topic.view.kind === 'map' ? topic.name : null,

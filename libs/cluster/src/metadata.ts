@@ -95,6 +95,16 @@ export class ClusterMetadata {
     ));
   }
 
+  /** The children of the splits that are not published yet. */
+  get comingPartitions(): Partition[] {
+    return [...this.entries.values()].flatMap((topic) =>
+      (topic.growth?.children ?? []).flatMap((group, i) => {
+        const place = this.placed.get(group);
+        return place === undefined ? [] : [{ group, topic, name: `${topic.name}/${topic.partitions.length + i}`, place }];
+      }),
+    );
+  }
+
   /** The topic whose first partition is this group. */
   topicOf(firstGroup: GroupId): TopicEntry | undefined {
     for (const topic of this.entries.values()) if (topic.partitions[0] === firstGroup) return topic;

@@ -158,7 +158,7 @@ export class Mover {
       return ready.find((view) => view!.snapshotOffsets.length > 0) ?? ready[0];
     };
     const changed = new Map<GroupId, Place>();
-    for (const partition of metadata.partitions) {
+    for (const partition of [...metadata.partitions, ...metadata.comingPartitions]) {
       const { group, topic, place } = partition;
       if (this.asked.has(group)) continue;
       const leading = copies.leaders.get(group) ?? null;

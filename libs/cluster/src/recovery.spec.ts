@@ -4,10 +4,11 @@ import { encodeBatch, stampBatch, type LogCopy, type RecordInput } from '#wire';
 import { LogNeeds } from './log-needs.js';
 import { ClusterMetadata } from './metadata.js';
 import { CLUSTER_DEFAULTS, nodeKey, placeKey, recordOf, type Place } from './records.js';
-import { canElect, newestCopy, partitionsOnlyOn, regionLossRecords, revivals, type OrphanedCopy } from './recovery.js';
+import { canElect, lostPartitions, newestCopy, partitionsOnlyOn, regionLossRecords, revivals, type OrphanedCopy } from './recovery.js';
 import { ReportedCopies, Reports } from './reports.js';
+import { lackedSplitProblems } from './split-regions.js';
 import { beatOf } from './testing/index.js';
-import { createTopic } from './topics.js';
+import { createTopic, recordOfTopic } from './topics.js';
 
 const GROUP = asGroupId(1);
 const ids = (...nodes: number[]): NodeId[] => nodes.map(asNodeId);
@@ -107,6 +108,27 @@ describe('partitions that have lost most of their voters with a region', () => {
     // Home was about to move, and both majorities count.
     const joint = { voters: ids(2, 3), outgoing: ids(1) };
     expect(cluster.revived([copyOf(asNodeId(2), joint), copyOf(asNodeId(3), joint)])).toMatchObject({ voters: [2] });
+  });
+
+  test('are listed as lost, and named by the status beforehand, if their logs lack a published split', () => {
+    const cluster = new Cluster('eu eu eu au us', place);
+    const topic = cluster.metadata.topics.get('orders')!;
+    const splits = [{ from: 1, to: 2, fences: [asOffset(60)], atMs: 0, keys: 'hashed' } as const];
+    const child = asGroupId(GROUP + 1);
+    cluster.write([
+      recordOf('level', { level: LEVEL_OF.splitRegions }),
+      recordOfTopic({ ...topic, partitions: [GROUP, child], splits }),
+      recordOf(placeKey(child), cluster.metadata.places.get(GROUP)!),
+    ]);
+    const [lacking, fenced] = [copyOf(far(4)), { ...copyOf(far(5), { end: 60 }), partitions: 2 }];
+    const reports = new Reports({ monotonicMs: () => 0 });
+    reports.renew({ ...beatOf(4), logs: [lacking] });
+    reports.renew({ ...beatOf(5), logs: [fenced] });
+    expect(lackedSplitProblems(cluster.metadata, reports, 60_000)).toEqual([
+      { code: 'region-lacks-split', detail: expect.stringContaining('region au has not got the last split of orders') },
+    ]);
+    expect(lostPartitions(cluster.metadata, ids(1, 2, 3), [lacking, fenced])).toEqual([]);
+    expect(lostPartitions(cluster.metadata, ids(1, 2, 3, 5), [lacking])).toEqual(['orders/0', 'orders/1']);
   });
 
   test('are not revived if no copy is left', () => {

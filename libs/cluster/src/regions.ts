@@ -48,6 +48,18 @@ export const regionsOf = (
   return { home, far, voting: spread ? [home, ...far] : [home] };
 };
 
+/** Returns the hosts whose snapshots count. Those of other regions do not, so that home goes on while those regions are cut off. */
+export const homeHostsAmong = (
+  hosts: readonly NodeId[],
+  { topic, place }: Pick<Partition, 'topic' | 'place'>,
+  members: Pick<Members, 'nodes' | 'cluster'>,
+): readonly NodeId[] => {
+  const { home } = regionsOf(topic, members);
+  const voting = [...place.voters, ...(place.move?.in ?? [])].map(nodeOfCopy);
+  const near = hosts.filter((id) => voting.includes(id) || members.nodes.get(id)?.region === home);
+  return home === null || near.length === 0 ? hosts : near;
+};
+
 /** Errors: `unsupported-version`. */
 export const assertRegionsKnown = (level: number): void => {
   const needed = LEVEL_OF.regions;

@@ -5,6 +5,7 @@ import {
   TidelineError,
   asGroupId,
   assertLevel,
+  copyName,
   roughByteSize,
   formatDurationMs,
   nodeOfCopy,
@@ -64,9 +65,9 @@ export const obstacleTo = (
   if (source !== undefined && metadata.members.level < LEVEL_OF.splitTargets)
     return `the expired entries of ${source.name} go to it, and could arrive twice ${UNTIL_UPGRADED}`;
   const hasFarCopies = partitions.some((group) => copiesIn(metadata.places.get(group)?.far ?? {}).length > 0);
-  const { home, far } = regionsOf(topic, metadata.members);
-  if (hasFarCopies || (far.length > 0 && !topic.spread))
-    return `its replicas in other regions may lag behind the split, and a recovery could not use them: first run tideline topic alter ${name} --regions ${home}, and add the regions again afterwards`;
+  const { far } = regionsOf(topic, metadata.members);
+  if ((hasFarCopies || (far.length > 0 && !topic.spread)) && metadata.members.level < LEVEL_OF.splitRegions)
+    return `its replicas in other regions could lag behind the split ${UNTIL_UPGRADED}`;
   const reported = [...beats.values()].flatMap(({ splitObstacles = [] }) => splitObstacles);
   return reported.flatMap((each) => (each.topic === name ? (reasonOf(each, count, metadata) ?? []) : []))[0] ?? null;
 };
@@ -127,9 +128,13 @@ const checkRoom = (topic: TopicEntry, beats: ReadonlyMap<NodeId, Beat>): void =>
 };
 
 /** A child begins on the nodes of its parent, whose hosts then have its share of the views. */
-const placeBeside = ({ voters, hosts }: Place): Place => {
+const placeBeside = ({ voters, far: parentFar, hosts }: Place): Place => {
   const nodes = voters.map(nodeOfCopy);
-  return { first: nodes, added: 0, voters: nodes, far: {}, hosts, move: null };
+  const far: Record<string, NodeId[]> = {};
+  let added = 0;
+  for (const [region, names] of Object.entries(parentFar))
+    far[region] = [...new Set(names.map(nodeOfCopy))].map((node) => copyName(node, ++added));
+  return { first: nodes, added, voters: nodes, far, hosts, move: null };
 };
 
 /**

@@ -3,6 +3,7 @@ import {
   TidelineError,
   childrenOf,
   nodeOfCopy,
+  pause,
   type Clock,
   type GroupId,
   type NodeId,
@@ -12,7 +13,9 @@ import type { Beat, FencePoint, RecordInput, SplitStatus, SplitStep } from '#wir
 import { ClusterMetadata } from './metadata.js';
 import { viewHostsOf } from './places.js';
 import { groupsOf, isBeingSplit, type TopicEntry } from './records.js';
+import { homeHostsAmong } from './regions.js';
 import { ReportedCopies } from './reports.js';
+import { standbysOf } from './split-regions.js';
 import { obstacleTo, viewsOf } from './split-rules.js';
 import { recordOfTopic } from './topics.js';
 
@@ -26,11 +29,15 @@ import { recordOfTopic } from './topics.js';
  *     4  begin      every child appends a birth
  *     5  publish    the record gets the new count and the fences
  *     6  settle     most hosts have snapshots from after the fences, so moves and trimming resume
+ *
+ * Each step up to the fifth reaches the other regions before the next one begins (split-regions.ts).
  */
 
 const ASK_PAUSE_MS = 20;
 /** A node that does not answer within this time is passed over. */
 const ASK_TIMEOUT_MS = 1_000;
+/** A silent region must not stop home, so a step is awaited there for this long at most. */
+const REGIONS_WAIT_MS = 3_000;
 
 interface SplitsNow {
   readonly metadata: ClusterMetadata;
@@ -56,6 +63,10 @@ const preparation = (topic: TopicEntry, now: SplitsNow, reported: ReportedCopies
   for (const [partition, group] of groupsOf(topic).entries()) {
     if (!reported.leaders.has(group)) waits.push(`a leader of partition ${partition}`);
     if (metadata.places.get(group)!.move !== null) waits.push(`the move of partition ${partition}`);
+    for (const { id } of standbysOf(group, metadata)) {
+      const { state = 'ready', endOffset = 0 } = reported.log(id, group) ?? {};
+      if (beats.has(id) && state === 'ready' && endOffset === 0) waits.push(`node ${id} to get partition ${partition}`);
+    }
   }
   for (const [partition, group] of topic.partitions.entries()) {
     const hosts = hostsOf(group, metadata).filter((id) => beats.has(id));
@@ -76,7 +87,7 @@ const preparation = (topic: TopicEntry, now: SplitsNow, reported: ReportedCopies
   return { percent, waitsFor: waits[0] ?? '' };
 };
 
-/** `waitsFor` is empty when most hosts of each view and partition have a snapshot from after the fence. */
+/** `waitsFor` is empty when most home hosts of each view and partition have a snapshot from after the fence. */
 const settlement = (topic: TopicEntry, { metadata, beats }: SplitsNow, reported: ReportedCopies): Progress => {
   const { from, fences } = topic.splits!.at(-1)!;
   const silent = [...metadata.members.nodes.values()].find(({ id, state }) => state === 'up' && !beats.has(id));
@@ -84,7 +95,9 @@ const settlement = (topic: TopicEntry, { metadata, beats }: SplitsNow, reported:
   for (const name of viewsOf(topic, beats)) {
     for (const [partition, group] of topic.partitions.entries()) {
       const reports = (id: NodeId): boolean => beats.get(id)?.views.some((view) => view.name === name) ?? true;
-      const hosts = hostsOf(group, metadata).filter((id) => name === topic.name || reports(id));
+      const place = metadata.places.get(group)!;
+      const near = homeHostsAmong(hostsOf(group, metadata), { topic, place }, metadata.members);
+      const hosts = near.filter((id) => name === topic.name || reports(id));
       const saved = hosts.filter(
         (id) => (reported.view(id, name, group)?.snapshotOffsets[0] ?? 0) >= fences[partition % from],
       );
@@ -136,6 +149,8 @@ export interface SplitNodes {
 /** The part of the leader of group 0 that the splitter works with. */
 export interface SplitLeader {
   readonly leads: boolean;
+  /** @throws TidelineError `not-leader` */
+  readonly nodesNow: Pick<SplitsNow, 'beats'>;
   commit(decide: () => readonly RecordInput[]): Promise<void>;
 }
 
@@ -167,13 +182,23 @@ export class Splitter {
   }
 
   private async run(topic: TopicEntry): Promise<void> {
-    const { metadata, clock } = this.parts;
+    const { metadata, nodes, clock } = this.parts;
     const groups = groupsOf(topic);
     const counts = { from: topic.partitions.length, to: groups.length };
+    const { offset } = metadata;
+    const late = new Set<NodeId>();
+    const hasRecord = (id: NodeId): boolean => (this.leader.nodesNow.beats.get(id)?.metadataOffset ?? 0) >= offset;
+    await this.untilInRegions(topic.partitions, late, async (id) => hasRecord(id));
+    const take = async (group: GroupId, step: SplitStep): Promise<FencePoint> => {
+      const point = await this.ask(group, step);
+      // Any replica answers that has committed the step.
+      await this.untilInRegions([group], late, async (id) => Boolean(await nodes.nodeAt(id).split(group, step)));
+      return point;
+    };
     const fences = await Promise.all(
       topic.partitions.map(async (group, parent) => {
-        const after = await this.ask(group, { ...counts, after: null });
-        await Promise.all(childrenOf(parent, counts).map((child) => this.ask(groups[child], { ...counts, after })));
+        const after = await take(group, { ...counts, after: null });
+        await Promise.all(childrenOf(parent, counts).map((child) => take(groups[child], { ...counts, after })));
         return after.offset;
       }),
     );
@@ -186,6 +211,30 @@ export class Splitter {
       const splits = [...(rest.splits ?? []), level >= LEVEL_OF.splitTargets ? { ...split, level } : split];
       return [recordOfTopic({ ...rest, partitions: groups, splits, isSettling: true })];
     });
+  }
+
+  /** Waits until the groups' standbys in other regions have a step. One that takes too long joins `late`, and is not awaited again. */
+  private async untilInRegions(
+    groups: readonly GroupId[],
+    late: Set<NodeId>,
+    hasStep: (node: NodeId) => Promise<boolean>,
+  ): Promise<void> {
+    const { metadata, scheduler } = this.parts;
+    const standbys = groups.flatMap((group) => standbysOf(group, metadata));
+    const awaited = new Set(standbys.flatMap(({ id, state }) => (state === 'away' || late.has(id) ? [] : id)));
+    const poll = async (id: NodeId): Promise<void> => {
+      while (this.leader.leads && !late.has(id) && !(await hasStep(id).catch(() => false)))
+        await pause(scheduler, ASK_PAUSE_MS);
+    };
+    const until = (id: NodeId): Promise<void> =>
+      new Promise((resolve) => {
+        const cancel = scheduler.after(REGIONS_WAIT_MS, () => {
+          late.add(id);
+          resolve();
+        });
+        void poll(id).then(cancel).then(resolve);
+      });
+    await Promise.all([...awaited].map(until));
   }
 
   /** Asks all voters at once until the leader among them answers. Rejects if this node stops leading or the topic is deleted. */
@@ -211,7 +260,7 @@ export class Splitter {
         if (!this.leader.leads || place === undefined)
           return reject(new TidelineError('not-leader', 'the split is left to another leader'));
         cancel = scheduler.after(ASK_PAUSE_MS, round);
-        for (const id of place.voters.map(nodeOfCopy)) if (!busy.has(id)) void askNode(id);
+        for (const id of place.voters.map(nodeOfCopy)) if (!busy.has(id) && metadata.members.nodes.get(id)?.state !== 'gone') void askNode(id);
       };
       round();
     });

@@ -95,6 +95,8 @@ export const LEVEL_OF = {
   expiryCounts: 6,
   /** 0.4.0: a compacted topic's TTL follows its configs: the mark in its record, the control batches that change or delete entries, and the call that waits for them. */
   changedTtl: 6,
+  /** 0.4.0: splits of topics with replicas in other regions, and the count of partitions that each log reports. */
+  splitRegions: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

@@ -1,6 +1,6 @@
 import { META_GROUP, asOffset, nodeOfCopy, type GroupId, type NodeId } from '#kernel';
 import { EPOCH_MS } from '../machine.js';
-import type { Script } from '../run.js';
+import type { HomeScript, Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
 import { DISCARDS } from './discards.js';
@@ -13,6 +13,7 @@ import {
   CRASH_AFTER_EACH_STEP,
   CRASH_BESIDE_READERS,
   HOST_TWO_SPLITS_BEHIND,
+  REGION_CUT_OFF,
 } from './split-steps.js';
 import { HOST_BEHIND_THE_TARGETS, SPLIT_TARGETS } from './split-targets.js';
 import { CLEAR_AT_THE_FENCE, STALE_PRODUCER } from './split-writers.js';
@@ -50,6 +51,9 @@ export const SCENARIOS = {
   'split-late-host': HOST_TWO_SPLITS_BEHIND,
   'split-targets': SPLIT_TARGETS,
   'split-targets-late-host': HOST_BEHIND_THE_TARGETS,
+  'split-region-cut-off': REGION_CUT_OFF,
+  'split-lost-home': { swarm: quiet, course: 'split' },
+  'split-torn': { swarm: quiet, course: 'torn-split' },
   'split-clear': CLEAR_AT_THE_FENCE,
   'split-stale-producer': STALE_PRODUCER,
   /** B commits with C while A is cut off. C crashes, and A and C elect a leader, which must have all of B's commits. */
@@ -483,7 +487,7 @@ export const SCENARIOS = {
       serves(world, 1000);
     },
   },
-} as const satisfies Record<string, Script>;
+} as const satisfies Record<string, Script | HomeScript>;
 
 /** Checks that log time advances with real time for 10 s, within a second and the 10 % by which it follows the clocks. */
 const logTimeAdvances = (world: World): void => {

@@ -1,4 +1,4 @@
-import { META_GROUP, randomBelow, type GroupId } from '#kernel';
+import { META_GROUP, nodeOfCopy, randomBelow, type GroupId } from '#kernel';
 import { groupsOf, type TopicEntry } from '#cluster';
 import { batchChangesCount } from '#wire';
 
@@ -6,7 +6,7 @@ import { GROWING } from '../checkers/splits.js';
 import type { Script } from '../run.js';
 import { must } from '../violation.js';
 import type { World } from '../world.js';
-import { failFiles, setClocks, withAutomaticPlacement } from './stage.js';
+import { failFiles, heal, hide, setClocks, withAutomaticPlacement } from './stage.js';
 
 /** The topic, as the leader of the metadata knows it. */
 export const topicOf = (world: World, name: string): TopicEntry | undefined =>
@@ -113,5 +113,41 @@ export const HOST_TWO_SPLITS_BEHIND: Script = {
     until(world, GROWING, 'split twice', ({ partitions }) => partitions.length > 2);
     repairLate();
     repairRest();
+  },
+};
+
+/**
+ * A region with a far replica is cut off at a random step of the first split. Home finishes and settles it alone (40). The region catches up
+ * during the second split, and its host must then have exactly its entries.
+ */
+export const REGION_CUT_OFF: Script = {
+  swarm: (swarm) => ({
+    ...CRASH_AFTER_EACH_STEP.swarm(swarm),
+    nodes: 4,
+    voters: 4,
+    regions: 2,
+    isUpgraded: false,
+    thinkMs: 1000,
+  }),
+  play(world, growing) {
+    const far = world.machines[3];
+    growing!.maySplit = false;
+    until(world, GROWING, 'in both regions', ({ partitions: [group] }) => {
+      const { voters = [], learners = [] } = world.leader(group)?.group(group)?.configuration ?? {};
+      return voters.length === 3 && learners.some((name) => nodeOfCopy(name) === far.id);
+    });
+    growing!.maySplit = true;
+    const hasStep = (group: GroupId): boolean => Boolean(world.leader(group)?.group(group)?.state.split);
+    const steps: ((topic: TopicEntry) => boolean)[] = [
+      ({ growth }) => growth !== undefined,
+      ({ growth }) => growth?.isFencing === true,
+      ({ partitions }) => hasStep(partitions[0]),
+      ({ growth }) => growth !== undefined && hasStep(growth.children[0]),
+    ];
+    until(world, GROWING, 'at its step', steps[randomBelow(world.rng, steps.length)]);
+    hide(world, far);
+    until(world, GROWING, 'settled', ({ splits, isSettling }) => splits !== undefined && !isSettling);
+    heal(world);
+    until(world, GROWING, 'split twice', ({ partitions }) => partitions.length > 2);
   },
 };

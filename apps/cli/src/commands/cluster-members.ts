@@ -55,13 +55,17 @@ const follow = async (command: Command, node: number, isDone: (cluster: Cluster,
 const goOn = (ids: readonly number[]): string =>
   ids.length === 1 ? `node ${ids[0]} goes on` : `nodes ${ids.join(', ')} go on`;
 
+const lossText = (lost: readonly string[]): string =>
+  lost.length === 0
+    ? ''
+    : `No replica is left of ${lost.join(', ')} that could go on. If only a step of a split is missing, tideline salvage completes it.\n`;
+
 /** Says what is left without the region, and asks the user to type the id of the cluster. */
 const confirmRecovery = async (region: string, id: string, { home, nodes, givenUp, lost }: Recovery): Promise<void> => {
-  const missing = lost.length === 0 ? '' : `No replica is left of ${lost.join(', ')}.\n`;
   process.stderr.write(`Region ${region} does not answer. ${home} is home then, and ${goOn(nodes)}.
 For good without: ${givenUp.length === 1 ? 'node' : 'nodes'} ${givenUp.join(', ')}. Switch them off first; when they start again, they end.
 What was written in the last moments before the loss may be missing.
-${missing}`);
+${lossText(lost)}`);
   await confirmClusterId('cluster recover', id);
 };
 
@@ -142,6 +146,7 @@ export const registerMemberCommands = (cluster: Command): void => {
         givenUp,
         lost: missing,
       } = await asWrite(restJson<Recovery>(command, 'POST', path, { lost, id, without: plan.givenUp }));
+      if (yes || String(missing) !== String(plan.lost)) process.stderr.write(lossText(missing));
       if (formatOf(command) === 'json') printObject('json', { home, nodes, givenUp, lost: missing });
       else
         console.log(

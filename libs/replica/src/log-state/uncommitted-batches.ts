@@ -4,6 +4,7 @@ import {
   batchBookmark,
   batchChangesCount,
   batchControlKind,
+  batchCounts,
   batchFirstOffset,
   batchHasBookmark,
   batchIsControl,
@@ -62,6 +63,11 @@ export class UncommittedBatches {
     this.lastOffset = lastOffset;
     this.logTime = logTime;
     this.logTimeSince = asOffset(lastOffset + 1);
+  }
+
+  /** The count of partitions that the last fence or birth among the batches sets, if there is one. */
+  get partitions(): number | undefined {
+    return this.changesCount ? batchCounts(this.headers.findLast(batchChangesCount)!).to : undefined;
   }
 
   /** Configurations that a truncation may still remove, newest last. */

@@ -43,7 +43,7 @@ import {
 /** Free and total bytes. */
 const room = message({ free: u64, size: u64 });
 
-export const logCopy = message({
+const logFigures = message({
   group: groupId,
   /** The copy's id in Raft configurations (libs/kernel copy-name.ts). */
   name: nodeId,
@@ -62,6 +62,9 @@ export const logCopy = message({
     null,
   ),
 });
+
+/** `partitions` is the count of the log's last fence or birth, committed or not. It is absent if the log has none. */
+export const logCopy = joined(logFigures, optionalField(LEVEL_OF.splitRegions, 'partitions', varint));
 export type LogCopy = Decoded<typeof logCopy>;
 
 const viewFigures = message({

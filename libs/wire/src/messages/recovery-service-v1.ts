@@ -21,7 +21,7 @@ const recovery = message({
   nodes: list(nodeId),
   /** Nodes of any region that do not answer. They are `gone` afterwards. */
   givenUp: list(nodeId),
-  /** Partitions, such as orders/0, of which no copy is left. */
+  /** Partitions, such as orders/0, of which no copy is left, or whose topic's copies disagree about a split. */
   lost: list(text),
 });
 export type Recovery = Decoded<typeof recovery>;
