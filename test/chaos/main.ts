@@ -225,8 +225,7 @@ class ChaosRun {
       rng: rng.fork(),
     });
     // Older versions cannot split.
-    const count =
-      options.upgradeFrom === '' ? Math.min(SPLITS_MAX, Math.ceil(2 * options.minutes)) : 0;
+    const count = options.upgradeFrom === '' ? Math.min(SPLITS_MAX, Math.ceil(2 * options.minutes)) : 0;
     const splitLoad = new SplitLoad(
       native.map(({ client }) => client),
       { count, everyMs: (options.minutes * 60_000) / (2 * count + 1) },

@@ -70,7 +70,11 @@ export class HomeSplit {
       }
     };
     const until = (step: string, isTaken: () => boolean): void =>
-      must(run.runUntil(() => (check(), isTaken()), STEP_MS), 59, `the split is not ${step}`);
+      must(
+        run.runUntil(() => (check(), isTaken()), STEP_MS),
+        59,
+        `the split is not ${step}`,
+      );
     const isPrepared = (): boolean =>
       groups.every((group) => survivors.every(({ log }) => log!.node.group(group)?.lastOffset !== 0)) &&
       groups.every((group) => survivors.some(({ log }) => log!.node.group(group)));

@@ -268,12 +268,22 @@ export const MUTANTS = {
   ],
   'fences-before-regions-know': [{ file: SPLITS, find: 'async (id)=>hasRecord(id)', replace: 'async ()=>true' }],
   'births-before-far-fences': [
-    { file: SPLITS, find: 'const point = await this.ask(group, step);', replace: 'const point = await this.ask(group, step); if (step.after === null) return point;' },
+    {
+      file: SPLITS,
+      find: 'const point = await this.ask(group, step);',
+      replace: 'const point = await this.ask(group, step); if (step.after === null) return point;',
+    },
   ],
   'counts-before-far-births': [
-    { file: SPLITS, find: 'const point = await this.ask(group, step);', replace: 'const point = await this.ask(group, step); if (step.after !== null) return point;' },
+    {
+      file: SPLITS,
+      find: 'const point = await this.ask(group, step);',
+      replace: 'const point = await this.ask(group, step); if (step.after !== null) return point;',
+    },
   ],
-  'torn-splits-are-revived': [{ file: 'libs/cluster/src/recovery.js', find: 'return groups.every(', replace: 'return [].every(' }],
+  'torn-splits-are-revived': [
+    { file: 'libs/cluster/src/recovery.js', find: 'return groups.every(', replace: 'return [].every(' },
+  ],
   'archives-not-copied': [
     {
       file: 'apps/materializer/src/partition/partition-start.js',

@@ -133,7 +133,8 @@ export const runSeed = (
   const swarm = options.script?.swarm(drawn) ?? drawn;
   const { script, mutant } = options;
   if (script !== undefined && 'course' in script) return runLostHome(seed, swarm, root.fork(), script.course);
-  if (losesHome(seed, options)) return runLostHome(seed, { ...swarm, regions: 1 }, root.fork(), mutant && COURSE_OF[mutant]);
+  if (losesHome(seed, options))
+    return runLostHome(seed, { ...swarm, regions: 1 }, root.fork(), mutant && COURSE_OF[mutant]);
   if (losesDisks(seed, options)) return runLostDisks(seed, { ...swarm, regions: 1 }, root.fork());
   let world: World | null = null;
   let nemesis: Nemesis | null = null;

@@ -193,7 +193,7 @@ export class RegionRecovery implements RecoveryCalls {
     await this.log.nodeAt(leader).controller.giveUp({ nodes: ids, home: plan.home });
     // The revived metadata may know of a later step of a split than this node did.
     const isKnown = (): boolean => ids.every((node) => metadata.members.nodes.get(node)?.state === 'gone');
-    for (const untilMs = this.nowMs + NOTICED_WITHIN_MS; !isKnown() && this.nowMs < untilMs; ) await this.pause();
+    for (const untilMs = this.nowMs + NOTICED_WITHIN_MS; !isKnown() && this.nowMs < untilMs;) await this.pause();
     return { ...plan, lost: lostPartitions(metadata, ids, logs) };
   }
 

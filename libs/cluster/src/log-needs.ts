@@ -3,7 +3,6 @@ import {
   policiesOf,
   allowsTrimming,
   asOffset,
-  nodeOfCopy,
   partitionBytesOf,
   segmentAgeMsOf,
   type GroupId,

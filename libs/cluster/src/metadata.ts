@@ -100,7 +100,9 @@ export class ClusterMetadata {
     return [...this.entries.values()].flatMap((topic) =>
       (topic.growth?.children ?? []).flatMap((group, i) => {
         const place = this.placed.get(group);
-        return place === undefined ? [] : [{ group, topic, name: `${topic.name}/${topic.partitions.length + i}`, place }];
+        return place === undefined
+          ? []
+          : [{ group, topic, name: `${topic.name}/${topic.partitions.length + i}`, place }];
       }),
     );
   }

@@ -4,7 +4,15 @@ import { encodeBatch, stampBatch, type LogCopy, type RecordInput } from '#wire';
 import { LogNeeds } from './log-needs.js';
 import { ClusterMetadata } from './metadata.js';
 import { CLUSTER_DEFAULTS, nodeKey, placeKey, recordOf, type Place } from './records.js';
-import { canElect, lostPartitions, newestCopy, partitionsOnlyOn, regionLossRecords, revivals, type OrphanedCopy } from './recovery.js';
+import {
+  canElect,
+  lostPartitions,
+  newestCopy,
+  partitionsOnlyOn,
+  regionLossRecords,
+  revivals,
+  type OrphanedCopy,
+} from './recovery.js';
 import { ReportedCopies, Reports } from './reports.js';
 import { lackedSplitProblems } from './split-regions.js';
 import { beatOf } from './testing/index.js';

@@ -4,7 +4,17 @@ import { REVIVAL_TERMS } from '#replica';
 import type { LogCopy, RecordInput } from '#wire';
 import type { ClusterMetadata } from './metadata.js';
 import { copiesIn, keptCopies } from './places.js';
-import { LEVEL_KEY, groupsOf, nodeKey, recordOf, recordOfCluster, type ClusterRecord, type NodeRecord, type Place, type TopicEntry } from './records.js';
+import {
+  LEVEL_KEY,
+  groupsOf,
+  nodeKey,
+  recordOf,
+  recordOfCluster,
+  type ClusterRecord,
+  type NodeRecord,
+  type Place,
+  type TopicEntry,
+} from './records.js';
 import type { ReportedCopies } from './reports.js';
 import { recordOfTopic } from './topics.js';
 
@@ -134,30 +144,30 @@ const revivalOf = (
   metadata: ClusterMetadata,
   reported: ReportedCopies,
 ): { readonly newest: OrphanedCopy; readonly place: Place } | 'awaited' | null => {
-    const { nodes } = metadata.members;
-    const isLeft = (id: NodeId): boolean => nodes.get(id)?.state !== 'gone';
-    const place = metadata.places.get(group);
-    if (place === undefined) return null;
-    const names = keptCopies(place);
-    if (reported.leaders.has(group) || !names.some((name) => isLost(nodes.get(nodeOfCopy(name))))) return null;
-    const left = names.filter((name) => isLeft(nodeOfCopy(name)));
-    // Copies on nodes that are away are skipped. All other copies must have reported first.
-    const awaited = left.filter((name) => nodes.get(nodeOfCopy(name))?.state !== 'away');
-    const reports = awaited.map((name) => {
-      const hasFollowed = (reported.beats.get(nodeOfCopy(name))?.metadataOffset ?? 0) >= metadata.lostAt;
-      const copy = hasFollowed ? reported.log(nodeOfCopy(name), group) : undefined;
-      return copy?.name === name ? copy : undefined;
-    });
-    if (!reports.every((copy) => isOrphaned(copy) || isUseless(copy))) return 'awaited';
-    const copies = reports.filter(isOrphaned);
-    const newest = newestCopy(copies);
-    if (newest === undefined || canElect(newest.orphaned, isLeft)) return null;
-    const far: Record<string, NodeId[]> = {};
-    for (const { name } of copies.filter((copy) => copy !== newest))
-      (far[nodes.get(nodeOfCopy(name))!.region] ??= []).push(name);
-    const revived = { copy: newest.name, term: revivalTerm(copies) };
-    const hosts = place.hosts.filter(isLeft);
-    return { newest, place: { ...place, voters: [newest.name], far, hosts, move: null, revived } };
+  const { nodes } = metadata.members;
+  const isLeft = (id: NodeId): boolean => nodes.get(id)?.state !== 'gone';
+  const place = metadata.places.get(group);
+  if (place === undefined) return null;
+  const names = keptCopies(place);
+  if (reported.leaders.has(group) || !names.some((name) => isLost(nodes.get(nodeOfCopy(name))))) return null;
+  const left = names.filter((name) => isLeft(nodeOfCopy(name)));
+  // Copies on nodes that are away are skipped. All other copies must have reported first.
+  const awaited = left.filter((name) => nodes.get(nodeOfCopy(name))?.state !== 'away');
+  const reports = awaited.map((name) => {
+    const hasFollowed = (reported.beats.get(nodeOfCopy(name))?.metadataOffset ?? 0) >= metadata.lostAt;
+    const copy = hasFollowed ? reported.log(nodeOfCopy(name), group) : undefined;
+    return copy?.name === name ? copy : undefined;
+  });
+  if (!reports.every((copy) => isOrphaned(copy) || isUseless(copy))) return 'awaited';
+  const copies = reports.filter(isOrphaned);
+  const newest = newestCopy(copies);
+  if (newest === undefined || canElect(newest.orphaned, isLeft)) return null;
+  const far: Record<string, NodeId[]> = {};
+  for (const { name } of copies.filter((copy) => copy !== newest))
+    (far[nodes.get(nodeOfCopy(name))!.region] ??= []).push(name);
+  const revived = { copy: newest.name, term: revivalTerm(copies) };
+  const hosts = place.hosts.filter(isLeft);
+  return { newest, place: { ...place, voters: [newest.name], far, hosts, move: null, revived } };
 };
 
 /** Names of partitions of which these nodes have all copies. */
@@ -167,10 +177,15 @@ export const partitionsOnlyOn = ({ partitions }: ClusterMetadata, nodes: readonl
     .map(({ name }) => name);
 
 /** Names of the partitions that a recovery without these nodes loses. `logs` are the copies on the other nodes. */
-export const lostPartitions = (metadata: ClusterMetadata, nodes: readonly NodeId[], logs: readonly LogCopy[]): string[] => {
+export const lostPartitions = (
+  metadata: ClusterMetadata,
+  nodes: readonly NodeId[],
+  logs: readonly LogCopy[],
+): string[] => {
   const { members, places, topics, partitions } = metadata;
   const isLeft = (id: NodeId): boolean => !nodes.includes(id) && members.nodes.get(id)?.state !== 'gone';
-  const needsRevival = (group: GroupId): boolean => !canElect({ voters: places.get(group)!.voters, outgoing: [] }, isLeft);
+  const needsRevival = (group: GroupId): boolean =>
+    !canElect({ voters: places.get(group)!.voters, outgoing: [] }, isLeft);
   const counts = countsIn(logs);
   const isTorn = (topic: TopicEntry): boolean =>
     !agreesWithLogs(topic, (group) => counts.get(group)) && groupsOf(topic).some(needsRevival);

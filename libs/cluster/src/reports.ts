@@ -248,7 +248,16 @@ export const logCopiesOf = (node: ReplicaNode, lost: Iterable<CopyName>): LogCop
       const { voters, outgoing } = open.configuration;
       const orphaned = open.leader === NO_NODE ? { term, lastTerm: open.lastTerm, voters, outgoing } : null;
       const state = node.diskProblem === null ? 'ready' : 'full';
-      const copy: LogCopy = { group, name: open.name, state, logStartOffset, endOffset: lastOffset, bytes, leads, orphaned };
+      const copy: LogCopy = {
+        group,
+        name: open.name,
+        state,
+        logStartOffset,
+        endOffset: lastOffset,
+        bytes,
+        leads,
+        orphaned,
+      };
       const partitions = open.uncommitted.partitions ?? open.state.split?.partitions;
       return partitions === undefined ? copy : { ...copy, partitions };
     }),

@@ -94,7 +94,8 @@ const checkCount = ({ name, partitions: { length } }: TopicEntry, count: number,
   const nearest = [below, ...(below < count ? [below + length] : [])].filter((each) => each <= PARTITIONS_MAX);
   const rule = count < length ? 'cannot have fewer' : 'grows only to a multiple, so that each key keeps its order';
   const way = nearest.length === 0 ? `no multiple is within ${PARTITIONS_MAX}` : `${nearest.join(' or ')} would work`;
-  throw refusal(`topic ${name} has ${length} partitions and ${rule}: ${way}`, { nearest });
+  const copy = count < length ? '. For fewer, copy it as "Fewer partitions" in docs/repartitioning.md says' : '';
+  throw refusal(`topic ${name} has ${length} partitions and ${rule}: ${way}${copy}`, { nearest });
 };
 
 const checkPause = ({ name, splits, isSettling }: TopicEntry, { wallMs, pauseMs }: SplitContext): void => {

@@ -260,7 +260,8 @@ export class Splitter {
         if (!this.leader.leads || place === undefined)
           return reject(new TidelineError('not-leader', 'the split is left to another leader'));
         cancel = scheduler.after(ASK_PAUSE_MS, round);
-        for (const id of place.voters.map(nodeOfCopy)) if (!busy.has(id) && metadata.members.nodes.get(id)?.state !== 'gone') void askNode(id);
+        for (const id of place.voters.map(nodeOfCopy))
+          if (!busy.has(id) && metadata.members.nodes.get(id)?.state !== 'gone') void askNode(id);
       };
       round();
     });

@@ -1,0 +1,61 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { json } from '#client';
+import { main } from '../../../apps/cli/src/main.js';
+import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
+import { NumbersByKey, callRest, keysOf } from './split-node.js';
+
+const TIMEOUT_MS = 90_000;
+const KEYS = keysOf(12);
+const MANUAL = join(import.meta.dirname, '..', '..', '..', 'docs', 'repartitioning.md');
+
+let node: TestNode;
+let folder: string;
+beforeAll(async () => {
+  node = await startTestNode({ topics: ['carts', 'orders'] });
+  folder = mkdtempSync(join(tmpdir(), 'tideline-fewer-'));
+}, TIMEOUT_MS);
+afterAll(async () => {
+  jest.restoreAllMocks();
+  rmSync(folder, { recursive: true });
+  await node.stop();
+});
+
+test(
+  "the manual's commands give split topics fewer partitions, with all entries and each key's order",
+  async () => {
+    const { client } = node;
+    const splitWhileWritten = async (topic: string): Promise<void> => {
+      const write = (round: number) =>
+        client.append(
+          topic,
+          KEYS.map((key) => ({ key, value: json(round) })),
+        );
+      await write(1);
+      await client.alterTopic(topic, { partitions: 4 });
+      await write(2);
+    };
+    await Promise.all(['carts', 'orders'].map(splitWhileWritten));
+    await expect(client.alterTopic('carts', { partitions: 1 })).rejects.toThrow('"Fewer partitions"');
+
+    jest.spyOn(console, 'log').mockImplementation(() => undefined);
+    const section = readFileSync(MANUAL, 'utf8').split('## Fewer partitions')[1];
+    for (const line of section.match(/^tideline .*/gm)!) {
+      const words = line.split(' ').map((word) => (word.includes('.') ? join(folder, word) : word));
+      await main(['node', ...words, '--address', node.address, '--http', new URL(node.url).host]);
+      expect([line, process.exitCode ?? 0]).toEqual([line, 0]);
+    }
+
+    for (const topic of ['carts', 'orders']) {
+      expect((await client.describeTopic(topic)).partitions).toHaveLength(1);
+      for (const key of KEYS) expect(String((await client.get(topic, key))?.value)).toBe('2');
+    }
+    const read = new NumbersByKey();
+    for (const { key, value } of (await callRest(node, 'GET', '/topics/orders/records?from=earliest')).body.records)
+      read.add(key, value);
+    expect([read.count, read.disordered]).toEqual([2 * KEYS.length, []]);
+  },
+  TIMEOUT_MS,
+);
