@@ -180,6 +180,21 @@ export const MUTANTS = {
       replace: 'false',
     },
   ],
+  'entries-keep-their-ttl': [
+    { file: 'libs/views/src/map/view-retention.js', find: 'ttlEnd - logTime === oldMs', replace: 'false' },
+  ],
+  'expired-entries-get-a-new-ttl': [
+    { file: 'libs/views/src/map/view-retention.js', find: 'entry.expiresAt > logTime && ', replace: '' },
+  ],
+  'ttl-not-in-snapshots': [
+    { file: 'libs/views/src/snapshots/snapshot-v3.js', find: 'ttl === null ?', replace: 'true ?' },
+  ],
+  'deleted-records-keep-their-entries': [
+    { file: 'libs/views/src/map/view-retention.js', find: 'entry.offset < before', replace: 'false' },
+  ],
+  'records-deleted-before-their-time': [
+    { file: 'apps/materializer/src/maintenance/retention-upkeep.js', find: 'found !== null ||', replace: 'true ||' },
+  ],
   'deletions-not-in-checkpoints': [
     { file: 'libs/replica/src/log-state/log-state.js', find: '.u64(this.deletedBefore)', replace: '.u64(0)' },
   ],

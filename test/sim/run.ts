@@ -11,6 +11,7 @@ import { COURSES, LostHome, type Course } from './lost-home.js';
 import type { MutantName } from './mutants.js';
 import { Nemesis } from './nemesis.js';
 import { drawSwarm, type FaultKind, type Swarm } from './swarm.js';
+import { RetainingClient } from './retaining-client.js';
 import { ScriptClient } from './script-client.js';
 import { Tailer } from './tailer.js';
 import { Trace } from './trace.js';
@@ -140,6 +141,7 @@ export const runSeed = (
   let nemesis: Nemesis | null = null;
   let compacting: CompactingClient | null = null;
   let growing: GrowingTopic | null = null;
+  let retaining: RetainingClient | null = null;
   const clients: Client[] = [];
   const tailers: Tailer[] = [];
   const consumerGroups = new ConsumerGroupChecker();
@@ -155,15 +157,18 @@ export const runSeed = (
     for (let i = 0; i < swarm.scripters; i++) new ScriptClient(world, i + 1, root.fork()).start();
     if (swarm.hasCompaction && options.script === undefined) compacting = new CompactingClient(world, root.fork());
     if (swarm.hasSplits) growing = new GrowingTopic(world, root.fork());
+    if (swarm.changesRetention && script === undefined) retaining = new RetainingClient(world, root.fork());
     if (script === undefined) world.run(swarm.safetyMs);
     else script.play(world, growing);
     nemesis.stop();
     compacting?.stop();
+    retaining?.stop();
     growing?.end();
     new LivenessChecker(world).check(clients);
     for (const client of clients) client.end();
     world.end();
     compacting?.end();
+    retaining?.end();
   } catch (error) {
     failure = failureOf(error, world?.trace);
   } finally {
@@ -195,6 +200,7 @@ export const runSeed = (
       forwardedExpiries: world?.forwardedExpiries.arrived.size ?? 0,
       compactedRecords: compacting?.table?.shown ?? 0,
       recordDeletions: compacting?.purged?.deletions.length ?? 0,
+      retentionChanges: retaining?.checker?.changes ?? 0,
       removedWaiting: world?.removedEntries.waiting ?? 0,
       removedArchived: world?.removedEntries.archived ?? 0,
       commands:

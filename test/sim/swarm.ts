@@ -41,6 +41,8 @@ export interface Swarm {
   readonly hasSplitReaders: boolean;
   /** Whether a client uses a compacted topic and deletes records. It needs snapshots, and copies that the cluster places. */
   readonly hasCompaction: boolean;
+  /** Whether a client keeps changing the retention of a compacted topic. It needs the same. */
+  readonly changesRetention: boolean;
   readonly valueBytesMax: number;
 
   readonly network: {
@@ -169,6 +171,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     hasSplits: false,
     hasSplitReaders: false,
     hasCompaction: false,
+    changesRetention: false,
     valueBytesMax: oneOf(rng, [16, 64, 400, 3000]),
     network: {
       lossRate: randomChance(rng, 0.5) ? 0 : between(rng, 0, randomChance(rng, 0.2) ? 0.3 : 0.05),
@@ -276,7 +279,7 @@ const withSplits = (swarm: Swarm, rng: Rng): Swarm => {
   const maySplit = swarm.copies !== 'all' && swarm.snapshotEveryMs > 0;
   const hasSplits = maySplit && swarm.everyMs.clockJump === 0 && randomChance(rng, 0.8);
   const hasSplitReaders = hasSplits && randomChance(rng, 0.5);
-  return { ...swarm, hasSplits, hasSplitReaders, isUpgraded: randomChance(rng, 0.25) };
+  return { ...swarm, hasSplits, hasSplitReaders, isUpgraded: randomChance(rng, 0.25), changesRetention: swarm.hasCompaction && randomChance(rng, 0.5) };
 };
 
 /** Adds the faults and settings that a mutant needs to show. */
@@ -441,6 +444,21 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
         snapshotEveryMs: 1500,
         segmentBytes: 4096,
         checkpointBytes: 1024,
+      };
+    case 'entries-keep-their-ttl':
+    case 'expired-entries-get-a-new-ttl':
+    case 'ttl-not-in-snapshots':
+    case 'deleted-records-keep-their-entries':
+    case 'records-deleted-before-their-time':
+      return {
+        ...base,
+        copies: 3,
+        clients: 1,
+        changesRetention: true,
+        everyMs: { ...without(FAULT_KINDS), kill: 2500, partition: 4000 },
+        safetyMs: 30_000,
+        snapshotEveryMs: 1500,
+        segmentBytes: 4096,
       };
     case 'trim-with-one-snapshot':
       // Much to trim, and hosts that are late with their snapshots.
