@@ -23,7 +23,12 @@ const settingsFor = (ms: number) => ({
   retention: { ms: ms < 0 ? HISTORY_MS : Math.min(ms, HISTORY_MS), bytes: null },
   configs: { 'cleanup.policy': 'compact,delete', 'retention.ms': String(ms) },
 });
-const TOPIC: TopicSpec = { name: WINDOWS.topic, compact: true, view: { defaultTtlMs: FIRST_MS }, ...settingsFor(FIRST_MS) };
+const TOPIC: TopicSpec = {
+  name: WINDOWS.topic,
+  compact: true,
+  view: { defaultTtlMs: FIRST_MS },
+  ...settingsFor(FIRST_MS),
+};
 
 /** Writes a topic with the policy `compact,delete`, keeps changing its retention, and deletes records. */
 export class RetainingClient {
@@ -52,7 +57,10 @@ export class RetainingClient {
     if (!this.isStopped) world.queue.after(300, 0, () => this.setUp());
   }
 
-  private ask(run: (gateway: GatewayServices) => Promise<unknown>, done: (answer: unknown) => void = () => undefined): void {
+  private ask(
+    run: (gateway: GatewayServices) => Promise<unknown>,
+    done: (answer: unknown) => void = () => undefined,
+  ): void {
     const { world, rng } = this;
     ask({ world, owner: OWNER, rng, patienceMs: PATIENCE_MS }, ({ gateway }) => gateway && run(gateway), done);
   }
@@ -69,7 +77,9 @@ export class RetainingClient {
     } else {
       const key = Buffer.from(KEYS[randomBelow(rng, KEYS.length)]);
       const records = [{ key, value: randomChance(rng, 0.2) ? null : key }];
-      this.ask(({ writes }) => writes.append(SYSTEM_USER, TOPIC.name, records, { acks: 'quorum', idempotencyKey: null }));
+      this.ask(({ writes }) =>
+        writes.append(SYSTEM_USER, TOPIC.name, records, { acks: 'quorum', idempotencyKey: null }),
+      );
     }
     world.queue.after(1 + randomBelow(rng, 400), OWNER, () => this.step());
   }

@@ -279,7 +279,13 @@ const withSplits = (swarm: Swarm, rng: Rng): Swarm => {
   const maySplit = swarm.copies !== 'all' && swarm.snapshotEveryMs > 0;
   const hasSplits = maySplit && swarm.everyMs.clockJump === 0 && randomChance(rng, 0.8);
   const hasSplitReaders = hasSplits && randomChance(rng, 0.5);
-  return { ...swarm, hasSplits, hasSplitReaders, isUpgraded: randomChance(rng, 0.25), changesRetention: swarm.hasCompaction && randomChance(rng, 0.5) };
+  return {
+    ...swarm,
+    hasSplits,
+    hasSplitReaders,
+    isUpgraded: randomChance(rng, 0.25),
+    changesRetention: swarm.hasCompaction && randomChance(rng, 0.5),
+  };
 };
 
 /** Adds the faults and settings that a mutant needs to show. */

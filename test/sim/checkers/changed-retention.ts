@@ -98,7 +98,9 @@ export class ChangedRetentionChecker {
     }
   }
 
-  private textOf(entryOf: (key: string) => { readonly offset: number; readonly expiresAt: number | null } | null): string {
+  private textOf(
+    entryOf: (key: string) => { readonly offset: number; readonly expiresAt: number | null } | null,
+  ): string {
     const texts = this.keys.flatMap((key) => {
       const entry = entryOf(key);
       return entry === null ? [] : `${key}@${entry.offset} until ${entry.expiresAt ?? Infinity}`;

@@ -233,6 +233,10 @@ export class SnapshotRounds {
     const hasChanged =
       view.offset > hosted.snapshotOffset || hosted.isArchiveComplete !== hosted.snapshotArchiveComplete;
     if (cancelled() || !hasChanged || this.options.isHeld?.(hosted) === true) return null;
+    for (const untilMs = clock.monotonicMs() + DRAIN_MS_MAX; view.retention.unfinished !== null;) {
+      if (cancelled() || clock.monotonicMs() >= untilMs) return null;
+      await pause(scheduler, DRAIN_POLL_MS);
+    }
     // Entries in the archive queue are in no snapshot, so the queue must be empty before the log may be trimmed. Under constant eviction it
     // empties only if applying is paused.
     backlog.pause('snapshot');

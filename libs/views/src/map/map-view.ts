@@ -81,6 +81,8 @@ const RECLAIM_SCANNED_PER_WRITTEN = 4;
 /** Dead bytes a view may have whatever its size, before it reclaims by itself. */
 const DEAD_BYTES_ALLOWED = 1024 * 1024;
 
+const NEVER_OVERDUE = (): boolean => false;
+
 /**
  * One partition of a map view: a pure function of the batches it was given. It does no I/O and has no clock, and a command that fails
  * becomes a result. Views are equal at equal offsets on every host, no matter when each removes expired entries or reclaims bytes.
@@ -198,7 +200,7 @@ export class MapView {
 
   /** 16 hex digits, equal at equal offsets on all hosts. `Slot.digestA` says which entries it covers. */
   get digest(): string {
-    return this.state.digest;
+    return this.retention.unfinished?.digest ?? this.state.digest;
   }
 
   /** Which writes this view has rejected. */
@@ -235,6 +237,11 @@ export class MapView {
    * thrown is a listener's, after all batches are applied.
    */
   applyBatches(batches: Uint8Array): void {
+    this.applyWithin(batches, NEVER_OVERDUE);
+  }
+
+  /** Applies like `applyBatches`, but a batch that changes all entries pauses once `overdue`. If it returns false, call it again. */
+  applyWithin(batches: Uint8Array, overdue: () => boolean): boolean {
     const bytes = Buffer.isBuffer(batches)
       ? batches
       : Buffer.from(batches.buffer, batches.byteOffset, batches.byteLength);
@@ -247,7 +254,7 @@ export class MapView {
       if (lastOffset > state.offset) {
         if (this.stopsAt(bytes, at)) break;
         const before = state.offset;
-        this.applyBatch(bytes, at, lastOffset);
+        if (!this.applyBatch(bytes, at, lastOffset, overdue)) break;
         state.offset = lastOffset;
         if (DigestMarks.due(before, lastOffset)) this.marks.add(before, { offset: lastOffset, digest: this.digest });
         this.bytesSinceReclaim += length;
@@ -255,6 +262,7 @@ export class MapView {
       at += length;
     }
     this.afterApplying();
+    return this.retention.unfinished === null;
   }
 
   /** Whether the view must not apply the batch, because that is a fence or follows one. */
@@ -312,7 +320,8 @@ export class MapView {
     this.writer.changes.throwFirstError();
   }
 
-  private applyBatch(bytes: Buffer, at: number, lastOffset: Offset): void {
+  /** Returns false if the batch is applied only in part. */
+  private applyBatch(bytes: Buffer, at: number, lastOffset: Offset, overdue: () => boolean): boolean {
     const { state, cursor, commands } = this;
     const logTime = Math.max(batchLogTime(bytes, at), state.logTime);
     state.logTime = asLogTime(logTime);
@@ -320,7 +329,7 @@ export class MapView {
     this.writer.draft.logTime = logTime;
     if (batchIsControl(bytes, at)) {
       if (batchControlKind(bytes, at) === ControlKind.Noop) this.rejectCutOff(batchFirstOffset(bytes, at));
-      else this.retention.applyControl(bytes, at);
+      else if (!this.retention.applyControl(bytes, at, overdue)) return false;
     }
     let applied = 0;
     try {
@@ -339,6 +348,7 @@ export class MapView {
       if (firstOffset <= lastOffset)
         state.results.add(firstOffset, lastOffset, rejected('malformed-batch', error.message));
     }
+    return true;
   }
 
   /** A gap before a new leader's first entry is a long transaction that was cut off, and that `WholeTransactions` has dropped. */

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { asOffset, hiddenKey } from '#kernel';
+import { SLOTS, asOffset, hiddenKey } from '#kernel';
 import { encodeEntryDeletion, encodeOp, encodeTtlRecord, type RecordInput } from '#wire';
 import { BatchSource } from '../testing/batch-source.js';
 import { restoreMapView, snapshotOf } from '../testing/snapshot-bytes.js';
@@ -106,7 +106,21 @@ test('listeners learn of the new expiries and of deleted entries, and the order 
   expect(changes).toEqual([...Array<string>(4).fill('until 1200'), 'expire b', 'delete a']);
 });
 
-test('hosts have equal digests, whenever each removes expired entries or restarts', () => {
+test('a change of many entries pauses when it is overdue, and takes no memory for good', () => {
+  const { view, source } = new Partition();
+  view.applyBatches(
+    source.records(Array.from({ length: 20_000 }, (_, i) => put(`k${i}`, { value: Buffer.alloc(200) }))),
+  );
+  const { bytes } = view;
+  const change = source.control(encodeTtlRecord({ atMs: 1, ttlMs: 500, formerMs: null }));
+  let pauses = 0;
+  while (!view.applyWithin(change, () => true)) pauses++;
+  while (view.reclaim(1 << 20) > 0);
+  expect([pauses, view.liveEntries(1499), view.liveEntries(1500)]).toEqual([SLOTS, 20_000, 0]);
+  expect(view.bytes).toBeLessThan(1.5 * bytes);
+});
+
+test('hosts have equal digests, whenever each removes expired entries, pauses or restarts', () => {
   const key = fc.constantFrom(...'abcd');
   const large = Array.from({ length: 300 }, () => Buffer.alloc(500));
   const step = fc.oneof(
@@ -129,7 +143,11 @@ test('hosts have equal digests, whenever each removes expired entries or restart
       for (const [batchOf, ms, restarts] of steps) {
         source.logTime += ms;
         const batch = batchOf(source);
-        for (const view of [idle, busy]) view.applyBatches(batch);
+        while (!busy.applyWithin(batch, () => true)) {
+          busy.expire({ until: busy.logTime, max: 1 });
+          expect([busy.offset, busy.digest]).toEqual([idle.offset, idle.digest]);
+        }
+        idle.applyBatches(batch);
         busy.expire({ until: busy.logTime, max: 100 });
         if (restarts) busy = restoreMapView([snapshotOf(busy)], OPTIONS);
         expect([busy.digest, busy.entries]).toEqual([idle.digest, idle.liveEntries(idle.logTime)]);

@@ -7,11 +7,13 @@ import type { EntryWriter } from './entry-writer.js';
 
 /**
  * Applies the control batches that change a view's TTL or delete records (libs/wire retention-batches.ts). They touch only entries that are
- * alive, since hosts remove the expired ones at different times.
+ * alive, since hosts remove the expired ones at different times. A large view takes seconds, so the work can pause after each slot.
  */
 export class ViewRetention {
   /** The offset of the last batch that removed entries or records of a compacted topic. Earlier snapshots may still have them. */
   lastRemoval = asOffset(0);
+  /** Set while a batch is applied in part: the rest of its work, and the view's digest before it. No snapshot may be taken meanwhile. */
+  unfinished: { readonly steps: Iterator<void>; readonly digest: string } | null = null;
   /** No entry is below this offset, so a repeated deletion need not look. */
   private erasedBefore = 0;
 
@@ -25,28 +27,34 @@ export class ViewRetention {
     return this.state.changedTtl?.atMs ?? 0;
   }
 
-  applyControl(batches: Buffer, at: number): void {
+  /** Returns false if it has paused. It is then called again with the same batch. */
+  applyControl(batches: Buffer, at: number, overdue: () => boolean): boolean {
     const kind = batchControlKind(batches, at);
-    const { compacted } = this.writer;
-    if (kind === ControlKind.ChangeTtl) this.changeTtl(ttlRecordAt(batches, at));
-    if (kind !== ControlKind.DeleteEntries && kind !== ControlKind.DeleteBefore) return;
-    const [before, offset] = [deletionOffsetAt(batches, at), batchLastOffset(batches, at)];
-    if (kind === ControlKind.DeleteEntries) this.eraseBefore(before, offset);
-    compacted.deletedBefore(before);
-    if (compacted.isCompacted) this.lastRemoval = offset;
+    if (kind !== ControlKind.ChangeTtl && kind !== ControlKind.DeleteEntries && kind !== ControlKind.DeleteBefore)
+      return true;
+    const { steps } = (this.unfinished ??= {
+      digest: this.state.digest,
+      steps:
+        kind === ControlKind.ChangeTtl
+          ? this.changeTtl(ttlRecordAt(batches, at))
+          : this.delete(
+              deletionOffsetAt(batches, at),
+              batchLastOffset(batches, at),
+              kind === ControlKind.DeleteEntries,
+            ),
+    });
+    while (steps.next().done !== true) if (overdue()) return false;
+    this.unfinished = null;
+    return true;
   }
 
   /** Entries that have the default TTL get the new one, counted from their writes. An entry with another expiry keeps it. */
-  private changeTtl({ atMs, ttlMs, formerMs }: TtlRecord): void {
+  private *changeTtl({ atMs, ttlMs, formerMs }: TtlRecord): Generator<void> {
     if (atMs <= this.ttlChangedAtMs) return;
     const { state, writer } = this;
     const { logTime: now } = state;
     const oldMs = writer.defaultTtlMs < 0 ? Infinity : writer.defaultTtlMs;
-    const expiredUntil = Math.max(state.changedTtl?.expiredUntil ?? 0, now - Math.max(oldMs, formerMs ?? Infinity));
-    writer.defaultTtlMs = ttlMs ?? -1;
-    state.changedTtl = { atMs, ttlMs: writer.defaultTtlMs, expiredUntil };
-    if ((ttlMs ?? Infinity) === oldMs) return;
-    this.forEachLive(
+    yield* this.forEachLive(
       ({ ttlEnd, logTime }) => ttlEnd - logTime === oldMs,
       (slot, bucket, hash) => {
         // No entry expires in the past, because the removals up to now may be forwarded already (removal-place.ts).
@@ -54,25 +62,36 @@ export class ViewRetention {
         writer.setExpiry(slot, bucket, hash, expiresAt);
       },
     );
+    const expiredUntil = Math.max(state.changedTtl?.expiredUntil ?? 0, now - Math.max(oldMs, formerMs ?? Infinity));
+    writer.defaultTtlMs = ttlMs ?? -1;
+    state.changedTtl = { atMs, ttlMs: writer.defaultTtlMs, expiredUntil };
   }
 
-  private eraseBefore(before: number, offset: Offset): void {
-    if (before <= this.erasedBefore) return;
+  private *delete(before: number, offset: Offset, withEntries: boolean): Generator<void> {
+    const { state, writer } = this;
+    writer.compacted.deletedBefore(before);
+    if (writer.compacted.isCompacted) this.lastRemoval = offset;
+    if (!withEntries || before <= this.erasedBefore) return;
     this.erasedBefore = before;
-    this.forEachLive(
+    yield* this.forEachLive(
       (entry) => entry.offset < before,
-      (slot, bucket) => this.writer.erase(slot, bucket, offset),
+      (slot, bucket) => writer.erase(slot, bucket, offset),
     );
-    this.state.tombstones?.dropBelow(before);
+    state.tombstones?.dropBelow(before);
   }
 
-  /** Hidden entries are left alone. */
-  private forEachLive(
+  /** Yields after each slot. Hidden entries are left alone. */
+  private *forEachLive(
     isWanted: (entry: StoredEntry) => boolean,
     change: (slot: Slot, bucket: number, hash: number) => void,
-  ): void {
+  ): Generator<void> {
     const { slots, logTime } = this.state;
     const isChanged = (entry: StoredEntry): boolean => entry.expiresAt > logTime && !entry.isHidden && isWanted(entry);
-    for (const slot of slots) slot?.changeEach(isChanged, (bucket, hash) => change(slot, bucket, hash));
+    for (const slot of slots) {
+      if (slot === null) continue;
+      slot.changeEach(isChanged, (bucket, hash) => change(slot, bucket, hash));
+      while (slot.reclaim(Infinity) > 0);
+      yield;
+    }
   }
 }
