@@ -488,6 +488,25 @@ export const MUTANTS = {
   'groups-get-children-early': [
     { file: 'apps/gateway/src/groups/held-children.js', find: 'held.push(partition);', replace: ';' },
   ],
+  'parents-forget-their-heirs': [
+    { file: 'apps/gateway/src/service/records/compacted-pages.js', find: 'fence > range.from', replace: 'false' },
+  ],
+  'children-show-inherited-records': [
+    {
+      file: 'apps/gateway/src/service/records/compacted-reads.js',
+      find: 'Math.max(from, firstOffsetOf(topic, target.partition))',
+      replace: 'from',
+    },
+  ],
+  'shares-lack-tombstones': [
+    { file: 'libs/views/src/map/view-shares.js', find: '=>this.buried(hash, tombstone)', replace: '=>0' },
+  ],
+  'shares-miss-deletions': [
+    { file: 'libs/views/src/map/compacted-log.js', find: 'state.mirror?.buried(', replace: '(' },
+  ],
+  'shares-keep-replaced-tombstones': [
+    { file: 'libs/views/src/map/view-shares.js', find: 'share.tombstones?.remove(entry.key);', replace: '' },
+  ],
   'shares-miss-changes': [{ file: 'libs/views/src/map/view-shares.js', find: 'source.mirror = this;', replace: '' }],
   'shares-of-another-count': [
     {
@@ -614,6 +633,11 @@ export const SCENARIO_OF: Readonly<Record<string, string>> = {
   'births-before-far-fences': 'split-lost-home',
   'counts-before-far-births': 'split-lost-home',
   'torn-splits-are-revived': 'split-torn',
+  'parents-forget-their-heirs': 'split-compacted',
+  'children-show-inherited-records': 'split-compacted',
+  'shares-lack-tombstones': 'split-compacted',
+  'shares-miss-deletions': 'split-compacted',
+  'shares-keep-replaced-tombstones': 'split-compacted',
   'children-ignore-frozen-bookmarks': 'split-targets-late-host',
   'one-writer-for-all-counts': 'split-targets-late-host',
   'bookmarked-batches-state-no-count': 'split-targets',

@@ -16,7 +16,6 @@ import { viewHostsAfter, viewHostsOf } from './places.js';
 import { groupsOf, type TopicEntry } from './records.js';
 import { homeHostsAmong } from './regions.js';
 import { ReportedCopies, type Reports } from './reports.js';
-import { topicsBeingSplit } from './splits.js';
 
 /** The longest time for which a full disk, a halted view or a silent node keeps a log from being trimmed. */
 export const STUCK_HOLD_MS = 7 * 24 * 3_600_000;
@@ -79,9 +78,10 @@ export class LogNeeds {
       nowMs,
       replaceAfterMs,
     });
-    // A child's views are built from its parent's log until they have snapshots.
-    for (const topic of topicsBeingSplit(metadata))
-      if (topic.isSettling || topic.growth?.isFencing)
+    // A child's views are built from its parent's log until they have snapshots, and again when the topic becomes compacted.
+    const beats = reports.beats(metadata.members);
+    for (const topic of metadata.topics.values())
+      if (topic.isSettling || topic.growth?.isFencing || awaitsConversion(topic, beats))
         for (const group of groupsOf(topic)) needs.set(group, { from: asOffset(1), heldBy: null });
     return needs;
   }
@@ -116,6 +116,16 @@ export class LogNeeds {
     return needs;
   }
 }
+
+/** Whether a host has yet to rebuild a partition of a split topic for its compaction. */
+const awaitsConversion = ({ name, compact, splits }: TopicEntry, beats: ReadonlyMap<NodeId, Beat>): boolean =>
+  compact === true &&
+  splits !== undefined &&
+  [...beats.values()].some(({ views }) =>
+    views.some(
+      (view) => view.name === name && view.copies.some((copy) => copy.state !== 'halted' && !copy.isConverted),
+    ),
+  );
 
 /** A topic that may yet become compacted counts too, so that no answer from before that change lets its new history be trimmed. */
 const keepsKeys = ({ compact, retention, configs }: TopicEntry): boolean =>

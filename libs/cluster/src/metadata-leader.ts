@@ -258,7 +258,7 @@ export class MetadataLeader implements SplitLeader, NodesLeader {
     const split = (): readonly RecordInput[] => {
       const topic = metadata.topicOf(group);
       if (topic === undefined) throw new TidelineError('unknown-topic', 'the topic is deleted');
-      checkBesideSplit(topic, { ...changes, ...(partitions !== undefined && { partitions }) });
+      checkBesideSplit(topic, { ...changes, ...(partitions !== undefined && { partitions }) }, metadata);
       if (partitions === undefined) return [];
       const now = {
         ...this.nodesNow,

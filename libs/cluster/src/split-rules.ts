@@ -39,8 +39,6 @@ export interface SplitContext {
 const refusal = (message: string, details: Readonly<Record<string, unknown>> = {}): TidelineError =>
   new TidelineError('bad-request', message, { details: { parameter: 'partitions', ...details } });
 
-const COMPACTION_NEEDS_ONE_COUNT = 'the readers of a compacted topic could miss keys that move, or keep deleted ones';
-
 const UNTIL_UPGRADED = 'until all nodes run 0.4.0 or later';
 
 /** Returns the names of the views that nodes build from the topic's logs. */
@@ -60,7 +58,6 @@ export const obstacleTo = (
   if (name === GROUPS_TOPIC) return 'it belongs to the system';
   if (view.kind === 'map' && name.endsWith('-changelog'))
     return 'Kafka Streams places the records of a changelog by task, not by key';
-  if (topic.compact === true) return COMPACTION_NEEDS_ONE_COUNT;
   const source = [...metadata.topics.values()].find(({ expiredTo }) => expiredTo === name);
   if (source !== undefined && metadata.members.level < LEVEL_OF.splitTargets)
     return `the expired entries of ${source.name} go to it, and could arrive twice ${UNTIL_UPGRADED}`;
@@ -174,14 +171,17 @@ export const decideSplit = (
   ];
 };
 
-/** Refuses settings that do not go with a split. Errors: `bad-request` */
-export const checkBesideSplit = (topic: TopicEntry, { regions, spread, compact, partitions }: TopicChanges): void => {
+/** Refuses settings that do not go with a split. Errors: `bad-request`, `unsupported-version`, `not-ready` */
+export const checkBesideSplit = (
+  topic: TopicEntry,
+  { regions, spread, compact, partitions }: TopicChanges,
+  { members }: ClusterMetadata,
+): void => {
   const grows = topic.growth !== undefined || topic.splits !== undefined || (partitions ?? 0) > topic.partitions.length;
-  if (compact === true && grows)
-    throw new TidelineError(
-      'bad-request',
-      `topic ${topic.name} cannot be both split and compacted: ${COMPACTION_NEEDS_ONE_COUNT}`,
-    );
+  if (compact === true ? grows : topic.compact === true && (partitions ?? 0) > topic.partitions.length) {
+    const nodes = [...members.nodes.values()].filter(({ state }) => state !== 'gone');
+    assertLevel({ level: members.level, nodes }, LEVEL_OF.compactedSplits, 'compacted topics that gain partitions');
+  }
   if (isBeingSplit(topic) && (regions || typeof spread === 'boolean'))
     throw new TidelineError('bad-request', `topic ${topic.name} is gaining partitions: change its regions afterwards`);
 };

@@ -97,6 +97,8 @@ export const LEVEL_OF = {
   changedTtl: 6,
   /** 0.4.0: splits of topics with replicas in other regions, and the count of partitions that each log reports. */
   splitRegions: 6,
+  /** 0.4.0: compacted topics that gain partitions, whose children's views serve the records that they have inherited. */
+  compactedSplits: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

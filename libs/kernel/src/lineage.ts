@@ -1,4 +1,4 @@
-import type { Offset } from './brand.js';
+import { asOffset, type Offset } from './brand.js';
 import { TidelineError } from './errors.js';
 import { partitionOf } from './key-hash.js';
 
@@ -76,6 +76,20 @@ export const ancestryOf = (topic: WithSplits, partition: number): Birth[] => {
   const birth = birthOf(topic, partition);
   return birth === null ? [] : [birth, ...ancestryOf(topic, birth.parent)];
 };
+
+/** Returns the descendants of a partition, each with the fence below which it has inherited entries from that partition. */
+export const heirsOf = (topic: Layout, ancestor: number): { readonly partition: number; readonly fence: Offset }[] => {
+  const heirs: { partition: number; fence: Offset }[] = [];
+  for (let partition = topic.splits?.[0].from ?? Infinity; partition < topic.partitions; partition++) {
+    const birth = ancestryOf(topic, partition).find(({ parent }) => parent === ancestor);
+    if (birth !== undefined) heirs.push({ partition, fence: birth.fence });
+  }
+  return heirs;
+};
+
+/** Returns the lowest offset that a record of the partition can have. */
+export const firstOffsetOf = (topic: WithSplits, partition: number): Offset =>
+  asOffset((birthOf(topic, partition)?.fence ?? 0) + 1);
 
 /** Returns the partitions that have had the key, the present one first. */
 export const partitionsOfKey = ({ partitions, splits = [] }: Layout, key: Uint8Array): number[] => [

@@ -57,7 +57,7 @@ export class TopicRequests {
 
   /** The offset −1 deletes all records. */
   async deleteBefore(offset: number) {
-    const topics = [{ name: this.name, partitions: [{ partition: 0, offset }] }];
+    const topics = [{ name: this.name, partitions: [{ partition: this.partition, offset }] }];
     return (await this.kafka.ask(deleteRecords, { topics, timeoutMs: 10_000 })).topics[0].partitions[0];
   }
 

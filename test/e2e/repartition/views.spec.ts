@@ -307,16 +307,8 @@ test.concurrent(
 );
 
 test.concurrent(
-  'what cannot cross a split is refused with the reason, in both orders',
+  'what cannot cross a split is refused with the reason',
   async () => {
-    const { client } = node;
-    await client.createTopic('compacted', { compact: true });
-    await client.createTopic('split-first');
-    await grow('split-first', 2);
-    await expect(grow('compacted', 2)).rejects.toThrow('the readers of a compacted topic could miss keys');
-    await expect(client.alterTopic('split-first', { compact: true })).rejects.toThrow(
-      'cannot be both split and compacted',
-    );
     await expect(grow('rekeyed', 2)).rejects.toThrow('projection all has its own `key`');
   },
   TIMEOUT_MS,

@@ -16,6 +16,7 @@ import {
   REGION_CUT_OFF,
 } from './split-steps.js';
 import { HOST_BEHIND_THE_TARGETS, SPLIT_TARGETS } from './split-targets.js';
+import { COMPACTED_SPLITS } from './split-compacted.js';
 import { CLEAR_AT_THE_FENCE, STALE_PRODUCER } from './split-writers.js';
 import {
   elected,
@@ -54,6 +55,7 @@ export const SCENARIOS = {
   'split-region-cut-off': REGION_CUT_OFF,
   'split-lost-home': { swarm: quiet, course: 'split' },
   'split-torn': { swarm: quiet, course: 'torn-split' },
+  'split-compacted': COMPACTED_SPLITS,
   'split-clear': CLEAR_AT_THE_FENCE,
   'split-stale-producer': STALE_PRODUCER,
   /** B commits with C while A is cut off. C crashes, and A and C elect a leader, which must have all of B's commits. */

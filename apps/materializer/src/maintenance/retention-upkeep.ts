@@ -1,5 +1,5 @@
 import type { CommandLog, Target } from '#command-log';
-import { TidelineError, asLogTime, asOffset, type Offset } from '#kernel';
+import { TidelineError, asLogTime, asOffset, firstOffsetOf, type Layout, type Offset } from '#kernel';
 import { batchIsControl, batchLastOffset, batchLogTime, encodeTtlRecord, forEachBatch } from '#wire';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 
@@ -63,6 +63,10 @@ export class RetentionUpkeep {
     return done;
   }
 
+  private get layout(): Layout {
+    return this.host.log.topics.find(({ id }) => id === this.hosted.target.id) ?? { partitions: 0 };
+  }
+
   private get stepMs(): number {
     const ms = this.hosted.view.compacted.retentionMs * STEP_PART_OF_RETENTION;
     return ms === Infinity ? ms : Math.min(Math.max(ms, STEP_MS.min), STEP_MS.max);
@@ -86,10 +90,12 @@ export class RetentionUpkeep {
     if (view.compacted.expiredUntil(view.logTime) <= 0 || cluster?.deleteBefore === undefined) return;
     const { now = view.logTime, deletedBefore = 1 } = await log.extent(target);
     // A barrier may take an offset, so it is asked for only if something is due.
-    if ((await this.endOfExpired(now)) <= deletedBefore) return;
+    // Entries that a child has inherited are records of its parent.
+    const start = Math.max(deletedBefore, firstOffsetOf(this.layout, target.partition));
+    if ((await this.endOfExpired(now)) <= start) return;
     await this.untilApplied((await log.barrier(target)).offset);
     const before = await this.endOfExpired(view.logTime);
-    if (before > deletedBefore) await cluster.deleteBefore(target, asOffset(before));
+    if (before > start) await cluster.deleteBefore(target, asOffset(before));
   }
 
   /** Returns the offset directly after an expired record, so that a reader who has missed nothing stays in range; 0 if none is known. */
@@ -99,11 +105,15 @@ export class RetentionUpkeep {
     const { compacted, offset } = view;
     const until = compacted.expiredUntil(time);
     const [ofView, isViewEmpty] = [compacted.endOfRecordsUntil(until), compacted.isEmpty];
+    // A parent's records from before a split may live on in its children.
+    const mayHaveHeirs = view.isSplit && (this.layout.splits?.at(-1)?.atMs ?? Infinity) > until;
+    const isSplitKnown = view.partitions <= this.layout.partitions;
     const { firstOffset, trimmedRecordsEnd = firstOffset } = await log.extent(target);
     const below = await log.offsetAtTime(target, asLogTime(until + 1));
     const found = await lastRecordUntil(log, target, { firstOffset, below, until });
     // A view that has nothing left has no trimmed record either.
-    const areTrimmedGone = found !== null || (isViewEmpty && trimmedRecordsEnd <= offset + 1);
+    const areTrimmedGone =
+      found !== null || (isViewEmpty && isSplitKnown && !mayHaveHeirs && trimmedRecordsEnd <= offset + 1);
     return Math.max(ofView, found ?? 0, areTrimmedGone ? trimmedRecordsEnd : 0);
   }
 

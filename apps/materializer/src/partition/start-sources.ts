@@ -11,7 +11,7 @@ import {
   type Offset,
   type Scheduler,
 } from '#kernel';
-import { lastingRefusal, MapView, ViewState, type MapViewOptions } from '#views';
+import { isLasting, lastingRefusal, MapView, ViewState, type MapViewOptions } from '#views';
 import type { PeerHosts } from '../other-hosts/peer-hosts.js';
 import { loadSnapshot, type SnapshotBytes } from '../snapshots/snapshot-loader.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
@@ -131,7 +131,7 @@ export class StartSources implements PartitionHistory {
     if (inheritance !== null) {
       const share = await inheritance.awaited(request);
       if (share === null && inheritance.isExpected && !request.cancelled) return this.best(wanted, request);
-      return this.ofShare(share ?? (await inheritance.computed(request)));
+      return this.ofShare(share ?? (await inheritance.computed(request, wanted)));
     }
     const start = this.empty();
     if (this.options.shared === null) return start;
@@ -164,9 +164,15 @@ export class StartSources implements PartitionHistory {
 
   /** Returns the start for a topic that has become compacted: the whole log, or the snapshot of a host that has read it. Null: neither. */
   async converted(request: StartRequest): Promise<Start | null> {
-    if (await this.isLogWhole({})) return this.beginning({}, request);
+    const wanted = { isConverted: true } as const;
+    const whole = await this.whole(wanted, request).catch((error: unknown) => {
+      // A child's whole log includes those of its ancestors.
+      if (!isLasting(toTidelineError(error))) throw error;
+      return null;
+    });
+    if (whole !== null) return whole;
     const ofOthers = (await this.candidates()).filter(({ own }) => own === null);
-    return this.snapshot({ isConverted: true }, request, ofOthers);
+    return this.snapshot(wanted, request, ofOthers);
   }
 
   /** Returns the best snapshot; null: none is good. */

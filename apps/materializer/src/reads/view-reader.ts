@@ -294,6 +294,7 @@ export class ViewReader implements Omit<ViewQuery, 'untilTtlChanged'> {
   async compacted(request: RequestOf<'compacted'>): ReturnType<ViewQuery['compacted']> {
     const { view: topic, partition, topicId: id, below, timeoutMs } = request;
     const view = await this.mapAt({ topic, partition, id }, asOffset(below - 1), timeoutMs);
+    if (view.isSplit && (request.partitions ?? Infinity) < view.partitions) throw repartitioned(view.partitions);
     if (!view.compacted.isReadable) {
       const why = this.hosted.get(topic)?.partitions[partition]?.conversionWait ?? 'is being rebuilt for compaction';
       throw new TidelineError('not-ready', `view ${topic}, partition ${partition} ${why}`);

@@ -5,7 +5,7 @@ import { REPLACED, type HostedPartition, type PartitionHost } from '../partition
 import type { HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import { Replay, silently, type ReplayParts } from '../partition/replay.js';
-import type { StartRequest } from '../partition/start-sources.js';
+import type { StartRequest, Wanted } from '../partition/start-sources.js';
 
 const SHARE_POLL_MS = 5;
 /** The longest wait for a parent that is far from its fence, before snapshots are looked for again. */
@@ -62,14 +62,15 @@ export class Inheritance {
   }
 
   /** Computes the share from the parent's history. Rejects with `not-ready` if that is trimmed, or the request is cancelled. */
-  async computed(request: Pick<StartRequest, 'cancelled'>): Promise<ViewState> {
-    const { replay, fenced } = await this.parentAtFence(this.view, request);
+  async computed(request: Pick<StartRequest, 'cancelled'>, { isConverted }: Wanted = {}): Promise<ViewState> {
+    const { replay, fenced } = await this.parentAtFence(this.view, request, isConverted && { isConverted });
     return replay.shareOf(fenced, this.partition);
   }
 
   private async parentAtFence(
     view: HostedView,
     request: Pick<StartRequest, 'cancelled'>,
+    wanted: Wanted = {},
   ): Promise<{ readonly replay: Replay; readonly fenced: HostedPartition }> {
     const { parent, fence } = this.birth;
     const { host, views, replays } = this.options;
@@ -87,7 +88,7 @@ export class Inheritance {
         },
       ));
     const replay = new Replay(view, parent, { ...host, maps: { mapAt } }, replays);
-    const start = await replay.sources.best({ below: fence }, silently(request));
+    const start = await replay.sources.best({ ...wanted, below: fence }, silently(request));
     const fenced = await replay.until(fence, start.view, request);
     if (fenced.view.fence !== null) return { replay, fenced };
     fenced.close(REPLACED);

@@ -4,6 +4,7 @@ import {
   asGroupId,
   asLogTime,
   asOffset,
+  hashKey,
   isHiddenKey,
   type Compaction,
   type Offset,
@@ -37,6 +38,11 @@ export interface CompactedRange {
   /** Entries with an earlier log time are left out. */
   readonly notBefore: number;
   readonly bytesMax: number;
+  /**
+   * True for a range from before the partition's birth, which readers get in an ancestor. Replaced entries are then left out, since a reader
+   * may have their successors already.
+   */
+  readonly isInherited?: boolean;
 }
 
 /**
@@ -150,7 +156,9 @@ export class CompactedLog {
     const details = this.writing(key, old);
     // A `clear` deletes many keys at one offset, and readers get that record itself.
     if (this.record.keyStart < 0 || (!this.isCompacted && this.pageReadMs === null)) return;
-    (this.state.tombstones ??= new Tombstones()).add({ key, offset, logTime: this.state.logTime, details });
+    const { state } = this;
+    (state.tombstones ??= new Tombstones()).add({ key, offset, logTime: state.logTime, details });
+    state.mirror?.buried(hashKey(key), state.tombstones.find(key)!);
   }
 
   private keepReplaced(old: StoredEntry, isTombstone: boolean): void {
@@ -234,13 +242,13 @@ export class CompactedLog {
   }
 
   /** Returns batches that take the offsets from `from` up to `nextOffset`. @throws TidelineError `offset-out-of-range` */
-  page({ from, below, notBefore, bytesMax }: CompactedRange): {
+  page({ from, below, notBefore, bytesMax, isInherited = false }: CompactedRange): {
     readonly batches: Buffer;
     readonly nextOffset: Offset;
   } {
     if (from >= below) return { batches: NO_BYTES, nextOffset: from };
     const { earliest, lastOffset } = this;
-    if (from < earliest) {
+    if (from < earliest && !isInherited) {
       const details = { logStartOffset: earliest, isDeleted: true };
       throw new TidelineError('offset-out-of-range', `offset ${from} is below the log start ${earliest}`, { details });
     }
@@ -250,7 +258,7 @@ export class CompactedLog {
     const parts = new BatchParts({ ...stamp, createTime: 0 }, made);
     let end = Math.min(below, this.order!.through + 1);
     let [items, bytes] = [0, 0];
-    for (const { offset, record } of this.recordsOf(from, end)) {
+    for (const { offset, record } of this.recordsOf(from, end, isInherited)) {
       if (items++ >= PAGE_ITEMS_MAX || bytes >= Math.max(1, bytesMax)) {
         end = offset;
         break;
@@ -265,9 +273,13 @@ export class CompactedLog {
   }
 
   /** Yields the places of a range in order. The record is null where nothing is to be shown any more. */
-  private *recordsOf(from: number, below: number): Generator<{ offset: number; record: KeptRecord | null }> {
+  private *recordsOf(
+    from: number,
+    below: number,
+    isInherited: boolean,
+  ): Generator<{ offset: number; record: KeptRecord | null }> {
     const { state } = this;
-    const replaced = this.replaced.between(from, below);
+    const replaced = isInherited ? [] : this.replaced.between(from, below);
     function* replacedUpTo(offset: number): Generator<{ offset: number; record: KeptRecord | null }> {
       while (replaced.length > 0 && replaced.at(-1)!.offset <= offset) {
         const record = replaced.pop()!;

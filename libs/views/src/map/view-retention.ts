@@ -1,5 +1,13 @@
 import { asOffset, type Offset } from '#kernel';
-import { ControlKind, batchControlKind, batchLastOffset, deletionOffsetAt, ttlRecordAt, type TtlRecord } from '#wire';
+import {
+  ControlKind,
+  batchControlKind,
+  batchLastOffset,
+  deletionOffsetAt,
+  deletionStartAt,
+  ttlRecordAt,
+  type TtlRecord,
+} from '#wire';
 import type { Slot } from '../memory/slot.js';
 import type { StoredEntry } from '../memory/stored-entry.js';
 import type { ViewState } from '../state/view-state.js';
@@ -14,8 +22,8 @@ export class ViewRetention {
   lastRemoval = asOffset(0);
   /** Set while a batch is applied in part: the rest of its work, and the view's digest before it. No snapshot may be taken meanwhile. */
   unfinished: { readonly steps: Iterator<void>; readonly digest: string } | null = null;
-  /** No entry is below this offset, so a repeated deletion need not look. */
-  private erasedBefore = 0;
+  /** No entry is in this range, so a repeated deletion need not look. */
+  private erased = { from: 0, before: 0 };
 
   constructor(
     private readonly state: ViewState,
@@ -40,7 +48,7 @@ export class ViewRetention {
           : this.delete(
               deletionOffsetAt(batches, at),
               batchLastOffset(batches, at),
-              kind === ControlKind.DeleteEntries,
+              kind === ControlKind.DeleteEntries ? deletionStartAt(batches, at) : null,
             ),
     });
     while (steps.next().done !== true) if (overdue()) return false;
@@ -67,17 +75,16 @@ export class ViewRetention {
     state.changedTtl = { atMs, ttlMs: writer.defaultTtlMs, expiredUntil };
   }
 
-  private *delete(before: number, offset: Offset, withEntries: boolean): Generator<void> {
+  /** The entries go from offset `from` on. If that is null, they stay. */
+  private *delete(before: number, offset: Offset, from: number | null): Generator<void> {
     const { state, writer } = this;
     writer.compacted.deletedBefore(before);
     if (writer.compacted.isCompacted) this.lastRemoval = offset;
-    if (!withEntries || before <= this.erasedBefore) return;
-    this.erasedBefore = before;
-    yield* this.forEachLive(
-      (entry) => entry.offset < before,
-      (slot, bucket) => writer.erase(slot, bucket, offset),
-    );
-    state.tombstones?.dropBelow(before);
+    if (from === null || (from >= this.erased.from && before <= this.erased.before)) return;
+    this.erased = { from, before };
+    const isErased = (entry: StoredEntry): boolean => entry.offset >= from && entry.offset < before;
+    yield* this.forEachLive(isErased, (slot, bucket) => writer.erase(slot, bucket, offset));
+    state.tombstones?.dropEach(isErased);
   }
 
   /** Yields after each slot. Hidden entries are left alone. */

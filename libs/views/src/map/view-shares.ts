@@ -2,6 +2,7 @@ import { ByteReader, ByteWriter, SLOTS, assert, partitionOf, slotOf, type Offset
 import type { SplitCounts } from '#wire';
 import type { EntryMirror } from '../memory/slot-index.js';
 import { EntryDraft, StoredEntry } from '../memory/stored-entry.js';
+import { Tombstones } from '../memory/tombstones.js';
 import { ViewState, type ViewStateOptions } from '../state/view-state.js';
 
 /** Bytes scanned for dead entries per byte that a share loses. At least a quarter of a scanned chunk is dead. */
@@ -34,7 +35,7 @@ export const sharePartitionOf = (
  * changes are mirrored. So nothing is left to do at the fence, whatever the view's size.
  *
  * A share holds exactly the entries of its keys that are alive at the fence's log time, and its digest is their sum. So all hosts have equal
- * shares, whenever each began to copy. Results and outcomes stay with the parent.
+ * shares, whenever each began to copy. It also has its keys' tombstones. Results and outcomes stay with the parent.
  */
 export class ViewShares implements EntryMirror {
   private readonly shares: Map<number, ViewState>;
@@ -58,14 +59,17 @@ export class ViewShares implements EntryMirror {
 
   get bytes(): number {
     let sum = 0;
-    for (const { totals, idleBytes } of this.shares.values()) sum += totals.sizes.bytes + idleBytes;
+    for (const { totals, idleBytes, tombstones } of this.shares.values())
+      sum += totals.sizes.bytes + idleBytes + (tombstones?.bytes ?? 0);
     return sum;
   }
 
   /** Copies one more slot. Returns whether some are left. */
   copySlot(): boolean {
     if (this.copiedSlots === SLOTS) return false;
-    const slot = this.source.slots[this.copiedSlots++];
+    const number = this.copiedSlots++;
+    this.source.tombstones?.slots[number]?.forEach((hash, tombstone) => this.buried(hash, tombstone));
+    const slot = this.source.slots[number];
     if (slot !== null && slot.count > 0) {
       const { from, to } = this.plan;
       for (const share of this.shares.values()) share.slot(slot.number).reserve(Math.floor((slot.count * from) / to));
@@ -82,12 +86,18 @@ export class ViewShares implements EntryMirror {
     if (slotOf(hash) < this.copiedSlots) this.remove(hash, entry);
   }
 
+  buried(hash: number, tombstone: StoredEntry): void {
+    const share = slotOf(hash) < this.copiedSlots ? this.shareOf(tombstone) : undefined;
+    if (share !== undefined) (share.tombstones ??= new Tombstones()).add(tombstone);
+  }
+
   private shareOf(entry: StoredEntry): ViewState | undefined {
     return this.shares.get(this.plan.place(entry) ?? -1);
   }
 
   private add(hash: number, entry: StoredEntry, share: ViewState | undefined): void {
     if (share === undefined) return;
+    share.tombstones?.remove(entry.key);
     const slot = share.slot(slotOf(hash));
     if (entry.isInBlocks) {
       // Blocks never change, so the parent and the share can have the same.
@@ -124,6 +134,7 @@ export class ViewShares implements EntryMirror {
     for (const [partition, share] of this.shares) {
       Object.assign(share, { offset: fence, logTime: source.logTime, isSplit: true });
       share.changedTtl = source.changedTtl;
+      share.isConverted = source.isConverted;
       for (const name of source.contentTypes.names) share.contentTypes.load(name);
       for (const name of source.dataTypes.names) share.dataTypes.load(name);
       share.rule.read(new ByteReader(rule.finish()));

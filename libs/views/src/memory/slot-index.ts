@@ -36,6 +36,8 @@ export interface SlotContext {
 export interface EntryMirror {
   stored(hash: number, entry: StoredEntry): void;
   removing(hash: number, entry: StoredEntry): void;
+  /** A key has got a tombstone. */
+  buried(hash: number, tombstone: StoredEntry): void;
 }
 
 /**

@@ -92,12 +92,9 @@ export class Tombstones implements SlotContext {
     return left === 0;
   }
 
-  dropBelow(offset: number): void {
+  dropEach(isWanted: (tombstone: StoredEntry) => boolean): void {
     for (const slot of this.slots) {
-      slot?.changeEach(
-        (tombstone) => tombstone.offset < offset,
-        (bucket) => slot.remove(bucket, true),
-      );
+      slot?.changeEach(isWanted, (bucket) => slot.remove(bucket, true));
       slot?.reclaim(Infinity);
     }
   }

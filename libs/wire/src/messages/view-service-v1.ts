@@ -142,11 +142,18 @@ export const viewServiceV1 = {
   ),
   /**
    * Returns the entries and tombstones from `from` up to `below` as batches, once the offsets before `below` are applied. Entries written
-   * before `notBefore` are left out. The page may end earlier. An empty range only announces a reader. Hosts before 0.3.0 do not know this call.
+   * before `notBefore` are left out. The page may end earlier. An empty range only announces a reader. A range that `isInherited`
+   * is from before the partition's birth. Hosts before 0.3.0 do not know this call.
    */
   compacted: requestCall(
     0x030b,
-    message({ ...ofMap, from: offset, below: offset, notBefore: logTime, bytesMax: u32 }),
+    joined(
+      joined(
+        message({ ...ofMap, from: offset, below: offset, notBefore: logTime, bytesMax: u32 }),
+        optionalField(LEVEL_OF.compactedSplits, 'partitions', varint),
+      ),
+      optionalField(LEVEL_OF.compactedSplits, 'isInherited', bool),
+    ),
     message({ nextOffset: offset, position, batches: rest }),
   ),
   /**

@@ -2,6 +2,7 @@ import {
   TidelineError,
   asLogTime,
   asOffset,
+  firstOffsetOf,
   isTidelineError,
   type Compaction,
   type LogTime,
@@ -15,11 +16,12 @@ import { Observable, catchError, concat, defer, tap } from 'rxjs';
 import { SYSTEM_USER } from '../../access/user.js';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 import { effectsOf } from './command-effects.js';
+import { compactedPageOf } from './compacted-pages.js';
 import { HistoryStarts } from './history-starts.js';
-import { askMap, type Patience } from './map-calls.js';
+import type { Patience } from './map-calls.js';
 import type { OutcomeLog, RawOption } from './outcome-log.js';
 import { pagedTail } from './paged-tail.js';
-import { inheritedEnd, type RecordsEnd } from './records-end.js';
+import type { RecordsEnd } from './records-end.js';
 
 /** Limits of one page: the commands whose effects are asked for, and the bytes that a view makes. */
 const COMMANDS_MAX = 2_048;
@@ -84,9 +86,9 @@ export class CompactedReads {
     let page: ShownPage;
     if (compaction === null) page = await fromLog();
     else {
-      const read = { target, compaction, from, maxBytes: options.maxBytes, patience };
+      const read = { topic, target, compaction, from, maxBytes: options.maxBytes, patience };
       const start = await this.starts.of(target, compaction, from);
-      page = await ((await this.fromView(read, Math.max(start.offset, inheritedEnd(topic, asked.partition)))) ??
+      page = await ((await this.fromView(read, start.offset)) ??
         fromLog().catch((error: unknown) => this.afterTrimming(read, error)));
       page = { ...page, logStartOffset: start.earliest };
     }
@@ -101,7 +103,7 @@ export class CompactedReads {
 
   /** Returns null if the reader is at or beyond `historyStart`, or if the view cannot stand in. */
   private async fromView(read: ViewRead, historyStart: number): Promise<ShownPage | null> {
-    const { target, compaction, from, patience } = read;
+    const { topic, target, compaction, from, patience } = read;
     if (from >= historyStart || !this.mayUseView(read)) return null;
     const { parts } = this;
     const { earliest, lastOffset } = await this.starts.of(target, compaction, from);
@@ -113,8 +115,9 @@ export class CompactedReads {
     const below = asOffset(Math.min(historyStart, await parts.recordsEnd.of(SYSTEM_USER, target)));
     if (from >= below) return null;
     const notBefore = asLogTime(read.since ?? 0);
-    const range = { from, below, notBefore, bytesMax: Math.min(read.maxBytes, PAGE_BYTES_MAX) };
-    const page = await askMap(parts, target, patience, (map) => parts.views.compacted({ ...map, ...range }));
+    const first = asOffset(Math.max(from, firstOffsetOf(topic, target.partition)));
+    const range = { from: first, below, notBefore, bytesMax: Math.min(read.maxBytes, PAGE_BYTES_MAX) };
+    const page = await compactedPageOf(parts, topic, target, { ...range, patience });
     if (page === null) return null;
     const { batches, nextOffset, position } = page;
     const commitOffset = asOffset(Math.max(lastOffset, position.offset));
@@ -122,12 +125,12 @@ export class CompactedReads {
   }
 
   /** Without stored tombstones, the view serves only readers that begin at the start. The others are told that they have missed records. */
-  private mayUseView({ target: { id, partition }, compaction, from }: ViewRead): boolean {
+  private mayUseView({ topic, target: { id, partition }, compaction, from }: ViewRead): boolean {
     if (!compaction.isImplied) return true;
     const nowMs = this.parts.time.clock.monotonicMs();
     const { impliedReadMs: reads } = this;
     for (const [name, readMs] of reads) if (nowMs - readMs > READER_HOLD_MS) reads.delete(name);
-    if (from > 1 && !reads.has(`${id}/${partition}`)) return false;
+    if (from > firstOffsetOf(topic, partition) && !reads.has(`${id}/${partition}`)) return false;
     reads.set(`${id}/${partition}`, nowMs);
     return true;
   }
@@ -232,7 +235,7 @@ export class CompactedReads {
     if (offset > firstOffset) return offset;
     for (let from = earliest; ;) {
       const page = await this.fromView(
-        { target, compaction, from, since: time, maxBytes: 1, patience: this.briefly },
+        { topic, target, compaction, from, since: time, maxBytes: 1, patience: this.briefly },
         offset,
       );
       if (page === null) return offset;
@@ -244,6 +247,7 @@ export class CompactedReads {
 }
 
 interface ViewRead {
+  readonly topic: LogTopic;
   readonly target: Required<Target>;
   readonly compaction: Compaction;
   readonly from: Offset;

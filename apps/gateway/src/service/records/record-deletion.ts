@@ -1,4 +1,14 @@
-import { CLEANUP_POLICY, LEVEL_OF, TidelineError, allowsTrimming, asOffset, keepsEveryKey, type Offset } from '#kernel';
+import {
+  CLEANUP_POLICY,
+  LEVEL_OF,
+  TidelineError,
+  allowsTrimming,
+  asOffset,
+  firstOffsetOf,
+  heirsOf,
+  keepsEveryKey,
+  type Offset,
+} from '#kernel';
 import type { ClusterAdmin, CommandLog, Target, TopicDescription } from '#command-log';
 import type { ViewQuery } from '#views';
 import { encodeEntryDeletion } from '#wire';
@@ -67,14 +77,27 @@ export class RecordDeletion {
 
   /** Deletes like `deleteBefore`. A compacted topic also loses the entries of those records, since its view is a part of its log. */
   async deleteWithEntries(user: User, target: Target, offset: number | null): Promise<Offset> {
-    const { log, topics, level } = this.parts;
+    const { topics, level, limits } = this.parts;
     const start = await this.deleteBefore(user, target, offset);
-    const { id, compaction } = await topics.topic(target.topic);
+    const { compaction } = await topics.topic(target.topic);
     // An earlier request may have failed between the two steps, so the second is made even if no record was left to delete.
     const before = Math.min(offset ?? start, start);
     if (compaction?.isImplied === false && before > 1 && level.has(LEVEL_OF.changedTtl))
-      await log.append({ ...target, id }, encodeEntryDeletion(before));
+      await topics.following(target.topic, limits.writeTimeoutMs, () => this.deleteEntries(target, before));
     return start;
+  }
+
+  /** The entries of a parent's records are in its heirs' views too, and a child's view has entries that are not its own records. */
+  private async deleteEntries({ topic: name, partition: own }: Target, before: number): Promise<void> {
+    const { log, topics } = this.parts;
+    const topic = await topics.topic(name);
+    const from = firstOffsetOf(topic, own);
+    const deletions = [{ partition: own, fence: Infinity }, ...heirsOf(topic, own)].map(({ partition, fence }) =>
+      log.append({ topic: name, id: topic.id, partition }, encodeEntryDeletion(Math.min(before, fence), from), {
+        partitions: topic.partitions,
+      }),
+    );
+    await Promise.all(deletions);
   }
 
   /** Waits until the partitions of a topic have followed its last change of TTL. One that does not answer in time follows later. */

@@ -1,4 +1,4 @@
-import { asOffset, birthOf, type Offset } from '#kernel';
+import { asOffset, type Offset } from '#kernel';
 import { TopicMap, type CommandLog, type LogExtent, type LogTopic, type Target } from '#command-log';
 import { checkPartition } from '#view-reads';
 import type { User } from '../../access/user.js';
@@ -13,10 +13,6 @@ interface KnownEnd {
   readonly lastOffset: Offset;
   readonly recordsEnd: Offset;
 }
-
-/** Returns the offset below which a child's readers get the entries that it has inherited from its view; 0 if they get none. */
-export const inheritedEnd = (topic: LogTopic, partition: number): number =>
-  topic.compaction === undefined ? 0 : (birthOf(topic, partition)?.fence ?? -1) + 1;
 
 const startOf = ({ firstOffset, trimmedRecordsEnd }: LogExtent): Offset => trimmedRecordsEnd ?? firstOffset;
 
@@ -50,7 +46,7 @@ export class RecordsEnd {
     const topic = await this.readable(user, target);
     const extent = await log.extent(target);
     const { firstOffset, lastOffset } = extent;
-    const start = asOffset(Math.max(startOf(extent), inheritedEnd(topic, target.partition)));
+    const start = startOf(extent);
     const id = target.id ?? topic.id;
     const ends = this.known.get(id) ?? new Map<number, KnownEnd>();
     this.known.set(id, ends);
@@ -64,7 +60,7 @@ export class RecordsEnd {
   }
 
   /** Returns the offset after the last record from `first` on and below `end`, or null if there is none. */
-  async before(target: Target, first: Offset, end: Offset): Promise<Offset | null> {
+  private async before(target: Target, first: Offset, end: Offset): Promise<Offset | null> {
     for (const scan = new BackwardScan(this.parts.outcomeLog, target, first, end); !scan.done;) {
       const [last] = await scan.next(ANY_RECORD, 1);
       if (last !== undefined) return asOffset(last.offset + 1);
