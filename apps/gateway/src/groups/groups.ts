@@ -1,6 +1,6 @@
 import type { GroupProgress, GroupSummary, PartitionProgress } from '#api';
 import type { GroupCalls } from '#command-log';
-import { TidelineError, asOffset, birthOf, type Offset } from '#kernel';
+import { TidelineError, asOffset, firstOffsetOf, type Offset } from '#kernel';
 import { GroupCoordinator, type GroupRecord, type StoredGroup } from '#groups';
 import { SYSTEM_USER, type User } from '../access/user.js';
 import type { RecordReader } from '../service/records/record-reader.js';
@@ -166,11 +166,8 @@ export class Groups {
   /** Returns the offset below which the partition has nothing left to read. */
   private async startOf(place: TopicPartition): Promise<number> {
     const { records, topics } = this.parts;
-    const topic = topics.known(place.topic);
-    // Only the readers of a compacted topic get records from before a child's birth.
-    const birth = topic === null || topic.compaction !== undefined ? null : birthOf(topic, place.partition);
     const earliest = await records.earliest(SYSTEM_USER, place, { effects: true }).catch(() => 0);
-    return Math.max(earliest, birth === null ? 0 : birth.fence + 1);
+    return Math.max(earliest, firstOffsetOf(topics.known(place.topic) ?? {}, place.partition));
   }
 
   /** Returns null if the partition does not answer. */
