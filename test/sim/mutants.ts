@@ -214,6 +214,18 @@ export const MUTANTS = {
       replace: 'this.copies.isOfOneOffset',
     },
   ],
+  /** A script that is repeated after a failover runs again, although its receipt is there. */
+  'scripts-ignore-receipts': [
+    {
+      file: 'apps/gateway/src/redis/scripts/script-queue.js',
+      find: 'partition.earlierReply(identity)',
+      replace: 'null',
+    },
+  ],
+  /** A script whose outcome is unknown is answered with an error. */
+  'scripts-are-not-repeated': [
+    { file: 'apps/gateway/src/redis/scripts/scripts.js', find: 'isUnknown && identity === null', replace: 'isUnknown' },
+  ],
   /** A script's writes all go to the partition of its first key. */
   'scripts-write-anywhere': [
     {

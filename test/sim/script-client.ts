@@ -1,11 +1,11 @@
-import { ByteWriter, TidelineError, randomBelow, randomChance, type Rng } from '#kernel';
+import { ByteWriter, LEVEL_OF, TidelineError, randomBelow, randomChance, type Rng } from '#kernel';
 import { writeReply } from '#redis';
 import { RedisSession } from '../../apps/gateway/src/redis/redis-session.js';
 import type { RedisServer } from '../../apps/gateway/src/redis/redis-server.js';
 import { NO_CLIENT } from '../../apps/gateway/src/redis/scripts/scripted-commands.js';
 import type { ScriptPlan } from '../../apps/gateway/src/redis/scripts/transaction-job.js';
 import { ask } from './ask.js';
-import { keyIn } from './place.js';
+import { THINGS, keyIn } from './place.js';
 import { SCRIPTED_PREFIX, SHELVES } from './checkers/scripts.js';
 import { textOfScript, type ScriptKeys } from './simulated-redis.js';
 import type { World } from './world.js';
@@ -52,8 +52,9 @@ export class ScriptClient {
       ({ redis }) => redis && this.run(redis, words, isForwarded),
       (answer) => {
         if (!(answer instanceof TidelineError)) {
-          if (isReading) world.scripts.read(partition, countBefore, answer);
-          else world.scripts.answered(partition, name, answer);
+          if (answer.hasIdentity) world.scripts.replied(answer.reply);
+          if (isReading) world.scripts.read(partition, countBefore, answer.reply);
+          else world.scripts.answered(partition, name, answer.reply);
         }
         this.start();
       },
@@ -64,14 +65,20 @@ export class ScriptClient {
    * Returns the reply as the client gets it. With `isForwarded` the script is forwarded to the partition's leader.
    * Otherwise the receiving node runs it, as it does when it knows no leader.
    */
-  private async run(redis: RedisServer, given: readonly (Buffer | string)[], isForwarded: boolean): Promise<string> {
+  private async run(
+    redis: RedisServer,
+    given: readonly (Buffer | string)[],
+    isForwarded: boolean,
+  ): Promise<{ readonly reply: string; readonly hasIdentity: boolean }> {
     const session = new RedisSession(0, redis, NO_CLIENT);
     const words = [textOfScript, '1', ...given].map((word) => Buffer.from(word));
     const plan = redis.commands.get('eval')!.plan(words, session) as ScriptPlan;
+    const { level, topics } = redis.services;
+    const hasIdentity = level.has(LEVEL_OF.scriptReceipts) && topics.nodeCount > 1 && topics.known(THINGS) !== null;
     const reply = await (isForwarded ? redis.execute(plan, session) : redis.scripts.run(plan, null, session));
     session.end();
     const writer = new ByteWriter(64);
     writeReply(writer, reply, 2);
-    return writer.finish().toString('latin1');
+    return { reply: writer.finish().toString('latin1'), hasIdentity };
   }
 }

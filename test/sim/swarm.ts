@@ -339,6 +339,9 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
     case 'scripts-read-without-barrier':
     case 'scripts-write-anywhere':
       return { ...more('transfer'), partitions: 2, clients: 1, scripters: 5, thinkMs: 20 };
+    case 'scripts-ignore-receipts':
+    case 'scripts-are-not-repeated':
+      return { ...more('kill'), clients: 1, scripters: 5, thinkMs: 20 };
     case 'fences-let-old-counts-pass':
     case 'uncommitted-fences-let-writes-pass':
     case 'counts-before-sessions':

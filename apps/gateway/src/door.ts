@@ -30,6 +30,8 @@ export interface Gateway {
 export interface OpenDoor {
   /** The bound port, which the system chose if port 0 was requested. */
   readonly port: number;
+  /** Ends the connections in good order while the gateway's services still work, within `timeoutMs`. */
+  drain?(timeoutMs: number): Promise<void>;
   close(): Promise<void>;
 }
 

@@ -1,4 +1,10 @@
-import { Inject, Injectable, type BeforeApplicationShutdown, type OnApplicationBootstrap } from '@nestjs/common';
+import {
+  Inject,
+  Injectable,
+  type BeforeApplicationShutdown,
+  type OnApplicationBootstrap,
+  type OnModuleDestroy,
+} from '@nestjs/common';
 import { ConnectionLimits, HealthRegistry, Metrics, OPTIONS, TlsFiles, type TidelineOptions } from '#platform';
 import { whenShortOfFiles } from '#storage';
 import { Access } from './access/access.js';
@@ -21,7 +27,7 @@ const DOORS = {
 
 /** The protocols with ports of their own. REST is on the port of the Nest application (rest/http-endpoint.ts). */
 @Injectable()
-export class Doors implements OnApplicationBootstrap, BeforeApplicationShutdown {
+export class Doors implements OnApplicationBootstrap, OnModuleDestroy, BeforeApplicationShutdown {
   private readonly gateway: Gateway;
   private readonly open = new Map<string, OpenDoor>();
   private stopShedding = (): void => undefined;
@@ -49,6 +55,12 @@ export class Doors implements OnApplicationBootstrap, BeforeApplicationShutdown 
     this.stopShedding = whenShortOfFiles(() => connections.shed());
     for (const [name, door] of Object.entries<Door>(DOORS))
       this.open.set(name, await door.listen(this.gateway, options[door.portOption]));
+  }
+
+  /** Nest calls this before anything closes. Most of the shutdown timeout is left to the views and the log. */
+  async onModuleDestroy(): Promise<void> {
+    const timeoutMs = this.gateway.options.shutdownTimeoutMs / 5;
+    await Promise.all([...this.open.values()].map(async (door) => door.drain?.(timeoutMs)));
   }
 
   async beforeApplicationShutdown(): Promise<void> {

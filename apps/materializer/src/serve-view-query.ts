@@ -52,5 +52,8 @@ export const serveViewQuery = (
     ...(query.held === undefined
       ? []
       : servedCalls(versionServiceV1, { heldVersions: (part) => query.held!.here(part) })),
-    ...servedCalls(memoryServiceV1, { fullness: async () => query.memoryMax?.fullness() ?? null }),
+    ...servedCalls(memoryServiceV1, {
+      fullness: async () => query.memoryMax?.fullness() ?? null,
+      use: async () => query.memoryMax?.use() ?? null,
+    }),
   ]);

@@ -1,5 +1,5 @@
 import { MEMORY_REMEDY, roughByteSize, type Clock } from '#kernel';
-import type { FullHost } from '#wire';
+import type { FullHost, MemoryUse } from '#wire';
 import type { HostedViews } from './hosted-views.js';
 
 /** Minimum time between two sums of all views' bytes. */
@@ -28,6 +28,11 @@ export class ViewMemoryMax {
     private readonly clock: Clock,
     private readonly limit: { readonly bytes: number; readonly say: (line: string) => void } | undefined,
   ) {}
+
+  /** Returns null if there is no limit. */
+  use(): MemoryUse | null {
+    return this.limit === undefined ? null : { bytes: this.views.bytes, bytesMax: this.limit.bytes };
+  }
 
   /** Returns null while the views have room. */
   fullness(): FullHost | null {

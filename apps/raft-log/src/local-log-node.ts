@@ -23,6 +23,7 @@ import {
   lateGroups,
   lateRecovery,
   lateScripts,
+  AppendHolds,
   type ChannelCalls,
   type PartitionDescription,
   type RosterCalls,
@@ -85,6 +86,7 @@ interface DescribedPartition {
 export class LocalLogNode implements LogNode, LocalNode {
   readonly id: NodeId;
   private followers = 0;
+  private readonly holds: AppendHolds;
   /** The last descriptions of partitions, for one offset of the metadata. */
   private described = { offset: NO_OFFSET, partitions: new Map<GroupId, DescribedPartition>() };
   readonly controller: ControllerCalls;
@@ -103,6 +105,7 @@ export class LocalLogNode implements LogNode, LocalNode {
 
   constructor(private readonly options: LocalLogNodeOptions) {
     this.id = options.node.nodeId;
+    this.holds = new AppendHolds(options.scheduler);
     const relay = new GroupRelay(options.scheduler);
     const roster = new Roster(this);
     this.groupService = lateGroups(this.id);
@@ -148,7 +151,12 @@ export class LocalLogNode implements LogNode, LocalNode {
   }
 
   append(group: GroupId, batch: Buffer, options: NodeAppendOptions = {}): Promise<NodeAppendResult> {
-    return toPromise((done) => this.group(group).append(batch, options, done));
+    return this.holds.pass(group, batch, () => toPromise((done) => this.group(group).append(batch, options, done)));
+  }
+
+  async holdAppends(group: GroupId, key: Buffer, isHeld: boolean): Promise<void> {
+    if (isHeld) await this.holds.hold(group, key);
+    else this.holds.release(group, key);
   }
 
   async extent(group: GroupId): Promise<LogExtent> {

@@ -2,6 +2,7 @@ export { BarrierGate } from './barrier-gate.js';
 export * from './beats.js';
 export * from './channels.js';
 export * from './scripts.js';
+export * from './append-holds.js';
 export * from './cluster-admin.js';
 export { isCutOff, logTopicOf, originOf, successorIdOf, topicIdOf, wasDeleted, spansRegions } from './cluster-map.js';
 export * from './command-log.js';

@@ -46,6 +46,7 @@ export const serveLogNode = (
       offsetAtTime: ({ group, time }) => node.offsetAtTime(group, time),
       deleteBefore: ({ group, offset }) => node.deleteBefore(group, offset),
       split: ({ group, ...step }) => node.split(group, step),
+      holdAppends: ({ group, key, isHeld }) => node.holdAppends(group, key, isHeld),
       producers: ({ group }) => node.producers(group),
       transferLeadership: ({ group, to }) => node.transferLeadership(group, to),
       changeMembers: ({ group, ...change }) => node.changeMembers(group, change),

@@ -45,6 +45,8 @@ export interface LogNode {
   deleteBefore(group: GroupId, offset: Offset): Promise<void>;
   /** Appends a fence or a birth, unless the log has it, and resolves once it is committed. */
   split(group: GroupId, step: SplitStep): Promise<FencePoint>;
+  /** Begins or ends a hold, as `HoldCalls` describes. */
+  holdAppends(group: GroupId, key: Buffer, isHeld: boolean): Promise<void>;
   producers(group: GroupId): Promise<readonly ActiveProducer[]>;
   transferLeadership(group: GroupId, to: NodeId): Promise<void>;
   /**

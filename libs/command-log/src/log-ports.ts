@@ -1,4 +1,5 @@
 import { TidelineError } from '#kernel';
+import type { HoldCalls } from './append-holds.js';
 import type { BackupLogCalls } from './backup-log.js';
 import type { Beats } from './beats.js';
 import type { ChannelCalls } from './channels.js';
@@ -24,6 +25,8 @@ export interface LogPorts {
   readonly roster?: RosterCalls;
   /** Redis scripts, routed to the leader of their partition. Present if the log is a Tideline cluster. */
   readonly scripts?: ScriptCalls;
+  /** Present if the log is a Tideline cluster. */
+  readonly holds?: HoldCalls;
   /** The log node of this process, if any. The gateway coordinates groups and runs scripts for it. */
   readonly localNode?: LocalNode;
   /** Present if the log recognises repeated batches. */

@@ -122,6 +122,10 @@ export class RemoteLogNode implements LogNode {
     return this.call(logServiceV1.split, { group, ...step });
   }
 
+  holdAppends(group: GroupId, key: Buffer, isHeld: boolean): Promise<void> {
+    return this.call(logServiceV1.holdAppends, { group, key, isHeld });
+  }
+
   producers(group: GroupId): ReturnType<LogNode['producers']> {
     return this.call(logServiceV1.producers, { group });
   }

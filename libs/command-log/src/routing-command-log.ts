@@ -34,6 +34,7 @@ import {
   type ScriptRunRequest,
 } from '#wire';
 import { ignoreElements, merge, tap, type Observable } from 'rxjs';
+import type { HoldCalls } from './append-holds.js';
 import { backupLogCalls, type BackupLogCalls } from './backup-log.js';
 import { BarrierGate } from './barrier-gate.js';
 import { ClusterMap } from './cluster-map.js';
@@ -146,19 +147,24 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
     }),
   );
 
-  /** A script that may have run is not sent again. Its attempt gets a long timeout, because it may queue behind many scripts. */
+  /** A script is sent once, and its gateway decides whether to repeat it. The attempt gets a long timeout, because it may queue behind many scripts. */
   readonly scripts = forwarded(scriptServiceV1, (callOn, _name, request) => {
     const { view: topic, partition } = request as ScriptRunRequest;
     return this.calls.onLeader(
       { topic, partition },
       {
-        timeoutMs: this.timeoutMs,
+        timeoutMs: 0,
         attemptMs: REQUEST_TIMEOUT_MS,
         repeatable: false,
         run: (node) => callOn(node.scripts),
       },
     );
   });
+
+  readonly holds: HoldCalls = {
+    hold: (target, key) => this.holdAppends(target, key, true),
+    release: (target, key) => this.holdAppends(target, key, false),
+  };
 
   readonly ports: LogPorts = {
     log: this,
@@ -169,6 +175,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
     groups: this.groups,
     roster: this.roster,
     scripts: this.scripts,
+    holds: this.holds,
     backups: forwarded(logBackupServiceV1, (callOn) =>
       callOn(backupLogCalls(this, this.calls, this.map)),
     ) as BackupLogCalls,
@@ -355,6 +362,10 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
       repeatable: true,
       run: (node, group) => node.producers(group),
     });
+  }
+
+  private holdAppends(target: Target, key: Buffer, isHeld: boolean): Promise<void> {
+    return this.calls.attempt(target, this.attemptTimeoutMs, (node, group) => node.holdAppends(group, key, isHeld));
   }
 
   transferLeadership(target: Target, to: NodeId): Promise<void> {

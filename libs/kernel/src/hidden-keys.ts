@@ -19,6 +19,10 @@ const KINDS = {
   position: 'p',
   /** A plain entry with a time to live, which proves that a call of `update` or `decide` with an idempotency key has taken effect. */
   receipts: 'r',
+  /** A plain entry with a time to live, which proves that a Redis script has taken effect. */
+  scripts: 's',
+  /** A plain entry, which says that Redis clients use several keys of the topic in one step. */
+  joined: 'j',
 } as const;
 
 /** `id` has at least 16 bytes, of which the first 16 count. */

@@ -38,6 +38,14 @@ export const murmur2 = (key: Uint8Array, start = 0, end = key.length): number =>
 export const partitionOf = (key: Uint8Array, partitions: number, start = 0, end = key.length): number =>
   (murmur2(key, isHiddenKey(key, start, end) ? start + HIDDEN_HEAD_BYTES : start, end) & 0x7fffffff) % partitions;
 
+/** Returns the owner of the hidden keys that gateways keep in a partition. No access rule for a prefix of text covers it. */
+export const ownerIn = (partition: number, partitions: number): Buffer => {
+  for (let i = 0; ; i++) {
+    const owner = Buffer.from(`\0${i}`);
+    if (partitionOf(owner, partitions) === partition) return owner;
+  }
+};
+
 /** Hashes a key for a view's slots and indexes, 0 … 2^32 − 1. It applies MurmurHash3's finalizer, which adds no collisions. */
 export const hashKey = (key: Uint8Array, start = 0, end = key.length): number => {
   let h = murmur2(key, start, end);

@@ -99,6 +99,10 @@ export const LEVEL_OF = {
   splitRegions: 6,
   /** 0.4.0: compacted topics that gain partitions, whose children's views serve the records that they have inherited. */
   compactedSplits: 6,
+  /** 0.4.0: the identities and receipts of scripts, their holds on other appends, and the mark that makes a split need `force`. */
+  scriptReceipts: 6,
+  /** 0.4.0: hosts tell gateways how much of `--memory-max` their views take. */
+  memoryUse: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

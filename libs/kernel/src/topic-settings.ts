@@ -83,6 +83,8 @@ export interface TopicChanges {
 /** The changes as a user gives them. A retention replaces the whole old one, so a limit that it leaves out is none. */
 export type GivenTopicChanges = Omit<TopicChanges, 'retention'> & {
   readonly retention?: GivenTopicSettings['retention'] | null;
+  /** True splits a topic although Redis clients use several of its keys together, which ends their job queues. */
+  readonly force?: boolean;
 };
 
 /** The changes that Kafka's admin calls can make. A new retention comes with the configs that it follows from. */

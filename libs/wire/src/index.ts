@@ -26,7 +26,7 @@ export {
   type RecoveryRequest,
   type Survivor,
 } from './messages/recovery-service-v1.js';
-export { scriptServiceV1, type ScriptRunRequest } from './messages/script-service-v1.js';
+export { scriptServiceV1, type ScriptIdentity, type ScriptRunRequest } from './messages/script-service-v1.js';
 export * from './messages/roster-service-v1.js';
 export {
   MEMBER_ID_ENDING,

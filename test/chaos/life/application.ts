@@ -10,13 +10,14 @@ import type { LifeNode } from './nodes.js';
 import type { Part } from './part.js';
 import { billing } from './parts/billing.js';
 import { carts } from './parts/carts.js';
+import { jobs } from './parts/jobs.js';
 import { mailer } from './parts/mailer.js';
 import { meter } from './parts/meter.js';
 import { orders } from './parts/orders.js';
 import { payments } from './parts/payments.js';
 import { Reading } from './reading.js';
 
-export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer, meter];
+export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer, meter, jobs];
 
 /** The pause of each writer between two writes. */
 const TURN_MS = 100;

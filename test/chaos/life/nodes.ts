@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { LaunchedProcess } from '../../../apps/cli/src/cluster-launcher.js';
 import type { Journal } from './journal.js';
 
-const [NATIVE_PORT, KAFKA_PORT, LOG_PORT] = [1, 5, 10];
+const [NATIVE_PORT, REDIS_PORT, KAFKA_PORT, LOG_PORT] = [1, 3, 5, 10];
 const PROBE_MS_MAX = 5_000;
 
 export interface NodeSettings {
@@ -37,6 +37,10 @@ export class LifeNode {
 
   get nativeAddress(): string {
     return this.addressAt(NATIVE_PORT);
+  }
+
+  get redisAddress(): { readonly host: string; readonly port: number } {
+    return { host: '127.0.0.1', port: this.basePort + REDIS_PORT };
   }
 
   get kafkaAddress(): string {

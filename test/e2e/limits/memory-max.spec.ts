@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { status } from '@grpc/grpc-js';
 import { ClientTCP } from '@nestjs/microservices';
+import { FlowProducer, Queue, Worker, type Job } from 'bullmq';
 import { firstValueFrom } from 'rxjs';
 import { TidelineClient } from '#client';
 import { KafkaError } from '#kafka';
@@ -25,8 +26,10 @@ describe.each([
   let client: TidelineClient;
   let redis: RespClient;
   let port: number;
+  let queue: Queue;
   const views = mkdtempSync(join(tmpdir(), 'tideline-views-'));
 
+  const atNode = () => ({ connection: { host: '127.0.0.1', port: port + 3 } });
   const rest = (path: string, method = 'GET', body?: string) =>
     fetch(`http://127.0.0.1:${port}/v1/${path}`, {
       method,
@@ -41,6 +44,12 @@ describe.each([
     redis = await RespClient.connect(port + 3);
     await client.createTopic('plain', { view: { kind: 'none' } });
     await redis.ask(['RPUSH', 'jobs', 'a', 'b', 'c']);
+    queue = new Queue('letters', atNode()).on('error', () => undefined);
+    const options = [{}, { jobId: 'unwanted' }, { priority: 1 }, { delay: 1 }, { attempts: 2, backoff: 1 }];
+    await queue.addBulk(options.map((opts) => ({ name: 'letter', data: {}, opts })));
+    const flows = new FlowProducer(atNode());
+    await flows.add({ name: 'parent', queueName: 'letters', children: [{ name: 'child', queueName: 'letters' }] });
+    await flows.close();
     await client.set('default', 'brief', 'v');
     await client.append('default', [{ key: 'event', type: 'bad', value: 'v' }]);
     const value = Buffer.alloc(500_000, 'v');
@@ -55,6 +64,7 @@ describe.each([
   }, 120_000);
   afterAll(async () => {
     redis.close();
+    await queue.close();
     await client.close();
     await cluster.stop();
     rmSync(views, { recursive: true });
@@ -116,6 +126,26 @@ describe.each([
     await untilTrue('the expiry', async () => (await client.get('default', 'brief')) === null);
     await client.append('plain', [{ key: 'k', value: 'v' }]);
     expect((await rest('groups/readers/offsets', 'PUT', '{"topic":"plain","to":"latest"}')).status).toBe(200);
+  });
+
+  test('takes no job, but lets a queue be worked off and cleaned', async () => {
+    await expect(queue.add('letter', {})).rejects.toThrow(/^OOM /);
+    expect(await queue.remove('unwanted')).toBe(1);
+    const work = async (job: Job, token?: string): Promise<string> => {
+      await job.extendLock(token!, 30_000);
+      if (job.opts.attempts === 2 && job.attemptsMade === 0) throw new Error('the first attempt fails');
+      return 'a result that takes memory';
+    };
+    const worker = new Worker('letters', work, atNode()).on('error', () => undefined);
+    try {
+      await untilTrue('all jobs', async () => (await queue.getCompletedCount()) === 6);
+    } finally {
+      await worker.close(true);
+    }
+    expect(await queue.clean(0, 2, 'completed')).toHaveLength(2);
+    await queue.obliterate();
+    expect(await redis.ask(['KEYS', 'bull:*'])).toEqual([]);
+    expect(String(await redis.ask(['SET', 'new', 'v']))).toMatch(/^Error: OOM /);
   });
 
   test('gives the true share in its status, and warns in its log', async () => {

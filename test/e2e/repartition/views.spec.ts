@@ -1,6 +1,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { Queue } from 'bullmq';
 import { Redis } from 'ioredis';
 import { json } from '#client';
+import { createPartitions } from '#kafka';
 import { Apply, View, count, events, table, type ViewEvent } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { untilTrue } from '../../support/until-true.js';
@@ -39,8 +41,8 @@ const published = table<number>('meters').view({ name: 'published', version: 1, 
 
 let node: TestNode;
 beforeAll(async () => {
-  const topics = ['orders', 'rekeyed', 'stock:2', 'meters', 'copy', 'cache'];
-  const options = { 'resp-databases': 'cache' };
+  const topics = ['orders', 'rekeyed', 'stock:2', 'meters', 'copy', 'cache', 'queues', 'lists'];
+  const options = { 'resp-databases': 'cache,queues,lists' };
   node = await startTestNode({ topics, views: [Totals, All, rows, doubled, writes, published], options });
 }, TIMEOUT_MS);
 afterAll(() => node.stop());
@@ -277,6 +279,36 @@ test.concurrent(
     await redis.flushdb();
     expect(await redis.dbsize()).toBe(0);
     for (const each of [redis, scripts, blocked]) each.disconnect();
+  },
+  TIMEOUT_MS,
+);
+
+test.concurrent(
+  'a split that would end job queues is refused by every protocol, unless it is forced',
+  async () => {
+    const connection = { host: '127.0.0.1', port: node.redisPort };
+    const queue = new Queue('letters', { connection: { ...connection, db: 1 }, prefix: '{bull}' });
+    const redis = new Redis({ ...connection, db: 2 });
+    const kafka = await RawKafka.connect(node.kafkaPort);
+    await queue.add('letter', {});
+    await redis.multi().hset('job:1', 'name', 'letter').rpush('waiting', 'job:1').exec();
+    const reason = /as job queues do.*hash tags.*--force/;
+    await expect(grow('queues', 2)).rejects.toThrow(reason);
+    await expect(grow('lists', 2)).rejects.toThrow(reason);
+    expect((await callRest(node, 'PATCH', '/topics/queues', { partitions: 2 })).body.detail).toMatch(reason);
+    const topics = [{ name: 'queues', count: 2, assignments: null }];
+    const { results } = await kafka.ask(createPartitions, { topics, timeoutMs: 0, validateOnly: true });
+    expect(results[0].errorMessage).toMatch(reason);
+    expect((await queue.add('letter', {})).id).toBe('2');
+
+    const [byClient, byRest] = await Promise.all([
+      node.client.alterTopic('queues', { partitions: 2, force: true }),
+      callRest(node, 'PATCH', '/topics/lists', { partitions: 2, force: true }),
+    ]);
+    expect([byClient.partitions.length, byRest.status]).toEqual([2, 200]);
+    await queue.close();
+    redis.disconnect();
+    kafka.close();
   },
   TIMEOUT_MS,
 );

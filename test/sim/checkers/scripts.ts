@@ -7,6 +7,9 @@ import { must } from '../violation.js';
 export const SCRIPTED_PREFIX = 's.';
 export const SHELVES = ['shelf a', 'shelf b'] as const;
 
+const FAILOVER = /^-(UNKNOWN|LOADING|CLUSTERDOWN)/;
+const NO_FAILOVER = /cannot be reached from here/;
+
 /**
  * 42: a script takes effect once, atomically, and alike on every host. Each script increments a counter, adds its name and number
  * to a stream, and adds its name to a list ("shelf"). So the stream has all numbers in order, and the shelves agree with it.
@@ -24,6 +27,14 @@ export class ScriptsChecker {
 
   countOf(partition: number): number {
     return this.counts.get(partition) ?? 0;
+  }
+
+  /**
+   * 67: a script that has an identity is repeated while nodes are away, and gets no error of a failover. Clients give up long before
+   * the repetitions end. Only a region that is out of reach makes a script fail at once.
+   */
+  replied(reply: string): void {
+    must(!FAILOVER.test(reply) || NO_FAILOVER.test(reply), 67, () => `a script was answered with ${reply.trim()}`);
   }
 
   read(partition: number, countBefore: number, reply: string): void {

@@ -6,7 +6,7 @@ const PROGRESS_EVERY_MS = 1_000;
 
 export const splitWarning = (topic: string, partitions: number): string =>
   [
-    `${topic} has ${partitions} partition${partitions === 1 ? '' : 's'}. Afterwards, transactions, scripts and commands on several keys need keys of one partition.`,
+    `${topic} has ${partitions} partition${partitions === 1 ? '' : 's'}. Afterwards, transactions, scripts and commands on several keys need keys of one partition, and hash tags do not count.`,
     "Clients before 0.3.0 have their writes in flight fail once, and their tails end. A pipelining Kafka producer may reorder a key's records once.",
     'This cannot be undone.',
   ].join('\n');

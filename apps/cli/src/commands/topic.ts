@@ -47,6 +47,7 @@ interface CreateOptions extends ChangeOptions {
 interface AlterOptions extends ChangeOptions {
   readonly partitions?: string;
   readonly unordered?: boolean;
+  readonly force?: boolean;
   readonly yes?: boolean;
 }
 
@@ -324,6 +325,7 @@ export const registerTopicCommands = (program: Command): void => {
       'grow to a multiple of the present count while the topic serves; the present count cancels that',
     )
     .option('--unordered', 'let a topic without views grow to any count; its keys lose their order')
+    .option('--force', 'split although Redis clients use several keys together; their job queues end')
     .option('-y, --yes', 'skip the confirmation prompt')
     .option('--replicas, --copies <n>', `replicas per partition: ${TOPIC_COPIES.join(', ')}`)
     .option(
@@ -357,6 +359,7 @@ export const registerTopicCommands = (program: Command): void => {
         ...(partitions !== undefined && {
           partitions: countOption('--partitions', partitions, { min: 1, max: PARTITIONS_MAX }),
           unordered,
+          ...(options.force && { force: true }),
         }),
       };
       await withClient(command, async ({ client, format }) => {

@@ -9,13 +9,16 @@ import {
   type Scheduler,
 } from '#kernel';
 import { ask, type ReconnectingPeer } from '#net';
-import { memoryServiceV1, type FullHost } from '#wire';
+import { memoryServiceV1, type FullHost, type MemoryUse } from '#wire';
 import type { HostMemory } from '../service/writes/growth-limit.js';
+import type { LocalViews } from './host-calls.js';
 import type { ViewHosts } from './view-hosts.js';
 
 /** Views exceed their limit by what is written in this time. */
 const ASK_EVERY_MS = 100;
 const ANSWER_TIMEOUT_MS = 2_000;
+/** Redis clients ask for INFO when they connect, so a host that hangs is soon left out. */
+const USE_TIMEOUT_MS = 250;
 
 export interface FullHostsParts {
   readonly clock: Clock;
@@ -23,7 +26,7 @@ export interface FullHostsParts {
   /** Null if this process hosts no views. */
   readonly local: {
     readonly node: NodeId;
-    readonly views: { readonly memoryMax?: { fullness(): FullHost | null } };
+    readonly views: Pick<LocalViews, 'memoryMax'>;
   } | null;
 }
 
@@ -53,6 +56,15 @@ export class FullHosts implements HostMemory {
       });
     }
     return null;
+  }
+
+  async fullest(): Promise<MemoryUse | null> {
+    const peers = [...this.hosts.allOthers().values()].filter(
+      (peer) => (peer.connection?.level ?? 0) >= LEVEL_OF.memoryUse,
+    );
+    const asked = peers.map((peer) => ask(peer, memoryServiceV1.use, undefined, USE_TIMEOUT_MS).catch(() => null));
+    const uses = [this.parts.local?.views.memoryMax?.use() ?? null, ...(await Promise.all(asked))];
+    return uses.filter((use) => use !== null).sort((a, b) => b.bytes / b.bytesMax - a.bytes / a.bytesMax)[0] ?? null;
   }
 
   close(): void {

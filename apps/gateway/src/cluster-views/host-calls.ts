@@ -9,6 +9,7 @@ import {
   type Answers,
   type FullHost,
   type RequestCall,
+  type MemoryUse,
 } from '#wire';
 import { Observable, catchError, concat, map, of } from 'rxjs';
 
@@ -17,7 +18,7 @@ import { Observable, catchError, concat, map, of } from 'rxjs';
 /** The views that this process hosts. */
 export interface LocalViews extends ViewQuery {
   readonly upkeep: ViewUpkeep;
-  readonly memoryMax?: { fullness(): FullHost | null };
+  readonly memoryMax?: { fullness(): FullHost | null; use(): MemoryUse | null };
   /** Whether this process has the partition and is not behind the other hosts. */
   isReady(view: string, partition: number): boolean;
   /** Whether the view is built from a topic that other programs write. */

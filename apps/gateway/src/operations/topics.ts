@@ -172,6 +172,11 @@ export const topicOperations = ({ topics, records, deletion }: GatewayServices) 
         unordered: Type.Optional(
           Type.Boolean({ description: 'Lets a topic without views grow to any count; its keys lose their order' }),
         ),
+        force: Type.Optional(
+          Type.Boolean({
+            description: 'Splits a topic although Redis clients use several of its keys together; their job queues end',
+          }),
+        ),
       }),
       answers: described,
       run: async ({ topic: name, partitions, view, ...changes }, { user }) => {

@@ -81,6 +81,10 @@ export class BlockedClients {
     return this.waiting.size;
   }
 
+  has(session: RedisSession): boolean {
+    return this.waiting.has(session);
+  }
+
   /** Resolves with null on a timeout, or when `release` is called without an error. */
   async wait(request: BlockingRequest): Promise<Reply | null> {
     const { session, timeoutMs, attempt, onlyReads = false } = request;

@@ -113,6 +113,8 @@ export const wrongArity = (name: string): RedisError =>
 
 export const errorReply = (value: string): Reply => ({ tag: 'error', value });
 
+export const isTryAgain = (reply: Reply): boolean => reply.tag === 'error' && reply.value === TRY_AGAIN;
+
 /** Redis's error texts by Tideline's error message, for cases that the error code does not distinguish. */
 const TEXTS_BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   [emptyKey().message, `ERR ${emptyKey().message}`],

@@ -96,6 +96,11 @@ export class RedisConnection implements RedisClient, Sender {
     this.socket.destroy();
   }
 
+  /** Whether commands are running. */
+  get isWorking(): boolean {
+    return this.working;
+  }
+
   get unreadBytes(): number {
     return this.reader.pendingBytes;
   }
@@ -233,6 +238,7 @@ export class RedisConnection implements RedisClient, Sender {
       }
       if (arrival === null) this.pushHeld();
     }
+    await answerAll();
   }
 
   push(message: Reply): void {

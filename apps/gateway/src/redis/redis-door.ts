@@ -22,10 +22,15 @@ export const redisDoor: Door = {
         return `-ERR max number of clients reached: ${message}\r\n`;
       },
     });
+    let closed: Promise<void> | null = null;
     return {
       port: listener.port,
+      drain(timeoutMs) {
+        closed ??= listener.close();
+        return server.drain(timeoutMs);
+      },
       close() {
-        const closed = listener.close();
+        closed ??= listener.close();
         server.close();
         return closed;
       },

@@ -18,6 +18,7 @@ import { GatewayProducer } from './writes/gateway-producer.js';
 import { GrowthLimit, type HostMemory } from './writes/growth-limit.js';
 import { MisplacedKeys } from './writes/misplaced-keys.js';
 import { Groups } from '../groups/groups.js';
+import { JoinedKeys } from './joined-keys.js';
 import { GroupsTopic } from './groups-topic.js';
 import { ArrivingRequests } from './memory/arriving-requests.js';
 import { RequestMemory } from './memory/request-memory.js';
@@ -85,7 +86,7 @@ export class GatewayServices {
   readonly limits: GatewayLimits;
   readonly level: ClusterLevel;
   /** Scripts of Redis clients come to the leader of their partition through these ports. */
-  readonly scriptPorts: Pick<LogPorts, 'localNode'> & { readonly calls: LogPorts['scripts'] };
+  readonly scriptPorts: Pick<LogPorts, 'localNode' | 'holds'> & { readonly calls: LogPorts['scripts'] };
   /** The log node of this process, or null if it has none. */
   readonly ownNode: NodeId | null;
   readonly time: GatewayTime;
@@ -96,6 +97,9 @@ export class GatewayServices {
   readonly misplacedKeys: MisplacedKeys;
   readonly growth: GrowthLimit;
   readonly writes: WritePath;
+  /** The path of Redis scripts. They judge their own growth, and their batches wait behind no other writes of this gateway. */
+  readonly scriptWrites: WritePath;
+  readonly joinedKeys: JoinedKeys;
   readonly reads: ReadPath;
   readonly producers: ProducerAppends;
   readonly records: RecordReader;
@@ -114,6 +118,7 @@ export class GatewayServices {
   private readonly producer: RecordProducer;
   /** Batches the records of Kafka's producers, which choose their partitions. */
   private readonly kafkaProducer: RecordProducer;
+  private readonly scriptProducer: RecordProducer;
   private readonly streamParts: AllStreamParts;
 
   constructor(given: GatewayParts) {
@@ -141,7 +146,7 @@ export class GatewayServices {
     const level = new ClusterLevel(cluster, this.limits.recordBytesMax);
     this.level = level;
     this.ownNode = ports.localNode?.id ?? null;
-    this.scriptPorts = { calls: ports.scripts, localNode: ports.localNode };
+    this.scriptPorts = { calls: ports.scripts, localNode: ports.localNode, holds: ports.holds };
     const outcomeLog = new OutcomeLog({ log, views, limits: this.limits, time: this.time });
     this.growth = new GrowthLimit(hostMemory);
     const memoryParts = { limits: this.limits, time: this.time, warn };
@@ -166,9 +171,13 @@ export class GatewayServices {
     };
     this.producer = new GatewayProducer({ ...parts, cluster });
     this.writes = new WritePath({ ...parts, producer: this.producer });
+    this.scriptProducer = new GatewayProducer({ ...parts, cluster });
+    this.scriptWrites = new WritePath({ ...parts, growth: new GrowthLimit(), producer: this.scriptProducer });
     this.reads = new FollowingReads({ ...parts, readSeconds });
     this.kafkaProducer = new GatewayProducer({ ...parts, cluster, keepsPartition: true });
     this.producers = new ProducerAppends({ ...parts, cluster, producer: this.kafkaProducer });
+    this.joinedKeys = new JoinedKeys(this);
+    this.topics.splitCheck = this.joinedKeys;
     this.recordsEnd = new RecordsEnd(parts);
     const recordParts = { ...parts, recordsEnd: this.recordsEnd };
     this.records = new RecordReader({ ...recordParts, compacted: new CompactedReads(recordParts) });
@@ -261,6 +270,6 @@ export class GatewayServices {
     this.topics.close();
     this.system.topics.close();
     this.groups.close();
-    await Promise.all([this.peers.close(), this.producer.close(), this.kafkaProducer.close()]);
+    await Promise.all([this.peers.close(), this.producer.close(), this.kafkaProducer.close(), this.scriptProducer.close()]);
   }
 }

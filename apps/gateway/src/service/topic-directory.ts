@@ -48,6 +48,7 @@ interface TopicChanges {
   readonly compact?: boolean;
   readonly partitions?: number | undefined;
   readonly unordered?: boolean | undefined;
+  readonly force?: boolean | undefined;
   /** Whether `partitions` is only validated, and nothing is changed. */
   readonly isTrial?: boolean;
 }
@@ -84,6 +85,8 @@ const plainTopic = ({ name, partitions, view }: LogTopic): TopicDescription => (
 /** The views and topics of the gateway: it caches them by name, describes them, and creates, alters and deletes topics. */
 export class TopicDirectory extends ViewDirectory {
   private topics = new Map<string, LogTopic>();
+  /** Judges the splits that are not forced. It reads views, and so is made after this directory. */
+  splitCheck: { allowSplit(topic: LogTopic): Promise<void> } | null = null;
   private readonly stopListening: () => void;
 
   constructor(
@@ -186,6 +189,7 @@ export class TopicDirectory extends ViewDirectory {
     if (compact) await this.assertLevel(LEVEL_OF.compaction, 'compacted topics');
     const { partitions, unordered = false, isTrial = false } = given;
     if (partitions !== undefined) await this.assertLevel(LEVEL_OF.splits, 'topics that gain partitions');
+    if (partitions !== undefined && !given.force) await this.allowSplit(name, partitions);
     const changes = {
       ...(compact !== undefined && { compact }),
       ...(partitions !== undefined && { partitions, unordered, isTrial }),
@@ -198,6 +202,12 @@ export class TopicDirectory extends ViewDirectory {
       ...(configs && { configs }),
     };
     await this.administration.alterTopic((await this.topic(name)).name, changes);
+  }
+
+  /** A split that has begun is not judged again. */
+  private async allowSplit(name: string, partitions: number): Promise<void> {
+    const topic = await this.topic(name);
+    if (partitions > topic.partitions && partitions !== topic.nextPartitions) await this.splitCheck?.allowSplit(topic);
   }
 
   /** Resolves when the topic is known to have this many partitions. @throws (rejects) TidelineError `not-ready` after the time limit */

@@ -43,6 +43,7 @@ export class MemoryCommandLog extends RoutingCommandLog {
       sessions: this,
       channels: this.channels,
       groups: this.groups,
+      holds: this.holds,
       localNode: node,
     };
   }

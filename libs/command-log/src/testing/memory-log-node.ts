@@ -33,6 +33,7 @@ import { ChannelHub } from '../channels.js';
 import type { ClusterDescription, TopicDescription } from '../cluster-admin.js';
 import type { FetchResult, LogExtent, TailChunk } from '../command-log.js';
 import type { GroupCalls } from '../groups.js';
+import { AppendHolds } from '../append-holds.js';
 import { lateGroups, lateRecovery, lateScripts, type LocalNode } from '../late-services.js';
 import type { LogNode, NodeAppendResult, NodeBarrier } from '../log-node.js';
 import { MemoryController, MemoryMetadata } from './memory-controller.js';
@@ -158,11 +159,13 @@ export class MemoryLogNode implements LogNode, LocalNode {
   readonly scriptService = lateScripts();
   readonly scripts = this.scriptService.calls;
   readonly recovery = lateRecovery().calls;
+  private readonly holds: AppendHolds;
 
   constructor(
     readonly id: NodeId,
     private readonly cluster: MemoryLogCluster,
   ) {
+    this.holds = new AppendHolds(cluster.scheduler);
     this.groupService = lateGroups(id);
     this.groups = this.groupService.calls;
     this.controller = new MemoryController(this, cluster);
@@ -203,7 +206,16 @@ export class MemoryLogNode implements LogNode, LocalNode {
     for (const log of this.cluster.logs.values()) log.changed();
   }
 
-  async append(group: GroupId, batch: Buffer): Promise<NodeAppendResult> {
+  append(group: GroupId, batch: Buffer): Promise<NodeAppendResult> {
+    return this.holds.pass(group, batch, () => this.appendNow(group, batch));
+  }
+
+  async holdAppends(group: GroupId, key: Buffer, isHeld: boolean): Promise<void> {
+    if (isHeld) await this.holds.hold(group, key);
+    else this.holds.release(group, key);
+  }
+
+  private async appendNow(group: GroupId, batch: Buffer): Promise<NodeAppendResult> {
     this.calls.append++;
     const log = this.leading(group);
     const result = log.append(batch);

@@ -10,6 +10,7 @@ import {
   message,
   nothing,
   offset,
+  optionalMember,
   optional,
   optionalField,
   rest,
@@ -159,7 +160,13 @@ export const gatewayServiceV1 = {
   createTopic: requestCall(0x040c, joined(message(newTopic), joined(expiredTo, compact)), nothing),
   alterTopic: requestCall(
     0x040d,
-    joined(message({ name: text, ...topicChanges }), joined(joined(expiredToChange, compact), partitionsChange)),
+    joined(
+      message({ name: text, ...topicChanges }),
+      joined(
+        joined(expiredToChange, compact),
+        joined(partitionsChange, optionalMember(LEVEL_OF.scriptReceipts, 'force', bool)),
+      ),
+    ),
     nothing,
   ),
   deleteTopic: requestCall(0x040e, message({ name: text }), nothing),

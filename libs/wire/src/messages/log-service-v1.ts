@@ -1,6 +1,7 @@
 import { LEVEL_OF } from '#kernel';
 import {
   bool,
+  bytes,
   groupId,
   joined,
   list,
@@ -146,6 +147,8 @@ export const logServiceV1 = {
   deleteBefore: requestCall(0x020f, message({ group: groupId, offset }), nothing),
   /** Returns the fence or the birth once it is committed. A repeated call gets the same answer. */
   split: requestCall(0x0220, joined(group, splitStep), fencePoint),
+  /** Begins or ends a hold on the group's appends (libs/command-log append-holds.ts). It needs LEVEL_OF.scriptReceipts. */
+  holdAppends: requestCall(0x0221, message({ group: groupId, key: bytes, isHeld: bool }), nothing),
   producers: requestCall(0x020e, group, list(producer)),
   base: requestCall(0x0a10, group, logBase),
   /** Changes a group's members, given as copy names. Rejects with `condition-failed` if they are neither `from` nor `to`. */

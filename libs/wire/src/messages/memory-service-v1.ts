@@ -1,10 +1,12 @@
-import { list, message, nothing, optional, text, u64, varint, type Decoded } from '../codec.js';
+import { list, message, nothing, optional, text, u64, varint, type Decoded, type FieldValues } from '../codec.js';
 import { requestCall } from '../service-call.js';
 
+/** Bytes of all the host's views, and its `--memory-max`. */
+const memoryUse = { bytes: u64, bytesMax: u64 };
+export type MemoryUse = FieldValues<typeof memoryUse>;
+
 const fullHost = message({
-  /** Bytes of all the host's views, and its `--memory-max`. */
-  bytes: u64,
-  bytesMax: u64,
+  ...memoryUse,
   /** The estimated growth from records that are committed and not applied yet. */
   pendingBytes: u64,
   /** The partitions from which the host builds views. */
@@ -15,4 +17,6 @@ export type FullHost = Decoded<typeof fullHost>;
 export const memoryServiceV1 = {
   /** The answer is null while the host's views have room. Hosts before 0.3.0 do not know this call. */
   fullness: requestCall(0x03a0, nothing, optional(fullHost)),
+  /** The answer is null if the host has no limit. It needs LEVEL_OF.memoryUse. */
+  use: requestCall(0x03a1, nothing, optional(message(memoryUse))),
 } as const;

@@ -24,6 +24,11 @@ const isEntryPlan = (plan: Plan): plan is EntryPlan => plan.does === 'read' || p
 
 const sizeOf = (plan: EntryPlan): number => (plan.does === 'read' ? plan.calls : plan.records).length;
 
+const writesSeveralKeys = (plans: readonly EntryPlan[]): boolean => {
+  const keys = plans.flatMap((plan) => (plan.does === 'write' ? keysOf(plan) : []));
+  return keys.some((key) => !key.equals(keys[0]));
+};
+
 /**
  * Merges the commands into one plan: a single read if none writes, else consecutive records of one batch, which a view applies atomically.
  * With watched keys, a guard record in front holds their versions, and the view skips the other records if one differs.
@@ -86,6 +91,7 @@ const execute = async (
           session,
         )
       : session.server.execute({ ...mergePlans(ofEntries, watched), tracked }, session));
+    if (writesSeveralKeys(ofEntries)) await session.server.services.joinedKeys.note(session.view);
     if (reply.tag !== 'list') return reply;
     replies = reply.value;
   }

@@ -1,14 +1,18 @@
 import type { ScriptCalls } from '#command-log';
-import { ByteWriter, NO_NODE, TidelineError, toTidelineError } from '#kernel';
-import type { ScriptRunRequest } from '#wire';
+import { ByteWriter, NO_NODE, TidelineError, toTidelineError, type NodeId } from '#kernel';
+import type { ScriptIdentity, ScriptRunRequest } from '#wire';
 import { writeReply, type Reply } from '#redis';
 import { checked, keysOf } from '../commands/checked-plan.js';
-import { TRY_AGAIN, argumentErrorReply, errorReply, replyOf } from '../errors.js';
+import { TRY_AGAIN, argumentErrorReply, errorReply } from '../errors.js';
 import type { RedisServer } from '../redis-server.js';
 import type { RedisSession, WatchedKey } from '../redis-session.js';
+import { isOutage } from './outages.js';
 import { scriptSession } from './scripted-commands.js';
 import { transactionJob, type ScriptPlan } from './transaction-job.js';
 import type { EntryPlan } from '../commands/command.js';
+
+/** How often a forwarded script checks that its node still leads. A node that hangs does not close its connections. */
+const LEADER_CHECK_MS = 1_000;
 
 /** Scripts as a client has sent them. */
 export interface SentScripts {
@@ -32,14 +36,23 @@ export class LeaderScripts implements ScriptCalls {
     return { reply: await this.answer(request) };
   }
 
-  /** Returns null if the scripts must run here, because this node leads, no leader is known, or the leader rejected them. */
-  async send(sent: SentScripts, target: ScriptTarget, session: RedisSession): Promise<Reply | null> {
+  /**
+   * Returns null if the scripts must run here, because this node leads, no leader is known, or the leader runs no such scripts.
+   * @throws (rejects) TidelineError with the outcome of this attempt
+   */
+  async send(
+    sent: SentScripts & { readonly identity: ScriptIdentity | null },
+    target: ScriptTarget,
+    session: RedisSession,
+  ): Promise<Reply | null> {
     const { calls, localNode } = this.server.services.scriptPorts;
     const { node } = this.server.services.topics.leaderOf({ topic: target.view, partition: target.partition });
     if (calls === undefined || localNode === undefined || node === NO_NODE || node === localNode.id) return null;
     const request = { ...target, user: session.user.name, version: session.version, ...sent };
-    const run = async (commands: SentScripts['commands']): Promise<Buffer> =>
-      (await calls.run({ ...request, commands: commands.map((words) => ({ words })) })).reply;
+    const run = async (commands: SentScripts['commands']): Promise<Buffer> => {
+      const answer = calls.run({ ...request, commands: commands.map((words) => ({ words })) });
+      return (await (sent.identity === null ? answer : this.whileLeading(node, target, answer))).reply;
+    };
     try {
       let reply = await run(sent.commands);
       if (reply.subarray(0, NOSCRIPT.length).equals(NOSCRIPT))
@@ -47,8 +60,27 @@ export class LeaderScripts implements ScriptCalls {
       return reply.equals(MOVED) ? errorReply(TRY_AGAIN) : { tag: 'raw', value: reply };
     } catch (thrown) {
       const error = toTidelineError(thrown);
-      return error.outcome === 'unknown' ? replyOf(error, { wrote: true }) : null;
+      if (error.outcome === 'unknown' || isOutage(error)) throw error;
+      return null;
     }
+  }
+
+  /** @throws (rejects) TidelineError `leadership-lost` if another node leads the partition before the answer has come */
+  private whileLeading<Answer>(
+    node: NodeId,
+    { view, partition }: ScriptTarget,
+    answer: Promise<Answer>,
+  ): Promise<Answer> {
+    const { topics, time } = this.server.services;
+    return new Promise((resolve, reject) => {
+      const check = (): void => {
+        const leader = topics.leaderOf({ topic: view, partition }).node;
+        if (leader === node || leader === NO_NODE) cancel = time.scheduler.after(LEADER_CHECK_MS, check);
+        else reject(new TidelineError('leadership-lost', `node ${node} has not answered, and leads no more`));
+      };
+      let cancel = time.scheduler.after(LEADER_CHECK_MS, check);
+      void answer.then(resolve, reject).finally(() => cancel());
+    });
   }
 
   /** Turns EVALSHA into EVAL with the script's text. */
@@ -60,7 +92,7 @@ export class LeaderScripts implements ScriptCalls {
     return [Buffer.from(command.replace('sha', '')), script.source, ...args];
   }
 
-  /** @throws (rejects) TidelineError `unknown-view` · `unauthorized`: nothing was run */
+  /** @throws (rejects) TidelineError `unknown-view` · `unauthorized`: nothing was run · an outage, with its outcome */
   private async answer({
     view,
     partition,
@@ -69,11 +101,13 @@ export class LeaderScripts implements ScriptCalls {
     commands,
     isTransaction,
     watched,
+    identity,
   }: ScriptRunRequest): Promise<Buffer> {
     const { server } = this;
     const database = server.settings.databases.indexOf(view);
     if (database < 0) throw new TidelineError('unknown-view', `${view} is no database of this node`);
     const session = scriptSession(server, { user: server.access.userOfNode(user, 'redis'), database, partition });
+    const protocol = version === 3 ? 3 : 2;
     let reply: Reply;
     try {
       const plans = commands.map(({ words: [name, ...args] }) => {
@@ -84,7 +118,7 @@ export class LeaderScripts implements ScriptCalls {
       const [first] = plans;
       const job = isTransaction || first.does !== 'script' ? transactionJob(plans, watched) : first.job;
       const keys = [...watched.map(({ key }) => key), ...plans.flatMap(keysOf)];
-      reply = await server.scripts.runHere({ job, keys }, { view, partition }, session);
+      reply = await server.scripts.runHere({ job, keys, identity, version: protocol }, { view, partition }, session);
     } catch (error) {
       if (error instanceof TidelineError) throw error;
       reply = argumentErrorReply('eval', error);
@@ -92,7 +126,7 @@ export class LeaderScripts implements ScriptCalls {
       session.end();
     }
     const writer = new ByteWriter(256);
-    writeReply(writer, reply, version === 3 ? 3 : 2);
+    writeReply(writer, reply, protocol);
     return writer.finish();
   }
 }

@@ -1,17 +1,20 @@
-import { COMMANDS_MAX, TidelineError, asLogTime, type ErrorCode } from '#kernel';
+import { COMMANDS_MAX, TidelineError, asLogTime, isHiddenKey, type ErrorCode } from '#kernel';
 import { BUILT_IN_COMMANDS, EntryCopies, copiedState, type ReadPoint } from '#views';
-import { encodeGuard, type KeyCondition, type RecordInput } from '#wire';
+import { encodeGuard, type KeyCondition, type RecordInput, type ScriptIdentity } from '#wire';
+import type { Reply, RespVersion } from '#redis';
 import type { User } from '../../access/user.js';
 import type { GatewayServices } from '../../service/gateway-services.js';
 import type { AppendedRange, PartitionAccess } from '../tracking/tracking-client.js';
+import { mayWriteAnything } from '../../service/writes/allowed-records.js';
 import type { ScriptTarget } from './leader-scripts.js';
+import { RECEIPT_TTL_MS, receiptOf, replyIn } from './receipts.js';
 
 /** A guard has conditions up to this size, so that it fits in a record. */
 const GUARD_BYTES_MAX = 512 * 1024;
 const CONDITION_BYTES = 16;
 
 /** Returns as many guards as the conditions need. Each also skips the guards behind it if it fails. */
-const guardsOf = (conditions: readonly KeyCondition[], records: readonly RecordInput[]): RecordInput[] => {
+const guardsOf = (conditions: readonly KeyCondition[], key: Buffer, records: number): RecordInput[] => {
   const parts: KeyCondition[][] = [];
   let bytes = Infinity;
   for (const condition of conditions) {
@@ -23,8 +26,8 @@ const guardsOf = (conditions: readonly KeyCondition[], records: readonly RecordI
     parts[parts.length - 1].push(condition);
   }
   return parts.map((part, i) => ({
-    key: records[0].key,
-    op: encodeGuard(part, records.length + parts.length - 1 - i),
+    key,
+    op: encodeGuard(part, records + parts.length - 1 - i),
   }));
 };
 
@@ -36,6 +39,8 @@ export class PartitionCopies {
   /** The end of the append of the changes; null before it. */
   end: ReadPoint | null = null;
   private readonly place: ScriptTarget & { readonly at: ReadPoint };
+  /** The keys of the receipts that were fetched, in latin1. They are the gateway's own, so the user needs no right to them. */
+  private readonly receiptKeys = new Set<string>();
 
   private constructor(
     private readonly services: GatewayServices,
@@ -94,14 +99,43 @@ export class PartitionCopies {
     }
   }
 
-  /** Appends the changes. Returns false, with no effect, if an entry has changed since it was copied. @throws (rejects) TidelineError */
-  async tryCommit(user: User): Promise<boolean> {
+  /** Returns false if the receipt must be fetched. */
+  copyReceiptNow(key: Buffer): boolean {
+    this.receiptKeys.add(key.toString('latin1'));
+    return this.copies.has(key) || this.copyNow([key]);
+  }
+
+  /** @throws (rejects) TidelineError */
+  fetchReceipts(keys: readonly Buffer[]): Promise<void> {
+    for (const key of keys) this.receiptKeys.add(key.toString('latin1'));
+    return this.fetch(keys);
+  }
+
+  /** Returns the reply of another attempt of the script that has taken effect, or null. @throws MissingCopy */
+  earlierReply(identity: ScriptIdentity): Reply | null {
+    const { value } = this.copies.read({ key: identity.key, name: 'get', args: [] });
+    return value?.tag === 'bytes' ? replyIn(value.value, identity) : null;
+  }
+
+  addReceipt(identity: ScriptIdentity, reply: Reply, version: RespVersion): void {
+    this.copies.apply({ key: identity.key, value: receiptOf(identity, reply, version), ttlMs: RECEIPT_TTL_MS });
+  }
+
+  /**
+   * Appends the changes. Returns false, with no effect, if an entry has changed since it was copied. `holdKey` is the key of the caller's
+   * hold on the partition. @throws (rejects) TidelineError
+   */
+  async tryCommit(user: User, holdKey?: Buffer): Promise<boolean> {
     const { copies, place } = this;
-    const records = copies.records();
-    if (records.length === 0) return this.isConsistentSnapshot();
-    const guards = guardsOf(copies.conditions(), records);
+    const all = copies.records();
+    if (all.length === 0) return this.isConsistentSnapshot();
+    const changes = all.filter(({ key }) => !this.isReceipt(key));
+    if (changes.length > 0) this.allowGuards(user);
+    // Hidden records come first (libs/kernel hidden-keys.ts).
+    const records = [...all.filter(({ key }) => this.isReceipt(key)), ...changes];
+    const guards = guardsOf(copies.conditions(), holdKey ?? records[0].key, records.length);
     const target = { topic: place.view, partition: place.partition };
-    const appended = await this.services.writes.appendTo(user, target, [...guards, ...records], true);
+    const appended = await this.services.scriptWrites.appendAllowed(user, target, [...guards, ...records], true);
     this.access.appended.push(appended);
     const { results, lastOffset, logTime } = appended;
     this.end = { offset: lastOffset, time: logTime };
@@ -109,6 +143,20 @@ export class PartitionCopies {
     const rejected = results.findIndex(({ ok }) => !ok);
     if (rejected < guards.length) return rejected < 0;
     throw new TidelineError('internal', `a view has rejected steps: ${results[rejected].message}`);
+  }
+
+  private isReceipt(key: Buffer): boolean {
+    return isHiddenKey(key) && this.receiptKeys.has(key.toString('latin1'));
+  }
+
+  /** As in any transaction, the user needs both rights to every key of the guards. @throws TidelineError `forbidden` */
+  private allowGuards(user: User): void {
+    const { view } = this.place;
+    if (mayWriteAnything(user, view)) return;
+    for (const key of this.copies.keys.filter((each) => !this.isReceipt(each))) {
+      user.allow('write', view, key);
+      user.allow('read', view, key);
+    }
   }
 
   /** Whether there was a moment since the scripts arrived at which all entries were as they were copied. */

@@ -1,5 +1,5 @@
 import { isHiddenKey } from '#kernel';
-import { MissingCopy, type CopiesSize, type EntryCopies } from '#views';
+import { MissingCopy, mayGrowView, type CopiesSize, type EntryCopies } from '#views';
 import {
   SCRIPT_MEMORY_BYTES_MAX,
   ScriptStopped,
@@ -84,6 +84,8 @@ export class ScriptedCommands implements ScriptHost {
   /** The memory of this job's messages. */
   private keptBytes = 0;
   private tracked: TrackedCommand | undefined;
+  /** Whether the first command that has changed an entry in this job is one that may grow the view. */
+  private beganByGrowing = false;
   /** The state before this job. */
   private before!: CopiesSize & { readonly published: number };
 
@@ -108,6 +110,23 @@ export class ScriptedCommands implements ScriptHost {
   get isFull(): boolean {
     const { entries, logBytes, valueBytes } = this.copies.size;
     return entries > GROUP_ENTRIES || logBytes + valueBytes + this.keptBytes > GROUP_BYTES;
+  }
+
+  /** Whether the job has changed an entry or published a message. */
+  get hasEffects(): boolean {
+    return this.hasChanges || this.published.length > this.before.published;
+  }
+
+  private get hasChanges(): boolean {
+    return this.copies.size.steps > this.before.steps;
+  }
+
+  /**
+   * Whether the job is refused at `--memory-max`. As in Redis, a job that begins by removing or moving data may go on to write: that is
+   * how the workers of a queue take a job and store its result.
+   */
+  get needsMemory(): boolean {
+    return this.hasChanges && this.beganByGrowing && this.copies.growthBytes > 0;
   }
 
   /** Begins a job. */
@@ -266,6 +285,7 @@ export class ScriptedCommands implements ScriptHost {
     if (keys.length > 1) this.copies.ensureCopied(keys);
     this.tracked?.add(plan);
     if (plan.does === 'read') return plan.combine(plan.calls.map((call) => replyOfResult(this.copies.read(call))));
+    if (!this.hasChanges) this.beganByGrowing = plan.records.some(mayGrowView);
     return plan.combine(plan.records.map((record) => replyOfResult(this.copies.apply(record as KeyedRecord))));
   }
 

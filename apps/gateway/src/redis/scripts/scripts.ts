@@ -1,14 +1,24 @@
-import { LEVEL_OF, partitionOf } from '#kernel';
+import { LEVEL_OF, TidelineError, partitionOf, pause, retryDelayMs } from '#kernel';
+import type { LogTopic } from '#command-log';
 import type { Interpreter, Reply } from '#redis';
-import { TRY_AGAIN, replyOf } from '../errors.js';
+import type { ScriptIdentity } from '#wire';
+import { RedisError, TRY_AGAIN, isTryAgain } from '../errors.js';
 import type { RedisServer } from '../redis-server.js';
 import type { RedisSession } from '../redis-session.js';
 import { KnownScripts } from './known-scripts.js';
 import { LeaderScripts, type ScriptTarget, type SentScripts } from './leader-scripts.js';
-import { ScriptQueue, type ScriptWork } from './script-queue.js';
+import { failureReply, isOutage } from './outages.js';
+import { ScriptIdentities } from './receipts.js';
+import { ScriptQueue, type ScriptAttempt, type ScriptWork } from './script-queue.js';
 import { ScriptTurns } from './script-turns.js';
 import type { ScriptReport } from './stopped-scripts.js';
 import type { ScriptPlan } from './transaction-job.js';
+
+/**
+ * The time for which a script is repeated while nodes are away. Job queues take an error for the failure of their job, and by then the
+ * job's lock has expired, so that they run it again instead.
+ */
+const OUTAGE_MS_MAX = 60_000;
 
 /** The parts that the simulator replaces. */
 export interface ScriptParts {
@@ -21,6 +31,9 @@ export class Scripts {
   private interpreter: Promise<Interpreter> | null = null;
   /** Queues of scripts by `view/partition`. */
   private readonly queues = new Map<string, ScriptQueue>();
+  private readonly identities: ScriptIdentities;
+  /** The reply to each connection's last script. */
+  private readonly lastReplies = new WeakMap<RedisSession, Promise<Reply>>();
 
   readonly leader: LeaderScripts;
   readonly turns: ScriptTurns;
@@ -30,6 +43,7 @@ export class Scripts {
     private readonly server: RedisServer,
     private readonly parts: ScriptParts,
   ) {
+    this.identities = new ScriptIdentities(server.services.rng);
     this.leader = new LeaderScripts(server);
     this.turns = new ScriptTurns(server.services.time);
     this.report = parts.report;
@@ -45,36 +59,83 @@ export class Scripts {
     return this.run(plan, { commands: [plan.sent], isTransaction: false, watched: [] }, session);
   }
 
-  /** Runs a job and never rejects. `keys` are its declared keys. `sent` is its form for the leader, or null if it must run here. */
-  async run(
-    work: ScriptWork & Pick<ScriptPlan, 'keys'>,
+  /** Runs a job and never rejects. `sent` is its form for the leader, or null if it must run here. */
+  run(work: ScriptWork, sent: SentScripts | null, session: RedisSession): Promise<Reply> {
+    work.tracked?.client.hold();
+    // Only the node that runs a script learns which keys it has used.
+    const forwarded = work.tracked === undefined ? sent : null;
+    const reply = this.repeat(work, forwarded, session, this.lastReplies.get(session));
+    this.lastReplies.set(session, reply);
+    return reply;
+  }
+
+  /** Tries a job until it has a reply. It is repeated only after `earlier`, so that the scripts of a connection keep their order. */
+  private async repeat(
+    { job, keys, tracked }: ScriptWork,
     sent: SentScripts | null,
     session: RedisSession,
+    earlier: Promise<Reply> | undefined,
   ): Promise<Reply> {
-    const { keys, tracked } = work;
-    tracked?.client.hold();
-    try {
-      this.server.services.level.assert(LEVEL_OF.scripts, 'scripts');
-      for (;;) {
-        const { name: view, partitions } = await this.server.database(session);
-        const target = { view, partition: keys.length === 0 ? 0 : partitionOf(keys[0], partitions) };
-        // Only the node that runs a script learns which keys it has used.
-        const ofLeader = sent === null || tracked !== undefined ? null : await this.leader.send(sent, target, session);
-        const reply = ofLeader ?? (await this.runHere(work, target, session));
-        if (reply.tag !== 'error' || reply.value !== TRY_AGAIN) return reply;
-        const { topics } = this.server.services;
-        if (topics.known(view)?.nextPartitions !== undefined) await topics.untilPartitions(view, partitions + 1);
-        this.server.onePartition(keys, session);
-        if ((topics.known(view)?.partitions ?? 0) <= partitions) return reply;
+    const { level, time, rng } = this.server.services;
+    const { version } = session;
+    const endsMs = time.clock.monotonicMs() + OUTAGE_MS_MAX;
+    /** The identity of an attempt that may have taken effect, or still may. */
+    let inDoubt = null as ScriptIdentity | null;
+    let mayForward = true;
+    for (let outages = 0; ;) {
+      let identity = inDoubt;
+      let isStarted = false;
+      try {
+        level.assert(LEVEL_OF.scripts, 'scripts');
+        const topic = await this.server.database(session);
+        const target = { view: topic.name, partition: keys.length === 0 ? 0 : partitionOf(keys[0], topic.partitions) };
+        if (inDoubt !== null && partitionOf(inDoubt.key, topic.partitions) !== target.partition)
+          throw new TidelineError('repartitioned', 'the database has gained partitions during a failover');
+        identity ??= this.needsIdentity(target) ? this.identities.take(target.partition, topic.partitions) : null;
+        isStarted = true;
+        const ofLeader =
+          sent !== null && mayForward && (await this.leader.send({ ...sent, identity }, target, session));
+        const reply = ofLeader || (await this.runHere({ job, keys, tracked, identity, version }, target, session));
+        isStarted = false;
+        if (identity?.isRepeated === false) this.identities.release(identity, target.partition, topic.partitions);
+        if (!isTryAgain(reply)) return reply;
+        await this.untilGrown(topic, keys, session);
+      } catch (error) {
+        const isUnknown = isStarted && error instanceof TidelineError && error.outcome === 'unknown';
+        if (isUnknown && identity === null) return failureReply(error, true);
+        if (isUnknown) inDoubt = { ...identity!, isRepeated: true };
+        if (isOutage(error)) await Promise.all([earlier, pause(time.scheduler, retryDelayMs(outages++, { rng }))]);
+        if (!isOutage(error) || session.ended || time.clock.monotonicMs() > endsMs)
+          return failureReply(error, inDoubt !== null);
+        // A leader that is stopping or has died stays known for a while, so every other attempt runs here.
+        mayForward = !mayForward;
       }
-    } catch (error) {
-      return replyOf(error, { wrote: false });
     }
+  }
+
+  /** A node on its own takes its clients' connections with it when it fails. Only a topic of this cluster can have receipts. */
+  private needsIdentity({ view: name, partition }: ScriptTarget): boolean {
+    const { level, topics, ownNode } = this.server.services;
+    const topic = topics.known(name);
+    const isAlone = topics.nodeCount === 1 && topics.leaderOf({ topic: name, partition }).node === ownNode;
+    return !isAlone && level.has(LEVEL_OF.scriptReceipts) && topic !== null && topic.shared === undefined;
+  }
+
+  /** Waits for the split that has stopped a job. @throws (rejects) RedisError `CROSSSLOT` · `TRYAGAIN` if this node knows of none */
+  private async untilGrown(
+    { name, partitions }: LogTopic,
+    keys: readonly Buffer[],
+    session: RedisSession,
+  ): Promise<void> {
+    const { topics } = this.server.services;
+    if (topics.known(name)?.nextPartitions !== undefined) await topics.untilPartitions(name, partitions + 1);
+    this.server.onePartition(keys, session);
+    if ((topics.known(name)?.partitions ?? 0) <= partitions) throw new RedisError(TRY_AGAIN);
   }
 
   /** @throws (rejects) TidelineError */
   async runHere(
-    work: ScriptWork & Pick<ScriptPlan, 'keys'>,
+    attempt: ScriptAttempt,
     { view, partition }: ScriptTarget,
     { user, database }: RedisSession,
   ): Promise<Reply> {
@@ -85,6 +146,6 @@ export class Scripts {
       queue = new ScriptQueue(this.server, interpreter, view, partition);
       this.queues.set(id, queue);
     }
-    return queue.submit({ user, database, partition }, work);
+    return queue.submit({ user, database, partition }, attempt);
   }
 }

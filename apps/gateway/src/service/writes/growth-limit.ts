@@ -1,12 +1,14 @@
 import type { Target } from '#command-log';
 import type { TidelineError } from '#kernel';
 import { mayGrowView } from '#views';
-import { decodeRecords, type RecordInput } from '#wire';
+import { decodeRecords, type MemoryUse, type RecordInput } from '#wire';
 
 /** The memory of the nodes that host views. */
 export interface HostMemory {
   /** Returns the error for writes that would grow the partition's views, or null if all its hosts have room. */
   refusalOf(target: Target): TidelineError | null;
+  /** Resolves with the memory of the host that is nearest to its limit, or null if none has told. */
+  fullest(): Promise<MemoryUse | null>;
 }
 
 /** Refuses the writes that would grow views beyond `--memory-max`. Records that are checked together are refused together. */
@@ -16,7 +18,7 @@ export class GrowthLimit {
 
   /** @throws TidelineError `storage-full` */
   allow(target: Target, records: readonly Pick<RecordInput, 'op' | 'value'>[]): void {
-    const refusal = this.hosts?.refusalOf(target);
+    const refusal = this.refusalOf(target);
     if (refusal && records.some(mayGrowView)) throw refusal;
   }
 
@@ -26,6 +28,16 @@ export class GrowthLimit {
   }
 
   isFull(target: Target): boolean {
-    return Boolean(this.hosts?.refusalOf(target));
+    return this.refusalOf(target) !== null;
+  }
+
+  /** Resolves with the memory of the host that is nearest to its limit. Both numbers are 0 if no limit is known. */
+  async memoryUse(): Promise<MemoryUse> {
+    return (await this.hosts?.fullest()) ?? { bytes: 0, bytesMax: 0 };
+  }
+
+  /** See `HostMemory.refusalOf`. */
+  refusalOf(target: Target): TidelineError | null {
+    return this.hosts?.refusalOf(target) ?? null;
   }
 }

@@ -466,6 +466,17 @@ export class WritePath {
       return { ...partitions[0], results: results ?? [] };
     }
     allowRecords(user, target.topic, records);
+    return this.appendAllowed(user, target, records, wantsResults);
+  }
+
+  /** As `appendTo`, for a caller that has checked the user's rights, and whose topic has each key in the partition of its hash. */
+  async appendAllowed(
+    user: User,
+    target: Target,
+    records: readonly RecordInput[],
+    wantsResults: boolean,
+  ): Promise<AppendedTogether> {
+    const topic = this.parts.topics.known(target.topic);
     if (topic !== null) checkHasKeys(topic, () => records);
     // A projection or a derived view refuses the write with its reason.
     if (this.parts.topics.known(target.topic) === null && this.parts.topics.knownView(target.topic) !== null)

@@ -13,7 +13,7 @@ import {
   type FoundCommand,
   type Rejection,
 } from '../data-type.js';
-import { answer } from '../effects.js';
+import { answer, storedValueOf } from '../effects.js';
 import { checkAnswer, checkEffect, opOfRead, runCommand } from '../run-command.js';
 import { takeStep, type Step, type SteppedEntry } from './step.js';
 import { STEP_BYTES_MAX, bytesOfStep, stepsOps, type StepChain } from './step-chain.js';
@@ -43,6 +43,8 @@ const ENTRY_LOG_BYTES = 32;
 
 const valueBytesOf = (state: CommandState | null): number =>
   state === null || state.blocks !== undefined ? 0 : state.value.length;
+
+const entryBytesOf = ({ key, state }: Copy): number => (state === null ? 0 : key.length + storedValueOf(state).length);
 
 /** Where entries are copied from. */
 export interface CopySource {
@@ -128,6 +130,10 @@ export class EntryCopies {
   /** Whether all entries were copied at the same offset of the view. */
   get isOfOneOffset(): boolean {
     return this.offsets.size < 2;
+  }
+
+  has(key: Buffer): boolean {
+    return this.copies.has(textOf(key));
   }
 
   hasVersionsOf(others: EntryCopies): boolean {
@@ -292,6 +298,18 @@ export class EntryCopies {
     this.before = new Map();
     this.added = [];
     this.countedAtMark = { ...this.counted };
+  }
+
+  /** The number of entries that have changed since the last `mark`. */
+  get changedEntries(): number {
+    return this.before.size;
+  }
+
+  /** The bytes by which the keys and values have grown since the last `mark`; negative if they have shrunk. */
+  get growthBytes(): number {
+    let bytes = 0;
+    for (const [name, copy] of this.before) bytes += entryBytesOf(this.copies.get(name)!) - entryBytesOf(copy);
+    return bytes;
   }
 
   /** Undoes the changes since the last `mark`, and keeps the copies for another attempt. */

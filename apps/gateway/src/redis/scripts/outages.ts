@@ -1,0 +1,20 @@
+import { TidelineError, isRegionUnreachable, toTidelineError, type Outcome } from '#kernel';
+import type { Reply } from '#redis';
+import { replyOf } from '../errors.js';
+
+/** Whether an error comes from a node that is away, so that the script is tried again. A full disk or a lost region is unlikely to clear soon. */
+export const isOutage = (error: unknown): error is TidelineError =>
+  error instanceof TidelineError &&
+  error.retriable &&
+  error.code !== 'storage-full' &&
+  error.code !== 'internal' &&
+  !isRegionUnreachable(error);
+
+export const withOutcome = (thrown: unknown, outcome: Outcome): TidelineError => {
+  const { code, message, details } = toTidelineError(thrown);
+  return new TidelineError(code, message, { outcome, details, cause: thrown });
+};
+
+/** Returns the reply of a script that ends with an error. `isInDoubt` is true if this attempt or an earlier one may take effect. */
+export const failureReply = (error: unknown, isInDoubt: boolean): Reply =>
+  replyOf(isInDoubt ? withOutcome(error, 'unknown') : error, { wrote: isInDoubt });

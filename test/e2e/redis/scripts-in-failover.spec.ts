@@ -1,0 +1,160 @@
+import { createServer, type AddressInfo } from 'node:net';
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { Redis } from 'ioredis';
+import { TidelineError, asNodeId, systemClock, systemScheduler } from '#kernel';
+import { lateGroups, lateScripts, type LogPorts } from '#command-log';
+import { loadLua } from '#redis';
+import type { ScriptRunRequest } from '#wire';
+import { Access } from '../../../apps/gateway/src/access/access.js';
+import { RedisServer } from '../../../apps/gateway/src/redis/redis-server.js';
+import { SYSTEM_TIME } from '../../../apps/gateway/src/service/gateway-options.js';
+import { GatewayServices } from '../../../apps/gateway/src/service/gateway-services.js';
+import { ViewHost } from '../../../apps/materializer/src/view-host.js';
+import { MemoryCommandLog } from '../../../libs/command-log/src/testing/index.js';
+import { RawRedis, encodeCommand } from './support/raw-redis.js';
+
+const INCR = "return redis.call('incr', KEYS[1])";
+
+type Forward = (request: ScriptRunRequest) => Promise<{ reply: Buffer }>;
+
+let log: MemoryCommandLog;
+let views: ViewHost;
+let cleanups: (() => unknown)[];
+/** The gateway of the leader, and a client of another node. */
+let leader: Awaited<ReturnType<typeof startGateway>>;
+let redis: Redis;
+/** What happens to the next forwarded scripts. Later ones reach the leader. */
+let faults: Forward[];
+
+const atLeader: Forward = (request) => leader.server.scripts.leader.run(request);
+const lost = (): Promise<never> => Promise.reject(new TidelineError('connection-lost', 'closed by the other side'));
+const losesAnswer: Forward = (request) => atLeader(request).then(lost);
+
+const startGateway = async (ports: LogPorts) => {
+  const services = new GatewayServices({ ...ports, views });
+  const access = new Access({ cluster: null, time: SYSTEM_TIME, usersRequired: false });
+  const settings = { port: 0, advertised: { host: '', port: 0 }, connectionsMax: 100, databases: ['default'] };
+  const parts = { loadInterpreter: loadLua, report: { stopped: () => undefined } };
+  const server = new RedisServer(services, access, settings, parts);
+  const listener = createServer({ noDelay: true }, (socket) => server.accept(socket));
+  await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve));
+  const { port } = listener.address() as AddressInfo;
+  cleanups.push(() => (listener.close(), server.close(), services.close()));
+  const connect = (): Redis => {
+    const client = new Redis(port, '127.0.0.1');
+    cleanups.push(() => client.disconnect());
+    return client;
+  };
+  return { server, port, connect };
+};
+
+/** Starts a gateway of a split cluster, which runs its clients' scripts itself. */
+const startSplitGateway = (): ReturnType<typeof startGateway> => {
+  const { localNode: _none, ...ports } = log.ports;
+  return startGateway(ports);
+};
+
+beforeEach(async () => {
+  log = new MemoryCommandLog();
+  views = new ViewHost({ log, clock: systemClock, scheduler: systemScheduler });
+  [faults, cleanups] = [[], [() => log.close(), () => views.close()]];
+  await log.topic('default');
+  leader = await startGateway(log.ports);
+  const id = asNodeId(2);
+  const other = await startGateway({
+    ...log.ports,
+    localNode: { id, groupService: lateGroups(id), scriptService: lateScripts() },
+    scripts: { run: (request) => (faults.shift() ?? atLeader)(request as ScriptRunRequest) },
+  });
+  redis = other.connect();
+  for (const client of [redis, leader.connect()]) await client.script('LOAD', INCR);
+});
+afterEach(async () => {
+  for (const cleanup of cleanups.reverse()) await cleanup();
+});
+
+describe('a forwarded script', () => {
+  test('whose answer is lost takes effect once and gets its reply, also when the key of its receipt was used before', async () => {
+    expect(await redis.eval(INCR, 1, 'n')).toBe(1);
+    faults = [losesAnswer];
+    expect(await redis.eval(INCR, 1, 'n')).toBe(2);
+    expect(await redis.eval(INCR, 1, 'n')).toBe(3);
+    expect([await redis.keys('*'), await redis.dbsize()]).toEqual([['n'], 1]);
+  });
+
+  test('that a stopping leader refuses runs elsewhere, in the order of its connection', async () => {
+    const refuses: Forward = () => Promise.reject(new TidelineError('shutting-down', 'the producer is closed'));
+    faults = [lost, refuses, refuses, refuses];
+    const pipeline = redis.pipeline();
+    for (let i = 0; i < 4; i++) pipeline.eval(INCR, 1, 'n');
+    expect(await pipeline.exec()).toEqual([1, 2, 3, 4].map((count) => [null, count]));
+  });
+
+  test('has no effect when its first attempt arrives after the reply, even if the second one has written nothing', async () => {
+    const text = "return redis.call('lpop', KEYS[1])";
+    await leader.connect().script('LOAD', text);
+    let late!: ScriptRunRequest;
+    faults = [(request) => ((late = request), lost())];
+    expect(await redis.eval(text, 1, 'jobs')).toBeNull();
+    await redis.rpush('jobs', 'a');
+    await atLeader(late);
+    expect(await redis.lrange('jobs', 0, -1)).toEqual(['a']);
+  });
+
+  test('in a transaction takes effect once, with all its commands', async () => {
+    faults = [losesAnswer];
+    const replies = await redis.multi().incr('n').eval(INCR, 1, 'n').get('n').exec();
+    expect(replies!.map(([, reply]) => reply)).toEqual([1, 2, '2']);
+    expect(await redis.get('n')).toBe('2');
+  });
+
+  test('whose long reply is lost takes effect once, and says so', async () => {
+    const text = "redis.call('incr', KEYS[1]) return string.rep('x', 300000)";
+    await leader.connect().script('LOAD', text);
+    faults = [losesAnswer];
+    await expect(redis.eval(text, 1, 'n')).rejects.toThrow(/^UNKNOWN the script has taken effect/);
+    expect(await redis.get('n')).toBe('1');
+  });
+});
+
+test('a gateway of a split cluster repeats a transaction whose results it could not fetch', async () => {
+  const client = (await startSplitGateway()).connect();
+  const results = views.results.bind(views);
+  views.results = () => ((views.results = results), lost());
+  const replies = await client.multi().eval(INCR, 1, 'n').ping().incr('n').exec();
+  expect(replies!.map(([, reply]) => reply)).toEqual([1, 'PONG', 2]);
+  expect(await client.get('n')).toBe('2');
+});
+
+test('a node that stops answers the scripts that have begun, runs no others, and gives no error', async () => {
+  const [busy, blocked] = await Promise.all([RawRedis.connect(leader.port), RawRedis.connect(leader.port)]);
+  cleanups.push(() => (busy.close(), blocked.close()));
+  blocked.write(encodeCommand(['BLPOP', 'none', 0]));
+  const append = log.node.append.bind(log.node);
+  const drained = new Promise<void>((resolve) => {
+    log.node.append = (group, batch) => (resolve(leader.server.drain(10_000)), append(group, batch));
+  });
+  const script = encodeCommand(['EVAL', INCR, 1, 'n']);
+  busy.write(Buffer.concat([script, script, encodeCommand(['GET', 'n']), encodeCommand(['PING']), script]));
+  await drained;
+  expect(await busy.rest()).toBe(':1\r\n:2\r\n$1\r\n2\r\n');
+  expect(await blocked.rest()).toBe('');
+  expect(await redis.get('n')).toBe('2');
+});
+
+test('scripts of two gateways succeed although a plain command changes their key before each of their appends', async () => {
+  const gateways = await Promise.all([startSplitGateway(), startSplitGateway()]);
+  let [plain, goesOn] = [0, true];
+  const writers = Array.from({ length: 4 }, async () => {
+    for (const client = leader.connect(); goesOn; plain++) await client.incr('n');
+  });
+  // The loop lasts for several turns, in which the plain commands go on.
+  const text = `local n = redis.call('get', KEYS[1]) for i = 1, 1e6 do end return redis.call('set', KEYS[1], (n or 0) + 1)`;
+  await Promise.all(
+    gateways.map(async ({ connect }) => {
+      for (let i = 0, client = connect(); i < 3; i++) await client.eval(text, 1, 'n');
+    }),
+  ).finally(() => (goesOn = false));
+  await Promise.all(writers);
+  expect(await redis.get('n')).toBe(String(plain + 6));
+});
