@@ -74,7 +74,7 @@ try {
     const client = await RawRedis.connect(port);
     const answer = await client.exchange(Buffer.concat([LOGIN, Buffer.from('FLUSHALL\r\nINFO memory\r\n')]));
     client.close();
-    const [, bytes] = /used_memory:(\d+)/.exec(answer) ?? [];
+    const [, bytes] = /used_memory_rss:(\d+)/.exec(answer) ?? [];
     if (bytes === undefined) throw new Error(`the node does not answer: ${answer.slice(0, 200)}`);
     return Number(bytes);
   };

@@ -148,6 +148,14 @@ describe.each([
     expect(String(await redis.ask(['SET', 'new', 'v']))).toMatch(/^Error: OOM /);
   });
 
+  test('shows the limit and its use to Redis monitors', async () => {
+    const limit = 24 * 1024 * 1024;
+    const info = String(await redis.ask(['INFO', 'memory']));
+    expect(info).toContain(`\nmaxmemory:${limit}\r`);
+    expect(Number(/used_memory:(\d+)/.exec(info)![1]) / limit).toBeCloseTo(1, 0);
+    expect(await redis.ask(['CONFIG', 'GET', 'maxmemory'])).toEqual(['maxmemory', String(limit)]);
+  });
+
   test('gives the true share in its status, and warns in its log', async () => {
     const problems = async () =>
       ((await (await rest('cluster')).json()) as { problems: { code: string; detail: string }[] }).problems;

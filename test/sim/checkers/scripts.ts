@@ -30,11 +30,11 @@ export class ScriptsChecker {
   }
 
   /**
-   * 67: a script that has an identity is repeated while nodes are away, and gets no error of a failover. Clients give up long before
+   * 71: a script that has an identity is repeated while nodes are away, and gets no error of a failover. Clients give up long before
    * the repetitions end. Only a region that is out of reach makes a script fail at once.
    */
   replied(reply: string): void {
-    must(!FAILOVER.test(reply) || NO_FAILOVER.test(reply), 67, () => `a script was answered with ${reply.trim()}`);
+    must(!FAILOVER.test(reply) || NO_FAILOVER.test(reply), 71, () => `a script was answered with ${reply.trim()}`);
   }
 
   read(partition: number, countBefore: number, reply: string): void {

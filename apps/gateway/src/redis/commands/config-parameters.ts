@@ -44,7 +44,6 @@ export const CONFIG_VALUES: Readonly<Record<string, string>> = {
   'hash-max-ziplist-value': '64',
   'list-max-listpack-size': '-2',
   'list-max-ziplist-size': '-2',
-  maxmemory: '0',
   'maxmemory-policy': 'noeviction',
   'set-max-intset-entries': '512',
   timeout: '0',

@@ -45,19 +45,20 @@ const serverSection = ({ settings, services, startedMs, runId }: RedisServer): S
   };
 };
 
-const memorySection = ({ scripts }: RedisServer): Section => {
+/** Monitors compare `used_memory` with `maxmemory`, so both are those of the views that `--memory-max` limits. */
+const memorySection = async ({ scripts, services }: RedisServer): Promise<Section> => {
   const rss = process.memoryUsage.rss();
-  const used = rss;
+  const { bytes: used, bytesMax } = (await services.growth.fullest()) ?? { bytes: rss, bytesMax: 0 };
   return {
     ...sizes({
       used_memory: used,
       used_memory_rss: rss,
-      used_memory_peak: Math.max(rss, process.resourceUsage().maxRSS * 1024),
+      used_memory_peak: Math.max(used, rss, process.resourceUsage().maxRSS * 1024),
       total_system_memory: totalmem(),
-      maxmemory: 0,
+      maxmemory: bytesMax,
     }),
     maxmemory_policy: 'noeviction',
-    mem_fragmentation_ratio: (rss / used).toFixed(2),
+    mem_fragmentation_ratio: '1.00',
     number_of_cached_scripts: scripts.known.count,
   };
 };
@@ -132,7 +133,7 @@ const describe = async (asked: readonly string[], session: RedisSession): Promis
       blocked_clients: server.blocked.count,
       tracking_clients: server.tracking.clients.size,
     },
-    Memory: memorySection(server),
+    Memory: isWanted('Memory') ? await memorySection(server) : {},
     Persistence: { loading: Number(isLoading), aof_enabled: 1, rdb_changes_since_last_save: 0 },
     Stats: statsSection(server, databases),
     Replication: { ...(hasRole && { role: 'master' }), connected_slaves: 0 },

@@ -84,7 +84,11 @@ const config = subcommands('server', {
         databases: String(server.settings.databases.length),
         maxclients: String(server.settings.connectionsMax),
       };
-      return answer(fields(Object.fromEntries(names.map((name) => [name, text(values[name] ?? '')]))));
+      return wait(async () => {
+        const memory = names.includes('maxmemory') ? await server.services.growth.fullest() : null;
+        const all: typeof values = { ...values, maxmemory: String(memory?.bytesMax ?? 0) };
+        return fields(Object.fromEntries(names.map((name) => [name, text(all[name] ?? '')])));
+      });
     },
   ],
   set: [

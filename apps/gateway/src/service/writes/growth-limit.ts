@@ -31,9 +31,9 @@ export class GrowthLimit {
     return this.refusalOf(target) !== null;
   }
 
-  /** Resolves with the memory of the host that is nearest to its limit. Both numbers are 0 if no limit is known. */
-  async memoryUse(): Promise<MemoryUse> {
-    return (await this.hosts?.fullest()) ?? { bytes: 0, bytesMax: 0 };
+  /** See `HostMemory.fullest`. */
+  async fullest(): Promise<MemoryUse | null> {
+    return (await this.hosts?.fullest()) ?? null;
   }
 
   /** See `HostMemory.refusalOf`. */
