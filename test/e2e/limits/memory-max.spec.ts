@@ -87,6 +87,7 @@ describe.each([
       ['SET', 'new', 'v'],
       ['RPUSH', 'jobs', 'd'],
       ['EVAL', "return redis.call('SET', 'new', 'v')", '0'],
+      ['EVAL', "return redis.call('RPUSH', 'jobs', string.rep('x', 70000))", '0'],
     ])
       expect(String(await redis.ask(command))).toMatch(/^Error: OOM .*--memory-max/);
     const transaction = await Promise.all([['MULTI'], ['INCR', 'new'], ['EXEC']].map((command) => redis.ask(command)));

@@ -270,6 +270,11 @@ export class GatewayServices {
     this.topics.close();
     this.system.topics.close();
     this.groups.close();
-    await Promise.all([this.peers.close(), this.producer.close(), this.kafkaProducer.close(), this.scriptProducer.close()]);
+    await Promise.all([
+      this.peers.close(),
+      this.producer.close(),
+      this.kafkaProducer.close(),
+      this.scriptProducer.close(),
+    ]);
   }
 }

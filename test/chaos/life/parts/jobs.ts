@@ -47,7 +47,9 @@ class Jobs {
     const name = app.newKey('jobs');
     this.queue = new Queue(name, through(app, 0));
     this.flows = new FlowProducer(through(app, 1));
-    this.workers = app.nodes.map((_, i) => new Worker(name, (job) => this.work(job), { ...WORKER, ...through(app, i) }));
+    this.workers = app.nodes.map(
+      (_, i) => new Worker(name, (job) => this.work(job), { ...WORKER, ...through(app, i) }),
+    );
     // BullMQ reports each lost connection here, and goes on.
     const emitters: readonly EventEmitter[] = [this.queue, this.flows, ...this.workers];
     for (const each of emitters) each.on('error', () => undefined);

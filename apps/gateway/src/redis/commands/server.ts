@@ -4,7 +4,7 @@ import { RedisError, wrongArity } from '../errors.js';
 import { matchesGlob } from '#kernel';
 import { KEYSPACE_EVENTS, checkKeyspaceEvents } from '../keyspace-events.js';
 import { integerOf } from './arguments.js';
-import { answer, command, fields, list, text, type CommandRows } from './command.js';
+import { answer, command, fields, list, text, type CommandRows, wait } from './command.js';
 import type { NamedCommand } from './command-table.js';
 import { CONFIG_PARAMETERS, CONFIG_VALUES } from './config-parameters.js';
 import { info } from './info.js';

@@ -54,6 +54,8 @@ const WAITING_MAX = 100_000;
 /** The most attempts of a script whose entries are changed by writers outside this queue. */
 const CONFLICTS_MAX = 20;
 const PAUSE_MS_MAX = 10;
+/** At `--memory-max`, scripts may add this much in all to entries that exist. A queue is paused that way before it is deleted. */
+const SPARE_BYTES = 64 * 1024;
 
 const BUSY = new RedisError('BUSY the entries of the script were changed by others again and again');
 const TOO_MANY = new RedisError('BUSY too many scripts wait');
@@ -87,6 +89,7 @@ const mayShareGroup = (a: Waiting, b: Waiting): boolean =>
 export class ScriptQueue {
   private readonly waiting: Waiting[] = [];
   private isRunning = false;
+  private spareBytes = SPARE_BYTES;
   /** The end of the last group's append, and the monotonic time at which it was sent. Null if that group appended nothing. */
   private lastAppend: { readonly at: ReadPoint; readonly sentMs: number } | null = null;
 
@@ -280,8 +283,7 @@ export class ScriptQueue {
     for (;;) {
       try {
         const reply = await job(commands);
-        const noRoom = this.server.services.growth.refusalOf({ topic: this.view, partition: this.partition });
-        if (noRoom !== null && commands.needsMemory) throw noRoom;
+        this.allowGrowth(commands);
         if (!this.hasMoved(waiting)) return reply;
         // Commands have failed since this node learned of the split, so the job may have done half of its work.
         commands.abandon();
@@ -301,6 +303,16 @@ export class ScriptQueue {
         return errorReply(error.message);
       }
     }
+  }
+
+  /** @throws TidelineError `storage-full` */
+  private allowGrowth(commands: ScriptedCommands): void {
+    const refusal = this.server.services.growth.refusalOf({ topic: this.view, partition: this.partition });
+    if (refusal === null) this.spareBytes = SPARE_BYTES;
+    const growth = refusal && commands.growth;
+    if (growth === null) return;
+    if (growth.hasNewEntries || growth.bytes > this.spareBytes) throw refusal!;
+    this.spareBytes -= growth.bytes;
   }
 
   /** Whether a split has taken one of the script's keys, or its receipt, to another partition. */

@@ -122,11 +122,12 @@ export class ScriptedCommands implements ScriptHost {
   }
 
   /**
-   * Whether the job is refused at `--memory-max`. As in Redis, a job that begins by removing or moving data may go on to write: that is
-   * how the workers of a queue take a job and store its result.
+   * The growth by which the job is judged at `--memory-max`, or null if it needs no room. As in Redis, a job that begins by removing or
+   * moving data may go on to write: that is how the workers of a queue take a job and store its result.
    */
-  get needsMemory(): boolean {
-    return this.hasChanges && this.beganByGrowing && this.copies.growthBytes > 0;
+  get growth(): EntryCopies['growth'] | null {
+    const growth = this.hasChanges && this.beganByGrowing ? this.copies.growth : null;
+    return growth !== null && growth.bytes > 0 ? growth : null;
   }
 
   /** Begins a job. */

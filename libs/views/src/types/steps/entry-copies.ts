@@ -305,11 +305,15 @@ export class EntryCopies {
     return this.before.size;
   }
 
-  /** The bytes by which the keys and values have grown since the last `mark`; negative if they have shrunk. */
-  get growthBytes(): number {
-    let bytes = 0;
-    for (const [name, copy] of this.before) bytes += entryBytesOf(this.copies.get(name)!) - entryBytesOf(copy);
-    return bytes;
+  /** The growth of the keys and values since the last `mark`. Its bytes are negative if they have shrunk. */
+  get growth(): { readonly bytes: number; readonly hasNewEntries: boolean } {
+    const growth = { bytes: 0, hasNewEntries: false };
+    for (const [name, before] of this.before) {
+      const now = this.copies.get(name)!;
+      growth.bytes += entryBytesOf(now) - entryBytesOf(before);
+      growth.hasNewEntries ||= before.state === null && now.state !== null;
+    }
+    return growth;
   }
 
   /** Undoes the changes since the last `mark`, and keeps the copies for another attempt. */
