@@ -1,4 +1,4 @@
-import type { GroupId } from '#kernel';
+import { isHiddenKey, type GroupId } from '#kernel';
 import { BUILT_IN_TYPES, MapView } from '#views';
 import {
   GUARD,
@@ -84,6 +84,7 @@ export class ReferenceView {
 
   private acceptUnlessRejected(record: LogRecord): void {
     const { offset, op } = record;
+    if (record.key !== null && isHiddenKey(record.key)) return;
     if (record.key !== null && op === undefined) this.oldEventOffsets.push(offset);
     const [{ code }] = this.fold.results({ firstOffset: offset, lastOffset: offset });
     if (code === 'condition-failed' || (op && [GUARD, RULE_CHANGE].includes(decodeOp(op).name))) return;

@@ -341,7 +341,14 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
       return { ...more('transfer'), partitions: 2, clients: 1, scripters: 5, thinkMs: 20 };
     case 'scripts-ignore-receipts':
     case 'scripts-are-not-repeated':
-      return { ...more('kill'), clients: 1, scripters: 5, thinkMs: 20 };
+      return {
+        ...base,
+        clients: 1,
+        scripters: 5,
+        thinkMs: 20,
+        everyMs: { ...without(FAULT_KINDS), kill: 700 },
+        safetyMs: 8000,
+      };
     case 'fences-let-old-counts-pass':
     case 'uncommitted-fences-let-writes-pass':
     case 'counts-before-sessions':

@@ -1,4 +1,4 @@
-import { asLogTime, randomBelow, randomChance, type Rng } from '#kernel';
+import { isHiddenKey, asLogTime, randomBelow, randomChance, type Rng } from '#kernel';
 import type { Entry } from '#views';
 import { restoreMapView } from '../../../libs/views/src/testing/index.js';
 import { ModelOfTypes, TYPED_PREFIX } from '../model-of-types.js';
@@ -55,14 +55,16 @@ export class ViewIsFoldChecker implements Checker {
 
   /** Compares all entries of a host that has applied the whole log with the models. */
   entries(node: number, { model, types, partition }: ReferenceView, entries: readonly Entry[]): void {
-    const expected = model.scan({
-      prefix: Buffer.alloc(0),
-      after: null,
-      limit: Number.MAX_SAFE_INTEGER,
-      bytesMax: Number.MAX_SAFE_INTEGER,
-      values: true,
-      time: asLogTime(model.logTime),
-    }).entries;
+    const expected = model
+      .scan({
+        prefix: Buffer.alloc(0),
+        after: null,
+        limit: Number.MAX_SAFE_INTEGER,
+        bytesMax: Number.MAX_SAFE_INTEGER,
+        values: true,
+        time: asLogTime(model.logTime),
+      })
+      .entries.filter(({ key }) => !isHiddenKey(key));
     const text = (entry: Entry): string =>
       `${entry.key.toString('latin1')}=${entry.value.toString('latin1')}@${entry.offset}/${entry.expiresAt}`;
     const isTyped = (entry: Entry): boolean => entry.key.toString('latin1').startsWith(TYPED_PREFIX);
