@@ -126,6 +126,17 @@ test('a gateway of a split cluster repeats a transaction whose results it could 
   expect(await client.get('n')).toBe('2');
 });
 
+test('a script waits for a host that does not know its view yet', async () => {
+  const client = (await startSplitGateway()).connect();
+  const [copiesNow, readCommands] = [views.copiesNow.bind(views), views.readCommands.bind(views)];
+  views.copiesNow = () => null;
+  views.readCommands = () => {
+    Object.assign(views, { copiesNow, readCommands });
+    return Promise.reject(new TidelineError('unknown-view', 'no view default'));
+  };
+  expect(await client.eval(INCR, 1, 'n')).toBe(1);
+});
+
 test('a node that stops answers the scripts that have begun, runs no others, and gives no error', async () => {
   const [busy, blocked] = await Promise.all([RawRedis.connect(leader.port), RawRedis.connect(leader.port)]);
   cleanups.push(() => (busy.close(), blocked.close()));
@@ -142,19 +153,18 @@ test('a node that stops answers the scripts that have begun, runs no others, and
   expect(await redis.get('n')).toBe('2');
 });
 
-test('scripts of two gateways succeed although a plain command changes their key before each of their appends', async () => {
-  const gateways = await Promise.all([startSplitGateway(), startSplitGateway()]);
-  let [plain, goesOn] = [0, true];
-  const writers = Array.from({ length: 4 }, async () => {
-    for (const client = leader.connect(); goesOn; plain++) await client.incr('n');
-  });
-  // The loop lasts for several turns, in which the plain commands go on.
-  const text = `local n = redis.call('get', KEYS[1]) for i = 1, 1e6 do end return redis.call('set', KEYS[1], (n or 0) + 1)`;
-  await Promise.all(
-    gateways.map(async ({ connect }) => {
-      for (let i = 0, client = connect(); i < 3; i++) await client.eval(text, 1, 'n');
-    }),
-  ).finally(() => (goesOn = false));
-  await Promise.all(writers);
-  expect(await redis.get('n')).toBe(String(plain + 6));
+test('a script succeeds although a plain command on its key reaches the leader before each of its appends', async () => {
+  const { server, connect } = await startSplitGateway();
+  const { scriptWrites } = server.services;
+  const [append, appendAllowed] = [log.node.append.bind(log.node), scriptWrites.appendAllowed.bind(scriptWrites)];
+  const plain: Promise<number>[] = [];
+  scriptWrites.appendAllowed = async (...args) => {
+    await new Promise<void>((arrived) => {
+      log.node.append = (group, batch) => (arrived(), append(group, batch));
+      plain.push(redis.incr('n'));
+    });
+    return appendAllowed(...args);
+  };
+  expect(await connect().eval(INCR, 1, 'n')).toBe(2);
+  expect(await Promise.all(plain)).toEqual([1, 3]);
 });

@@ -8,7 +8,8 @@ export const SCRIPTED_PREFIX = 's.';
 export const SHELVES = ['shelf a', 'shelf b'] as const;
 
 const FAILOVER = /^-(UNKNOWN|LOADING|CLUSTERDOWN)/;
-const NO_FAILOVER = /cannot be reached from here/;
+/** A region out of reach, a full or damaged disk and lasting conflicts end a script at once, also one whose outcome is in doubt. */
+const NO_FAILOVER = /cannot be reached from here| full\b|damaged|changed by others/;
 
 /**
  * 42: a script takes effect once, atomically, and alike on every host. Each script increments a counter, adds its name and number
@@ -31,7 +32,7 @@ export class ScriptsChecker {
 
   /**
    * 71: a script that has an identity is repeated while nodes are away, and gets no error of a failover. Clients give up long before
-   * the repetitions end. Only a region that is out of reach makes a script fail at once.
+   * the repetitions end.
    */
   replied(reply: string): void {
     must(!FAILOVER.test(reply) || NO_FAILOVER.test(reply), 71, () => `a script was answered with ${reply.trim()}`);

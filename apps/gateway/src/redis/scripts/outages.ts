@@ -5,7 +5,8 @@ import { replyOf } from '../errors.js';
 /** Whether an error comes from a node that is away, so that the script is tried again. A full disk or a lost region is unlikely to clear soon. */
 export const isOutage = (error: unknown): error is TidelineError =>
   error instanceof TidelineError &&
-  error.retriable &&
+  // A host that has just started may not know the view yet.
+  (error.retriable || error.code === 'unknown-view') &&
   error.code !== 'storage-full' &&
   error.code !== 'internal' &&
   !isRegionUnreachable(error);

@@ -104,8 +104,10 @@ export class Scripts {
         const isUnknown = isStarted && error instanceof TidelineError && error.outcome === 'unknown';
         if (isUnknown && identity === null) return failureReply(error, true);
         if (isUnknown) inDoubt = { ...identity!, isRepeated: true };
-        if (isOutage(error)) await Promise.all([earlier, pause(time.scheduler, retryDelayMs(outages++, { rng }))]);
-        if (!isOutage(error) || session.ended || time.clock.monotonicMs() > endsMs)
+        // A database that this gateway does not find is not waited for.
+        const repeats = isOutage(error) && (isStarted || error.retriable);
+        if (repeats) await Promise.all([earlier, pause(time.scheduler, retryDelayMs(outages++, { rng }))]);
+        if (!repeats || session.ended || time.clock.monotonicMs() > endsMs)
           return failureReply(error, inDoubt !== null);
         // A leader that is stopping or has died stays known for a while, so every other attempt runs here.
         mayForward = !mayForward;
