@@ -6,6 +6,13 @@ import { commandLogConformance } from '../../../libs/command-log/src/testing/com
 import { createAnew } from '../../../libs/kafka-log/src/testing/index.js';
 import { reservePorts, type ReservedPorts } from '../../support/free-ports.js';
 import { KafkaBrokers, hasKafkaBroker } from '../../support/kafka-brokers.js';
+import { startRealCluster, type RealCluster } from '../../support/real-cluster.js';
+import { LivedTopic } from './lived-topic.js';
+import { topicLifeOf, type TopicLife } from './topic-life.js';
+
+/** The seeds of the differential test: FIRST-LAST, or a single one. */
+const [FIRST_SEED, LAST_SEED = FIRST_SEED] = (process.env.TIDELINE_TEST_KAFKA_SEEDS ?? '1-18').split('-').map(Number);
+const SEEDS = Array.from({ length: LAST_SEED - FIRST_SEED + 1 }, (_, i) => FIRST_SEED + i);
 
 const FETCH = { maxBytes: 1024 * 1024, maxWaitMs: 0 };
 
@@ -80,6 +87,45 @@ if (hasKafkaBroker) {
       await expect(stranger.topic('orders')).rejects.toMatchObject({ code: 'not-ready' });
       expect(stranger.problems[0]).toMatch(/refuses user tide/);
       await stranger.close();
+    });
+  });
+
+  describe('a topic that is changed in the same ways on Tideline and on Kafka', () => {
+    let cluster: RealCluster;
+    const lived = new Map<number, readonly [ours: LivedTopic, kafkas: LivedTopic]>();
+
+    beforeAll(
+      async () => {
+        cluster = await startRealCluster({ nodes: 1 });
+        const [node] = cluster.launcher.gateways;
+        for (const seed of SEEDS)
+          lived.set(seed, [new LivedTopic(node.basePort + 5, `life-${seed}`), new LivedTopic(address.port, `life-${seed}`)]);
+        const take = (side: number, part: keyof TopicLife): Promise<unknown> =>
+          Promise.all([...lived].map(([seed, topics]) => topics[side].take(topicLifeOf(seed)[part])));
+        const restarts = [
+          async () => {
+            await node.stop();
+            node.start();
+            await cluster.launcher.ready();
+          },
+          () => brokers.stop().then(() => brokers.revive()),
+        ];
+        await Promise.all(
+          restarts.map(async (restart, side) => {
+            await take(side, 'beforeRestart');
+            await restart();
+            await take(side, 'afterRestart');
+          }),
+        );
+      },
+      300_000 + 2_000 * SEEDS.length,
+    );
+    afterAll(() => cluster.stop());
+
+    test.each(SEEDS)('gives its clients the same, with seed %i', (seed) => {
+      const [ours, kafkas] = lived.get(seed)!;
+      expect(ours.notes).toEqual(kafkas.notes);
+      expect(kafkas.hasFailed).toBe(false);
     });
   });
 } else test.skip('a real Kafka needs Java, and its libraries in the local Maven repository', () => undefined);

@@ -80,7 +80,11 @@ export class TopicRequests {
   }
 
   async offsetAt(timestamp: number): Promise<number> {
+    return (await this.listOffset(timestamp)).offset;
+  }
+
+  async listOffset(timestamp: number) {
     const topics = [{ name: this.name, partitions: [{ partition: this.partition, timestamp }] }];
-    return (await this.kafka.ask(listOffsets, { topics })).topics[0].partitions[0].offset;
+    return (await this.kafka.ask(listOffsets, { topics })).topics[0].partitions[0];
   }
 }
