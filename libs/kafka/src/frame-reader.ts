@@ -11,20 +11,30 @@ export class FrameReader {
     this.pendingBytes += chunk.length;
   }
 
-  /** The next whole frame without its length; null: it has not come yet. @throws RangeError for a length beyond `bytesMax` */
-  next(bytesMax: number): Buffer | null {
+  /** The length that the next frame declares; null: it has not come yet. */
+  get nextLength(): number | null {
     if (this.pendingBytes < LENGTH_BYTES) return null;
     if (this.chunks[0].length < LENGTH_BYTES) this.join();
-    const length = this.chunks[0].readInt32BE();
+    return this.chunks[0].readInt32BE();
+  }
+
+  /** The next whole frame without its length; null: it has not come yet. @throws RangeError for a length beyond `bytesMax` */
+  next(bytesMax: number): Buffer | null {
+    const length = this.nextLength;
+    if (length === null) return null;
     if (length < 0 || length > bytesMax) throw new RangeError(`a frame of ${length} bytes; at most ${bytesMax}`);
     const end = LENGTH_BYTES + length;
-    if (this.pendingBytes < end) return null;
-    if (this.chunks[0].length < end) this.join();
+    return this.pendingBytes < end ? null : this.take(end).subarray(LENGTH_BYTES);
+  }
+
+  /** Removes the next bytes, which must be pending. */
+  take(count: number): Buffer {
+    if ((this.chunks.at(0)?.length ?? -1) < count) this.join();
     const [bytes] = this.chunks;
-    if (bytes.length === end) this.chunks.shift();
-    else this.chunks[0] = bytes.subarray(end);
-    this.pendingBytes -= end;
-    return bytes.subarray(LENGTH_BYTES, end);
+    if (bytes.length === count) this.chunks.shift();
+    else this.chunks[0] = bytes.subarray(count);
+    this.pendingBytes -= count;
+    return bytes.subarray(0, count);
   }
 
   private join(): void {

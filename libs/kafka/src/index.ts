@@ -2,6 +2,7 @@ export * from './api.js';
 export * from './error-numbers.js';
 export { FrameReader, frameOf } from './frame-reader.js';
 export * from './messages/index.js';
+export { skimProduce, type SkimmedProduce, type Skimming } from './oversized-produce.js';
 export {
   BatchWriter,
   writeBatch,

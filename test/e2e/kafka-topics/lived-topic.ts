@@ -20,12 +20,14 @@ type StepOf<Does extends Step['does']> = Extract<Step, { readonly does: Does }>;
 /** The timestamp of the record with id 0. Kafka's retention goes by timestamps, so it is a moment ago. */
 const FIRST_TIMESTAMP = Date.now() - 10_000;
 const TIMEOUT_MS = 60_000;
+/** Kafka answers this while it has no producer ids. Tideline never does. */
+const COORDINATOR_LOADING = 14;
 /** The errors after which every client asks again, as a partition or a producer id is not ready. */
 const PASSING: readonly number[] = [
   KafkaError.unknownTopicOrPartition,
   KafkaError.leaderNotAvailable,
   KafkaError.notLeaderOrFollower,
-  KafkaError.coordinatorLoadInProgress,
+  COORDINATOR_LOADING,
 ];
 /** A config without an effect on consumers. */
 const MARK = 'file.delete.delay.ms';
@@ -201,7 +203,9 @@ export class LivedTopic {
         fromStart: shown(fromStart),
         fromPosition: shown(fromPosition),
         misplaced: records.filter((record) => record.offset !== this.offsets.get(idOf(record))).map(textOf),
-        ...(compares === 'records' && { findsByTime: middle && (await topic.offsetAt(middle.timestamp)) === middle.offset }),
+        ...(compares === 'records' && {
+          findsByTime: middle && (await topic.offsetAt(middle.timestamp)) === middle.offset,
+        }),
       });
     }
     return compares === 'topic-values' ? { configs, values: valuesOf(all) } : { configs, partitions };

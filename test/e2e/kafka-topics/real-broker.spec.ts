@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { KafkaCommandLog } from '#kafka-log';
 import { asOffset, systemClock, systemScheduler } from '#kernel';
@@ -99,7 +100,10 @@ if (hasKafkaBroker) {
         cluster = await startRealCluster({ nodes: 1 });
         const [node] = cluster.launcher.gateways;
         for (const seed of SEEDS)
-          lived.set(seed, [new LivedTopic(node.basePort + 5, `life-${seed}`), new LivedTopic(address.port, `life-${seed}`)]);
+          lived.set(seed, [
+            new LivedTopic(node.basePort + 5, `life-${seed}`),
+            new LivedTopic(address.port, `life-${seed}`),
+          ]);
         const take = (side: number, part: keyof TopicLife): Promise<unknown> =>
           Promise.all([...lived].map(([seed, topics]) => topics[side].take(topicLifeOf(seed)[part])));
         const restarts = [
@@ -124,7 +128,10 @@ if (hasKafkaBroker) {
 
     test.each(SEEDS)('gives its clients the same, with seed %i', (seed) => {
       const [ours, kafkas] = lived.get(seed)!;
-      expect(ours.notes).toEqual(kafkas.notes);
+      // The steps after the first difference would only repeat it.
+      const differing = kafkas.notes.findIndex((note, i) => !isDeepStrictEqual(note, ours.notes[i]));
+      const end = differing < 0 ? undefined : differing + 1;
+      expect(ours.notes.slice(0, end)).toEqual(kafkas.notes.slice(0, end));
       expect(kafkas.hasFailed).toBe(false);
     });
   });

@@ -77,7 +77,11 @@ class LifeWriter {
     this.staysPlain = !this.wasCompacted && randomChance(this.rng, 0.75);
     this.partitions = 1 + randomBelow(this.rng, 3);
     // The first retention passes within the test, and is raised before any record arrives.
-    const configs = { [POLICY]: this.policy, 'retention.ms': '2000', ...(randomChance(this.rng, 0.75) && SOON_COMPACTED) };
+    const configs = {
+      [POLICY]: this.policy,
+      'retention.ms': '2000',
+      ...(randomChance(this.rng, 0.75) && SOON_COMPACTED),
+    };
     this.steps.push(
       { does: 'create', partitions: this.partitions, configs },
       { does: 'configure', configs: { 'retention.ms': WEEK_MS } },

@@ -155,6 +155,15 @@ test('max.message.bytes raises and lowers the limit of a batch, and without it o
   expect(await send('new', sized(MEGABYTE), sized(MEGABYTE))).toMatchObject({ errorCode: 0 });
 });
 
+test('a record that max.message.bytes allows and no request can hold is refused, and the connection goes on', async () => {
+  const topic = await TopicRequests.create(kafka, 'huge', { 'max.message.bytes': String(50 * MEGABYTE) });
+  const sizes = [1, 17 * MEGABYTE, 20 * MEGABYTE, 2];
+  const answers = await Promise.all(sizes.map((bytes) => topic.send(record(Buffer.alloc(bytes)))));
+  expect(answers.map(({ errorCode }) => errorCode)).toEqual([0, 10, 10, 0]);
+  expect(answers[2].errorMessage).toContain('--request-bytes-max');
+  expect((await topic.read(0)).records.map(({ value }) => value?.length)).toEqual([1, 2]);
+});
+
 test('timestamps in nanoseconds or beyond the topic’s limit, and acks=2, are refused with Kafka’s numbers', async () => {
   const topic = await TopicRequests.create(kafka, 'timely', { 'message.timestamp.after.max.ms': '3600000' });
   const nanoseconds = batchOf([record('ms'), record('ns', { timestamp: 1.7e18 })], IDEMPOTENT);

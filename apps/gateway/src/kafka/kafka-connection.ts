@@ -7,8 +7,11 @@ import {
   readRequest,
   frameOf,
   readRequestHeader,
+  skimProduce,
   writeResponse,
   type RequestHeader,
+  type SkimmedProduce,
+  type Skimming,
 } from '#kafka';
 import type { SaslLogin } from '../access/sasl-login.js';
 import type { User } from '../access/user.js';
@@ -16,6 +19,7 @@ import type { Sender } from '../service/memory/arriving-requests.js';
 import { KafkaError } from './errors.js';
 import { HANDLER_TABLE, versionsAnswer } from './handlers/handler-table.js';
 import type { AnyHandler, KafkaClient } from './handlers/handler.js';
+import { produceHandler, tooLargeAnswer } from './handlers/produce.js';
 import { HeldFetches } from './held-fetches.js';
 import type { KafkaServer } from './kafka-server.js';
 import { ProducerPace } from './producer-pace.js';
@@ -25,6 +29,8 @@ const REQUESTS_MAX = 16;
 const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
 /** Bytes of a request besides its records. */
 const FRAME_SPARE_BYTES = 1024 * 1024;
+/** A request that is too large gets an answer up to this size. Beyond it, Kafka too closes the connection. */
+const REFUSED_FRAME_BYTES_MAX = 100 * 1024 * 1024;
 /** The socket is paused when more than this many bytes of answers are unsent. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
 /** A client that reads nothing for this long while an answer waits is disconnected. */
@@ -37,7 +43,8 @@ type Body = ReturnType<typeof readRequestHeader>['body'];
 
 interface Request {
   readonly header: RequestHeader;
-  readonly body: Body;
+  /** Null if the request was too large to keep. */
+  readonly body: Body | null;
   readonly bytes: number;
   readonly handler: AnyHandler;
   state: 'waiting' | 'begun' | 'done';
@@ -65,6 +72,8 @@ export class KafkaConnection implements KafkaClient, Sender {
   private forgetUser = (): void => undefined;
   private readonly logger = new Logger('kafka');
   private readonly frames = new FrameReader();
+  /** Present while a frame arrives that is too large to keep. */
+  private skimming: Skimming<SkimmedProduce> | null = null;
   /** Requests that are not answered yet, oldest first. */
   private readonly requests: Request[] = [];
   private bytesInFlight = 0;
@@ -148,9 +157,14 @@ export class KafkaConnection implements KafkaClient, Sender {
     const { socket, server } = this;
     try {
       while (!this.isFull && !socket.destroyed) {
-        const frame = this.frames.next(
-          this.user.isIn ? server.services.limits.requestBytesMax + FRAME_SPARE_BYTES : LOGIN_FRAME_BYTES_MAX,
-        );
+        const bytesMax = server.services.limits.requestBytesMax + FRAME_SPARE_BYTES;
+        const length = this.frames.nextLength ?? 0;
+        if (this.user.isIn && length > bytesMax && length <= REFUSED_FRAME_BYTES_MAX) this.skimming ??= skimProduce(this.frames);
+        if (this.skimming !== null) {
+          if (this.refuseSkimmed(this.skimming.next())) continue;
+          break;
+        }
+        const frame = this.frames.next(this.user.isIn ? bytesMax : LOGIN_FRAME_BYTES_MAX);
         if (frame === null) break;
         if (this.sendsBareTokens) void this.answerToken(frame);
         else this.receive(frame);
@@ -161,6 +175,18 @@ export class KafkaConnection implements KafkaClient, Sender {
     }
     if (this.isFull) socket.pause();
     else if (socket.isPaused() && !server.services.arrivals.holdsBack(this)) socket.resume();
+  }
+
+  /** Returns false if the request has not come whole yet. */
+  private refuseSkimmed({ done, value: skimmed }: IteratorResult<void, SkimmedProduce>): boolean {
+    if (done !== true) return false;
+    this.skimming = null;
+    const { header } = skimmed;
+    const request: Request = { header, body: null, bytes: 0, handler: produceHandler, state: 'begun', answer: null };
+    this.requests.push(request);
+    const answer = tooLargeAnswer(skimmed, this.server.services.limits.requestBytesMax);
+    this.end(request, answer && writeResponse(produceHandler.api, header, answer));
+    return true;
   }
 
   private receive(frame: Buffer): void {
@@ -230,7 +256,7 @@ export class KafkaConnection implements KafkaClient, Sender {
         await access.until(() => access.isKnown, 'the users are not known yet').catch(() => undefined);
       }
       const call = { server: this.server, client: this, version: header.version, clientId: header.clientId ?? '' };
-      const answer = await handler.answer(readRequest(handler.api, header.version, body), call);
+      const answer = await handler.answer(readRequest(handler.api, header.version, body!), call);
       this.end(request, answer === null ? null : writeResponse(handler.api, header, answer));
     } catch (error) {
       this.fail(error);

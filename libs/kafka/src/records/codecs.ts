@@ -5,6 +5,7 @@ import { KafkaRecordCursor } from './record-cursor.js';
 import { unpackLz4 } from './lz4.js';
 import { unpackSnappy } from './snappy.js';
 import { UNPACKED_BYTES_MAX, unpacksTooLarge } from './unpacked-bytes.js';
+import { loadPlainZstd } from './zstd.js';
 
 type Unpack = (packed: Buffer, bytesMax: number) => Buffer;
 
@@ -21,26 +22,7 @@ const withZlib =
 
 /** Node has Zstandard itself from 22.15 on; before, a library in JavaScript takes its place. */
 const { zstdDecompressSync } = zlib as { zstdDecompressSync?: typeof zlib.gunzipSync };
-const loadZstd = async (): Promise<Unpack> => {
-  if (zstdDecompressSync) return withZlib(zstdDecompressSync);
-  const { Decompress } = await import('fzstd');
-  return (packed, bytesMax) => {
-    const parts: Uint8Array[] = [];
-    let length = 0;
-    const stream = new Decompress((part) => {
-      length += part.length;
-      if (length > bytesMax) throw unpacksTooLarge(bytesMax);
-      parts.push(part);
-    });
-    try {
-      stream.push(packed, true);
-    } catch (error) {
-      if (length > bytesMax) throw error;
-      throw malformed(`compressed records: ${(error as Error).message}`);
-    }
-    return Buffer.concat(parts);
-  };
-};
+const loadZstd = (): Unpack | Promise<Unpack> => (zstdDecompressSync ? withZlib(zstdDecompressSync) : loadPlainZstd());
 
 const unpackers: Partial<Record<CodecName, Unpack>> = {
   none: (packed) => packed,

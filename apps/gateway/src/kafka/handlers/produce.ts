@@ -1,5 +1,12 @@
 import { TidelineError, toTidelineError, type LogTime, type Offset } from '#kernel';
-import { produce, readBatches, type KafkaBatch, type RequestOf } from '#kafka';
+import {
+  produce,
+  readBatches,
+  type KafkaBatch,
+  type RequestOf,
+  type SkimmedProduce,
+  type WrittenResponseOf,
+} from '#kafka';
 import { checkPartition } from '#view-reads';
 import { compresses, usesAppendTime } from '../config-table.js';
 import { KafkaError, KafkaRefusal, NO_TRANSACTIONS, errorNumberOf } from '../errors.js';
@@ -36,6 +43,20 @@ export const produceHandler = handler({
     return acks === NO_ACKS ? null : answer;
   },
 });
+
+/** Returns the answer to a request that exceeds `bytesMax`, or null if the client expects none. */
+export const tooLargeAnswer = (
+  { acks, topics }: SkimmedProduce,
+  bytesMax: number,
+): WrittenResponseOf<typeof produce> | null => {
+  const errorMessage = `the request has more than ${bytesMax} bytes (--request-bytes-max)`;
+  const refusal = { errorCode: KafkaError.messageTooLarge, baseOffset: -1, errorMessage };
+  const answered = topics.map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map((index) => ({ index, ...refusal })),
+  }));
+  return acks === NO_ACKS ? null : { topics: answered };
+};
 
 const appendPartition = async (
   topic: string,
