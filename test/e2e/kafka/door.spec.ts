@@ -151,8 +151,8 @@ test('max.message.bytes raises and lowers the limit of a batch, and without it o
   expect(await large.send(sized(2 * MEGABYTE))).toMatchObject({ errorCode: 0 });
   expect((await large.read(0)).records.map(({ value }) => value?.length)).toEqual([2 * MEGABYTE]);
   expect(await small.send(sized(600), sized(600))).toMatchObject({ errorCode: 10 });
-  expect(await send('new', sized(2 * MEGABYTE))).toMatchObject({ errorCode: 10 });
-  expect(await send('new', sized(MEGABYTE), sized(MEGABYTE))).toMatchObject({ errorCode: 0 });
+  expect(await send('new', sized(9 * MEGABYTE))).toMatchObject({ errorCode: 10 });
+  expect(await send('new', sized(5 * MEGABYTE), sized(5 * MEGABYTE))).toMatchObject({ errorCode: 0 });
 });
 
 test('a record that max.message.bytes allows and no request can hold is refused, and the connection goes on', async () => {
