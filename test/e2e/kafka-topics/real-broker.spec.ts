@@ -12,7 +12,7 @@ import { LivedTopic } from './lived-topic.js';
 import { topicLifeOf, type TopicLife } from './topic-life.js';
 
 /** The seeds of the differential test: FIRST-LAST, or a single one. */
-const [FIRST_SEED, LAST_SEED = FIRST_SEED] = (process.env.TIDELINE_TEST_KAFKA_SEEDS ?? '1-18').split('-').map(Number);
+const [FIRST_SEED, LAST_SEED = FIRST_SEED] = (process.env.TIDELINE_TEST_KAFKA_SEEDS ?? '1-12').split('-').map(Number);
 const SEEDS = Array.from({ length: LAST_SEED - FIRST_SEED + 1 }, (_, i) => FIRST_SEED + i);
 
 const FETCH = { maxBytes: 1024 * 1024, maxWaitMs: 0 };

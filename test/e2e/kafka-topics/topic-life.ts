@@ -113,7 +113,9 @@ class LifeWriter {
     const { rng, partitions, produced } = this;
     const batches = new Map<number, LifeRecord[]>();
     for (let left = 1 + randomBelow(rng, 12); left > 0; left--) {
-      const key = randomChance(rng, 0.04) ? null : this.anyOf(KEYS);
+      // A compacted topic refuses a record without a key. One from an earlier policy may go at any time.
+      const mayLackKey = this.staysPlain || this.policy !== 'delete';
+      const key = mayLackKey && randomChance(rng, 0.04) ? null : this.anyOf(KEYS);
       const isFree = key === null || this.staysPlain;
       const partition = isFree ? randomBelow(rng, partitions) : partitionOf(Buffer.from(key), partitions);
       const record = { id: produced.length, key, isTombstone: randomChance(rng, 0.2) };

@@ -1,11 +1,13 @@
 import { createPartitions, type RequestOf } from '#kafka';
-import { RETENTION_BYTES, isTidelineError, toTidelineError, type ConfigChanges } from '#kernel';
+import { RETENTION_BYTES, isTidelineError, pause, toTidelineError, type ConfigChanges } from '#kernel';
 import { KafkaError, KafkaRefusal, rejectionOf, type Rejection } from '../errors.js';
 import { configsOf, type ConfiguredTopic } from '../topic-configs.js';
 import { topicOf } from './configs.js';
 import { handler, type KafkaCall } from './handler.js';
 
 type Request = RequestOf<typeof createPartitions>;
+
+const RETRY_PAUSE_MS = 100;
 
 export const createPartitionsHandler = handler({
   api: createPartitions,
@@ -28,7 +30,7 @@ const grow = async (
   call: KafkaCall,
 ): Promise<void> => {
   const { server, client } = call;
-  const { topics } = server.services;
+  const { topics, time } = server.services;
   client.user.allowAll('admin', name);
   const topic = await topicOf(name, call);
   const { partitions } = topic;
@@ -41,9 +43,17 @@ const grow = async (
       `the assignment has ${assignments.length} partitions, and ${count - partitions} are added`,
     );
   const changes = { partitions: count, unordered: true, isTrial: validateOnly };
-  await topics.alter(client.user, name, changes, sizeAsDescribed(topic));
+  const deadlineMs = time.clock.monotonicMs() + timeoutMs;
+  const leftMs = (): number => Math.max(0, deadlineMs - time.clock.monotonicMs());
+  // The metadata's own time limit is shorter than that of most requests, and asking for the same count again changes nothing.
+  const announce = (): Promise<void> =>
+    topics.alter(client.user, name, changes, sizeAsDescribed(topic)).catch((error: unknown) => {
+      if (!isTidelineError(error, 'timeout') || leftMs() === 0) throw error;
+      return pause(time.scheduler, RETRY_PAUSE_MS).then(announce);
+    });
+  await announce();
   if (validateOnly || timeoutMs <= 0) return;
-  await topics.untilPartitions(name, count, timeoutMs).catch((error: unknown) => {
+  await topics.untilPartitions(name, count, leftMs()).catch((error: unknown) => {
     throw new KafkaRefusal(KafkaError.requestTimedOut, toTidelineError(error).message);
   });
 };
