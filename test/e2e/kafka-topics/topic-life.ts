@@ -56,7 +56,6 @@ const CHANGES: readonly Configs[] = [
   { 'retention.ms': 'soon' },
 ];
 const CHANGES_PER_PART = 12;
-const COMPACTED_TOPICS_GROW = false;
 
 class LifeWriter {
   private readonly rng: SeededRng;
@@ -140,7 +139,7 @@ class LifeWriter {
 
   /** Tideline grows a topic once in ten minutes, and one with a view to a multiple. Both brokers refuse the present count. */
   private grow(): void {
-    if (!this.hasGrown && (COMPACTED_TOPICS_GROW || !this.wasCompacted)) {
+    if (!this.hasGrown) {
       this.partitions = this.wasCompacted ? 2 * this.partitions : this.partitions + 1 + randomBelow(this.rng, 3);
       this.hasGrown = true;
     }

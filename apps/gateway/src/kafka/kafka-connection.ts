@@ -159,7 +159,8 @@ export class KafkaConnection implements KafkaClient, Sender {
       while (!this.isFull && !socket.destroyed) {
         const bytesMax = server.services.limits.requestBytesMax + FRAME_SPARE_BYTES;
         const length = this.frames.nextLength ?? 0;
-        if (this.user.isIn && length > bytesMax && length <= REFUSED_FRAME_BYTES_MAX) this.skimming ??= skimProduce(this.frames);
+        if (this.user.isIn && length > bytesMax && length <= REFUSED_FRAME_BYTES_MAX)
+          this.skimming ??= skimProduce(this.frames);
         if (this.skimming !== null) {
           if (this.refuseSkimmed(this.skimming.next())) continue;
           break;

@@ -14,7 +14,8 @@ const errorNumberWithin = async (timeoutMs: number): Promise<number> => {
     topic: async () => undefined,
     describe: async () => ({ topics: [described] }),
     alter: async () => {
-      if ((nowMs += ATTEMPT_MS) <= 2 * ATTEMPT_MS) throw new TidelineError('timeout', 'no answer', { outcome: 'unknown' });
+      if ((nowMs += ATTEMPT_MS) <= 2 * ATTEMPT_MS)
+        throw new TidelineError('timeout', 'no answer', { outcome: 'unknown' });
     },
     untilPartitions: async () => undefined,
   };
@@ -27,5 +28,8 @@ const errorNumberWithin = async (timeoutMs: number): Promise<number> => {
 };
 
 test('a busy cluster has until the timeout of the request to record a split', async () => {
-  expect([await errorNumberWithin(60_000), await errorNumberWithin(15_000)]).toEqual([KafkaError.none, KafkaError.requestTimedOut]);
+  expect([await errorNumberWithin(60_000), await errorNumberWithin(15_000)]).toEqual([
+    KafkaError.none,
+    KafkaError.requestTimedOut,
+  ]);
 });
