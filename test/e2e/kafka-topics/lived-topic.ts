@@ -195,7 +195,8 @@ export class LivedTopic {
       const fromPosition = await this.recordsIn(topic, this.positions.get(partition) ?? 0, end);
       this.positions.set(partition, end);
       const records = typeof fromStart === 'number' ? [] : fromStart;
-      all.push(...records);
+      // A marker, which has no timestamp, ends a partition whose last record was replaced in a child.
+      all.push(...records.filter(({ timestamp }) => timestamp >= 0));
       const middle = records.at(records.length >> 1);
       partitions.push({
         startsAtZero: start === 0,
