@@ -123,3 +123,10 @@ describe('Sentinel', () => {
     await pool.close();
   });
 });
+
+test('a string of 8 MiB is replicated, and a command on another node may not make it longer', async () => {
+  const bytes = 8 * 1024 * 1024;
+  expect(await nodes[0].command('SET', 'k', Buffer.alloc(bytes - 1))).toBe('+OK\r\n');
+  expect(await nodes[1].exchange('APPEND k x\r\nAPPEND k y\r\n')).toMatch(/^:8388608\r\n-ERR .*--record-bytes-max/);
+  expect(await nodes[2].exchange('GETRANGE k -1 -1\r\nDEL k\r\n')).toBe('$1\r\nx\r\n:1\r\n');
+});

@@ -64,3 +64,8 @@ test('INFO counts hits, misses, errors and bytes since CONFIG RESETSTAT', async 
   expect(fields).toMatchObject({ run_id: expect.stringMatching(/^[0-9a-f]{40}$/), arch_bits: '64' });
   expect(Number(fields['used_memory_peak'])).toBeGreaterThanOrEqual(Number(fields['used_memory']));
 });
+
+test('the further commands of monitors are answered', async () => {
+  const replies = await redis.pipeline().slowlog('GET').slowlog('LEN').latency('LATEST').lastsave().exec();
+  expect(replies!.map(([, reply]) => reply)).toEqual([[], 0, [], expect.closeTo(Date.now() / 1000, -3)]);
+});

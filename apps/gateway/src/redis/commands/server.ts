@@ -136,6 +136,21 @@ export const server: CommandRows = {
   }),
   // Functions are not supported. FUNCTION FLUSH exists because Redis's own tests begin with it.
   function: subcommands('server', { flush: ['[ASYNC|SYNC]', () => answer(result.ok)] }),
+  // Every acknowledged write is on disk.
+  lastsave: command('server', '', (_args, { server }) =>
+    answer(result.integer(Math.floor(server.services.time.clock.wallMs() / 1000))),
+  ),
+  // Both answer as in a Redis that has them turned off, because monitors ask for them.
+  slowlog: subcommands('server', {
+    get: ['[count]', () => answer(list([]))],
+    len: ['', () => answer(result.integer(0))],
+    reset: ['', () => answer(result.ok)],
+  }),
+  latency: subcommands('server', {
+    latest: ['', () => answer(list([]))],
+    history: ['event', () => answer(list([]))],
+    reset: ['[event…]', () => answer(result.integer(0))],
+  }),
   time: command('server', '', (_args, { server }) => {
     const now = server.services.time.clock.wallMs();
     return answer(list([text(String(Math.floor(now / 1000))), text(String((now % 1000) * 1000))]));
