@@ -7,7 +7,7 @@ import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 
 let gateway: TestGateway;
 beforeAll(async () => {
-  gateway = await startTestGateway();
+  gateway = await startTestGateway({ argv: ['--record-bytes-max', '1MiB'] });
 });
 afterAll(async () => {
   await gateway.stop();

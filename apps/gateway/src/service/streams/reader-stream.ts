@@ -21,6 +21,9 @@ export interface StreamParts {
   readonly memory: RequestMemory;
 }
 
+/** A larger chunk is handed on only when the budget has room, since each reader makes a copy of its own. */
+export const LARGE_CHUNK_BYTES = 2 * 1024 * 1024;
+
 /** A piece of one partition's stream. Releasing it lets the next one come. */
 interface Chunk {
   release(): void;
@@ -50,6 +53,8 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
 
   /** Yields the items of a chunk. It must update `reached` before each item and after the last. */
   protected abstract itemsOf(partition: number, chunk: Part): Iterable<Item>;
+
+  protected abstract bytesOf(chunk: Part): number;
 
   /** The position from which the reader can resume. It also advances past records that a filter skipped. */
   get position(): StreamPosition {
@@ -135,6 +140,9 @@ export abstract class ReaderStream<Part extends Chunk, Item> implements AsyncIte
   private async *items(): AsyncGenerator<Item, void, undefined> {
     try {
       while (await this.until(() => this.chunks.length > 0)) {
+        const bytes = this.bytesOf(this.chunks[0].chunk);
+        if (bytes > LARGE_CHUNK_BYTES) (await this.parts.memory.reserve(bytes)).release(bytes);
+        if (this.isStopped) continue;
         const { partition, chunk } = this.chunks.shift()!;
         for (const item of this.itemsOf(partition, chunk)) {
           yield item;

@@ -54,6 +54,28 @@ const start = async (partitions = 1) => {
 };
 
 describe('a tail', () => {
+  test('hands on a large record only when the memory for requests has room', async () => {
+    const { services, log, until, time } = await start();
+    const bytes = 3 * 1024 * 1024;
+    const tail = await until(services.tail(SYSTEM_USER, EARLIEST));
+    const taken = await services.memory.reserve(services.memory.bytesMax);
+    const lengths: number[] = [];
+    const giving = tail.giveTo({
+      take: ({ record }) => lengths.push(record.value!.length) > 0,
+      whenReady: () => undefined,
+    });
+    await until(
+      log.append({ topic: 't', partition: 0 }, encodeBatch([{ value: Buffer.alloc(bytes) }], { createTime: 1 })),
+    );
+    await time.advance(500);
+    expect(lengths).toEqual([]);
+    taken.release();
+    await time.advance(500);
+    expect(lengths).toEqual([bytes]);
+    tail.end(null);
+    await until(giving);
+  });
+
   test('gives every record once and in order, however its reader pauses, and resumes exactly where it was', async () => {
     await fc.assert(
       fc.asyncProperty(

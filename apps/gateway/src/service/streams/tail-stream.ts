@@ -124,6 +124,10 @@ export class TailStream extends ReaderStream<TailChunk, TailedRecord> {
     );
   }
 
+  protected override bytesOf({ batches }: TailChunk): number {
+    return batches.length;
+  }
+
   protected override *itemsOf(partition: number, { batches, nextOffset }: TailChunk): Generator<TailedRecord> {
     let seen = this.reached.get(partition)!;
     const see = (offset: Offset): void => {

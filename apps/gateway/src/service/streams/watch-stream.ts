@@ -4,7 +4,7 @@ import type { ViewQuery, WatchChunk, WatchEvent } from '#views';
 import { tap } from 'rxjs';
 import type { User } from '../../access/user.js';
 import { heldIn } from '../memory/held-chunks.js';
-import { ReaderStream, type StreamParts } from './reader-stream.js';
+import { LARGE_CHUNK_BYTES, ReaderStream, type StreamParts } from './reader-stream.js';
 import { formatPosition, type StreamPosition } from './stream-position.js';
 import { type TopicDirectory } from '../topic-directory.js';
 
@@ -20,6 +20,13 @@ export interface WatchRequest {
 
 const valueBytesOf = ({ events }: WatchChunk): number =>
   events.reduce((sum, event) => sum + (event.type === 'put' ? event.entry.value.length : 0), 0);
+
+/** A chunk has one large value at most. The watches of a view in this process share its memory. */
+const largeBufferOf = ({ events }: WatchChunk): ArrayBufferLike | undefined => {
+  for (const event of events)
+    if (event.type === 'put' && event.entry.value.length > LARGE_CHUNK_BYTES) return event.entry.value.buffer;
+  return undefined;
+};
 
 export type WatchChange = Exclude<WatchEvent, { type: 'live' }>;
 
@@ -79,7 +86,7 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
       this.follow(
         each,
         chunks.pipe(
-          heldIn(this.parts.memory, valueBytesOf),
+          heldIn(this.parts.memory, valueBytesOf, largeBufferOf),
           tap((chunk) => {
             if (after === undefined || opened.has(each)) return;
             opened.add(each);
@@ -90,6 +97,10 @@ export class WatchStream extends ReaderStream<WatchChunk, WatchItem> {
       );
     }
     if (after !== undefined) await this.until(() => opened.size === this.partitions.length);
+  }
+
+  protected override bytesOf(chunk: WatchChunk): number {
+    return valueBytesOf(chunk);
   }
 
   protected override *itemsOf(partition: number, { events, position }: WatchChunk): Generator<WatchItem> {
