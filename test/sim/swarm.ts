@@ -346,8 +346,9 @@ const forMutant = (swarm: Swarm, mutant: MutantName, rng: Rng): Swarm => {
         clients: 1,
         scripters: 5,
         thinkMs: 20,
-        everyMs: { ...without(FAULT_KINDS), kill: 700 },
-        safetyMs: 8000,
+        network: { ...base.network, lossRate: 0.01 },
+        everyMs: { ...without(FAULT_KINDS), kill: 3000 },
+        safetyMs: 4000,
       };
     case 'fences-let-old-counts-pass':
     case 'uncommitted-fences-let-writes-pass':
