@@ -181,17 +181,12 @@ test('a user gets neither entries nor events of a database without a right to it
   await root.exchange(lines('AUTH root secret', 'SELECT 1', 'SET made 1'));
   listener.write(lines('AUTH listener secret', 'PSUBSCRIBE __keyevent@*'));
   await listener.next(':1\r\n');
-  await root.exchange(
-    lines(
-      'SET hidden 1',
-      'PEXPIREAT hidden 1',
-      'SET hidden 2',
-      'SELECT 0',
-      'SET shown 1',
-      'PEXPIREAT shown 1',
-      'SET shown 2',
-    ),
-  );
+  const witness = await RawRedis.connect(gateway.respPort);
+  witness.write(lines('AUTH root secret', 'PSUBSCRIBE __keyevent@*'));
+  await witness.next(':1\r\n');
+  await root.exchange(lines('SET hidden 1 PX 1'));
+  await witness.next('hidden');
+  await root.exchange(lines('SELECT 0', 'SET shown 1 PX 1'));
   expect(await listener.next('shown')).not.toContain('hidden');
-  for (const client of [root, listener]) client.close();
+  for (const client of [root, listener, witness]) client.close();
 });
