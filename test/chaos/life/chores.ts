@@ -12,7 +12,7 @@ export type Chore = (operator: Operator) => Promise<void>;
 const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold', 'usage-totals'];
 /** A new version needs the whole log, so `orders` keeps it. */
 export const TRIMMED_TOPICS = ['payments', 'ledger'];
-const SPLIT_TOPICS = ['orders', 'payments', 'ledger', 'carts'];
+const SPLIT_TOPICS = ['orders', 'payments', 'ledger', 'carts', 'abandoned-carts'];
 const BETWEEN_SPLITS_MS = 10 * 60_000;
 const PARTITIONS_MAX = 8;
 const BAD_EVENTS = 1_200;
