@@ -15,6 +15,7 @@ import {
 } from './recovery.js';
 import { ReportedCopies, Reports } from './reports.js';
 import { lackedSplitProblems } from './split-regions.js';
+import { obstacleTo } from './split-rules.js';
 import { beatOf } from './testing/index.js';
 import { createTopic, recordOfTopic } from './topics.js';
 
@@ -81,6 +82,18 @@ const copyOf = (
   bytes: 1,
   leads: null,
   orphaned: { term: asTerm(7), lastTerm: asTerm(lastTerm), voters, outgoing },
+});
+
+test('far replicas and expiredTo are obstacles to a split until the cluster has their level', () => {
+  const cluster = new Cluster('eu eu eu au', { far: { au: [far(4)] } });
+  const { metadata } = cluster;
+  const obstacle = () => obstacleTo(metadata.topics.get('orders')!, { metadata, beats: new Map() }, 2);
+  cluster.write([recordOf('level', { level: LEVEL_OF.splits })]);
+  expect(obstacle()).toMatch(/other regions.*until all nodes run 0.4.0/);
+  cluster.write(createTopic({ name: 'carts', expiredTo: 'orders' }, metadata, []));
+  expect(obstacle()).toMatch(/expired entries of carts.*until all nodes run 0.4.0/);
+  cluster.write([recordOf('level', { level: LEVEL_OF.splitRegions })]);
+  expect(obstacle()).toBeNull();
 });
 
 describe('partitions that have lost most of their voters with a region', () => {
