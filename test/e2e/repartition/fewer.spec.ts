@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { Redis } from 'ioredis';
 import { json } from '#client';
 import { main } from '../../../apps/cli/src/main.js';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
@@ -22,6 +23,9 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
   await node.stop();
 });
+
+const tideline = (...words: string[]) =>
+  main(['node', 'tideline', ...words, '--address', node.address, '--http', new URL(node.url).host]);
 
 test(
   "the manual's commands give split topics fewer partitions, with all entries and each key's order",
@@ -44,7 +48,7 @@ test(
     const section = readFileSync(MANUAL, 'utf8').split('## Fewer partitions')[1];
     for (const line of section.match(/^tideline .*/gm)!) {
       const words = line.split(' ').map((word) => (word.includes('.') ? join(folder, word) : word));
-      await main(['node', ...words, '--address', node.address, '--http', new URL(node.url).host]);
+      await tideline(...words.slice(1));
       expect([line, process.exitCode ?? 0]).toEqual([line, 0]);
     }
 
@@ -59,3 +63,13 @@ test(
   },
   TIMEOUT_MS,
 );
+
+test('the export of a log warns that the clears of several partitions cannot be imported', async () => {
+  await node.client.alterTopic('default', { partitions: 2 });
+  const redis = new Redis(node.redisPort, '127.0.0.1');
+  await redis.flushdb();
+  redis.disconnect();
+  const errors = jest.spyOn(process.stderr, 'write').mockImplementation(() => true);
+  await tideline('export', 'default', join(folder, 'cleared.jsonl'), '--log');
+  expect(errors.mock.calls.join()).toContain('the view of default was cleared');
+});

@@ -102,6 +102,8 @@ test('compacted topics, compressed batches, a split topic with trimmed logs, and
     await entriesOf(at, 'packed'),
   ];
   await untilTrue('the changes', async () => (await entriesOf(port, 'changes')).length === 9);
+  await rest(port, 'PATCH', '/topics/changes', { partitions: 2 });
+  await untilTrue('the split', async () => (await rest(port, 'GET', '/topics/changes')).partitions.length === 2);
   const before = await answersOf(port);
   expect((before[0] as Json[]).filter(({ value }) => value !== 'null')).toHaveLength(9);
   expect(before[3]).toMatchObject([{ value: 'squeeze me '.repeat(100) }]);

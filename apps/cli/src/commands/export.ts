@@ -1,6 +1,7 @@
 import { open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { DATA_TYPE_HEADER, ViewExportReader, withoutCondition, type LogRecord } from '#client';
 import { TidelineError } from '#kernel';
+import { CLEAR, decodeOp } from '#wire';
 import { Option, type Command } from 'commander';
 import { UsageError } from '../exit-code.js';
 import { RECORD_TABLE_HEAD, recordRow } from '../import/record-table.js';
@@ -67,6 +68,9 @@ const isIncomplete = ({ op, headers }: LogRecord): boolean =>
 /** A discard of dead letters names offsets of this log, and no client may append one. */
 const isDiscard = ({ key, type }: LogRecord): boolean => key === null && type === 'tideline.discard';
 
+/** A clear empties only its own partition, and an import cannot tell which keys that had. */
+const isClear = ({ key, op }: LogRecord): boolean => key === null && op !== undefined && decodeOp(op).name === CLEAR;
+
 /** Writes the accepted records of a topic without their conditions, partition after partition; `tideline import` appends them in this order. */
 const exportLog = (
   command: Command,
@@ -82,6 +86,7 @@ const exportLog = (
     let written = 0;
     let passed = 0;
     let unknown = 0;
+    let hasClears = false;
     await writeWholeFile(file, async (out) => {
       if (isTable) await out.writeFile(RECORD_TABLE_HEAD);
       for (const [i, { firstOffset, lastOffset }] of extents.entries()) {
@@ -102,6 +107,7 @@ const exportLog = (
               `the compacted log of ${topic} has commands or collections, which it cannot restore: export its view`,
             );
           unknown += records.filter(({ outcome }) => outcome === 'unknown').length;
+          hasClears ||= records.some(isClear);
           await out.writeFile(
             records.map((record) => (isTable ? recordRow(record) : `${recordLine(record)}\n`)).join(''),
           );
@@ -114,6 +120,10 @@ const exportLog = (
     });
     progress.finish();
     console.log(`${written} records of ${topic} written to ${file}`);
+    if (hasClears && partitions.length > 1)
+      process.stderr.write(
+        `tideline: the view of ${topic} was cleared, so an import of this file gives other entries: to keep the entries, export the view\n`,
+      );
     if (unknown > 0)
       process.stderr.write(
         `tideline: ${unknown} of them may have been rejected, and have the header tideline-outcome: unknown\n`,
