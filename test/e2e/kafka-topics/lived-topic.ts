@@ -27,6 +27,8 @@ const PASSING: readonly number[] = [
   KafkaError.unknownTopicOrPartition,
   KafkaError.leaderNotAvailable,
   KafkaError.notLeaderOrFollower,
+  // A child of a topic with a view turns a producer away for a second after the split.
+  KafkaError.notEnoughReplicas,
   COORDINATOR_LOADING,
 ];
 /** A config without an effect on consumers. */
