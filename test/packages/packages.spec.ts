@@ -167,6 +167,14 @@ describe('the npm packages, installed outside the repository,', () => {
     expect(names).not.toMatch(/\.spec\.|\.key|\.pem|\/test\//);
   });
 
+  test("have the gateway's producer in the server's bundle, so that both know one class of errors", async () => {
+    const tarball = join(packed, readdirSync(packed).sort()[0]);
+    const script = `tar -xzOf "$0" package/dist/package/node.cjs | grep -o 'require("./index.cjs")\\|BatchingProducer=class'`;
+    const { stdout } = await run('sh', ['-c', script, tarball]);
+    // Only the client of a test node comes from the entry point.
+    expect(stdout.trim().split('\n').sort()).toEqual(['BatchingProducer=class', 'require("./index.cjs")']);
+  });
+
   test('pass the checks of arethetypeswrong and publint', async () => {
     for (const file of readdirSync(packed)) {
       await run('node', ['node_modules/@arethetypeswrong/cli/dist/index.js', join(packed, file)]);

@@ -78,6 +78,8 @@ export const packageFiles = (files = {}) => ({
         /client\/src\/nest\/[^/]+$/.test(importer) ? { path: files['#client'], external: true } : undefined,
       );
     onResolve({ filter: /^[^./]/ }, async ({ path, pluginData, ...from }) => {
+      // The gateway's producer comes from the client's library. In another bundle it would have another class of errors than the log.
+      if (path === '#client' && /apps[/\\]gateway[/\\]/.test(from.importer)) return undefined;
       if (path in files) return { path: files[path], external: true };
       if (pluginData === 'asked' || path.startsWith('#')) return undefined;
       const { importer, namespace, resolveDir, kind } = from;
