@@ -1,6 +1,7 @@
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { EARLIEST, LATEST } from '#kafka';
 import { table } from '#views';
+import { main } from '../../../apps/cli/src/main.js';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { RespClient } from '../../support/resp-client.js';
 import { untilTrue } from '../../support/until-true.js';
@@ -136,6 +137,32 @@ test.concurrent(
       redis.close();
     }
     expect((await topic.read(1)).values).toEqual(['7', undefined]);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'the command line names the retention.ms that goes on ending keys within a longer history',
+  async () => {
+    await create('described', { 'cleanup.policy': 'compact,delete', 'retention.ms': '15000' });
+    const printed = jest.spyOn(console, 'log').mockImplementation(() => undefined);
+    await main([
+      'node',
+      'tideline',
+      'topic',
+      'alter',
+      'described',
+      '--compact',
+      '--retention',
+      '7d',
+      '--address',
+      node.address,
+      '--http',
+      new URL(node.url).host,
+    ]);
+    const text = printed.mock.calls.join('\n');
+    printed.mockRestore();
+    expect(text).toContain("kept until it expires, 15s after its write (Kafka's config retention.ms)");
   },
   TIMEOUT_MS,
 );

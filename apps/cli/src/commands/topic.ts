@@ -1,5 +1,6 @@
 import type { Retention, TidelineClient, TopicDescription } from '#client';
 import {
+  RETENTION_MS,
   BYTE_SIZE_SYNTAX,
   CONSISTENCIES,
   DURATION_SYNTAX,
@@ -129,8 +130,13 @@ const isTrimmedAndPlain = async (client: TidelineClient, name: string): Promise<
   return extents.some(({ firstOffset }) => firstOffset > 1);
 };
 
-const keptText = ({ retention, compact }: TopicDescription): string =>
-  compact ? `every live key is kept; besides, ${retainedText(retention)}` : retainedText(retention);
+const keptText = ({ retention, compact, view, configs }: TopicDescription): string => {
+  if (!compact) return retainedText(retention);
+  const ttlMs = view.kind === 'map' ? view.defaultTtlMs : null;
+  const source = configs?.[RETENTION_MS] === undefined ? '' : ` (Kafka's config ${RETENTION_MS})`;
+  const until = ttlMs === null ? '' : ` until it expires, ${formatDurationMs(ttlMs)} after its write${source}`;
+  return `every live key is kept${until}; besides, ${retainedText(retention)}`;
+};
 
 const retainedText = (retention: Retention): string => {
   if (retention === 'state')
