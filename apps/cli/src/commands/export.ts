@@ -1,7 +1,6 @@
 import { open, rename, rm, type FileHandle } from 'node:fs/promises';
-import { DATA_TYPE_HEADER, ViewExportReader, withoutCondition, type LogRecord } from '#client';
+import { decodeOp, DATA_TYPE_HEADER, ViewExportReader, withoutCondition, type LogRecord } from '#client';
 import { TidelineError } from '#kernel';
-import { CLEAR, decodeOp } from '#wire';
 import { Option, type Command } from 'commander';
 import { UsageError } from '../exit-code.js';
 import { RECORD_TABLE_HEAD, recordRow } from '../import/record-table.js';
@@ -69,7 +68,7 @@ const isIncomplete = ({ op, headers }: LogRecord): boolean =>
 const isDiscard = ({ key, type }: LogRecord): boolean => key === null && type === 'tideline.discard';
 
 /** A clear empties only its own partition, and an import cannot tell which keys that had. */
-const isClear = ({ key, op }: LogRecord): boolean => key === null && op !== undefined && decodeOp(op).name === CLEAR;
+const isClear = ({ key, op }: LogRecord): boolean => key === null && op !== undefined && decodeOp(op).name === 'clear';
 
 /** Writes the accepted records of a topic without their conditions, partition after partition; `tideline import` appends them in this order. */
 const exportLog = (
