@@ -195,13 +195,13 @@ describe('a standalone node', () => {
     expect(problemsAt(101)).toEqual([{ code: 'move-held', detail: expect.stringContaining('on node 2 or 3') }]);
   });
 
-  test('is warned while a split is still possible, unless the topic cannot grow or be split', () => {
+  test('is warned while a split is still possible, unless its view cannot grow', () => {
     expect(problemsAt(400)).toEqual([]);
     expect(problemsAt(401)).toEqual([{ code: 'topic-large', detail: expect.stringContaining('will soon be') }]);
     expect(problemsAt(501)).toEqual([{ code: 'topic-large', detail: expect.stringContaining('is too large') }]);
-    for (const settings of [{ compact: true }, { view: { kind: 'map', maxBytes: 600 } }]) {
-      visits([], settings);
-      expect(problemsAt(501)).toEqual([]);
-    }
+    visits([], { compact: true });
+    expect(problemsAt(501)).toMatchObject([{ code: 'topic-large' }]);
+    visits([], { view: { kind: 'map', maxEntries: 600 } });
+    expect(problemsAt(501)).toEqual([]);
   });
 });

@@ -212,7 +212,9 @@ test('importing an export skips and names an entry too large for a record, and i
     writer.end(),
   ]);
   const printed = await cli('import', file('huge.view', whole), '--view', 'default');
-  expect(printed).toMatch(/^1 entries appended to default$.* 1 entries exceed --record-bytes-max .*: "huge"\nexit 1$/ms);
+  expect(printed).toMatch(
+    /^1 entries appended to default$.* 1 entries exceed --record-bytes-max .*: "huge"\nexit 1$/ms,
+  );
   expect((await recordsOf('default')).map(({ key }) => String(key))).toEqual(['small']);
 });
 

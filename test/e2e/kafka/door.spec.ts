@@ -27,7 +27,7 @@ let gateway: TestGateway;
 let kafka: RawKafka;
 
 beforeAll(async () => {
-  gateway = await startTestGateway({ argv: ['--record-bytes-max', '1MiB'] });
+  gateway = await startTestGateway();
   kafka = await RawKafka.connect(gateway.kafkaPort);
 });
 afterAll(async () => {
