@@ -202,7 +202,7 @@ export class ModelView {
     const at = old?.offset ?? asOffset(0);
     const [ttl, condition, second] = args.map((arg) => arg.toString('latin1'));
     const allowed =
-      name === 'expire' ? { min: 1, max: 3, text: '1 to 3 arguments' } : { min: 0, max: 0, text: '0 arguments' };
+      name === 'expire' ? { min: 1, max: 4, text: '1 to 4 arguments' } : { min: 0, max: 0, text: '0 arguments' };
     if (args.length < allowed.min || args.length > allowed.max)
       return failure('bad-request', `${name} takes ${allowed.text}, not ${args.length}`, at);
     if (name === 'expire') {
