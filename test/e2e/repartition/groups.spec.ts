@@ -128,3 +128,20 @@ test.concurrent(
   },
   TIMEOUT_MS,
 );
+
+test.concurrent(
+  "Kafka's tools see no negative lag in a child without records",
+  async () => {
+    await create('empty', 1);
+    const admin = kafkaOf('tool').admin();
+    await admin.setOffsets({ groupId: 'empty', topic: 'empty', partitions: [{ partition: 0, offset: '0' }] });
+    await grow('empty');
+    const [{ partitions }] = await admin.fetchOffsets({ groupId: 'empty', topics: ['empty'] });
+    const ends = await admin.fetchTopicOffsets('empty');
+    await admin.disconnect();
+    const ofChild = (offsets: readonly { partition: number; offset: string }[]) =>
+      offsets.find(({ partition }) => partition === 2)!.offset;
+    expect([ofChild(partitions), ofChild(ends)]).toEqual(['0', '0']);
+  },
+  TIMEOUT_MS,
+);

@@ -1,8 +1,11 @@
 import { offsetCommit, offsetDelete, offsetFetch, type RequestOf } from '#kafka';
+import { birthOf } from '#kernel';
+import { SYSTEM_USER } from '../../access/user.js';
 import type { CommittedOffset } from '#groups';
 import type { TopicOffset } from '../../groups/group-offsets.js';
 import { KafkaError, errorNumberOf, groupErrorNumberOf } from '../errors.js';
 import { coordinatorFor } from './group-members.js';
+import { kafkaBoundOf } from '../log-starts.js';
 import { handler, type KafkaCall } from './handler.js';
 
 /** From this version on one request asks for several groups. */
@@ -72,10 +75,21 @@ const committedOf = async (group: string, asked: Asked, { server, client }: Kafk
   return places.map((place, i) => found[i] ?? { ...place, offset: NO_OFFSET, metadata: '' });
 };
 
+/** A group begins a child after its fence. While the child is empty its latest offset is 0, and tools would show a negative lag. */
+const shownOffsetOf = async ({ topic, partition, offset }: TopicOffset, { server }: KafkaCall): Promise<number> => {
+  const { topics, recordsEnd } = server.services;
+  if (birthOf(topics.known(topic) ?? {}, partition)?.fence !== offset - 1) return offset;
+  const end = await recordsEnd.of(SYSTEM_USER, { topic, partition }).catch(() => offset);
+  return kafkaBoundOf(Math.min(offset, end));
+};
+
 const fetchOffsets = async (group: string, asked: Asked, call: KafkaCall) => {
   const topics = new Map<string, (Omit<TopicOffset, 'topic' | 'offset'> & Committed)[]>();
   try {
-    for (const { topic, partition, offset, metadata } of await committedOf(group, asked, call)) {
+    const committed = await committedOf(group, asked, call);
+    const offsets = await Promise.all(committed.map((each) => shownOffsetOf(each, call)));
+    for (const [i, { topic, partition, metadata }] of committed.entries()) {
+      const offset = offsets[i];
       const isRefused = !call.client.user.may('read', topic);
       const errorCode = isRefused ? KafkaError.topicAuthorizationFailed : KafkaError.none;
       const partitions = topics.get(topic) ?? [];
