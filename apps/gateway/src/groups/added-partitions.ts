@@ -20,7 +20,7 @@ interface Subscription {
 
 /** Makes running groups read the partitions that their topics gain, from the first record on, whatever their clients would choose. */
 export class AddedPartitions {
-  /** By group and topic id. */
+  /** The groups' subscriptions, by group and topic id. */
   private readonly subscriptions = new Map<string, Map<string, Subscription>>();
   private cancelCheck: () => void = () => undefined;
   private isClosed = false;

@@ -35,7 +35,7 @@ const identityOf = ({ member, generation }: Omit<GroupMember, 'group'>) => ({
  * Kafka's consumers, so that both kinds can share a group. A member is told of a held child only when that is due.
  */
 export class TopicConsumers implements GroupCalls {
-  /** By the member's assignment, which the coordinator keeps for one generation. */
+  /** The key is the member's assignment, which the coordinator keeps for one generation. */
   private readonly withheld = new WeakMap<Buffer, Withheld>();
 
   constructor(
