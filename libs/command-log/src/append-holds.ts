@@ -30,6 +30,7 @@ interface HeldGroup {
 /** The holds on one node's groups. A hold only delays appends, so nothing but a writer's progress depends on it. */
 export class AppendHolds {
   private readonly held = new Map<GroupId, HeldGroup>();
+  /** Each group's last append, while it is in flight. */
   private readonly lastAppends = new Map<GroupId, Promise<unknown>>();
 
   constructor(private readonly scheduler: Scheduler) {}
@@ -78,6 +79,8 @@ export class AppendHolds {
   private begin<Appended>(group: GroupId, append: () => Promise<Appended>): Promise<Appended> {
     const appended = append();
     this.lastAppends.set(group, appended);
+    const forget = (): boolean => this.lastAppends.get(group) === appended && this.lastAppends.delete(group);
+    appended.then(forget, forget);
     return appended;
   }
 }
