@@ -163,7 +163,7 @@ test('outcomes, views, expiries, Redis, a backup and a trim are right across spl
   expect((await rest(restored, 'GET', '/topics/orders')).partitions).toHaveLength(4);
 }, 600_000);
 
-test('a topic with replicas in another region is refused with a remedy that works', async () => {
+test('a topic with replicas in another region gains partitions, and that region serves them', async () => {
   const home = await startNode('home', { region: 'eu', durability: 'os' });
   const far = await startNode('far', { region: 'au', join: `127.0.0.1:${home + 10}`, durability: 'os' });
   const client = await connect(home);
@@ -171,12 +171,7 @@ test('a topic with replicas in another region is refused with a remedy that work
     (await client.describeTopic('default')).partitions.every(({ learners }) => learners.length > 0);
   await untilTrue('a far replica', hasFarCopies, WAIT_MS);
   await Promise.all(KEYS.map((key) => client.set('default', key, json(1))));
-  const grow = () => client.alterTopic('default', { partitions: 2 });
-  await expect(grow()).rejects.toThrow('first run tideline topic alter default --regions eu');
-
-  await client.alterTopic('default', { regions: ['eu'] });
-  await answerOf('the split', grow);
-  await answerOf('the regions to change', () => client.alterTopic('default', { regions: ['eu', 'au'] }));
+  expect((await client.alterTopic('default', { partitions: 2 })).partitions).toHaveLength(2);
   await untilTrue('far replicas of both partitions', hasFarCopies, WAIT_MS);
   for (const key of KEYS)
     expect(await answerOf('the far node', () => rest(far, 'GET', `/views/default/entries/${key}`))).toBe(1);
