@@ -102,7 +102,7 @@ test('deleted records are gone for every reader at once and after a restart, and
   const expectOnlyLast = async (): Promise<void> => {
     const again = new TopicRequests(kafka, 'purged');
     expect([await again.offsetAt(EARLIEST), await again.offsetAt(0)]).toEqual([start, start]);
-    expect([(await again.read(start)).values, (await again.read(baseOffset)).errorCode]).toEqual([['c'], 1]);
+    expect([(await again.read(0)).values, (await again.read(baseOffset)).errorCode]).toEqual([['c'], 1]);
     for (const path of ['records', 'search?key=k'])
       expect(await (await get(`/topics/purged/${path}`)).json()).toMatchObject({ records: [{ offset: start }] });
     expect((await client.fetch('purged', { partition: 0, from: 0 })).records).toMatchObject([{ offset: start }]);

@@ -194,7 +194,8 @@ export class LivedTopic {
     for (const [partition, [start, end]] of (await this.endsOfAll()).entries()) {
       const topic = this.partitions[partition];
       const fromStart = await this.recordsIn(topic, start, end);
-      const fromPosition = await this.recordsIn(topic, this.positions.get(partition) ?? 0, end);
+      // As the manual says, offset 0 is never out of range here.
+      const fromPosition = await this.recordsIn(topic, this.positions.get(partition) || start, end);
       this.positions.set(partition, end);
       const records = typeof fromStart === 'number' ? [] : fromStart;
       // A marker, which has no timestamp, ends a partition whose last record was replaced in a child.

@@ -40,9 +40,9 @@ test('a cached page shows no record that was deleted since', async () => {
   const { topic, baseOffset } = await cachedTopic('trimmed', 'a', 'b', 'c');
   const topics = [{ name: topic.name, partitions: [{ partition: 0, offset: baseOffset + 2 }] }];
   await kafka.ask(deleteRecords, { topics, timeoutMs: 30_000 });
-  for (const offset of [0, baseOffset])
-    expect(await topic.read(offset)).toMatchObject({ errorCode: OFFSET_OUT_OF_RANGE, values: [] });
-  expect(await topic.read(baseOffset + 2)).toMatchObject({ values: ['c'], logStartOffset: baseOffset + 2 });
+  expect(await topic.read(baseOffset)).toMatchObject({ errorCode: OFFSET_OUT_OF_RANGE, values: [] });
+  for (const offset of [0, baseOffset + 2])
+    expect(await topic.read(offset)).toMatchObject({ values: ['c'], logStartOffset: baseOffset + 2 });
 });
 
 test('a new topic of the same name shows none of the cached records of the deleted one', async () => {

@@ -1,6 +1,7 @@
 import { asOffset, type Offset } from '#kernel';
 import type { LogExtent, Target } from '#command-log';
 import type { User } from '../access/user.js';
+import { newLogStart } from '../service/records/record-reader.js';
 import { KafkaError, fetchErrorNumberOf } from './errors.js';
 import type { FetchedBatch } from './fetched-batches.js';
 import type { KafkaServer } from './kafka-server.js';
@@ -59,8 +60,14 @@ export class PartitionRead implements PageReader {
       if (this.isHeld || (this.bytes >= bytesMax && !room.isEmpty)) await this.findEnd();
       else while (!this.isFull) if (await this.readPage(bytesMax, room.isEmpty)) return;
     } catch (error) {
+      // Offset 0 stands for the beginning of the log, also once that is trimmed. Programs written for 0.3.0 rely on that.
+      const moved = this.recordsEnd === 0 ? newLogStart(error, this.next) : null;
+      if (moved !== null) {
+        this.next = moved;
+        await this.run(room);
+      }
       // The records found so far are sent, and the next fetch meets the error.
-      if (this.bytes > 0) this.isFull = true;
+      else if (this.bytes > 0) this.isFull = true;
       else this.errorCode = fetchErrorNumberOf(error);
     }
   }
