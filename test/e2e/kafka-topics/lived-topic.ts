@@ -194,7 +194,7 @@ export class LivedTopic {
     for (const [partition, [start, end]] of (await this.endsOfAll()).entries()) {
       const topic = this.partitions[partition];
       const fromStart = await this.recordsIn(topic, start, end);
-      // As the manual says, offset 0 is never out of range here.
+      // As the manual says, offset 0 stands for the earliest offset here.
       const fromPosition = await this.recordsIn(topic, this.positions.get(partition) || start, end);
       this.positions.set(partition, end);
       const records = typeof fromStart === 'number' ? [] : fromStart;

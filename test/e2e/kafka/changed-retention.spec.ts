@@ -108,6 +108,8 @@ test.concurrent.each(['v', null])(
     });
     expect([await topic.offsetAt(EARLIEST), await topic.offsetAt(LATEST)]).toEqual([end, end]);
     expect(await topic.read(end)).toMatchObject({ errorCode: 0, records: [] });
+    // A consumer that was told 0 before the deletion would otherwise stay there, and never reach the end.
+    expect(await topic.read(0)).toMatchObject({ errorCode: 1 });
   },
   TIMEOUT_MS,
 );

@@ -236,7 +236,7 @@ test.concurrent(
     expect((await lags())[1]).toBeLessThan(KEYS.length / 2);
     await callRest(node, 'POST', '/topics/zero/trim', { before: 'latest' });
     expect(await lags()).toEqual([0, 0]);
-    expect([(await parent.read(0)).errorCode, await parent.offsetAt(EARLIEST)]).toEqual([0, baseOffset + KEYS.length]);
+    expect([(await parent.read(0)).errorCode, await parent.offsetAt(EARLIEST)]).toEqual([1, baseOffset + KEYS.length]);
   },
   TIMEOUT_MS,
 );

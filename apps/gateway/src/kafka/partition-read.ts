@@ -55,6 +55,17 @@ export class PartitionRead implements PageReader {
 
   /** Adds the available records that fit, without waiting. */
   async run(room: Room): Promise<void> {
+    try {
+      await this.readWithin(room);
+    } catch (error) {
+      // The records found so far are sent, and the next fetch meets the error.
+      if (this.bytes > 0) this.isFull = true;
+      else this.errorCode = fetchErrorNumberOf(error);
+    }
+  }
+
+  private async readWithin(room: Room): Promise<void> {
+    const { server, user, target } = this;
     const bytesMax = Math.min(this.asked.partitionMaxBytes, this.bytes + room.bytes);
     try {
       if (this.isHeld || (this.bytes >= bytesMax && !room.isEmpty)) await this.findEnd();
@@ -62,13 +73,12 @@ export class PartitionRead implements PageReader {
     } catch (error) {
       // Offset 0 stands for the beginning of the log, also once that is trimmed. Programs written for 0.3.0 rely on that.
       const moved = this.recordsEnd === 0 ? newLogStart(error, this.next) : null;
-      if (moved !== null) {
-        this.next = moved;
-        await this.run(room);
-      }
-      // The records found so far are sent, and the next fetch meets the error.
-      else if (this.bytes > 0) this.isFull = true;
-      else this.errorCode = fetchErrorNumberOf(error);
+      if (moved === null) throw error;
+      this.next = moved;
+      await this.readWithin(room);
+      if (this.bytes > 0 || this.isFull) return;
+      // If all records are deleted, none would take the consumer from 0 to the end. The error lets it reset its position.
+      if (kafkaBoundOf(await server.services.records.earliest(user, target, { effects: true })) > 0) throw error;
     }
   }
 
