@@ -21,7 +21,7 @@ interface Sample {
   readonly atMs: number;
 }
 
-/** What the Redis clients of this gateway have done since its start or since CONFIG RESETSTAT. */
+/** Counts the traffic of this gateway's Redis clients since its start or since CONFIG RESETSTAT. */
 export class TrafficCounts {
   totals: Totals = { ...NONE };
   private older: Sample;

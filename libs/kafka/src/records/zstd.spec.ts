@@ -3,7 +3,7 @@ import { loadPlainZstd } from './zstd.js';
 
 const TEXT = Buffer.from('a text that comes again much later');
 const PLAIN = Buffer.concat([TEXT, Buffer.alloc(300_000), TEXT]);
-/** As the reference implementation streams it at level 19, with a window of 8 MiB. The second text refers to the first. */
+/** The reference implementation has streamed this at level 19, with a window of 8 MiB. The second text refers to the first. */
 const PACKED = Buffer.from(
   'KLUv/QBoZAEANAJhIHRleHQgdGhhdCBjb21lcyBhZ2FpbiBtdWNoIGxhdGVyAAEA0/7PwRMCABAAbQAACGECAAWUoFH+JzoAAg==',
   'base64',

@@ -149,7 +149,7 @@ export class PartitionCopies {
     return isHiddenKey(key) && this.receiptKeys.has(key.toString('latin1'));
   }
 
-  /** As in any transaction, the user needs both rights to every key of the guards. @throws TidelineError `forbidden` */
+  /** The user must be allowed to read and write every key of the guards, as in any transaction. @throws TidelineError `forbidden` */
   private allowGuards(user: User): void {
     const { view } = this.place;
     if (mayWriteAnything(user, view)) return;

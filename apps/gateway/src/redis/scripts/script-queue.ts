@@ -60,7 +60,7 @@ const SPARE_BYTES = 64 * 1024;
 const BUSY = new RedisError('BUSY the entries of the script were changed by others again and again');
 const TOO_MANY = new RedisError('BUSY too many scripts wait');
 
-/** What one run of a group has come to. Unless it is done, it has had no effect. */
+/** The result of one run of a group of scripts. A run that is not done has had no effect. */
 interface GroupAttempt {
   readonly replies: readonly Reply[];
   readonly isDone: boolean;

@@ -2,7 +2,7 @@ import type { LogTopic, Target } from '#command-log';
 import { ancestryOf, partitionOf } from '#kernel';
 import type { ViewDirectory } from '#view-reads';
 import type { ViewQuery } from '#views';
-import { askMap, type Patience } from './map-calls.js';
+import { askMap, followingSplits, type Patience } from './map-calls.js';
 
 type Asked = Parameters<ViewQuery['effects']>[0];
 type Effects = Awaited<ReturnType<ViewQuery['effects']>>['effects'];
@@ -26,9 +26,7 @@ export const effectsOf = (
   target: Required<Target>,
   request: Request,
 ): Promise<Effects | null> =>
-  parts.topics.following(topic.name, request.patience.waitMs + parts.limits.readTimeoutMs, () =>
-    effectsBy(parts, parts.topics.known(topic.name) ?? topic, target, request),
-  );
+  followingSplits(parts, topic, request.patience, (newest) => effectsBy(parts, newest, target, request));
 
 const effectsBy = async (
   parts: Parts,

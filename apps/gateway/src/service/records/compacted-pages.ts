@@ -3,7 +3,7 @@ import { NO_TERM, asGroupId, asLogTime, asOffset, heirsOf, type Offset } from '#
 import type { ViewDirectory } from '#view-reads';
 import type { ViewQuery } from '#views';
 import { BatchParts, decodeFrom } from '#wire';
-import { askMap, type Patience } from './map-calls.js';
+import { askMap, followingSplits, type Patience } from './map-calls.js';
 
 /*
  * A split moves no record, so a parent's compacted log still has the records of the keys that its children have now. Such a record is an
@@ -26,9 +26,7 @@ export const compactedPageOf = (
   target: Required<Target>,
   request: Request,
 ): Promise<Page | null> =>
-  parts.topics.following(topic.name, request.patience.waitMs + parts.limits.readTimeoutMs, () =>
-    pageBy(parts, parts.topics.known(topic.name) ?? topic, target, request),
-  );
+  followingSplits(parts, topic, request.patience, (newest) => pageBy(parts, newest, target, request));
 
 const pageBy = async (
   parts: Parts,

@@ -1,5 +1,6 @@
 import { pause, toTidelineError } from '#kernel';
-import type { Target } from '#command-log';
+import type { LogTopic, Target } from '#command-log';
+import type { ViewDirectory } from '#view-reads';
 import type { GatewayLimits, GatewayTime } from '../gateway-options.js';
 
 const RETRY_PAUSE_MS = 50;
@@ -40,3 +41,12 @@ export const askMap = async <Answer>(
     }
   }
 };
+
+/** Runs a read of a topic's map views with its newest layout, and runs it again if the topic is split meanwhile. */
+export const followingSplits = <Answer>(
+  { topics, limits }: { readonly topics: ViewDirectory; readonly limits: GatewayLimits },
+  topic: LogTopic,
+  { waitMs }: Patience,
+  read: (topic: LogTopic) => Promise<Answer>,
+): Promise<Answer> =>
+  topics.following(topic.name, waitMs + limits.readTimeoutMs, () => read(topics.known(topic.name) ?? topic));

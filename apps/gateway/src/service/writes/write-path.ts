@@ -469,7 +469,7 @@ export class WritePath {
     return this.appendAllowed(user, target, records, wantsResults);
   }
 
-  /** As `appendTo`, for a caller that has checked the user's rights, and whose topic has each key in the partition of its hash. */
+  /** Appends like `appendTo`. The caller has checked the user's rights, and the topic must have each key in the partition of its hash. */
   async appendAllowed(
     user: User,
     target: Target,
