@@ -268,6 +268,16 @@ describe('view queries to other hosts', () => {
     expect([await get(query), await get(query, 5000, 1)]).toEqual(['c', 'b']);
   });
 
+  test('report the health of a projection that this gateway has never read', async () => {
+    const waiting = { view: 'totals@2', partition: 0, restoring: null, problem: 'it waits' };
+    const views = {
+      upkeep: { health: async () => [waiting] },
+      projections: async () => [{ view: 'totals', topic: 'v' }],
+    } as unknown as LocalViews;
+    const query = queryOf(new BehaviorSubject(clusterOf(['127.0.0.1:1'], [[1]])), { node: asNodeId(1), views });
+    expect(await query.upkeep.health({ view: null })).toEqual([waiting]);
+  });
+
   test('are served locally if this process hosts the partition and is not behind', async () => {
     const localHost = { isReady: true, refuses: false };
     const entry = { value: Buffer.from('here') };

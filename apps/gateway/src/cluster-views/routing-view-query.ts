@@ -227,9 +227,12 @@ export class RoutingViewQuery implements ViewQuery {
     piece: (request) => this.ask('piece', request, { ...request, timeoutMs: ARCHIVE_TIMEOUT_MS }),
     health: async (request) => {
       const answers = await this.askAll('health', () => request, request.view);
+      // Versions of a projection are called totals@2.
+      const nameOf = ({ view }: PartitionOfView): string => view.split('@')[0];
+      // This gateway may not have needed the topic of a projection before.
+      await Promise.all(answers.flatMap(({ answer }) => answer.map((each) => this.topicOf(nameOf(each)))));
       return answers.flatMap(({ answer, places }) =>
-        // Versions of a projection are called totals@2.
-        answer.filter(({ view, partition }) => includes(places, this.knownTopicOf(view.split('@')[0]), partition)),
+        answer.filter((each) => includes(places, this.knownTopicOf(nameOf(each)), each.partition)),
       );
     },
   };
