@@ -103,6 +103,8 @@ export const LEVEL_OF = {
   scriptReceipts: 6,
   /** 0.4.0: hosts tell gateways how much of `--memory-max` their views take. */
   memoryUse: 6,
+  /** 0.4.0: streams: their control batches, their descriptions, and the call that waits for their records and those of `publishTo`. */
+  streams: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

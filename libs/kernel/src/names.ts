@@ -27,6 +27,9 @@ export const ownerOfPartials = (name: string): { readonly view: string; readonly
 /** Returns the name by which users know a hosted view, whose id may have a version, as totals@2, or be that of a hidden projection. */
 export const viewNameOf = (id: string): string => ownerOfPartials(id)?.view ?? id.split('@', 1)[0];
 
+/** Returns the name that a stream has among the views. The prefix lets a stream have the name of its topic. */
+export const viewOfStream = (name: string): string => `stream.${name}`;
+
 /** Returns the version in a hosted view's id, such as totals@2; 0 for a map view. */
 export const viewVersionOf = (id: string): number => Number(/@(\d+)/.exec(id)?.[1] ?? 0);
 

@@ -10,7 +10,10 @@
  */
 import { TidelineError } from '#kernel';
 import {
+  ControlKind,
+  batchControlKind,
   batchCreateTime,
+  batchIsControl,
   batchSequence,
   batchSessionHigh,
   batchSessionLow,
@@ -39,6 +42,11 @@ export const sequenceAfter = ({ sequence }: Bookmark): number =>
 
 export const batchHasBookmark = (header: Uint8Array): boolean =>
   batchSequence(header) > NO_BOOKMARK.sequence && isIdempotencyKey(batchSessionHigh(header));
+
+/** Whether the batch is of a kind of control batch that the cluster's own writers append, with a bookmark. */
+export const batchIsOwnControl = (header: Uint8Array): boolean =>
+  batchIsControl(header) &&
+  (batchControlKind(header) === ControlKind.Start || batchControlKind(header) === ControlKind.Stream);
 
 export const batchWriter = (header: Uint8Array): number => batchSessionLow(header) - WRITER_LOW_MIN;
 

@@ -92,3 +92,4 @@ export * from './effect-batches.js';
 export * from './split-batches.js';
 export * from './retention-batches.js';
 export * from './start-record.js';
+export * from './stream-batches.js';

@@ -83,6 +83,8 @@ export const ControlKind = {
   /** The two kinds that change the entries of a map view: see retention-batches.ts. */
   ChangeTtl: 10,
   DeleteEntries: 11,
+  /** Moves a bookmark of a stream, without records: see stream-batches.ts. */
+  Stream: 12,
 } as const;
 export type ControlKind = (typeof ControlKind)[keyof typeof ControlKind];
 

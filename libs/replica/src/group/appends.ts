@@ -18,7 +18,7 @@ import {
   batchIsControl,
   batchHasBookmark,
   batchIsForwarded,
-  batchIsStart,
+  batchIsOwnControl,
   batchRecordCount,
   batchSessionHigh,
   batchesOfTransaction,
@@ -164,7 +164,7 @@ export class Appends {
       if (error instanceof TidelineError) return error;
       throw error;
     }
-    const mayBeGiven = batchIsStart(batch)
+    const mayBeGiven = batchIsOwnControl(batch)
       ? batchHasBookmark(batch)
       : batchChangesEntries(batch) || (batchIsForwarded(batch) && isProducer(batchSessionHigh(batch)));
     if (batchIsControl(batch) && !mayBeGiven)

@@ -7,7 +7,7 @@ import {
   batchIdentity,
   batchIsControl,
   batchIsForwarded,
-  batchIsStart,
+  batchIsOwnControl,
   batchLogTime,
   batchSequence,
   batchSessionHigh,
@@ -200,7 +200,7 @@ export class SessionTable {
     this.expireKeys(logTime);
     this.expireSessions(logTime);
     this.evicted.expire(logTime);
-    if (batchIsControl(header) && !batchIsForwarded(header) && !batchIsStart(header)) {
+    if (batchIsControl(header) && !batchIsForwarded(header) && !batchIsOwnControl(header)) {
       if (batchControlKind(header) === ControlKind.OpenSession) this.open(batchFirstOffset(header), logTime);
     } else if (batchHasBookmark(header)) this.bookmarks.apply(header);
     else if (isIdempotencyKey(batchSessionHigh(header))) this.keys.add(header);

@@ -10,6 +10,7 @@ import {
   optional,
   optionalField,
   text,
+  u32,
   u64,
   varint,
   type Codec,
@@ -71,8 +72,17 @@ export type FeedRequest = Decoded<typeof feedRequest>;
 const derivedDigest = message({ view: text, partition: varint, inputs: text, digest: text });
 export type DerivedDigest = Decoded<typeof derivedDigest>;
 
+/** `partitions` is the count by which the caller has chosen the partitions. `offset` is 0 for a derived view. */
+const drainRequest = message({ view: text, partition: varint, partitions: varint, offset, timeoutMs: u32 });
+export type DrainRequest = Decoded<typeof drainRequest>;
+
 export const feedServiceV1 = {
   /** Streams one partition of a map view or a projection: all its entries, and then runs of changes. */
   feed: streamCall(0x0360, feedRequest, chunk),
   derivedDigests: requestCall(0x0361, nothing, list(derivedDigest)),
+  /**
+   * Answers once a partition of a stream has sent the records of its events up to `offset`, or once a partition of a derived view has
+   * published every write that was acknowledged before the call. Hosts before 0.4.0 do not have this call.
+   */
+  drain: requestCall(0x0362, drainRequest, nothing),
 } as const;

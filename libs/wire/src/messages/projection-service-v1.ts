@@ -103,11 +103,24 @@ const publishTo = message({ topic: text, lag: u64, problem: text });
 /** A derived view is described as a projection of its first source's topic, with these fields. */
 const derived = message({ isPartitioned: bool, sources: list(derivedSource), publishTo: optional(publishTo) });
 
-const projection = joined(
+/** A stream is described as a projection of its source, with these fields. */
+const stream = message({
+  /** The topic that it appends to. */
+  to: text,
+  /** Committed records of the source whose results have not all reached that topic yet. */
+  lag: u64,
+  /** Events that were dropped because their windows were closed. */
+  lateEvents: u64,
+  /** Why the stream is paused; empty if it runs. */
+  problem: text,
+});
+
+const withStart = joined(
   joined(withSorted, optionalField(LEVEL_OF.derivedViews, 'derived', derived)),
   /** The log time from which the served version has every event. It is absent if the version has the topic's whole history. */
   optionalField(LEVEL_OF.startRecords, 'eventsSince', logTime),
 );
+const projection = joined(withStart, optionalField(LEVEL_OF.streams, 'stream', stream));
 export type ProjectionMessage = Decoded<typeof projection>;
 
 export const projections = list(projection);

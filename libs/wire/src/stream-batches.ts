@@ -1,0 +1,105 @@
+/**
+ * The control batches of streams. Each moves a bookmark (bookmark.ts), and no reader sees it. The payload begins with a byte for its form.
+ *
+ *     0  skip      in a target   nothing more. The writer passes a position that has no records
+ *     1  turn      in a source   the stream's name. The bookmark says which version has the partition:
+ *                                  time  `firstOffset`     rank  from the highest bits: 25 bits `version` · 25 bits `from` · 2 bits stage
+ *     2  failure   in a source   the stream's name · the error · a batch of the records for which a lookup has failed
+ *
+ * Names and errors are UTF-8 with a varint length.
+ */
+import { ByteReader, ByteWriter, asOffset, keyDigest, type Offset } from '#kernel';
+import { NO_BOOKMARK, batchBookmark, bookmarkSession, type Bookmark } from './bookmark.js';
+import {
+  ControlKind,
+  batchControlKind,
+  batchControlPayload,
+  batchIsControl,
+  batchLength,
+  encodeControlBatch,
+  setBatchSession,
+} from './record-batch-v1.js';
+
+const Form = { Skip: 0, Turn: 1, Failure: 2 } as const;
+
+/**
+ * - `asked`: `version` waits, and version `from` must stop at this record.
+ * - `given`: version `from` has sent everything before `firstOffset`, and has a snapshot there. It sends nothing more.
+ * - `taken`: `version` may have sent records.
+ */
+const STAGES = ['asked', 'given', 'taken'] as const;
+
+/** Which version of a stream applies one partition of its source. */
+export interface StreamTurn {
+  /** The bookmark's sequence. */
+  readonly sequence: number;
+  readonly stage: (typeof STAGES)[number];
+  readonly version: number;
+  /** The version before; 0 if there is none. */
+  readonly from: number;
+  /** The first offset whose records `version` sends, or `from` while the stage is `asked`. It is 0 for the partition's first version. */
+  readonly firstOffset: Offset;
+}
+
+/** The records of one event that a stream could not complete by its lookups. */
+export interface StreamFailure {
+  readonly error: string;
+  /** A batch with the records as they were before the first lookup. */
+  readonly records: Buffer;
+}
+
+const VERSIONS = 2 ** 25;
+export const STREAM_VERSION_MAX = VERSIONS - 1;
+const STAGE_VALUES = 4;
+
+/** Other writers have lower numbers. The splits of a target add less than 2^49 (topic-bookmarks.ts in apps/materializer). */
+const WRITER_MIN = 2 ** 50;
+
+/** Returns the number of a stream's writer, from 48 bits of the digest of the parts that tell it from other writers. */
+export const streamWriterOf = (...parts: readonly (string | number)[]): number =>
+  WRITER_MIN + keyDigest(Buffer.from(parts.join('/'))).readUIntLE(0, 6);
+
+const encode = (payload: Uint8Array, writer: number, to: Bookmark): Buffer => {
+  const batch = encodeControlBatch(ControlKind.Stream, payload, to.time);
+  setBatchSession(batch, bookmarkSession(writer, to));
+  return batch;
+};
+
+const payloadOf = (form: number, stream: string): ByteWriter => {
+  const payload = new ByteWriter(64);
+  payload.u8(form);
+  payload.string(stream);
+  return payload;
+};
+
+export const encodeSkip = (writer: number, to: Bookmark): Buffer => encode(Uint8Array.of(Form.Skip), writer, to);
+
+export const encodeTurn = (stream: string, { sequence, stage, version, from, firstOffset }: StreamTurn): Buffer => {
+  const rank = (version * VERSIONS + from) * STAGE_VALUES + STAGES.indexOf(stage);
+  return encode(payloadOf(Form.Turn, stream).finish(), streamWriterOf(stream), { sequence, time: firstOffset, rank });
+};
+
+/** Returns the turn that the bookmark of `streamWriterOf(stream)` stands for, or null if there is none. */
+export const turnOf = ({ sequence, time, rank }: Bookmark): StreamTurn | null => {
+  if (sequence === NO_BOOKMARK.sequence) return null;
+  const versions = Math.floor(rank / STAGE_VALUES);
+  const [version, from] = [Math.floor(versions / VERSIONS), versions % VERSIONS];
+  return { sequence, stage: STAGES[rank % STAGE_VALUES], version, from, firstOffset: asOffset(time) };
+};
+
+export const encodeFailure = (stream: string, failure: StreamFailure, writer: number, to: Bookmark): Buffer => {
+  const payload = payloadOf(Form.Failure, stream);
+  payload.string(failure.error);
+  payload.lengthPrefixed(failure.records);
+  return encode(payload.finish(), writer, to);
+};
+
+/** Returns the turn or the failure of this stream that the batch has. Returns null for any other batch. */
+export const streamNoteAt = (batches: Buffer, at: number, stream: string): StreamTurn | StreamFailure | null => {
+  if (!batchIsControl(batches, at) || batchControlKind(batches, at) !== ControlKind.Stream) return null;
+  const reader = new ByteReader(Buffer.from(batchControlPayload(batches, at)));
+  const form = reader.u8();
+  if (form === Form.Skip || reader.string() !== stream) return null;
+  if (form === Form.Failure) return { error: reader.string(), records: reader.lengthPrefixed() };
+  return turnOf(batchBookmark(batches.subarray(at, at + batchLength(batches, at))));
+};
