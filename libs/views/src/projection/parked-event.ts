@@ -6,7 +6,8 @@ import { RESERVED_KEY_PREFIX } from './definition.js';
  * Events that a projection could not apply, as entries of its own map, so that they are in its snapshots.
  *
  *     key    RESERVED_KEY_PREFIX · "parked/" · offset, 16 hex digits
- *     value  512 bytes of error text (UTF-8, padded with zeros) · u32 attempts · the event as a batch of one record
+ *     value  512 bytes of error text (UTF-8, padded with zeros) · u32 attempts · the event as a batch of one record.
+ *            A failed lookup of a stream may have more records
  *
  *     key    RESERVED_KEY_PREFIX · "parked"
  *     value  the offsets of all parked events, ascending, each a 64-bit float
@@ -32,12 +33,9 @@ export const encodeDirectory = (offsets: readonly Offset[]): Buffer => {
 export const decodeDirectory = (bytes: Buffer): Offset[] =>
   Array.from({ length: bytes.length / NUMBER_BYTES }, (_, i) => asOffset(bytes.readDoubleLE(i * NUMBER_BYTES)));
 
-/** Encodes the event at the cursor. */
-export const encodeParked = (
-  cursor: RecordCursor,
-  { error, attempts, logTime }: { readonly error: string; readonly attempts: number; readonly logTime: number },
-): Buffer => {
-  const batch = encodeBatch(
+/** Returns the event at the cursor as a batch of one record. */
+export const batchOfEvent = (cursor: RecordCursor): Buffer =>
+  encodeBatch(
     [
       {
         key: cursor.key,
@@ -49,10 +47,16 @@ export const encodeParked = (
     ],
     { createTime: cursor.timestamp },
   );
-  stampBatch(batch, { firstOffset: cursor.offset, term: asTerm(0), logTime: asLogTime(logTime), group: asGroupId(0) });
+
+/** Encodes a batch that has failed for the first time, and stamps it with its offset. */
+export const encodeParked = (
+  batch: Buffer,
+  { offset, error, logTime }: { readonly offset: Offset; readonly error: string; readonly logTime: number },
+): Buffer => {
+  stampBatch(batch, { firstOffset: offset, term: asTerm(0), logTime: asLogTime(logTime), group: asGroupId(0) });
   const bytes = Buffer.alloc(HEAD_BYTES + batch.length);
   writeError(bytes, error);
-  writeU32(bytes, ERROR_BYTES, attempts);
+  writeU32(bytes, ERROR_BYTES, 1);
   batch.copy(bytes, HEAD_BYTES);
   return bytes;
 };

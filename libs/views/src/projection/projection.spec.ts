@@ -7,7 +7,8 @@ import { restoreMapView } from '../testing/snapshot-bytes.js';
 import { BatchSource } from '../testing/batch-source.js';
 import { Apply, View, definitionOf, expiring, type Expiring, type Next } from './definition.js';
 import { foldView, type FoldedEvent } from './fold-view.js';
-import { PARKED_EVENTS_MAX, Projection, projectionMapOptions } from './projection.js';
+import { PARKED_EVENTS_MAX } from './parked-events.js';
+import { Projection, projectionMapOptions } from './projection.js';
 import { encodeReplay } from './replay-command.js';
 import type { ViewEvent } from './view-event.js';
 

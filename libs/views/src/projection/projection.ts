@@ -19,7 +19,6 @@ import {
   batchLength,
   batchLogTime,
   startRecordAt,
-  type ParkedEvent,
   type PlacedEntry,
   type EntryToArchive,
 } from '#wire';
@@ -27,21 +26,13 @@ import type { ViewChangeListener } from '../map/change-listeners.js';
 import type { ScanRequest } from '../map/key-scans.js';
 import { MapView, type MapViewOptions } from '../map/map-view.js';
 import type { Entry, Position, ScanPage } from '../state/view-query.js';
-import { ViewState } from '../state/view-state.js';
+import type { ViewState } from '../state/view-state.js';
 import { BUILT_IN_TYPES } from '../types/built-in-types.js';
 import { DeferredStates } from './deferred-states.js';
 import { RESERVED_KEY_PREFIX, isReservedKey, type ProjectionDefinition, type Step } from './definition.js';
 import { DISCARD_TYPE, discardIn, type DiscardCommand } from './discard-command.js';
-import {
-  PARKED_DIRECTORY_KEY,
-  cursorAt,
-  decodeDirectory,
-  decodeParked,
-  encodeDirectory,
-  encodeParked,
-  parkedKey,
-  withFailedAttempt,
-} from './parked-event.js';
+import { batchOfEvent, encodeParked } from './parked-event.js';
+import { PARKED_EVENTS_MAX, ParkedEvents, type ParkedPage } from './parked-events.js';
 import { REPLAY_TYPE, decodeReplay } from './replay-command.js';
 import { walkRange, type SortedRange } from './sorted-range.js';
 import { StateIndexes, keyOfItem } from './state-index.js';
@@ -49,10 +40,6 @@ import { StepRule, switchIdOf } from './step-rule.js';
 import { isOverruledBy, startOf, type VersionStart } from './version-start.js';
 import { eventOf, type ViewEvent } from './view-event.js';
 
-/** Events of one partition that may wait for a replay; one more halts the view. */
-export const PARKED_EVENTS_MAX = 1000;
-/** Bytes of one partition's parked events, error texts included, above which the view halts. */
-export const PARKED_BYTES_MAX = 16 * 1024 * 1024;
 /** Entries read at a time while indexes are built. */
 const INDEX_PAGE = 1000;
 const INDEX_PAGE_BYTES = 1024 * 1024;
@@ -104,12 +91,9 @@ export class Projection {
   /** No batch after this offset is applied. */
   lastOffsetMax = Infinity;
   private readonly cursor = new RecordCursor();
-  private readonly parkedCursor = new RecordCursor();
   private readonly indexes: StateIndexes;
   private readonly deferred = new DeferredStates();
-  /** Offsets of the parked events, ascending. */
-  private parked: Offset[] = [];
-  private parkedBytes = 0;
+  protected readonly parked: ParkedEvents;
   /** Offset of a record ahead that discards all parked events. Events before it that find no room are dropped. */
   private discardAhead: Offset = NO_OFFSET;
 
@@ -117,7 +101,7 @@ export class Projection {
   constructor(
     readonly definition: ProjectionDefinition,
     readonly map: MapView,
-    private readonly partition: number,
+    protected readonly partition: number,
   ) {
     this.start = startOf(map);
     this.rule = new StepRule(definition, map);
@@ -127,10 +111,7 @@ export class Projection {
         if (change.type !== 'put') this.indexes.remove(change.key);
       });
     }
-    const directory = map.get(PARKED_DIRECTORY_KEY, map.logTime);
-    if (directory === null) return;
-    this.parked = decodeDirectory(directory.value);
-    for (const offset of this.parked) this.parkedBytes += this.parkedValue(offset).length;
+    this.parked = new ParkedEvents(map, partition);
   }
 
   /** Builds the indexes of the existing states, one page per step. The map must not change meanwhile. */
@@ -170,11 +151,11 @@ export class Projection {
 
   /** States in memory. */
   get entries(): number {
-    return this.map.entries - this.parked.length - (this.parked.length > 0 ? 1 : 0);
+    return this.map.entries - this.parked.entries;
   }
 
   get parkedCount(): number {
-    return this.parked.length;
+    return this.parked.offsets.length;
   }
 
   /* ---- applying ---- */
@@ -194,8 +175,10 @@ export class Projection {
       assert(length >= BATCH_HEADER_BYTES && at + length <= batches.length, 'a run of batches ends within a batch');
       const lastOffset = batchLastOffset(batches, at);
       if (lastOffset > map.offset) {
-        if (this.halt || lastOffset > this.lastOffsetMax || this.stopsAt(batches, at)) return true;
+        if (this.halt || lastOffset > this.lastOffsetMax) return true;
         const logTime = asLogTime(Math.max(batchLogTime(batches, at), map.logTime));
+        if (!this.beginBatch(batches, at, logTime, overdue)) return this.halt !== null;
+        if (this.stopsAt(batches, at)) return true;
         let offset = asOffset(batchFirstOffset(batches, at) - 1);
         try {
           cursor.reset(batches, at);
@@ -220,6 +203,11 @@ export class Projection {
       }
       at += length;
     }
+    return true;
+  }
+
+  /** Lets a stream act before a batch is applied. Returns false if the view has run out of time, or has halted. */
+  protected beginBatch(_batches: Buffer, _at: number, _logTime: LogTime, _overdue: () => boolean): boolean {
     return true;
   }
 
@@ -250,13 +238,17 @@ export class Projection {
     const discard = type === DISCARD_TYPE ? discardIn(definition.topic, cursor) : null;
     if (discard !== null) return discard.view === definition.name && this.discard(discard, logTime);
     if (!definition.takes(type)) return false;
-    const read = eventOf(cursor, { partition: this.partition, logTime });
-    const error = 'problem' in read ? read.problem : this.apply(read.event, cursor.offset, logTime);
-    if (error !== null) this.parkOrHalt(error, logTime);
+    const error = this.applyAt(cursor, cursor.offset, logTime);
+    if (error !== null) this.parkOrHalt(batchOfEvent(cursor), error, { offset: cursor.offset, logTime });
     return true;
   }
 
-  /** Returns the event's error, or null if it was applied. `offset` is the event's own, or that of the replay record. */
+  /** Returns the error of the event at the cursor, or null if it was applied. `offset` is the event's own, or that of the replay record. */
+  protected applyAt(cursor: RecordCursor, offset: Offset, logTime: LogTime): string | null {
+    const read = eventOf(cursor, { partition: this.partition, logTime });
+    return 'problem' in read ? read.problem : this.apply(read.event, offset, logTime);
+  }
+
   private apply(event: ViewEvent, offset: Offset, logTime: LogTime): string | null {
     const { definition, deferred } = this;
     deferred.offset = offset;
@@ -287,63 +279,32 @@ export class Projection {
 
   /* ---- events that could not be applied ---- */
 
-  private parkOrHalt(error: string, logTime: LogTime): void {
-    const { cursor, definition } = this;
-    const { offset } = cursor;
+  /** Parks a batch that has failed at this position, and lists it under `offset`. */
+  protected parkOrHalt(batch: Buffer, error: string, at: Position, offset = at.offset): void {
+    const { definition, parked } = this;
     if (definition.onError === 'halt') {
-      this.halt = { offset, reason: error };
+      this.halt = { offset: at.offset, reason: error };
       return;
     }
-    const value = encodeParked(cursor, { error, attempts: 1, logTime });
-    if (this.parked.length >= PARKED_EVENTS_MAX || this.parkedBytes + value.length > PARKED_BYTES_MAX) {
-      if (offset < this.discardAhead) return;
+    const value = encodeParked(batch, { offset, error, logTime: at.logTime });
+    if (parked.hasRoom(1, value.length)) parked.add(offset, value, at);
+    else if (at.offset >= this.discardAhead) {
       const remedy = `to go on without them and all that have failed since: tideline view discard ${viewNameOf(definition.name)} --all`;
-      this.halt = { offset, reason: `${this.parked.length} ${NO_ROOM}; ${error}; ${remedy}` };
-      return;
+      this.halt = { offset: at.offset, reason: `${this.parkedCount} ${NO_ROOM}; ${error}; ${remedy}` };
     }
-    this.parkedBytes += value.length;
-    this.map.set(parkedKey(offset), { value, isComputed: false }, { offset, logTime });
-    this.storeDirectory([...this.parked, offset], offset, logTime);
-  }
-
-  private storeDirectory(offsets: Offset[], offset: Offset, logTime: LogTime): void {
-    this.parked = offsets;
-    const directory = offsets.length === 0 ? null : { value: encodeDirectory(offsets), isComputed: false };
-    this.map.set(PARKED_DIRECTORY_KEY, directory, { offset, logTime });
   }
 
   /** Retries parked events, as the replay record at the cursor requests. */
   private replay(logTime: LogTime): boolean {
-    const { cursor } = this;
+    const { cursor, parked } = this;
     const read = eventOf(cursor, { partition: this.partition, logTime });
     const command = 'problem' in read ? null : decodeReplay(read.event.value);
     if (command === null || command.view !== this.definition.name) return false;
     const { offset } = cursor;
-    const wanted = this.parked.filter((one) => command.offset === null || one === command.offset);
-    const done = new Set<Offset>();
-    for (const one of wanted) {
-      const value = Buffer.from(this.parkedValue(one));
-      const event = eventOf(cursorAt(value, this.parkedCursor), { partition: this.partition, logTime });
-      const error = 'problem' in event ? event.problem : this.apply(event.event, offset, logTime);
-      if (error === null) {
-        done.add(one);
-        this.parkedBytes -= value.length;
-        this.map.set(parkedKey(one), null, { offset, logTime });
-      } else {
-        this.map.set(
-          parkedKey(one),
-          { value: withFailedAttempt(value, error), isComputed: false },
-          { offset, logTime },
-        );
-      }
-    }
-    if (done.size > 0) {
-      this.storeDirectory(
-        this.parked.filter((one) => !done.has(one)),
-        offset,
-        logTime,
-      );
-    }
+    const wanted = parked.offsets.filter((one) => command.offset === null || one === command.offset);
+    // A stream may have more, and its outbox has that many places for one offset.
+    const first = wanted.slice(0, PARKED_EVENTS_MAX);
+    parked.retry(first, (event) => this.applyAt(event, offset, logTime), { offset, logTime });
     return wanted.length > 0;
   }
 
@@ -352,18 +313,9 @@ export class Projection {
     const { offset } = this.cursor;
     const carriedOverEnd = this.start.migrates ? this.start.firstOffset : NO_OFFSET;
     const end = command.version < this.definition.version ? carriedOverEnd : offset;
-    const kept: Offset[] = [];
-    for (const one of this.parked) {
-      if (one >= end || (command.offset !== null && one !== command.offset)) {
-        kept.push(one);
-        continue;
-      }
-      this.parkedBytes -= this.parkedValue(one).length;
-      this.map.set(parkedKey(one), null, { offset, logTime });
-    }
-    if (kept.length === this.parked.length) return false;
-    this.storeDirectory(kept, offset, logTime);
-    return true;
+    const wanted = this.parked.offsets.filter((one) => one < end && (command.offset ?? one) === one);
+    this.parked.remove(wanted, { offset, logTime });
+    return wanted.length > 0;
   }
 
   /** Ends a halt for lack of room. `discardOffset` is that of `nextDiscardOfAll`. The caller then passes the log again from `offset` on. */
@@ -375,42 +327,17 @@ export class Projection {
 
   /** The error of the oldest parked event; null if there is none. */
   get firstParkedError(): string | null {
-    return this.parkedEvents({ after: NO_OFFSET, limit: 1 }).events[0]?.error ?? null;
+    return this.parked.page({ limit: 1 }).events[0]?.error ?? null;
   }
 
-  private parkedValue(offset: Offset): Buffer {
-    const entry = this.map.get(parkedKey(offset), this.map.logTime);
-    assert(entry !== null, 'a parked event is in the directory and nowhere else');
-    return entry.value;
-  }
-
-  /** Gives each parked event to the share of its key, so that its replay reaches the key's state. */
+  /** See `ParkedEvents.share`. */
   shareParked(shares: ReadonlyMap<number, ViewState>, partitionOfKey: (key: Buffer | null) => number): void {
-    for (const [partition, share] of shares) {
-      const map = new MapView({}, share);
-      const position = { offset: map.offset, logTime: map.logTime };
-      const offsets = this.parked.filter(
-        (one) => partitionOfKey(cursorAt(this.parkedValue(one), this.parkedCursor).key) === partition,
-      );
-      for (const one of offsets) map.set(parkedKey(one), { value: this.parkedValue(one), isComputed: false }, position);
-      if (offsets.length > 0)
-        map.set(PARKED_DIRECTORY_KEY, { value: encodeDirectory(offsets), isComputed: false }, position);
-    }
+    this.parked.share(shares, partitionOfKey);
   }
 
   /** Returns the parked events with offsets above `after`, oldest first. */
-  parkedEvents({ after, limit }: { readonly after: Offset; readonly limit: number }): {
-    readonly events: readonly ParkedEvent[];
-    readonly more: boolean;
-  } {
-    const from = this.parked.findIndex((offset) => offset > after);
-    if (from < 0) return { events: [], more: false };
-    return {
-      events: this.parked
-        .slice(from, from + limit)
-        .map((offset) => decodeParked(this.parkedValue(offset), this.partition)),
-      more: from + limit < this.parked.length,
-    };
+  parkedEvents(request: { readonly after: Offset; readonly limit: number }): ParkedPage {
+    return this.parked.page(request);
   }
 
   /* ---- reading ---- */
