@@ -2,13 +2,16 @@ import { isDeepStrictEqual } from 'node:util';
 import { TidelineError } from '#kernel';
 import {
   DerivedDefinition,
+  chainOf,
   isViewDeclaration,
   viewDefinitionOf,
+  withImplied,
   type ViewDeclaration,
   type ViewDefinition,
 } from './derived/plan.js';
-import { inputsOf, type ChainStep } from './derived/steps.js';
 import { hasAppliers, isView } from './projection/definition.js';
+import { wrongStream } from './streams/stream-checks.js';
+import { StreamDefinition } from './streams/stream-definition.js';
 import { isDeclaredTopic, type DeclaredTopic } from './topics/topic.js';
 
 /** The views and topics that an application gives to a node. */
@@ -42,12 +45,12 @@ export const joinedDeclarations = (one: Declarations, other: Declarations | null
 });
 
 const topicsOfView = (definition: ViewDefinition): DeclaredTopic[] => {
-  const steps = new Set<ChainStep>(definition instanceof DerivedDefinition ? [definition.step] : []);
-  for (const step of steps) for (const input of inputsOf(step)) steps.add(input);
-  const ofSteps = [...steps].flatMap((step) =>
+  const ofSteps = [...chainOf(definition)].flatMap((step) =>
     step.kind === 'table' || step.kind === 'events' ? (step.declared ?? []) : [],
   );
-  return definition instanceof DerivedDefinition ? ofSteps : definition.declared ? [definition.declared] : [];
+  if (definition instanceof DerivedDefinition) return ofSteps;
+  const own = definition instanceof StreamDefinition ? definition.stream.target : definition.declared;
+  return isDeclaredTopic(own) ? [...ofSteps, own] : ofSteps;
 };
 
 const schemasOf = (declared: DeclaredTopic): Readonly<Record<string, unknown>> =>
@@ -63,6 +66,15 @@ const isSame = (one: DeclaredTopic, other: DeclaredTopic): boolean => {
 /** The cluster's own appends are not checked, and typed readers would skip those whose types a topic of events does not declare. */
 const assertTargetsFit = (definitions: readonly ViewDefinition[], topics: ReadonlyMap<string, DeclaredTopic>): void => {
   for (const view of definitions) {
+    if (
+      view instanceof StreamDefinition &&
+      !isDeclaredTopic(view.stream.target) &&
+      topics.get(view.target)?.check === 'node'
+    )
+      throw wrongStream(
+        view.stream.options.name,
+        `topic ${view.target} is declared: give its declaration to to(), so that the records are checked`,
+      );
     const target = view instanceof DerivedDefinition ? topics.get(view.step.options.publishTo ?? '') : undefined;
     if (target?.kind !== 'events') continue;
     const message = `view ${view.name} publishes rows to ${target.name}: declare that topic with value, not with events`;
@@ -81,7 +93,8 @@ const assertTargetsFit = (definitions: readonly ViewDefinition[], topics: Readon
  * to any other, and the older version's yields to the newer one's.
  * @throws TidelineError `bad-option` if two different declarations have one name, or the target of `publishTo` or `expiredTo` has the wrong kind
  */
-export const topicsOf = ({ definitions, topics }: Declarations): ReadonlyMap<string, DeclaredTopic> => {
+export const topicsOf = ({ definitions: given, topics }: Declarations): ReadonlyMap<string, DeclaredTopic> => {
+  const definitions = withImplied(given);
   const versionsOf = ({ name }: ViewDefinition): number[] =>
     definitions.filter((other) => other.name === name).map(({ version }) => version);
   const ofViews = (isWanted: (versions: number[], version: number) => boolean) =>

@@ -45,15 +45,13 @@ export {
   type ViewStart,
   type ViewType,
 } from './projection/definition.js';
-export * from './projection/fold.js';
+export { fold, type Fold, type FoldHandlers, type FoldOptions, type StateOf } from './projection/fold.js';
 export { noteCode, type CodeChange } from './projection/code-hash.js';
 export { migrateStates } from './projection/migration.js';
 export { switchIdOf } from './projection/step-rule.js';
 export { noteStart, shareNotes, startOf, type VersionStart } from './projection/version-start.js';
 export { foldView, type FoldedEvent, type FoldedView } from './projection/fold-view.js';
 export {
-  PARKED_BYTES_MAX,
-  PARKED_EVENTS_MAX,
   Projection,
   isHaltForRoom,
   projectionMapOptions,
@@ -61,6 +59,7 @@ export {
   type Halt,
   type LookupRequest,
 } from './projection/projection.js';
+export { PARKED_BYTES_MAX, PARKED_EVENTS_MAX } from './projection/parked-events.js';
 export { discardIn, encodeDiscard, nextDiscardOfAll } from './projection/discard-command.js';
 export { REPLAY_TYPE, encodeReplay, type ReplayCommand } from './projection/replay-command.js';
 export type { SortFunction, SortedRange } from './projection/sorted-range.js';
@@ -85,6 +84,16 @@ export { type DerivedViewOptions, type WindowOptions } from './derived/steps.js'
 export * from './derived/sources.js';
 export * from './derived/table.js';
 export * from './derived/test-views.js';
+export { Events, Stream, isStream, type AnyStream } from './streams/events.js';
+export type { FinalWindow, Session, StreamFoldOptions } from './streams/events.js';
+export type { FinalWindowOptions, JoinOptions, TimeOptions } from './streams/folds.js';
+export type { Lookups, WantedRows } from './streams/stream-chain.js';
+export { StreamDefinition } from './streams/stream-definition.js';
+export * from './streams/stream-outbox.js';
+export { bytesOfRecord, type StreamRecord } from './streams/stream-output.js';
+export * from './streams/stream-projection.js';
+export type { Emit, FoldEvent, FoldTimer, StreamOptions } from './streams/stream-steps.js';
+export type { TopicWriter, TopicWriters } from './streams/topic-writers.js';
 export { TopicDifferences } from './derived/topic-differences.js';
 export type { SharedRecords } from './map/map-view.js';
 export { type SharePlace, ViewShares, sharePartitionOf } from './map/view-shares.js';

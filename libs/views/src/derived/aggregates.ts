@@ -193,7 +193,7 @@ export const AGGREGATORS: Readonly<Record<AggregateKind, Aggregator>> = {
     // The number of skipped rows, if there are any, follows the parts of the sum.
     condense: (inputs, input) => {
       let skipped = typeof inputs.at(-1) === 'string' ? Number(inputs.pop()) : 0;
-      if (typeof input === 'string') skipped++;
+      if (typeof input === 'string') skipped += Number(input);
       else addExactly(inputs as number[], input);
       if (skipped > 0) inputs.push(String(skipped));
     },

@@ -1,7 +1,7 @@
 import { TOPIC_NAME_PATTERN, TidelineError, isReservedName } from '#kernel';
 import { ProjectionDefinition, emptyView } from '../projection/definition.js';
 import { AGGREGATORS, TOP_ROWS_MAX } from './aggregates.js';
-import { eventsOf, inputsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
+import { eventsOf, inputsOf, rowStepsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
 import { windowProblem } from './windows.js';
 
 const NO_MIGRATION =
@@ -37,19 +37,21 @@ export const checkView = (view: ViewStep): void => {
     throw wrongView(name, 'from is for aggregates of events; a view of tables always has all their rows');
 };
 
-const isName = (name: unknown): boolean =>
+export const isName = (name: unknown): boolean =>
   typeof name === 'string' && TOPIC_NAME_PATTERN.test(name) && !isReservedName(name);
 
 const isOrdinaryFunction = (value: unknown): boolean =>
   typeof value === 'function' && value.constructor.name === 'Function';
 
-const functionProblem = (call: string, ...functions: unknown[]): string | null =>
+export const functionProblem = (call: string, ...functions: unknown[]): string | null =>
   functions.every(isOrdinaryFunction) ? null : `${call} takes ordinary functions, neither async nor generators`;
 
-const isEvents = (step: ChainStep): boolean =>
-  step.kind === 'events' || ((step.kind === 'filter' || step.kind === 'map') && isEvents(step.input));
+/** Whether the step gives events, and not the rows of a table. */
+export const isEvents = (step: ChainStep): boolean =>
+  ['events', 'keyBy', 'fold', 'lookup', 'either'].includes(rowStepsOf(step).first.kind);
 
-const problemOf = (step: ChainStep): string | null => {
+/** Returns what is wrong with one step of a derived view, or null. */
+export const problemOf = (step: ChainStep): string | null => {
   switch (step.kind) {
     case 'table':
       return isName(step.view) ? null : `${JSON.stringify(step.view)} is no name of a view`;
@@ -67,13 +69,18 @@ const problemOf = (step: ChainStep): string | null => {
       return aggregateProblem(step);
     case 'view':
       return null;
+    case 'keyBy':
+    case 'fold':
+    case 'lookup':
+    case 'either':
+      return `${step.kind === 'fold' || step.kind === 'either' ? step.call : step.kind} is a call of streams: send its events to a topic with to(), and aggregate that`;
     default:
       return functionProblem(step.kind, step.apply);
   }
 };
 
-const aggregateProblem = (step: AggregateStep): string | null => {
-  const { fields, window, aggregates } = step;
+/** Returns what is wrong with the columns of an aggregate, or null. */
+export const columnsProblem = (aggregates: AggregateStep['aggregates']): string | null => {
   if (typeof aggregates !== 'object' || aggregates === null)
     return 'aggregate takes an object, such as { rows: count() }';
   for (const [name, call] of Object.entries(aggregates)) {
@@ -83,6 +90,13 @@ const aggregateProblem = (step: AggregateStep): string | null => {
       return `top returns 1 to ${TOP_ROWS_MAX} rows, not ${String(limit)}`;
     if (!isOrdinaryFunction(of)) return functionProblem(kind, of);
   }
+  return null;
+};
+
+const aggregateProblem = (step: AggregateStep): string | null => {
+  const { fields, window, aggregates } = step;
+  const ofColumns = columnsProblem(aggregates);
+  if (ofColumns !== null) return ofColumns;
   if (fields !== undefined && !isOrdinaryFunction(fields)) return functionProblem('groupBy', fields);
   if (window === undefined) return null;
   return (

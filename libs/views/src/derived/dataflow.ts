@@ -159,6 +159,7 @@ export class Dataflow {
       case 'aggregate':
         return this.groupBy(step, scope);
       default: {
+        assert(step.kind === 'join' || step.kind === 'leftJoin', 'a view has a call of streams');
         const [rows, others] = [this.build(step.input, scope), this.build(step.other, whole)];
         const [left, right, combine] = [0, 1, 2].map(() => this.failuresOf(step.kind, scope));
         const join = new Join(step, { left, right, combine });

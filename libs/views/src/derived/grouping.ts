@@ -98,7 +98,7 @@ export class Grouping {
   readonly aggregators: readonly Aggregator[];
   readonly window: (WindowOptions & WindowShape) | null;
 
-  constructor(private readonly step: AggregateStep) {
+  constructor(private readonly step: Pick<AggregateStep, 'fields' | 'window' | 'aggregates'>) {
     this.names = Object.keys(step.aggregates);
     this.calls = Object.values(step.aggregates);
     this.aggregators = this.calls.map(({ kind }) => AGGREGATORS[kind]);

@@ -1,6 +1,6 @@
 import type { StepFailures } from './dead-rows.js';
 import { MAP_ENTRY_BYTES, shown, textBytes } from './rows.js';
-import type { RowFunction } from './steps.js';
+import type { RowFunction, RowStep } from './steps.js';
 
 /** Takes the changes of a table: a key's new row, or undefined if it has none. A repeated change has no effect. */
 export interface Sink {
@@ -102,4 +102,30 @@ const checkedItems = (items: unknown): readonly unknown[] => {
   if (items.length > FLAT_ITEMS_MAX) throw new RangeError(`flatMap returned more than ${FLAT_ITEMS_MAX} items`);
   if (items.includes(undefined)) throw new TypeError('flatMap returned an item that is undefined');
   return items;
+};
+
+/** Takes a value with its context: the key of a table's row, or the event that has the value. */
+export type Flow<Context> = (value: unknown, context: Context) => void;
+
+/** Returns a flow that passes each value through the step, and its results to `next`. It throws what the user's function throws. */
+export const flowThrough = <Context>({ kind, apply }: RowStep, next: Flow<Context>): Flow<Context> => {
+  if (kind === 'map') return (value, context) => next(returned(apply(value, context), kind), context);
+  if (kind === 'filter') return (value, context) => void (apply(value, context) && next(value, context));
+  return (value, context) => {
+    for (const item of checkedItems(apply(value, context))) next(item, context);
+  };
+};
+
+/** Returns what the steps make of one value. @throws what the user's functions throw */
+export const resultsOf = (steps: readonly RowStep[]): ((value: unknown, context: unknown) => unknown[]) => {
+  let results: unknown[] = [];
+  const flow = steps.reduceRight<Flow<unknown>>(
+    (next, step) => flowThrough(step, next),
+    (value) => void results.push(value),
+  );
+  return (value, context) => {
+    results = [];
+    flow(value, context);
+    return results;
+  };
 };

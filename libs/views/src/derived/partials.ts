@@ -1,17 +1,16 @@
 import { createHash } from 'node:crypto';
-import { CONTENT_TYPE_HEADER, murmur2, partitionOf } from '#kernel';
+import { murmur2, partitionOf } from '#kernel';
 import type { FeedSelection } from '#wire';
 import type { DeferredStates } from '../projection/deferred-states.js';
 import { ProjectionDefinition, emptyView, encodeState, messageOf, type Step } from '../projection/definition.js';
-import { bytesOfKey, textOfKey } from '../projection/key-text.js';
+import { bytesOfKey } from '../projection/key-text.js';
 import type { ViewEvent } from '../projection/view-event.js';
-import { parseJson } from '../types/json/json-text.js';
 import type { Input } from './aggregates.js';
 import { Grouping, NO_INPUTS, fieldsKeyOf, groupKeyOf, type Contribution, type RowContribution } from './grouping.js';
-import { returned } from './operator.js';
+import { asInTable } from './chain-event.js';
+import { resultsOf } from './operator.js';
 import { FIRST_GROUP_MARK, FirstGrouping } from './partials-v1.js';
-import { unrounded } from './rows.js';
-import { eventsOf, type AggregateStep, type ChainStep, type RowStep, type ViewStep } from './steps.js';
+import { eventsOf, rowStepsOf, type AggregateStep, type ViewStep } from './steps.js';
 import type { GroupFields } from './table.js';
 import { expiryOf, windowsOf } from './windows.js';
 
@@ -45,9 +44,6 @@ interface PartialAggregate extends Contribution {
   readonly inputs: Input[][];
 }
 
-const rowStepsOf = (step: ChainStep): RowStep[] =>
-  step.kind === 'filter' || step.kind === 'map' ? [...rowStepsOf(step.input), step] : [];
-
 /** Partial aggregates of another shape could not be merged. So the shape is part of their identity, even if the version was not raised. */
 const shapeIdOf = ({ calls, window }: Grouping, type: string | undefined): string => {
   const shape = [type, window?.sizeMs, window?.everyMs, calls.map(({ kind, limit }) => [kind, limit])];
@@ -63,28 +59,16 @@ const lettersOf = (fields: GroupFields): string => {
   return letters;
 };
 
-/** Returns the event with the key and the value that `table` has for its record. A value that is not JSON stays bytes. */
-const asInTable = (event: ViewEvent): ViewEvent => {
-  const { bytes, keyBytes, headers } = event;
-  let { key, value } = event;
-  if (key?.includes('\ufffd') === true) key = textOfKey(keyBytes!);
-  if (value === bytes && !Object.keys(headers).some((name) => name.toLowerCase() === CONTENT_TYPE_HEADER)) {
-    const json = parseJson(bytes!);
-    if ('value' in json) ({ value } = json);
-  }
-  if (value !== bytes) value = unrounded(value, bytes!.toString());
-  return key === event.key && value === event.value ? event : { ...event, key, value };
-};
-
 type Read = (key: Buffer) => string | null;
 
 export class PartialAggregates extends ProjectionDefinition {
   override readonly name: string;
   override readonly isDraft: boolean;
   override readonly code: readonly unknown[];
+  override readonly firstStep: ProjectionDefinition['firstStep'];
   private readonly grouping: Grouping;
   private readonly firstGrouping: FirstGrouping;
-  private readonly rowSteps: readonly RowStep[];
+  private readonly valuesOf: ReturnType<typeof resultsOf>;
   private readonly collectsInputs: boolean;
 
   constructor(step: AggregateStep, of: { readonly view: ViewStep; readonly number: number; readonly edition: string }) {
@@ -97,13 +81,16 @@ export class PartialAggregates extends ProjectionDefinition {
     );
     this.name = `__tideline.${name}.${version}.${of.number}`;
     this.grouping = grouping;
-    this.rowSteps = rowStepsOf(step.input);
+    const { steps } = rowStepsOf(step.input);
+    this.valuesOf = resultsOf(steps);
+    // The release that had the first rule refused flatMap on events.
+    this.firstStep = steps.some(({ kind }) => kind === 'flatMap') ? null : this.stepByFirstRule.bind(this);
     this.firstGrouping = new FirstGrouping(step);
     this.collectsInputs = grouping.calls.some(({ kind }) => kind === 'top');
     this.isDraft = of.edition !== '';
     const { fields, window, aggregates } = step;
     const inputs = Object.values(aggregates).map((call) => call.of);
-    this.code = [...this.rowSteps.map(({ apply }) => apply), fields, window?.at, window?.keepMs, ...inputs];
+    this.code = [...steps.map(({ apply }) => apply), fields, window?.at, window?.keepMs, ...inputs];
   }
 
   /** An event may change several entries, so they are all given to `deferred`. */
@@ -114,13 +101,13 @@ export class PartialAggregates extends ProjectionDefinition {
     );
   }
 
-  override readonly firstStep = (event: ViewEvent, read: Read): Step => {
+  private stepByFirstRule(event: ViewEvent, read: Read): Step {
     const { firstGrouping } = this;
     if (event.bytes === null) return NOTHING;
     return this.stepBy(firstGrouping, event, read, (contribution, ttlMs) =>
       firstGrouping.stepOf(contribution, ttlMs, read),
     );
-  };
+  }
 
   private stepBy(
     grouping: Grouping,
@@ -129,17 +116,18 @@ export class PartialAggregates extends ProjectionDefinition {
     add: (contribution: RowContribution, ttlMs: number | null) => Step,
   ): Step {
     try {
-      let { value } = event;
-      for (const { kind, apply } of this.rowSteps) {
-        if (kind === 'map') value = returned(apply(value, event), kind);
-        else if (!apply(value, event)) return NOTHING;
+      // All functions of the user run before anything is added, so an event that makes one throw adds nothing.
+      const contributions = this.valuesOf(event.value, event).map((value) => grouping.contributionOf(value, event));
+      let [step, late] = [NOTHING, 0];
+      for (const contribution of contributions) {
+        const { pane } = contribution;
+        const ttlMs = pane === null ? Infinity : expiryOf(pane, grouping.window!) - event.logTime;
+        if (ttlMs > 0) step = add(contribution, ttlMs === Infinity ? null : ttlMs);
+        else late++;
       }
-      const contribution = grouping.contributionOf(value, event);
-      const { pane } = contribution;
-      const ttlMs = pane === null ? Infinity : expiryOf(pane, grouping.window!) - event.logTime;
-      if (ttlMs > 0) return add(contribution, ttlMs === Infinity ? null : ttlMs);
-      const late = encodeState(Number(read(LATE_KEY_BYTES)) + 1);
-      return { effect: 'put', key: LATE_KEY_BYTES, value: late, ttlMs: null, indexed: [] };
+      if (late === 0) return step;
+      const value = encodeState(Number(read(LATE_KEY_BYTES)) + late);
+      return { effect: 'put', key: LATE_KEY_BYTES, value, ttlMs: null, indexed: [] };
     } catch (thrown) {
       return { effect: 'error', message: messageOf(thrown) };
     }

@@ -1,13 +1,18 @@
 import { ProjectionDefinition, isView, type ViewType } from '../projection/definition.js';
+import { isStream, type AnyStream } from '../streams/events.js';
+import { wrongStream } from '../streams/stream-checks.js';
+import { StreamDefinition } from '../streams/stream-definition.js';
+import { TopicWriters } from '../streams/topic-writers.js';
 import { resultDefinitionOf, wrongView } from './chain-checks.js';
 import { PartialAggregates } from './partials.js';
-import { eventsOf, inputsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
+import { eventsOf, inputsOf, rowStepsOf, type AggregateStep, type ChainStep, type ViewStep } from './steps.js';
 import { isDerivedView, type AnyDerivedView } from './table.js';
 
-/** A view as an application registers it: a class marked with `@View`, or a derived view. */
-export type ViewDeclaration = ViewType | AnyDerivedView;
+/** A view as an application registers it: a class marked with `@View`, a derived view, or a stream. */
+export type ViewDeclaration = ViewType | AnyDerivedView | AnyStream;
 
-export const isViewDeclaration = (value: unknown): value is ViewDeclaration => isView(value) || isDerivedView(value);
+export const isViewDeclaration = (value: unknown): value is ViewDeclaration =>
+  isView(value) || isDerivedView(value) || isStream(value);
 
 /** A derived view's validated declaration. */
 export class DerivedDefinition {
@@ -32,8 +37,45 @@ export class DerivedDefinition {
 export type ViewDefinition = ProjectionDefinition | DerivedDefinition;
 
 /** For `edition`, see ProjectionDefinition. @throws TidelineError `bad-option` */
-export const viewDefinitionOf = (view: ViewDeclaration, edition = ''): ViewDefinition =>
-  isDerivedView(view) ? new DerivedDefinition(view.step, edition) : new ProjectionDefinition(view, edition);
+export const viewDefinitionOf = (view: ViewDeclaration, edition = ''): ViewDefinition => {
+  if (isStream(view)) return new StreamDefinition(view.stream, edition);
+  return isDerivedView(view) ? new DerivedDefinition(view.step, edition) : new ProjectionDefinition(view, edition);
+};
+
+/** Returns all steps in the chain of a derived view or a stream, and none for a projection. */
+export const chainOf = (definition: ViewDefinition): Set<ChainStep> => {
+  const steps = new Set<ChainStep>();
+  if (definition instanceof DerivedDefinition) steps.add(definition.step);
+  if (definition instanceof StreamDefinition) steps.add(definition.stream.input);
+  for (const step of steps) for (const input of inputsOf(step)) steps.add(input);
+  return steps;
+};
+
+/**
+ * Adds what these views need to be hosted with them: the streams that their chains continue, and the derived views that streams look up.
+ * Copies of a stream count as one.
+ * @throws TidelineError `bad-option` for different streams with one name and version
+ */
+export const withImplied = (given: readonly ViewDefinition[]): ViewDefinition[] => {
+  const all = given.filter((definition) => !(definition instanceof StreamDefinition));
+  const addStream = (stream: StreamDefinition): void => {
+    const same = all.find((each) => each instanceof StreamDefinition && stream.isVersionOf(each));
+    if (same === undefined) all.push(stream);
+    else if (!stream.hasCodeOf(same as StreamDefinition))
+      throw wrongStream(stream.stream.options.name, `two streams have this name and version ${stream.version}`);
+  };
+  for (const definition of given) if (definition instanceof StreamDefinition) addStream(definition);
+  for (const definition of all) {
+    const { edition } = definition instanceof DerivedDefinition ? definition.result : definition;
+    for (const step of chainOf(definition)) {
+      if (step.kind === 'events' && step.writtenBy) addStream(new StreamDefinition(step.writtenBy, edition));
+      const table = step.kind === 'lookup' ? rowStepsOf(step.other).first : null;
+      if (table?.kind === 'view' && !all.some((each) => each instanceof DerivedDefinition && each.step === table))
+        all.push(new DerivedDefinition(table, edition));
+    }
+  }
+  return all;
+};
 
 /** A view whose entries a derived view follows. */
 export interface PlannedSource {
@@ -113,17 +155,19 @@ export class DerivedPlan {
 
 /** All views that an application registers, checked against each other. */
 export class PlannedViews {
-  /** The application's own projections. */
+  /** The application's own projections, and its streams. */
   readonly projections: readonly ProjectionDefinition[];
   /** The versions of each derived view, the newest first. */
   readonly derived = new Map<string, readonly DerivedPlan[]>();
+  readonly writers: TopicWriters;
   private readonly registered: readonly DerivedDefinition[];
   /** Also has the views that are not registered, and only feed others. */
   private readonly definitions = new Map<ViewStep, DerivedDefinition>();
   private readonly partials = new Map<ViewStep, Map<AggregateStep, PartialAggregates>>();
 
   /** @throws TidelineError `bad-option` with the view's name and the cause */
-  constructor(definitions: readonly ViewDefinition[]) {
+  constructor(given: readonly ViewDefinition[]) {
+    const definitions = withImplied(given);
     this.projections = definitions.filter((each) => each instanceof ProjectionDefinition);
     const derived = definitions.filter((each) => each instanceof DerivedDefinition);
     for (const definition of derived) this.admit(definition);
@@ -138,19 +182,8 @@ export class PlannedViews {
         throw wrongView(name, 'two versions side by side need the same first source and the same value of partitioned');
       this.derived.set(name, versions);
     }
-    for (const plan of [...this.derived.values()].flat()) this.checkPublishing(plan);
-  }
-
-  private checkPublishing({ definition: { name }, publishTo, sources }: DerivedPlan): void {
-    if (publishTo === null) return;
-    const plans = [...this.derived.values()].flat();
-    const other = plans.find((plan) => plan.publishTo === publishTo && plan.definition.name !== name);
-    if (other !== undefined) throw wrongView(name, `view ${other.definition.name} publishes to ${publishTo} too`);
-    const upstream = new Set(sources.map(topicOfSource));
-    for (const topic of upstream)
-      for (const plan of plans.filter((each) => each.publishTo === topic))
-        for (const source of plan.sources) upstream.add(topicOfSource(source));
-    if (upstream.has(publishTo)) throw wrongView(name, `it would read what it publishes to ${publishTo}`);
+    const streams = this.projections.filter((each) => each instanceof StreamDefinition);
+    this.writers = new TopicWriters(streams, [...this.derived.values()].flat());
   }
 
   /** The hidden projections of all derived views. */

@@ -187,7 +187,7 @@ const play = (seed: number): number => {
         };
         // Entries of both rules are merged.
         const [event, deferred] = [{ value: row, bytes: key, logTime } as ViewEvent, new DeferredStates()];
-        const own = round <= seed % 10 ? hidden.firstStep(event, read) : hidden.step(event, read, deferred);
+        const own = round <= seed % 10 ? hidden.firstStep!(event, read) : hidden.step(event, read, deferred);
         for (const [step] of [[own], ...deferred.take()])
           if (step.effect === 'put') write(hidden.id, partition, step.key, step.value.toString(), step.ttlMs);
       }

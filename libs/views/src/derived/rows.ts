@@ -1,5 +1,5 @@
 import { JSON_DEPTH_MAX } from '#kernel';
-import { encodeState } from '../projection/definition.js';
+import { encodeState, type JsonLimit } from '../projection/definition.js';
 import { depthOfText } from '../types/json/json-text.js';
 
 /** The conversions between rows and their JSON texts, and estimates of the heap that rows take. */
@@ -50,8 +50,8 @@ const rejectNonFinite = (_name: string, value: unknown): unknown => {
 };
 
 /** Returns the row's JSON text. @throws TypeError or RangeError for a row that cannot be stored */
-export const encodeRow = (row: unknown): Buffer => {
-  const value = encodeState(row);
+export const encodeRow = (row: unknown, limit?: JsonLimit): Buffer => {
+  const value = encodeState(row, limit);
   // JSON.stringify writes NaN and the infinities as null.
   if (value.includes(NULL)) JSON.stringify(row, rejectNonFinite);
   return value;

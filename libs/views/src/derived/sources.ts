@@ -1,11 +1,11 @@
 import { TidelineError } from '#kernel';
 import { isView, nameOfView, type ViewType } from '../projection/definition.js';
-import { declaredValueOf } from '../projection/view-event.js';
 import type { OutputOf, Schema } from '../topics/schema.js';
 import { checkedValue } from '../topics/topic-values.js';
-import { isDeclaredTopic, schemaOf, type DeclaredTopic } from '../topics/topic.js';
+import { isDeclaredTopic, type DeclaredTopic } from '../topics/topic.js';
 import type { EventSchemas, EventTopic, ValueTopic } from '../topics/topic.js';
-import { Events, Table, isDerivedView, type DerivedView } from './table.js';
+import { eventsIn, type Events } from '../streams/events.js';
+import { Table, isDerivedView, type DerivedView } from './table.js';
 
 /** The entries of a declared topic, as its schema parses them. An entry that does not fit is left out and listed. */
 export function table<Value extends Schema>(topic: ValueTopic<Value>): Table<OutputOf<Value>>;
@@ -34,10 +34,5 @@ export function events<Value extends Schema>(topic: ValueTopic<Value>): Events<O
 /** Every record of the topic that has a value, or only those of one type. */
 export function events<Value>(topic: string, type?: string): Events<Value>;
 export function events(topic: string | DeclaredTopic, type?: string): Events<unknown> {
-  if (!isDeclaredTopic(topic)) return new Events({ kind: 'events', topic, type });
-  if (type !== undefined && !schemaOf(topic, type))
-    throw new TidelineError('bad-option', `topic ${topic.name} declares no event ${JSON.stringify(type)}`);
-  return new Events({ kind: 'events', topic: topic.name, type, declared: topic })
-    .filter((_, event) => schemaOf(topic, event.type))
-    .map((_, event) => declaredValueOf(topic, event));
+  return eventsIn(topic, type);
 }

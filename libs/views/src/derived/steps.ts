@@ -1,12 +1,13 @@
 import type { IndexFunction, ViewStart } from '../projection/definition.js';
 import type { SortFunction } from '../projection/sorted-range.js';
+import type { StreamOnlyStep, StreamStep } from '../streams/stream-steps.js';
 import type { DeclaredTopic } from '../topics/topic.js';
 
 /**
  * A chain of calls as plain data: each step names the steps that it reads. Steps have no methods, because an application and the node that
  * hosts its views may each bundle this library.
  */
-export type ChainStep = TableStep | EventsStep | RowStep | JoinStep | AggregateStep | ViewStep;
+export type ChainStep = TableStep | EventsStep | RowStep | JoinStep | AggregateStep | ViewStep | StreamOnlyStep;
 
 /** A user's function. `context` is the key of a table's row, or the event that has the value. */
 export type RowFunction<Result = unknown> = (row: unknown, context: unknown) => Result;
@@ -24,6 +25,8 @@ export interface EventsStep {
   readonly type: string | undefined;
   /** The topic's declaration, if the chain names it by that. A later step parses the values. */
   readonly declared?: DeclaredTopic;
+  /** The stream that the chain continues. It is registered with the chain. */
+  readonly writtenBy?: StreamStep;
 }
 
 export interface RowStep {
@@ -98,9 +101,19 @@ export const inputsOf = (step: ChainStep): readonly ChainStep[] => {
   return 'input' in step ? [step.input] : [];
 };
 
+export const isRowStep = (step: ChainStep): step is RowStep =>
+  step.kind === 'filter' || step.kind === 'map' || step.kind === 'flatMap';
+
+/** Returns the calls of `filter`, `map` and `flatMap` that end a chain, in their order, and the step before them. */
+export const rowStepsOf = (last: ChainStep): { readonly first: ChainStep; readonly steps: readonly RowStep[] } => {
+  const steps: RowStep[] = [];
+  let first = last;
+  for (; isRowStep(first); first = first.input) steps.unshift(first);
+  return { first, steps };
+};
+
 /** Returns the events that an aggregate reads, or null if it reads a table. */
 export const eventsOf = ({ input }: AggregateStep): EventsStep | null => {
-  let step = input;
-  while (step.kind === 'filter' || step.kind === 'map') step = step.input;
-  return step.kind === 'events' ? step : null;
+  const { first } = rowStepsOf(input);
+  return first.kind === 'events' ? first : null;
 };

@@ -1,5 +1,3 @@
-import { TidelineError } from '#kernel';
-import type { ViewEvent } from '../projection/view-event.js';
 import { checkView } from './chain-checks.js';
 import type {
   AggregateCall,
@@ -26,11 +24,11 @@ export interface Aggregate<Row, Result, Context = unknown> {
   readonly result?: Result;
 }
 
-type Aggregates<Row, Context> = Readonly<Record<string, Aggregate<Row, unknown, Context>>>;
-type Results<Columns> = {
+export type Aggregates<Row, Context> = Readonly<Record<string, Aggregate<Row, unknown, Context>>>;
+export type Results<Columns> = {
   [Name in keyof Columns]: Columns[Name] extends Aggregate<never, infer Result, never> ? Result : never;
 };
-type Flat<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
+export type Flat<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
 type NoFields = Record<never, never>;
 interface WindowFields {
   /** ISO 8601, in UTC. */
@@ -67,7 +65,7 @@ export class Groups<Row, Context, Fields> {
 }
 
 /** The calls that tables and events have in common. */
-abstract class Rows<Row, Context> {
+export abstract class Rows<Row, Context> {
   constructor(readonly step: ChainStep) {}
 
   /** One row per group, keyed by the fields' texts joined with `/`. */
@@ -94,7 +92,7 @@ abstract class Rows<Row, Context> {
   }
 }
 
-type ForeignKey = string | number | null | undefined;
+export type ForeignKey = string | number | null | undefined;
 
 /** Rows by key, which follow the changes of their sources. All functions must be pure, and must not change their arguments. */
 export class Table<Row> extends Rows<Row, string> {
@@ -155,33 +153,6 @@ export class DerivedView<Row> extends Table<Row> implements AnyDerivedView {
 /** Whether the value is a derived view, even if it comes from another bundle with its own copy of the class. */
 export const isDerivedView = (value: unknown): value is AnyDerivedView =>
   typeof value === 'object' && value !== null && DERIVED in value;
-
-/** The values of a topic's records. They become a table by being aggregated. */
-export class Events<Value> extends Rows<Value, ViewEvent> {
-  filter<Kept extends Value>(keeps: (value: Value, event: ViewEvent) => value is Kept): Events<Kept>;
-  filter(keeps: (value: Value, event: ViewEvent) => unknown): Events<Value>;
-  filter(keeps: (value: Value, event: ViewEvent) => unknown): Events<Value> {
-    return new Events(this.followedBy('filter', keeps));
-  }
-
-  map<Next>(change: (value: Value, event: ViewEvent) => Next): Events<Next> {
-    return new Events(this.followedBy('map', change));
-  }
-}
-
-/** The calls that only tables have. The compiler refuses them on events, but a file of views is loaded without it. */
-const NOT_FOR_EVENTS = {
-  flatMap: 'append one event for each item, or use table() if the records have keys of their own',
-  join: 'aggregate the events by the foreign key first, and join the result',
-  leftJoin: 'aggregate the events by the foreign key first, and join the result',
-  view: 'aggregate the events first, or use table() for the latest value of each key',
-};
-for (const [call, advice] of Object.entries(NOT_FOR_EVENTS)) {
-  const refuse = (): never => {
-    throw new TidelineError('bad-option', `events have no ${call}(): ${advice}`);
-  };
-  Object.defineProperty(Events.prototype, call, { value: refuse });
-}
 
 export const count = (): Aggregate<unknown, number> => ({ kind: 'count', of: () => 0 });
 

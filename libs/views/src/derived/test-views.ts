@@ -1,18 +1,29 @@
-import { NO_OFFSET, TidelineError, asLogTime, asOffset } from '#kernel';
+import { NO_OFFSET, TidelineError, asLogTime, asOffset, viewOfStream } from '#kernel';
 import type { FeedChange } from '#wire';
 import { DeferredStates } from '../projection/deferred-states.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { eventAt, type FoldedEvent } from '../projection/fold-view.js';
 import { nameOfTopic, type DeclaredTopic } from '../topics/topic.js';
 import { textOfKey } from '../projection/key-text.js';
+import type { ViewChange } from '../map/change-listeners.js';
+import type { Projection } from '../projection/projection.js';
+import type { ScanPage } from '../state/view-query.js';
+import { isStream, type AnyStream, type Stream } from '../streams/events.js';
+import { StreamDefinition } from '../streams/stream-definition.js';
+import { TestStream, type TestDeadLetter } from '../streams/test-stream.js';
 import { Dataflow } from './dataflow.js';
 import { PlannedViews, viewDefinitionOf, type ViewDeclaration } from './plan.js';
 import type { AnyDerivedView, DerivedView } from './table.js';
 
-/** A row or an event that a view has left out. */
-export interface TestDeadLetter {
+export type { TestDeadLetter };
+
+/** A record in the topic of a stream. */
+export interface TestRecord<Value> {
   readonly key: string | null;
-  readonly error: string;
+  readonly type: string | null;
+  /** Null for a tombstone. */
+  readonly value: Value | null;
+  readonly timestamp: number;
 }
 
 /** A projection, hidden or not, over a plain Map. */
@@ -27,10 +38,39 @@ interface Folded {
 const NO_BYTES = Buffer.alloc(0);
 const ALL = Number.MAX_SAFE_INTEGER;
 
-/** Derived views with the operators of a node, over topics of one partition that the test writes. Every call takes effect at once. */
+const jsonOf = <Row>(rows: Projection): Record<string, Row> => {
+  const found: [string, Row][] = [];
+  for (let after: Buffer | null = null, more = true; more;) {
+    const page: ScanPage = rows.scan({
+      prefix: NO_BYTES,
+      after,
+      limit: ALL,
+      bytesMax: ALL,
+      values: true,
+      time: asLogTime(0),
+    });
+    for (const { key, value } of page.entries) found.push([textOfKey(key), JSON.parse(value.toString()) as Row]);
+    [after, more] = [page.entries.at(-1)?.key ?? null, page.more];
+  }
+  return Object.fromEntries(found);
+};
+
+/** A stream removes its expired states itself, so the change has no expiry. */
+const changeOfState = (change: ViewChange): FeedChange => ({
+  key: (change.type === 'put' ? change.entry.key : change.key).toString('latin1'),
+  value: change.type === 'put' ? change.entry.value.toString() : null,
+  expiresAt: null,
+  logTime: asLogTime(0),
+});
+
+/** Derived views and streams with the operators of a node, over topics of one partition that the test writes. Every call takes effect at once. */
 export class TestViews {
   private readonly dataflows: readonly Dataflow[];
   private readonly projections: readonly Folded[];
+  private readonly streams: readonly TestStream[];
+  /** The entries of the topics that streams look up, and the records of those that they write. */
+  private readonly tables = new Map<string, Map<string, FeedChange>>();
+  private readonly written = new Map<string, TestRecord<unknown>[]>();
   private offset = 0;
 
   constructor(
@@ -41,8 +81,18 @@ export class TestViews {
     const newest = planned.projections.filter(({ name, version }) =>
       planned.projections.every((other) => other.name !== name || other.version <= version),
     );
+    const streams = newest.filter((definition) => definition instanceof StreamDefinition);
+    this.streams = streams.map((definition) => new TestStream(definition, (view, key) => this.rowOf(view, key)));
+    for (const { lookedUp, target } of streams) {
+      for (const view of lookedUp) this.tables.set(view, new Map());
+      this.written.set(target, []);
+    }
+    for (const { definition, projection } of this.streams)
+      projection.onChange((change) => this.publish(new Map([[definition.name, [changeOfState(change)]]])));
     this.projections = [
-      ...newest.map((definition) => ({ definition, view: definition.name })),
+      ...newest.flatMap((definition) =>
+        definition instanceof StreamDefinition ? [] : { definition, view: definition.name },
+      ),
       ...planned.hidden.map((definition) => ({ definition, view: definition.id })),
     ].map((projection) => ({ ...projection, states: new Map(), deadLetters: [] }));
     this.dataflows = [...planned.derived.values()].flat().map((plan) => {
@@ -64,7 +114,7 @@ export class TestViews {
   /** Appends a record. One with a key also changes the topic's map view. */
   append(to: string | DeclaredTopic, folded: FoldedEvent): void {
     const topic = nameOfTopic(to);
-    this.now = Math.max(this.now, folded.logTime ?? 0);
+    if ((folded.logTime ?? 0) > this.now) this.advance(folded.logTime! - this.now);
     const read = eventAt(folded, ++this.offset, asLogTime(this.now));
     if ('problem' in read) throw new TidelineError('bad-request', read.problem);
     const { event } = read;
@@ -88,12 +138,51 @@ export class TestViews {
       }
     }
     this.publish(changes);
+    this.written.get(topic)?.push({ key: event.key, type: event.type, value: event.value, timestamp: event.timestamp });
+    this.send((stream) => (stream.definition.topic === topic ? stream.apply(event) : []));
   }
 
-  /** Lets log time pass, so that rows and windows expire. */
+  /** Lets log time pass, so that rows and windows expire, and timers run in the order of their times. */
   advance(ms: number): void {
-    this.now += ms;
-    this.publish(new Map());
+    const end = this.now + ms;
+    do {
+      const due = this.streams.map(({ projection }) => projection.map.nextExpiry() ?? end);
+      this.now = Math.max(this.now, Math.min(end, ...due));
+      const offset = asOffset(this.streams.length > 0 ? ++this.offset : this.offset);
+      this.publish(new Map());
+      this.send((stream) => stream.advance(offset, this.now));
+    } while (this.now < end);
+  }
+
+  /** All streams take their input before any record is appended, so that each gets its offsets in order. */
+  private send(recordsOf: (stream: TestStream) => readonly FoldedEvent[]): void {
+    const all = this.streams.map((stream) => [stream.definition.target, recordsOf(stream)] as const);
+    for (const [topic, records] of all) for (const record of records) this.append(topic, record);
+  }
+
+  private rowOf(view: string, key: Buffer): string | null {
+    const derived = this.dataflows.find(({ plan }) => plan.definition.name === view)?.result.partitions.get(0);
+    if (derived !== undefined) return derived.get(key, derived.logTime)?.value.toString() ?? null;
+    const row = this.tables.get(view)!.get(key.toString('latin1'));
+    return (row?.expiresAt ?? Infinity) > this.now ? (row?.value ?? null) : null;
+  }
+
+  /** Returns all records of the stream's topic, or those of its `type`, oldest first. */
+  records<Value>(stream: Stream<Value>): TestRecord<Value>[] {
+    const { type } = stream.stream.options;
+    const records = this.written.get(this.streamOf(stream).definition.target) as TestRecord<Value>[];
+    return records.filter((record) => type === undefined || record.type === type);
+  }
+
+  /** Returns the open states of the stream's fold by key. */
+  states(stream: AnyStream): Record<string, unknown> {
+    return jsonOf(this.streamOf(stream).projection);
+  }
+
+  private streamOf({ stream: { options } }: AnyStream): TestStream {
+    const found = this.streams.find(({ definition }) => definition.name === viewOfStream(options.name));
+    if (found !== undefined) return found;
+    throw new TidelineError('unknown-view', `stream ${options.name} was not given to testViews`);
   }
 
   /** Returns the view's rows by key. @throws TidelineError `view-halted` as a read would */
@@ -104,13 +193,12 @@ export class TestViews {
     );
     const reason = deadRows.haltReason ?? halted?.deadLetters[0].error;
     if (reason !== undefined) throw new TidelineError('view-halted', `view ${view.name} has halted: ${reason}`);
-    const all = { prefix: NO_BYTES, after: null, limit: ALL, bytesMax: ALL, values: true, time: asLogTime(0) };
-    const { entries } = result.partitions.get(0)!.scan(all);
-    return Object.fromEntries(entries.map(({ key, value }) => [textOfKey(key), JSON.parse(value.toString()) as Row]));
+    return jsonOf(result.partitions.get(0)!);
   }
 
   /** Returns the events and then the rows that the view has left out. */
-  deadLetters(view: AnyDerivedView): TestDeadLetter[] {
+  deadLetters(view: AnyDerivedView | AnyStream): TestDeadLetter[] {
+    if (isStream(view)) return this.streamOf(view).deadLetters;
     const { events } = this.dataflowOf(view).deadRows.page({ partition: 0, after: NO_OFFSET, limit: ALL });
     return [
       ...this.hiddenOf(view).flatMap(({ deadLetters }) => deadLetters),
@@ -141,6 +229,8 @@ export class TestViews {
   /** `changes` has the changes of each source that has any. */
   private publish(changes: ReadonlyMap<string, FeedChange[]>): void {
     const offset = asOffset(this.offset);
+    for (const [view, table] of this.tables)
+      for (const change of changes.get(view) ?? []) table.set(change.key, change);
     for (const dataflow of this.dataflows) {
       for (const input of dataflow.inputs) {
         const { view } = input.source.planned;
@@ -153,7 +243,7 @@ export class TestViews {
 }
 
 /**
- * Runs derived views, and the projections that they read, without a node. `now` is the log time at the start, by default 0.
+ * Runs derived views and streams, and the projections that they read, without a node. `now` is the log time at the start, by default 0.
  * @throws TidelineError `bad-option` for views that a node would refuse
  */
 export const testViews = (views: readonly ViewDeclaration[], { now = 0 }: { readonly now?: number } = {}): TestViews =>

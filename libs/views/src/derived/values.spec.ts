@@ -191,7 +191,7 @@ test('a join finds a group by groupKey, and a binary key by textOfKey', () => {
   expect(views.rows(view)).toEqual({ k: ['ann', 1] });
 });
 
-test.each(['flatMap', 'join', 'leftJoin', 'view'])('%s on events says what to do instead', (call) => {
+test.each(['join', 'leftJoin', 'view'])('%s on events says what to do instead', (call) => {
   const untyped = events('t') as unknown as Record<string, () => unknown>;
-  expect(() => untyped[call]()).toThrow(new RegExp(`^events have no ${call}\\(\\): (aggregate|append)`));
+  expect(() => untyped[call]()).toThrow(new RegExp(`^events have no ${call}\\(\\): (aggregate|use)`));
 });

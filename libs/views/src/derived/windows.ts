@@ -34,12 +34,16 @@ export const windowProblem = (window: WindowOptions, isOfEvents: boolean): strin
     : `a window's keepMs is a whole number from 0 to ${WINDOW_MS_MAX}, not ${shown(keepMs)}`;
 };
 
-/** Returns the start of the pane that has this time. @throws RangeError */
-export const paneOf = (time: unknown, { everyMs }: WindowShape): number => {
+/** @throws RangeError for a value that is no time */
+export const checkedTime = (time: unknown): number => {
   if (typeof time !== 'number' || !(time >= 0 && time <= TIME_MAX))
     throw new RangeError(`a row's time is in ms since 1970, not ${shown(time)}`);
-  return Math.floor(time / everyMs) * everyMs;
+  return time;
 };
+
+/** Returns the start of the pane that has this time. @throws RangeError */
+export const paneOf = (time: unknown, { everyMs }: WindowShape): number =>
+  Math.floor(checkedTime(time) / everyMs) * everyMs;
 
 /** Returns the starts of the windows that have this pane. */
 export const windowsOf = (pane: number, { sizeMs, everyMs }: WindowShape): number[] => {

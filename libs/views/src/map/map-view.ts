@@ -467,8 +467,11 @@ export class MapView {
 
   /* ---- expiry ---- */
 
-  /** For the host that forwards removed entries to another topic. */
-  get removals(): Pick<Removals, 'openOutbox' | 'closeOutbox' | 'dropForwarded' | 'removableUntil' | 'isForwarding'> {
+  /** For the host that forwards removed entries to another topic, and for the timers of a stream. */
+  get removals(): Pick<
+    Removals,
+    'openOutbox' | 'closeOutbox' | 'dropForwarded' | 'removableUntil' | 'isForwarding' | 'firstToExpire'
+  > {
     return this.writer.removals;
   }
 

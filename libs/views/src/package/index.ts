@@ -16,7 +16,9 @@ export {
 } from '../index.js';
 export { topic, type DeclaredTopic, type EventTopic, type TopicOptions, type ValueTopic } from '../index.js';
 export { fold, type Fold, type FoldOptions, type StateOf } from '../index.js';
-export { DerivedView, Events, Groups, Table, TestViews } from '../index.js';
+export { DerivedView, Events, Groups, Stream, Table, TestViews } from '../index.js';
 export { avg, count, countDistinct, events, max, min, sum, table, testViews, top } from '../index.js';
 export { bytesOfKey, groupKey, textOfKey } from '../index.js';
 export type { Aggregate, DerivedViewOptions, RowOf, ViewDeclaration, WindowOptions } from '../index.js';
+export type { Emit, FinalWindow, FinalWindowOptions, FoldEvent, FoldTimer, JoinOptions } from '../index.js';
+export type { Session, StreamFoldOptions, StreamOptions, TestRecord, TimeOptions } from '../index.js';

@@ -69,7 +69,7 @@ export class Expiring<State> {
 
 export const expiring = <State>(state: State, ttlMs: number | null): Expiring<State> => new Expiring(state, ttlMs);
 
-const isExpiring = (next: unknown): next is Expiring<unknown> =>
+export const isExpiring = (next: unknown): next is Expiring<unknown> =>
   typeof next === 'object' && next !== null && EXPIRING in next;
 
 /** A method returns the next state, null to remove it, or undefined to leave it unchanged. A state is any JSON value. */
@@ -297,11 +297,15 @@ export class ProjectionDefinition {
   /** Returns what becomes of a state of the version in `migration`. `ttlMs` is the rest of its lifetime. Throws nothing. */
   migrate(key: Buffer, text: string, ttlMs: number | null): Step {
     try {
-      const next = this.migration!.state(JSON.parse(text) as object, key.toString());
+      const next = this.migrated(JSON.parse(text) as object, key.toString());
       return next === null ? { effect: 'none' } : this.putOf(key, next, ttlMs);
     } catch (thrown) {
       return { effect: 'error', message: messageOf(thrown) };
     }
+  }
+
+  protected migrated(old: object, key: string): unknown {
+    return this.migration!.state(old, key);
   }
 
   /** The identity of the view's snapshots: name, version, and the edition if there is one. */
@@ -348,7 +352,8 @@ export class ProjectionDefinition {
     return this.putOf(key, next, this.ttlMs);
   }
 
-  private putOf(key: Buffer, next: unknown, defaultTtlMs: number | null): Step {
+  /** Returns the step that stores a method's result. @throws TypeError or RangeError for a state that cannot be stored */
+  putOf(key: Buffer, next: unknown, defaultTtlMs: number | null): Step {
     const expires = isExpiring(next);
     const after: unknown = expires ? next.state : next;
     const ttlMs = expires ? next.ttlMs : defaultTtlMs;
@@ -399,16 +404,22 @@ export const checkedKey = (key: Buffer): Buffer => {
   return key;
 };
 
+/** What a JSON text is, as errors name it, and its limit. */
+export interface JsonLimit {
+  readonly what: string;
+  readonly bytesMax: number;
+}
+const OF_STATE: JsonLimit = { what: 'state', bytesMax: STATE_BYTES_MAX };
+
 /** Returns the JSON text of a state. @throws TypeError or RangeError for a state that cannot be stored */
-export const encodeState = (state: unknown): Buffer => {
-  if (typeof (state as { then?: unknown } | null)?.then === 'function') throw new TypeError('a promise is no state');
+export const encodeState = (state: unknown, { what, bytesMax } = OF_STATE): Buffer => {
+  if (typeof (state as { then?: unknown } | null)?.then === 'function') throw new TypeError(`a promise is no ${what}`);
   const text = JSON.stringify(state) as string | undefined;
-  if (text === undefined || state === null) throw new TypeError('the state is nothing that JSON can say');
+  if (text === undefined || state === null) throw new TypeError(`the ${what} is nothing that JSON can say`);
   const value = Buffer.from(text);
-  if (value.length > STATE_BYTES_MAX) {
-    throw new RangeError(`the state would have ${value.length} bytes, the limit is ${STATE_BYTES_MAX}`);
-  }
-  if (isTooDeep(value)) throw new RangeError(`the state is nested deeper than ${JSON_DEPTH_MAX}`);
+  if (value.length > bytesMax)
+    throw new RangeError(`the ${what} would have ${value.length} bytes, the limit is ${bytesMax}`);
+  if (isTooDeep(value)) throw new RangeError(`the ${what} is nested deeper than ${JSON_DEPTH_MAX}`);
   return value;
 };
 

@@ -12,6 +12,8 @@ export interface FoldedEvent {
   readonly ttlMs?: number;
   /** Log time in ms. Default: that of the previous event, or 0 for the first. */
   readonly logTime?: number;
+  /** The producer's timestamp in ms. Default: the log time. */
+  readonly timestamp?: number;
 }
 
 export interface FoldedView<State> {
@@ -103,7 +105,7 @@ export const eventAt = (
       partition: 0,
       offset: asOffset(offset),
       logTime,
-      timestamp: logTime,
+      timestamp: folded.timestamp ?? logTime,
     },
   };
 };

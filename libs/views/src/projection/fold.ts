@@ -5,14 +5,14 @@ import { Apply, View, type Next, type ViewOptions, type ViewType } from './defin
 import type { ViewEvent } from './view-event.js';
 
 /** The condition always holds. It makes the compiler settle `State` first, so that a returned `'paid'` is not widened to `string`. */
-type FoldHandler<State, Value> = [State] extends [unknown]
-  ? (state: State, value: Value, event: ViewEvent<Value>) => Next<State>
+export type FoldHandler<State, Value, Event = ViewEvent<Value>> = [State] extends [unknown]
+  ? (state: State, value: Value, event: Event) => Next<State>
   : never;
 
-/** A function for each type of event that changes the state. It returns what a projection's method returns. */
-export type FoldHandlers<Events extends EventSchemas, State> = {
-  readonly [Type in keyof Events]?: FoldHandler<State, OutputOf<Events[Type]>>;
-};
+/** A function for each type of event that changes the state, or one for all. It returns what a projection's method returns. */
+export type FoldHandlers<Events extends EventSchemas, State> =
+  | { readonly [Type in keyof Events]?: FoldHandler<State, OutputOf<Events[Type]>> }
+  | FoldHandler<State, OutputOf<Events[keyof Events]>>;
 
 export interface FoldOptions<Events extends EventSchemas, State, Old = unknown> extends Omit<
   ViewOptions<NonNullable<NoInfer<State>>, Old>,
@@ -32,15 +32,22 @@ export interface Fold<State = unknown, Events extends EventSchemas = EventSchema
 /** The type of the states of a projection that `fold` has made. */
 export type StateOf<Folded> = Folded extends { readonly initial: infer State } ? NonNullable<State> : never;
 
-type Handler = (state: unknown, value: unknown, event: ViewEvent) => unknown;
+export type Handler = (state: unknown, value: unknown, event: ViewEvent) => unknown;
 
-const problemOf = (topic: unknown, { initial, on }: { initial?: unknown; on?: unknown }): string | null => {
-  if (!isDeclaredTopic(topic) || topic.kind !== 'events') return 'fold takes a topic that declares events';
+/** Returns the handlers of a fold with their types of events. The empty type stands for all. */
+export const handlersOf = (on: unknown): [type: string, handler: Handler][] =>
+  typeof on === 'function' ? [['', on as Handler]] : Object.entries((on ?? {}) as Record<string, Handler>);
+
+/** Returns what is wrong with the options that every fold has, or null. */
+export const foldProblem = ({ initial, on }: { readonly initial?: unknown; readonly on?: unknown }): string | null => {
   if (JSON.stringify(initial) === undefined) return 'initial is the state of a new key, as JSON; it may be null';
-  const handlers = Object.entries(on ?? {});
-  if (handlers.length === 0) return 'on has a function for each type of event, as { placed: (state, value) => next }';
+  const handlers = handlersOf(on);
+  if (handlers.length === 0)
+    return 'on is a function (state, value) => next, or has one for each type of event, as { placed: … }';
   const [type] = handlers.find(([, each]) => typeof each !== 'function' || each.constructor.name !== 'Function') ?? [];
-  return type === undefined ? null : `on.${type} must be an ordinary function, neither async nor a generator`;
+  return type === undefined
+    ? null
+    : `on${type && `.${type}`} must be an ordinary function, neither async nor a generator`;
 };
 
 /**
@@ -51,7 +58,8 @@ export const fold = <Events extends EventSchemas, State, Old = unknown>(
   topic: EventTopic<Events>,
   given: FoldOptions<Events, State, Old>,
 ): Fold<State, Events> => {
-  const problem = problemOf(topic, given);
+  const isOfEvents = isDeclaredTopic(topic) && topic.kind === 'events';
+  const problem = isOfEvents ? foldProblem(given) : 'fold takes a topic that declares events';
   if (problem !== null) throw new TidelineError('bad-option', `view ${given.name}: ${problem}`);
   const { initial, on, ...options } = given;
   // Each event gets its own copy, which its handler may change.
@@ -61,7 +69,7 @@ export const fold = <Events extends EventSchemas, State, Old = unknown>(
     static readonly initial = initial;
   };
   Object.defineProperty(made, 'name', { value: '' });
-  const handlers = Object.entries(on as Record<string, Handler>);
+  const handlers = handlersOf(on);
   for (const [type, handler] of handlers) {
     const method = Symbol(type);
     const value = (state: unknown, event: ViewEvent): unknown =>

@@ -127,6 +127,22 @@ export class Removals {
     return removed;
   }
 
+  /** Returns copies of the entries that expire first, all at one time, if that is by `until`. They stay in the view. */
+  firstToExpire(until: number): Entry[] {
+    const { state } = this;
+    const found: Due[] = [];
+    const places = new Set<number>();
+    while (state.earliestExpiries.earliest <= (found[0]?.expiresAt ?? until)) {
+      const due = this.nextDue(places);
+      if (due.bucket < 0) continue;
+      found.push(due);
+      places.add(due.slot.placeOfBucket(due.bucket));
+    }
+    const entries = found.map(({ slot, bucket }) => copyOfEntry(state.viewOf(slot.load(bucket))));
+    for (const { slot, expiresAt, hash } of found) slot.expiries.push(expiresAt, hash);
+    return entries;
+  }
+
   /** Removes one expired entry to make room. Returns false if none has expired. */
   makeRoom(until: LogTime): boolean {
     while (this.state.earliestExpiries.earliest <= until) {

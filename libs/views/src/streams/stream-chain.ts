@@ -1,0 +1,254 @@
+import { asLogTime, type Offset } from '#kernel';
+import { flowThrough, resultsOf, returned, type Flow } from '../derived/operator.js';
+import { parseRow } from '../derived/rows.js';
+import { isRowStep, rowStepsOf, type ChainStep } from '../derived/steps.js';
+import { checkedTime } from '../derived/windows.js';
+import { checkedKey, messageOf, type ProjectionDefinition, type Step } from '../projection/definition.js';
+import { handlersOf } from '../projection/fold.js';
+import { textOfKey } from '../projection/key-text.js';
+import { StreamTarget, bytesOfRecord, checkOutput, keyBytesOf, recordOf } from './stream-output.js';
+import type { StreamEvent, StreamRecord } from './stream-output.js';
+import { stepsUpTo, type Emit, type FoldStep, type LookupStep, type StreamStep } from './stream-steps.js';
+
+/** A value that waits for the stream's first lookup. */
+export interface Waiting {
+  readonly value: unknown;
+  readonly event: StreamEvent;
+}
+
+/** A record that an event has given. If it is `waiting`, it has its final key, and the value from before the lookup. */
+export interface Output {
+  readonly record: StreamRecord;
+  readonly waiting: Waiting | null;
+}
+
+/** What an event or a timer has done. If `step` is an error, it has given nothing. */
+export interface Outcome {
+  readonly step: Step;
+  readonly outputs: readonly Output[];
+  readonly isLate: boolean;
+}
+
+/** The end of a state's lifetime. */
+export interface DueState {
+  readonly key: Buffer;
+  readonly text: string;
+  readonly logTime: number;
+  readonly partition: number;
+  readonly offset: Offset;
+}
+
+export interface WantedRows {
+  readonly view: string;
+  readonly keys: readonly Buffer[];
+}
+
+/** Work that yields the rows that it needs, and is given their texts. It returns the records of each event, or its error. */
+export type Lookups = Generator<WantedRows, (readonly StreamRecord[] | string)[], readonly (string | null)[]>;
+
+interface Lookup {
+  readonly step: LookupStep;
+  readonly view: string;
+  /** Applies the table's own calls to a row. */
+  readonly rowsOf: ReturnType<typeof resultsOf>;
+  readonly next: Flow<StreamEvent>;
+}
+
+type Read = (key: Buffer) => string | null;
+
+const NOTHING: Step = { effect: 'none' };
+const NO_STATES: Read = () => null;
+const NO_HEADERS = Object.freeze({});
+
+/** Returns the name of the view whose rows a lookup reads. */
+export const viewOfLookup = ({ other }: LookupStep): string => {
+  const { first } = rowStepsOf(other);
+  return first.kind === 'view' ? first.options.name : (first as Extract<ChainStep, { kind: 'table' }>).view;
+};
+
+/** Runs the calls of a stream. Its methods are pure and throw nothing: the fields below only gather the outcome of the current call. */
+export class StreamChain {
+  private readonly first: Flow<StreamEvent>;
+  private readonly lookups: Lookup[] = [];
+  private fold: { readonly step: FoldStep; readonly next: Flow<StreamEvent> } | null = null;
+  private read = NO_STATES;
+  private step = NOTHING;
+  private outputs: Output[] = [];
+  private outputBytes = 0;
+  private isLate = false;
+
+  constructor(
+    stream: StreamStep,
+    private readonly definition: Pick<ProjectionDefinition, 'putOf' | 'ttlMs'>,
+  ) {
+    const hasFold = stepsUpTo(stream.input).some(({ kind }) => kind === 'fold');
+    const target = new StreamTarget(stream, { hasFold });
+    this.first = this.flowOf(stream.input, (value, event) => this.give(target.recordOf(value, event), null));
+  }
+
+  get hasLookups(): boolean {
+    return this.lookups.length > 0;
+  }
+
+  /** `read` gives the JSON text of the live state under a key. */
+  apply(event: StreamEvent, read: Read): Outcome {
+    return this.run(read, () => this.first(event.value, event));
+  }
+
+  /** Calls the fold's `expired`. A state that it does not replace is deleted. */
+  expire({ key, text, logTime, partition, offset }: DueState): Outcome {
+    return this.run(NO_STATES, () => {
+      const { step, next } = this.fold ?? {};
+      const own = { key: textOfKey(key), keyBytes: key, partition, offset, logTime: asLogTime(logTime) };
+      const none = { type: null, value: undefined, bytes: null, ttlMs: null, headers: NO_HEADERS, recordHeaders: [] };
+      const emit = emitter(next!, { ...own, ...none, timestamp: logTime });
+      this.change(key, step?.expired?.(JSON.parse(text) as never, { key: own.key, logTime, emit }) ?? null);
+    });
+  }
+
+  /** Takes up a value again whose lookup has failed. */
+  resume(event: StreamEvent): Outcome {
+    return this.run(NO_STATES, () => {
+      if (!this.hasLookups) throw new TypeError('the event has failed in a lookup, and this version has none');
+      this.give(recordOf(event.value, event), { value: event.value, event });
+    });
+  }
+
+  /** Runs the rest of the chain for the waiting values of some events. Each lookup asks once for the rows of all of them. */
+  *lookUp(events: readonly (readonly Waiting[])[]): Lookups {
+    let results: (readonly Pick<Output, 'waiting'>[] | string)[] = events.map((all) =>
+      all.map((waiting) => ({ waiting })),
+    );
+    for (const lookup of this.lookups) {
+      const keyed = results.map((outputs) => (typeof outputs === 'string' ? outputs : keysOf(lookup, outputs)));
+      const keys = new Map<string, Buffer>();
+      for (const { key } of keyed.flatMap((each) => (typeof each === 'string' ? [] : each)))
+        if (key !== null) keys.set(key.toString('latin1'), key);
+      const texts = keys.size === 0 ? [] : yield { view: lookup.view, keys: [...keys.values()] };
+      const rows = new Map([...keys.keys()].map((key, i) => [key, texts[i]]));
+      results = keyed.map((each) => (typeof each === 'string' ? each : this.combine(lookup, each, rows)));
+    }
+    return (results as (readonly Output[] | string)[]).map((outputs) =>
+      typeof outputs === 'string' ? outputs : outputs.map(({ record }) => record),
+    );
+  }
+
+  private combine(
+    { step, rowsOf, next }: Lookup,
+    keyed: readonly Keyed[],
+    rows: ReadonlyMap<string, string | null>,
+  ): readonly Output[] | string {
+    const outcome = this.run(NO_STATES, () => {
+      for (const { value, event, key } of keyed) {
+        const text = key && rows.get(key.toString('latin1'))!;
+        const [row = null] = text === null ? [] : rowsOf(parseRow(text), textOfKey(key!));
+        next(returned(step.combine(value, row, event), 'lookup'), event);
+      }
+    });
+    return outcome.step.effect === 'error' ? outcome.step.message : outcome.outputs;
+  }
+
+  private run(read: Read, work: () => void): Outcome {
+    this.read = read;
+    this.step = NOTHING;
+    this.outputs = [];
+    this.outputBytes = 0;
+    this.isLate = false;
+    try {
+      work();
+      return { step: this.step, outputs: this.outputs, isLate: this.isLate };
+    } catch (thrown) {
+      return { step: { effect: 'error', message: messageOf(thrown) }, outputs: [], isLate: false };
+    }
+  }
+
+  private give(record: StreamRecord, waiting: Waiting | null): void {
+    this.outputBytes += bytesOfRecord(record);
+    checkOutput(this.outputs.push({ record, waiting }), this.outputBytes);
+  }
+
+  private change(key: Buffer, next: unknown): void {
+    const { definition } = this;
+    if (next === undefined) return;
+    this.step = next === null ? { effect: 'delete', key } : definition.putOf(key, next, definition.ttlMs);
+  }
+
+  /** Returns the flow that takes the source's events through all steps up to this one, and then to `next`. */
+  private flowOf(step: ChainStep, next: Flow<StreamEvent>): Flow<StreamEvent> {
+    if (isRowStep(step)) return this.flowOf(step.input, flowThrough(step, next));
+    switch (step.kind) {
+      case 'keyBy':
+        return this.flowOf(step.input, (value, event) => {
+          const given = step.apply(value, event);
+          const keyBytes = keyBytesOf(given, 'keyBy');
+          if (keyBytes.length === 0) throw new RangeError('the key of keyBy is empty');
+          next(value, { ...event, key: typeof given === 'string' ? given : textOfKey(keyBytes), keyBytes });
+        });
+      case 'fold':
+        this.fold = { step, next };
+        return this.flowOf(step.input, this.folding(step, next));
+      case 'lookup':
+        this.lookups.unshift({ step, view: viewOfLookup(step), rowsOf: resultsOf(rowStepsOf(step.other).steps), next });
+        return this.flowOf(step.input, (value, event) => {
+          const record = recordOf(value, event);
+          // A fold may go on to change an object that it has emitted.
+          const isCopied = this.fold !== null && value !== null && !(value instanceof Uint8Array);
+          this.give(record, { value: isCopied ? JSON.parse(record.value!.toString()) : value, event });
+        });
+      case 'either': {
+        const left = this.flowOf(step.input, (value, event) => next({ isLeft: true, value }, event));
+        const right = this.flowOf(step.other, (value, event) => next({ isLeft: false, value }, event));
+        return (value, event) => {
+          left(value, event);
+          right(value, event);
+        };
+      }
+      default: {
+        const { type } = step as Extract<ChainStep, { kind: 'events' }>;
+        return type === undefined ? next : (value, event) => void (event.type === type && next(value, event));
+      }
+    }
+  }
+
+  private folding({ on, initial }: FoldStep, next: Flow<StreamEvent>): Flow<StreamEvent> {
+    const handlers = new Map(handlersOf(on));
+    // Each event gets its own copy, which its handler may change.
+    const initialText = JSON.stringify(initial);
+    const late = (): void => void (this.isLate = true);
+    return (value, event) => {
+      const handler = handlers.get(event.type ?? '') ?? handlers.get('');
+      if (handler === undefined) return;
+      if (event.keyBytes === null) throw new TypeError('the event has no key');
+      const key = checkedKey(event.keyBytes);
+      // After flatMap, an earlier value of the event may have changed the state.
+      const { step } = this;
+      const text = step.effect === 'none' ? this.read(key) : step.effect === 'put' ? step.value.toString() : null;
+      const seen = { ...event, emit: emitter(next, event), late };
+      this.change(key, handler(JSON.parse(text ?? initialText), value, seen));
+    };
+  }
+}
+
+const emitter =
+  (next: Flow<StreamEvent>, event: StreamEvent): Emit<unknown> =>
+  (value, { timestamp } = {}) => {
+    if (value === undefined) throw new TypeError('emit takes a value, not undefined');
+    next(value, timestamp === undefined ? event : { ...event, timestamp: Math.floor(checkedTime(timestamp)) });
+  };
+
+interface Keyed extends Waiting {
+  /** The key of the row; null if the value asks for none. */
+  readonly key: Buffer | null;
+}
+
+/** Returns the values of one event with the keys of their rows, or the event's error. */
+const keysOf = ({ step }: Lookup, outputs: readonly Pick<Output, 'waiting'>[]): Keyed[] | string => {
+  try {
+    return outputs.map(({ waiting }) => {
+      const given = step.on(waiting!.value, waiting!.event) ?? '';
+      return { ...waiting!, key: given === '' ? null : keyBytesOf(given, 'lookup') };
+    });
+  } catch (thrown) {
+    return messageOf(thrown);
+  }
+};

@@ -1,0 +1,104 @@
+import { TidelineError, nameProblem } from '#kernel';
+import { STREAM_VERSION_MAX } from '#wire';
+import { functionProblem, isEvents, isName, problemOf } from '../derived/chain-checks.js';
+import { rowStepsOf, type ChainStep } from '../derived/steps.js';
+import { isTtl } from '../projection/definition.js';
+import { handlersOf } from '../projection/fold.js';
+import { isDeclaredTopic, nameOfTopic, schemaOf } from '../topics/topic.js';
+import { stepsUpTo, type EitherStep, type FoldStep, type LookupStep, type StreamStep } from './stream-steps.js';
+
+const OPTIONS = ['name', 'version', 'from', 'onError', 'migrate', 'type'];
+const SEND_FIRST = 'send the events to a topic with to() first';
+
+export const wrongStream = (name: string, problem: string): TidelineError =>
+  new TidelineError('bad-option', `stream ${name}: ${problem}`, { details: { stream: name } });
+
+/** Checks what the compiler does not, since a file of views is loaded without type checking. @throws TidelineError `bad-option` */
+export const checkStream = (stream: StreamStep): void => {
+  const { options, input } = stream;
+  if (typeof options?.name !== 'string')
+    throw new TidelineError('bad-option', 'a stream needs a name and a version, as to(topic, { name, version })');
+  const badName = nameProblem(options.name);
+  if (badName !== null) throw new TidelineError('bad-option', `stream ${badName}`);
+  const steps = stepsUpTo(input);
+  const problems = [
+    optionsProblem(stream),
+    targetProblem(stream, steps),
+    ...steps.map((step, at) => stepProblem(step, steps.slice(0, at))),
+  ];
+  const problem = problems.find((each) => each !== null);
+  if (problem !== undefined) throw wrongStream(options.name, problem);
+};
+
+const optionsProblem = ({ options }: StreamStep): string | null => {
+  const { version, from = 'retained', onError = 'halt', migrate } = options;
+  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
+  if (unknown !== undefined) return `there is no option ${unknown}`;
+  if (!Number.isInteger(version) || version < 1 || version > STREAM_VERSION_MAX)
+    return `version is a whole number from 1 to ${STREAM_VERSION_MAX}, not ${String(version)}`;
+  if (from !== 'retained' && from !== 'latest') return "from is 'retained' or 'latest'";
+  if (onError !== 'dead-letter' && onError !== 'halt') return 'onError is dead-letter or halt';
+  return migrate === undefined ? null : functionProblem('migrate', migrate);
+};
+
+const targetProblem = ({ target, options: { type } }: StreamStep, steps: readonly ChainStep[]): string | null => {
+  if (!isName(nameOfTopic(target)))
+    return `to takes a declared topic or the name of one, not ${JSON.stringify(target)}`;
+  if (type !== undefined && (typeof type !== 'string' || type === '' || type.startsWith('tideline.')))
+    return 'type is a text that does not begin with "tideline."';
+  if (!isDeclaredTopic(target) || target.kind === 'values') return null;
+  const types = Object.keys(target.events);
+  if (type !== undefined)
+    return types.includes(type) ? null : `topic ${target.name} declares no event ${JSON.stringify(type)}`;
+  const hasNoType = types.length > 1 && steps.some(({ kind }) => kind === 'fold');
+  return hasNoType ? `topic ${target.name} has the events ${types.join(', ')}: name one with the option type` : null;
+};
+
+const stepProblem = (step: ChainStep, before: readonly ChainStep[]): string | null => {
+  const has = (...kinds: string[]): ChainStep | undefined => before.find(({ kind }) => kinds.includes(kind));
+  switch (step.kind) {
+    case 'keyBy':
+      if (has('lookup'))
+        return `keyBy cannot follow lookup, since a record's partition must not depend on a row: ${SEND_FIRST}`;
+      return functionProblem('keyBy', step.apply);
+    case 'fold': {
+      const earlier = has('keyBy', 'fold', 'lookup');
+      if (earlier === undefined) return foldProblem(step, before[0]);
+      return `${step.call} cannot follow ${earlier.kind === 'fold' ? earlier.call : earlier.kind}: ${SEND_FIRST}`;
+    }
+    case 'lookup':
+      return lookupProblem(step);
+    case 'either':
+      return eitherProblem(step);
+    default:
+      return problemOf(step);
+  }
+};
+
+const foldProblem = ({ problem, on, expired, ttlMs }: FoldStep, source: ChainStep): string | null => {
+  if (problem !== null) return problem;
+  if (ttlMs !== undefined && !isTtl(ttlMs)) return `ttlMs is a whole number from 1, not ${String(ttlMs)}`;
+  const declared = source.kind === 'events' ? source.declared : undefined;
+  const [unknown] = handlersOf(on).find(([type]) => type !== '' && declared && !schemaOf(declared, type)) ?? [];
+  if (unknown !== undefined) return `topic ${declared!.name} declares no event ${JSON.stringify(unknown)}`;
+  return expired === undefined ? null : functionProblem('expired', expired);
+};
+
+const lookupProblem = ({ other, on, combine }: LookupStep): string | null => {
+  if (other?.kind === undefined || isEvents(other)) return 'lookup takes a table, such as table(customers)';
+  const { first, steps } = rowStepsOf(other);
+  if ((first.kind !== 'table' && first.kind !== 'view') || steps.some(({ kind }) => kind === 'flatMap'))
+    return 'the table of lookup may have only filter and map: make it a view first';
+  return [first, ...steps].map(problemOf).find((each) => each !== null) ?? functionProblem('lookup', on, combine);
+};
+
+const eitherProblem = ({ call, input, other }: EitherStep): string | null => {
+  if (other?.kind === undefined || !isEvents(other)) return `${call} takes events; use lookup for a table`;
+  const [left, right] = [rowStepsOf(input), rowStepsOf(other)];
+  const advice = "send both sides to one topic under the join's key, each with its own type";
+  if (left.first.kind !== 'events' || right.first.kind !== 'events')
+    return `the sides of ${call} may have only filter, map and flatMap: ${advice}`;
+  if (left.first.topic !== right.first.topic)
+    return `${call} joins the events of one topic, not of ${left.first.topic} and ${right.first.topic}: ${advice}`;
+  return [right.first, ...right.steps].map(problemOf).find((each) => each !== null) ?? null;
+};

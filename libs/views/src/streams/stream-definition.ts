@@ -1,0 +1,78 @@
+import { viewOfStream } from '#kernel';
+import { inputsOf, type ChainStep, type EventsStep } from '../derived/steps.js';
+import { ProjectionDefinition, emptyView } from '../projection/definition.js';
+import { nameOfTopic } from '../topics/topic.js';
+import { StreamChain, viewOfLookup } from './stream-chain.js';
+import { stepsUpTo, type FoldStep, type StreamStep } from './stream-steps.js';
+
+/** The shape of a stream that has no fold. */
+const STATELESS = 'none';
+
+/** Returns the user's functions and values in a chain, without those of the views that it looks up. */
+const codeOf = (step: ChainStep): unknown[] => {
+  if (step.kind === 'view') return [step.options.name];
+  const before = inputsOf(step).flatMap(codeOf);
+  if (step.kind === 'fold') return [...before, ...step.code];
+  if (step.kind === 'lookup') return [...before, step.on, step.combine];
+  if (step.kind === 'events') return [step.topic, step.type];
+  if (step.kind === 'table') return [step.view];
+  return 'apply' in step ? [...before, step.kind, step.apply] : before;
+};
+
+/**
+ * A stream's validated declaration. A stream is a projection of its source whose events also give records. Its states are those of its
+ * fold, and it has a projection's snapshots, digests and dead letters.
+ */
+export class StreamDefinition extends ProjectionDefinition {
+  override readonly code: readonly unknown[];
+  /** The topic that the stream appends to. */
+  readonly target: string;
+  /** Differs between versions that cannot read each other's states. */
+  readonly shape: string;
+  /** The views whose rows the stream looks up. */
+  readonly lookedUp: readonly string[];
+  readonly chain: StreamChain;
+
+  /** `stream` has passed `checkStream`. For `edition`, see ProjectionDefinition. @throws TidelineError `bad-option` */
+  constructor(
+    readonly stream: StreamStep,
+    edition = '',
+  ) {
+    const { name, version, from, onError = 'dead-letter', type } = stream.options;
+    const steps = stepsUpTo(stream.input);
+    const source = steps[0] as EventsStep;
+    const fold = steps.find((step): step is FoldStep => step.kind === 'fold');
+    const optional = { ...(from && { from }), ...(fold?.ttlMs !== undefined && { ttlMs: fold.ttlMs }) };
+    const options = { name: viewOfStream(name), version, onError, topic: source.topic, ...optional };
+    // The sides of a join have different types.
+    super(emptyView(options, steps.some(({ kind }) => kind === 'either') ? undefined : source.type), edition);
+    this.target = nameOfTopic(stream.target);
+    this.shape = fold?.shape ?? STATELESS;
+    this.lookedUp = steps.flatMap((step) => (step.kind === 'lookup' ? viewOfLookup(step) : []));
+    this.code = [...codeOf(stream.input), fold?.ttlMs, this.target, type];
+    this.chain = new StreamChain(stream, this);
+  }
+
+  get isStateless(): boolean {
+    return this.shape === STATELESS;
+  }
+
+  get hasMigrate(): boolean {
+    return this.stream.options.migrate !== undefined;
+  }
+
+  isVersionOf({ name, version }: StreamDefinition): boolean {
+    return name === this.name && version === this.version;
+  }
+
+  hasCodeOf({ code }: StreamDefinition): boolean {
+    return String(code) === String(this.code);
+  }
+
+  protected override migrated(old: object, key: string): unknown {
+    const { migrate } = this.stream.options;
+    const next = migrate === undefined ? old : migrate(old as never, key);
+    if (next !== null && this.isStateless) throw new TypeError('this version has no states, so migrate returns null');
+    return next;
+  }
+}

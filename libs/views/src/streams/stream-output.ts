@@ -1,0 +1,106 @@
+import { CONTENT_TYPE_HEADER, JSON_TYPE, KEY_BYTES_MAX, RECORD_BYTES_MAX, isHiddenKey } from '#kernel';
+import type { RecordHeader, RecordInput } from '#wire';
+import { encodeRow, shown } from '../derived/rows.js';
+import { bytesOfKey } from '../projection/key-text.js';
+import type { ViewEvent } from '../projection/view-event.js';
+import { checkWrite } from '../topics/topic-writes.js';
+import { isDeclaredTopic, type DeclaredTopic } from '../topics/topic.js';
+import type { StreamStep } from './stream-steps.js';
+
+/** An event on its way through a stream. Its `value` and `bytes` stay those of its record. */
+export interface StreamEvent extends ViewEvent {
+  /** The record's headers as bytes. They belong to the event, and not to a batch of the log. */
+  readonly recordHeaders: readonly RecordHeader[];
+}
+
+export interface StreamRecord extends RecordInput {
+  readonly key: Buffer | null;
+  readonly value: Buffer | null;
+  readonly headers: readonly RecordHeader[];
+  readonly timestamp: number;
+}
+
+/** The limits on what one event or timer may send, which all goes into one batch for each partition. */
+export const RECORDS_PER_EVENT_MAX = 10_000;
+const OF_RECORD = { what: 'record', bytesMax: RECORD_BYTES_MAX };
+/** A batch stores twice the difference between a record's timestamp and its own. */
+const TIMESTAMP_MAX = 2 ** 51;
+
+const JSON_HEADER: RecordHeader = { name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) };
+const ONLY_JSON: readonly RecordHeader[] = [JSON_HEADER];
+
+const isContentType = ({ name }: RecordHeader): boolean => name.toLowerCase() === CONTENT_TYPE_HEADER;
+
+/** Copies the headers of a record in the log. Most records have none but the content type of JSON, and share one list. */
+export const ownHeadersOf = (headers: readonly RecordHeader[]): readonly RecordHeader[] => {
+  if (headers.length === 0) return headers;
+  const [{ name, value }] = headers;
+  if (headers.length === 1 && name === JSON_HEADER.name && Buffer.compare(value, JSON_HEADER.value) === 0)
+    return ONLY_JSON;
+  return headers.map((header) => ({ name: header.name, value: Buffer.from(header.value) }));
+};
+
+/** Returns the bytes of a key that a user's function has returned. @throws TypeError or RangeError */
+export const keyBytesOf = (given: unknown, call: string): Buffer => {
+  const isText = typeof given === 'string' || Number.isFinite(given);
+  if (!isText && !(given instanceof Uint8Array))
+    throw new TypeError(`the key of ${call} is a text, a number or bytes, not ${shown(given)}`);
+  const key = isText ? bytesOfKey(String(given)) : Buffer.from(given as Uint8Array);
+  if (key.length > KEY_BYTES_MAX) throw new RangeError(`the key of ${call} has more than ${KEY_BYTES_MAX} bytes`);
+  if (isHiddenKey(key)) throw new RangeError(`the key of ${call} is reserved`);
+  return key;
+};
+
+/** Returns the record of a value, with the key, type, time and headers of its event. A value that no call has changed keeps its bytes. */
+export const recordOf = (value: unknown, event: StreamEvent, type = event.type ?? undefined): StreamRecord => {
+  const { keyBytes: key, recordHeaders: own, bytes } = event;
+  const timestamp = event.timestamp >= 0 && event.timestamp <= TIMESTAMP_MAX ? event.timestamp : event.logTime;
+  const isUnchanged = value === event.value && bytes !== null;
+  if (isUnchanged && (value === bytes || own.some(isContentType)))
+    return { key, value: bytes, type, timestamp, headers: own };
+  const others = own === ONLY_JSON ? [] : own.filter((header) => !isContentType(header));
+  if (value === null || value instanceof Uint8Array)
+    return { key, value: value && Buffer.from(value), type, timestamp, headers: others };
+  const headers = others.length === 0 ? ONLY_JSON : [...others, JSON_HEADER];
+  return { key, value: isUnchanged ? bytes : encodeRow(value, OF_RECORD), type, timestamp, headers };
+};
+
+export const bytesOfRecord = ({ key, value, headers, type = '' }: StreamRecord): number => {
+  let bytes = (key?.length ?? 0) + (value?.length ?? 0) + type.length;
+  for (const header of headers) bytes += header.name.length + header.value.length;
+  return bytes;
+};
+
+/** @throws RangeError if the records of one event are too many for a batch */
+export const checkOutput = (count: number, bytes: number): void => {
+  if (count > RECORDS_PER_EVENT_MAX) throw new RangeError(`one event gives more than ${RECORDS_PER_EVENT_MAX} records`);
+  if (count > 1 && bytes > RECORD_BYTES_MAX)
+    throw new RangeError(`the records of one event have more than ${RECORD_BYTES_MAX} bytes`);
+};
+
+/** Makes the records for a stream's topic. No gateway checks them, so a declared topic's schema is checked here. */
+export class StreamTarget {
+  private readonly declared: DeclaredTopic | null;
+  /** The type of all records; null: they have none; undefined: each keeps that of its event. */
+  private readonly type: string | null | undefined;
+
+  constructor({ target, options }: StreamStep, { hasFold }: { readonly hasFold: boolean }) {
+    const declared = (this.declared = isDeclaredTopic(target) ? target : null);
+    const types = declared?.kind === 'events' ? Object.keys(declared.events) : [];
+    const hasNone = hasFold || declared?.kind === 'values';
+    this.type = options.type ?? (types.length === 1 ? types[0] : hasNone ? null : undefined);
+  }
+
+  /** @throws TypeError, RangeError, or TidelineError `invalid-value` */
+  recordOf(value: unknown, event: StreamEvent): StreamRecord {
+    const { declared, type } = this;
+    const record = recordOf(
+      value,
+      type === null && event.type !== null ? { ...event, type } : event,
+      type ?? undefined,
+    );
+    if (record.key === null && record.value === null) throw new TypeError('null is a tombstone, which needs a key');
+    if (declared !== null) checkWrite(declared, record);
+    return record;
+  }
+}

@@ -1,0 +1,100 @@
+import type { ChainStep, RowFunction } from '../derived/steps.js';
+import type { Expiring, Next, ViewStart } from '../projection/definition.js';
+import type { ViewEvent } from '../projection/view-event.js';
+import type { DeclaredTopic } from '../topics/topic.js';
+
+/** The steps that only streams have. Like those of derived views, they are plain data. */
+export type StreamOnlyStep = KeyByStep | FoldStep | LookupStep | EitherStep;
+
+export interface KeyByStep {
+  readonly kind: 'keyBy';
+  readonly input: ChainStep;
+  readonly apply: RowFunction;
+}
+
+/** Passes a value on to the calls after the fold. Its record has the time of the event or the timer, unless `timestamp` gives another. */
+export type Emit<Out> = (value: Out, options?: { readonly timestamp?: number }) => void;
+
+/** An event as the fold of a stream sees it. */
+export interface FoldEvent<Out = unknown> extends ViewEvent {
+  readonly key: string;
+  readonly emit: Emit<Out>;
+  /** Counts the event in the stream's `lateEvents`. */
+  readonly late: () => void;
+}
+
+/** The end of a state's lifetime. */
+export interface FoldTimer<Out = unknown> {
+  readonly key: string;
+  /** The time at which the lifetime has ended. */
+  readonly logTime: number;
+  readonly emit: Emit<Out>;
+}
+
+/** A fold as a chain holds it. */
+export interface Folding {
+  /** The call that has made the fold, for errors. */
+  readonly call: string;
+  /** Differs between folds that cannot read each other's states. */
+  readonly shape: string;
+  /** What is wrong with the call's arguments, or null. It is reported with the name of the stream. */
+  readonly problem: string | null;
+  readonly initial: unknown;
+  /** A handler, or one for each type of event. */
+  readonly on: unknown;
+  readonly expired?: ((state: never, timer: FoldTimer) => unknown) | undefined;
+  readonly ttlMs?: number | undefined;
+  /** The user's functions and values, whose texts tell that the code has changed. */
+  readonly code: readonly unknown[];
+}
+
+export interface FoldStep extends Folding {
+  readonly kind: 'fold';
+  readonly input: ChainStep;
+}
+
+export interface LookupStep {
+  readonly kind: 'lookup';
+  readonly input: ChainStep;
+  /** The table. */
+  readonly other: ChainStep;
+  readonly on: RowFunction;
+  readonly combine: (value: unknown, row: unknown, event: ViewEvent) => unknown;
+}
+
+/** The events of two chains over one topic, each as a `Sided`. */
+export interface EitherStep {
+  readonly kind: 'either';
+  readonly call: string;
+  readonly input: ChainStep;
+  readonly other: ChainStep;
+}
+
+export interface Sided {
+  readonly isLeft: boolean;
+  readonly value: unknown;
+}
+
+export interface StreamOptions {
+  /** It must differ from the names of other streams. Among the views, the stream is `stream.` followed by this name. */
+  readonly name: string;
+  /** A whole number from 1. Raise it whenever the same events give other records. The new version goes on where the old one stops. */
+  readonly version: number;
+  /** Where the stream's first version begins. Default: at the start of the retained log. */
+  readonly from?: ViewStart;
+  /** The response to a function that throws: `dead-letter` (default) sets the event aside and continues, `halt` stops the stream. */
+  readonly onError?: 'dead-letter' | 'halt';
+  /** Returns what becomes of a state of the version before, or null to drop it. By default, states are carried over as they are. */
+  readonly migrate?: (old: never, key: string) => Next<unknown> | Expiring<unknown>;
+}
+
+/** The end of a stream's chain. */
+export interface StreamStep {
+  readonly input: ChainStep;
+  readonly target: string | DeclaredTopic;
+  readonly options: StreamOptions & { readonly type?: string };
+}
+
+/** Returns the steps on the way of the events, from the source on. Of a join, it has those of the left side. */
+export const stepsUpTo = (step: ChainStep): ChainStep[] =>
+  'input' in step ? [...stepsUpTo(step.input), step] : [step];

@@ -1,0 +1,61 @@
+import type { Input } from '../derived/aggregates.js';
+import { Grouping, type Contribution } from '../derived/grouping.js';
+import type { AggregateStep } from '../derived/steps.js';
+import type { ViewEvent } from '../projection/view-event.js';
+
+/** The aggregates of some events, as JSON: their number, and for each column a short list of inputs that stands for them all. */
+export interface Summary {
+  rows: number;
+  readonly inputs: Input[][];
+}
+
+type Addend = Pick<Contribution, 'rows' | 'inputs'>;
+
+/** Computes the columns of sessions and final windows, with the aggregates of derived views. */
+export class Summaries {
+  private readonly grouping: Grouping;
+
+  constructor(aggregates: AggregateStep['aggregates']) {
+    this.grouping = new Grouping({ aggregates, fields: undefined, window: undefined });
+  }
+
+  /** Differs between columns whose summaries cannot be added. */
+  get shape(): string {
+    return this.grouping.calls.map(({ kind, limit = '' }) => kind + limit).join();
+  }
+
+  get code(): unknown[] {
+    return [...this.grouping.names, ...this.grouping.calls.map((call) => call.of)];
+  }
+
+  empty(): Summary {
+    return { rows: 0, inputs: this.grouping.calls.map(() => []) };
+  }
+
+  /** Returns what one event adds. @throws what the user's functions throw */
+  of(value: unknown, event: ViewEvent): Addend {
+    return this.grouping.contributionOf(value, event);
+  }
+
+  add(summary: Summary, { rows, inputs }: Addend): void {
+    const { aggregators, calls } = this.grouping;
+    summary.rows += rows;
+    for (const [i, { condense }] of aggregators.entries()) {
+      const [list, added] = [summary.inputs[i], inputs[i]];
+      for (const input of typeof added === 'object' ? added : [added]) {
+        if (condense !== null) condense(list, input, calls[i]);
+        else if (!list.includes(input)) list.push(input);
+      }
+    }
+  }
+
+  resultOf({ rows, inputs }: Summary): Record<string, unknown> {
+    const { names, aggregators, calls } = this.grouping;
+    const columns = names.map((name, i) => {
+      const accumulator = aggregators[i].accumulator(calls[i]);
+      for (const input of inputs[i]) accumulator.add(input);
+      return [name, accumulator.result(rows)] as const;
+    });
+    return Object.fromEntries(columns);
+  }
+}

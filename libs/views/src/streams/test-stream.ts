@@ -1,0 +1,107 @@
+import { CONTENT_TYPE_HEADER, JSON_TYPE, NO_OFFSET, NO_TERM, TidelineError } from '#kernel';
+import { asGroupId, asLogTime, asOffset, type Offset } from '#kernel';
+import { ControlKind, encodeBatch, encodeControlBatch, stampBatch } from '#wire';
+import { MapView } from '../map/map-view.js';
+import type { FoldedEvent } from '../projection/fold-view.js';
+import { projectionMapOptions } from '../projection/projection.js';
+import type { ViewEvent } from '../projection/view-event.js';
+import type { StreamDefinition } from './stream-definition.js';
+import type { StreamRecord } from './stream-output.js';
+import { byPlace, type OutboxItem } from './stream-outbox.js';
+import { StreamProjection } from './stream-projection.js';
+
+/** A row or an event that a view or a stream has left out. */
+export interface TestDeadLetter {
+  readonly key: string | null;
+  readonly error: string;
+}
+
+/** Returns the JSON text of a view's row. */
+export type RowReader = (view: string, key: Buffer) => string | null;
+
+/** Returns a record of a stream as a test would append it. */
+const asAppended = ({ key, value, type, timestamp, headers }: StreamRecord): FoldedEvent => ({
+  ...(key !== null && { key }),
+  ...(type !== undefined && { type }),
+  value,
+  timestamp,
+  headers: Object.fromEntries(headers.map(({ name, value: bytes }) => [name, Buffer.from(bytes).toString()])),
+});
+
+/** One stream of `testViews`. It is the partition that a node runs, over batches that are made here. */
+export class TestStream {
+  readonly projection: StreamProjection;
+  private readonly failedLookups: TestDeadLetter[] = [];
+
+  constructor(
+    readonly definition: StreamDefinition,
+    private readonly rowOf: RowReader,
+  ) {
+    this.projection = new StreamProjection(definition, new MapView(projectionMapOptions(definition)), 0);
+  }
+
+  get deadLetters(): TestDeadLetter[] {
+    const { events } = this.projection.parkedEvents({ after: NO_OFFSET, limit: Infinity });
+    return [...events.map(({ key, error }) => ({ key: key && key.toString(), error })), ...this.failedLookups];
+  }
+
+  /** Returns the records that the event gives. */
+  apply({ keyBytes, bytes, value, type, headers, timestamp, offset, logTime }: ViewEvent): FoldedEvent[] {
+    const all = value === bytes ? headers : { [CONTENT_TYPE_HEADER]: JSON_TYPE, ...headers };
+    const record = {
+      key: keyBytes,
+      value: bytes,
+      ...(type !== null && { type }),
+      headers: Object.entries(all).map(([name, text]) => ({ name, value: Buffer.from(text) })),
+    };
+    return this.applyBatch(encodeBatch([record], { createTime: timestamp }), offset, logTime);
+  }
+
+  /** Returns the records of the timers that are due by this log time. */
+  advance(offset: Offset, logTime: number): FoldedEvent[] {
+    return this.applyBatch(encodeControlBatch(ControlKind.TimeRecord, Buffer.alloc(0), logTime), offset, logTime);
+  }
+
+  /** @throws TidelineError `view-halted` if a function throws and the stream has `onError: 'halt'` */
+  private applyBatch(batch: Buffer, offset: Offset, logTime: number): FoldedEvent[] {
+    const { projection, definition } = this;
+    const { outbox } = projection;
+    stampBatch(batch, {
+      firstOffset: asOffset(offset),
+      term: NO_TERM,
+      logTime: asLogTime(logTime),
+      group: asGroupId(0),
+    });
+    projection.applyBatches(batch);
+    if (projection.halt !== null) throw this.halted(projection.halt.reason);
+    const records: StreamRecord[] = [];
+    while (outbox.oldest !== undefined) {
+      const round = outbox.round(1);
+      const items = round.byPartition.get(0)!;
+      outbox.release(round);
+      for (const record of definition.chain.hasLookups ? this.lookedUp(items) : items.map((item) => item.record))
+        records.push(record);
+    }
+    return records.map(asAppended);
+  }
+
+  private lookedUp(items: readonly OutboxItem[]): StreamRecord[] {
+    const events = byPlace(items);
+    const lookups = this.definition.chain.lookUp(events.map((all) => all.map(({ waiting }) => waiting!)));
+    let step = lookups.next();
+    while (step.done !== true) {
+      const { view, keys } = step.value;
+      step = lookups.next(keys.map((key) => this.rowOf(view, key)));
+    }
+    return step.value.flatMap((result, i) => {
+      if (typeof result !== 'string') return result;
+      if (this.definition.onError === 'halt') throw this.halted(result);
+      this.failedLookups.push({ key: events[i][0].waiting!.event.key, error: result });
+      return [];
+    });
+  }
+
+  private halted(reason: string): TidelineError {
+    return new TidelineError('view-halted', `view ${this.definition.name} has halted: ${reason}`);
+  }
+}
