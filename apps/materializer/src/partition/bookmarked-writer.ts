@@ -1,6 +1,6 @@
 import type { Target } from '#command-log';
 import { NO_OFFSET, isTidelineError, type NodeId, type Offset } from '#kernel';
-import { encodeBookmarkedBatch, sequenceAfter, type Bookmark, type RecordInput } from '#wire';
+import { encodeBookmarkedBatch, encodeSkip, sequenceAfter, type Bookmark, type RecordInput } from '#wire';
 import type { PartitionHost } from './hosted-partition.js';
 
 /** How long a host leaves pending work to each host that comes before it. */
@@ -61,13 +61,14 @@ export class BookmarkedWriter {
     return this.hasAppendedLast || nowMs - this.waitingSinceMs >= standbyMs;
   }
 
-  /** Appends records that follow `bookmark`, and moves it to this position. Returns false if another batch had moved it. */
+  /** Appends records that follow `bookmark`, or none, and moves it to this position. Returns false if another batch had moved it. */
   async append(records: readonly RecordInput[], { time, rank }: Omit<Bookmark, 'sequence'>): Promise<boolean> {
+    const { writer } = this.identity;
     const next = { sequence: sequenceAfter(this.bookmark!), time, rank };
     this.bookmark = null;
     this.hasAppendedLast = false;
     try {
-      const batch = encodeBookmarkedBatch(records, this.identity.writer, next);
+      const batch = records.length > 0 ? encodeBookmarkedBatch(records, writer, next) : encodeSkip(writer, next);
       const { partitions } = this.target;
       this.lastOffset = (await this.host.log.append(this.target, batch, { partitions })).lastOffset;
     } catch (error) {

@@ -53,5 +53,5 @@ test("an item has arrived if its key's partition got it under any count, also on
     ({ time, key }) => !(time <= 20 && partitionOf(key, 2) === 1) && !(time <= 30 && partitionOf(key, 3) === 2),
   );
   expect(unsent.length).toBeLessThan(30);
-  expect(bookmarks.unsent(items, ({ key }) => key)).toEqual(unsent);
+  expect(bookmarks.unsent(items, { partitionOf: ({ key }, count) => partitionOf(key, count) })).toEqual(unsent);
 });

@@ -1,5 +1,5 @@
 import type { LogTopic } from '#command-log';
-import { LEVEL_OF, partitionOf, type Split } from '#kernel';
+import { LEVEL_OF, type Split } from '#kernel';
 import { comparePlaces, type RemovalPlace } from '#views';
 import { NO_BOOKMARK, type Bookmark } from '#wire';
 import { BookmarkedWriter, type WriterHost, type WriterIdentity } from './bookmarked-writer.js';
@@ -34,10 +34,12 @@ export class TopicBookmarks {
     this.frozen = this.splits.map(() => new Map());
   }
 
-  /** Whether the topic has gained partitions. Appends then reject with `repartitioned`, and the writer needs a new instance. */
+  /** Whether the topic has gained partitions, or was created again. Appends are then rejected, and the writer needs a new instance. */
   get isOutdated(): boolean {
-    const { id, partitions } = this.topic;
-    return this.host.log.topics.some((topic) => topic.id === id && topic.partitions > partitions);
+    const { name, id, partitions } = this.topic;
+    return this.host.log.topics.some(
+      (topic) => topic.name === name && (topic.id !== id || topic.partitions > partitions),
+    );
   }
 
   writerOf(partition: number): BookmarkedWriter {
@@ -61,14 +63,29 @@ export class TopicBookmarks {
   }
 
   /** Returns the items that did not arrive under an earlier count. It needs `readFrozen`, and a writer whose bookmarks are such places. */
-  unsent<Item extends RemovalPlace>(items: readonly Item[], keyOf: (item: Item) => Uint8Array): readonly Item[] {
+  unsent<Item extends RemovalPlace>(
+    items: readonly Item[],
+    outbox: { partitionOf(item: Item, partitions: number): number },
+  ): readonly Item[] {
     return this.allFrozen!.reduce((left, bookmarks) => {
       const last = bookmarks.reduce((a, b) => (comparePlaces(a, b) < 0 ? b : a));
       const isAfter = (item: Item, bookmark: Bookmark): boolean => comparePlaces(item, bookmark) > 0;
       return left.filter(
-        (item) => isAfter(item, last) || isAfter(item, bookmarks[partitionOf(keyOf(item), bookmarks.length)]),
+        (item) => isAfter(item, last) || isAfter(item, bookmarks[outbox.partitionOf(item, bookmarks.length)]),
       );
     }, items);
+  }
+
+  /** Reads the bookmarks of all partitions and all counts. */
+  async all(): Promise<Bookmark[]> {
+    const { name: topic, id, partitions } = this.topic;
+    const present = Array.from({ length: partitions }, async (_, partition) => {
+      // A leader answers from what it has committed, which may lag at the start of its term.
+      await this.host.log.barrier({ topic, id, partition }, { isUntimed: true });
+      return this.writerOf(partition).read();
+    });
+    const [bookmarks] = await Promise.all([Promise.all(present), this.readFrozen()]);
+    return [...this.allFrozen!.flat(), ...bookmarks];
   }
 
   /** Returns the last bookmark that the partition or an ancestor got under an earlier count. Each count must be a multiple of the last. */

@@ -1,0 +1,185 @@
+import { pause, retryDelayMs, toTidelineError } from '#kernel';
+import { comparePlaces, type RemovalPlace } from '#views';
+import { audit, startWith, type Subscription } from 'rxjs';
+import type { BookmarkedWriter, WriterIdentity } from './bookmarked-writer.js';
+import type { HostedPartition, PartitionHost } from './hosted-partition.js';
+import { after } from './scheduled.js';
+import { TopicBookmarks } from './topic-bookmarks.js';
+
+/** Time in which items gather for a round. */
+const GATHER_MS = 20;
+/** Time between two reads of a bookmark that another host is to move. */
+const POLL_MS = 100;
+const RETRY = { minMs: 100, maxMs: 2_000 };
+
+export interface ForwardTarget extends WriterIdentity {
+  readonly topic: string;
+}
+
+export interface Round<Item> {
+  /** The items in their order, by their partition in the target. */
+  readonly byPartition: ReadonlyMap<number, readonly Item[]>;
+}
+
+/** The items of a round for one partition of the target. Those before `from` have arrived. */
+export interface Lane<Item> {
+  readonly writer: BookmarkedWriter;
+  readonly partition: number;
+  readonly items: readonly Item[];
+  readonly from: number;
+}
+
+/** The items that one view partition has to forward. Every host lists the same ones, at the same places. */
+export interface Outbox<Item extends RemovalPlace, Collected extends Round<Item>> {
+  /** False if a round would be empty. */
+  readonly mayHaveMore: boolean;
+  /** Whether a round may be due although nothing was applied since the last one. */
+  readonly isBehind: boolean;
+  /** Whether a reader waits for the items. This host then appends without waiting for its turn. */
+  readonly isAwaited: boolean;
+  /** Collects the next round for a target with this many partitions. It may yield between steps. */
+  collect(partitions: number): Iterator<void, Collected>;
+  partitionOf(item: Item, partitions: number): number;
+  /** Appends one batch, and returns its number of records. Returns null if another host's batch has come first. */
+  append(lane: Lane<Item>): Promise<number | null>;
+  /** Called when all items of the round have arrived. */
+  release(round: Collected): void;
+}
+
+/**
+ * Appends the items of one view partition to another topic, exactly once.
+ *
+ * Each target partition has a bookmark with the place of the last item that it received, which moves atomically with the append. A host
+ * keeps an item until that bookmark has passed it, whichever host moved it. So no snapshot lacks an item that has not arrived, and a host
+ * that replays the log skips those that have.
+ */
+export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>> {
+  /** Ends with the partition, or at `stop`. */
+  readonly subscription: Subscription;
+  private bookmarks: TopicBookmarks | null = null;
+  private isWorking = false;
+  /** Whether records were applied since the current round began. */
+  private hasApplied = false;
+  /** The functions that end the present waits for other hosts. */
+  private readonly waits = new Set<() => void>();
+
+  constructor(
+    private readonly partition: HostedPartition,
+    private readonly outbox: Outbox<Item, Collected>,
+    private readonly target: ForwardTarget,
+    private readonly host: PartitionHost,
+  ) {
+    this.subscription = partition.applied
+      .pipe(
+        startWith(0),
+        audit(() => after(host.scheduler, GATHER_MS)),
+      )
+      .subscribe(() => void this.work());
+    partition.subscriptions.add(this.subscription);
+  }
+
+  /** Begins a round without gathering, and stops waiting for other hosts. */
+  hurry(): void {
+    for (const end of this.waits) end();
+    void this.work();
+  }
+
+  get isStopped(): boolean {
+    return this.subscription.closed;
+  }
+
+  /** A round is given up when the target gains partitions, because its items are grouped by the old count. */
+  private get isRoundOver(): boolean {
+    return this.isStopped || this.bookmarks?.isOutdated === true;
+  }
+
+  private async work(): Promise<void> {
+    const { outbox } = this;
+    this.hasApplied = true;
+    if (this.isWorking) return;
+    this.isWorking = true;
+    while (this.hasApplied || outbox.isBehind) {
+      this.hasApplied = false;
+      if (!outbox.mayHaveMore) break;
+      if (this.isRoundOver) this.bookmarks = null;
+      await this.retry(async () => {
+        this.bookmarks ??= new TopicBookmarks(this.host, await this.host.log.topic(this.target.topic), this.target);
+        await this.bookmarks.readFrozen();
+      });
+      const round = await this.collect();
+      if (round === null) return;
+      await Promise.all([...round.byPartition].map(([to, items]) => this.retry(() => this.send(to, items))));
+      if (this.isStopped) return;
+      if (this.isRoundOver) {
+        this.hasApplied = true;
+        continue;
+      }
+      this.partition.forwardError = null;
+      outbox.release(round);
+    }
+    this.isWorking = false;
+  }
+
+  /** Returns null if the forwarder was stopped. */
+  private async collect(): Promise<Collected | null> {
+    let steps: Iterator<void, Collected> | undefined;
+    let left = this.outbox.isAwaited ? this.host.share.begin() : await this.host.share.next();
+    while (!this.isStopped) {
+      const step = (steps ??= this.outbox.collect(this.bookmarks!.topic.partitions)).next();
+      if (step.done === true) return step.value;
+      if (left() <= 0) left = await this.host.share.next();
+    }
+    return null;
+  }
+
+  /** Repeats the attempt until it succeeds or the round is over. */
+  private async retry(attempt: () => Promise<void>): Promise<void> {
+    const { events, scheduler } = this.host;
+    const { view, partition } = this.partition.source;
+    for (let failures = 0; !this.isRoundOver; failures++) {
+      try {
+        return await attempt();
+      } catch (thrown) {
+        if (this.isRoundOver) return;
+        const error = (this.partition.forwardError = toTidelineError(thrown));
+        events.next({ type: 'forward-failed', view, partition, topic: this.target.topic, error });
+        await pause(scheduler, retryDelayMs(failures, RETRY));
+      }
+    }
+  }
+
+  /** Resolves when all these items have arrived, or the round is over. */
+  private async send(to: number, due: readonly Item[]): Promise<void> {
+    const { outbox, host } = this;
+    const writer = this.bookmarks!.writerOf(to);
+    const items = this.bookmarks!.unsent(due, outbox);
+    const { view, partition } = this.partition.source;
+    let from = 0;
+    while (!this.isRoundOver) {
+      const bookmark = writer.bookmark ?? (await writer.read());
+      while (from < items.length && comparePlaces(items[from], bookmark) <= 0) from++;
+      if (from === items.length) return writer.rest();
+      if (writer.isOwnTurn() || outbox.isAwaited) {
+        if (!outbox.isAwaited) await host.share.next();
+        if (this.isStopped) return;
+        const count = await outbox.append({ writer, partition: to, items, from });
+        if (count !== null) host.events.next({ type: 'forwarded', view, partition, count });
+        if (count !== null || outbox.isAwaited) continue;
+      }
+      await this.waitForOthers();
+      if (!this.isStopped) await writer.read();
+    }
+  }
+
+  private waitForOthers(): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        cancel();
+        this.waits.delete(end);
+        resolve();
+      };
+      const cancel = this.host.scheduler.after(POLL_MS, end);
+      this.waits.add(end);
+    });
+  }
+}
