@@ -33,12 +33,14 @@ interface PartitionEvent {
 
 /** An event that a host of views reports, for metrics and logs. */
 export type HostEvent =
-  /** `count` entries expired, were evicted, were appended to the topic of `expiredTo`, or were copied from another host's archive. */
+  /** `count` entries expired, were evicted, were appended to the topic of `expiredTo` or of a stream, or were copied from another host's archive. */
   | (PartitionEvent & { readonly type: 'expired' | 'evicted' | 'forwarded' | 'archive-copied'; readonly count: number })
   /** An archive write failed and is retried; or a snapshot could not be written or read, or no source could build a view. */
   | (PartitionEvent & { readonly type: 'archive-failed' | 'snapshot-failed'; readonly error: TidelineError })
-  /** An append to the topic of `expiredTo`, or to that of `publishTo`, failed and is retried. */
-  | (PartitionEvent & { readonly type: 'forward-failed' | 'publish-failed'; readonly error: TidelineError })
+  /** An append to the topic of `expiredTo` or of a stream failed, and is retried. */
+  | (PartitionEvent & { readonly type: 'forward-failed'; readonly topic: string; readonly error: TidelineError })
+  /** An append to the topic of `publishTo` failed, and is retried. */
+  | (PartitionEvent & { readonly type: 'publish-failed'; readonly error: TidelineError })
   /** The archive's database refuses these entries for their content; they are in no archive. */
   | (PartitionEvent & { readonly type: 'archive-refused'; readonly entries: readonly RefusedEntry[] })
   /** The copying of entries that the archive lacks has begun, or ended. */

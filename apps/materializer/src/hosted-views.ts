@@ -10,6 +10,7 @@ import type { HostedView } from './partition/hosted-view.js';
 import type { PartitionStart } from './partition/partition-start.js';
 import type { ProjectionVersions } from './projections/projection-versions.js';
 import { partitionStatsOf, statsOf, type PartitionStats } from './reads/view-stats.js';
+import type { HostedStreams } from './streams/hosted-streams.js';
 import { isInheriting } from './split/host-splits.js';
 
 /** The views of a host by name, with their lag and health. */
@@ -18,6 +19,8 @@ export class HostedViews extends Map<string, HostedView> {
   projected!: ProjectionVersions;
   /** The derived views, which are not in this map because they have no log. ViewHost sets it. */
   derived!: DerivedViews;
+  /** Sends the records of streams, and lets reads wait for them. ViewHost sets it. */
+  streams!: HostedStreams;
   private readonly loaded = new WeakSet<HostedView>();
 
   constructor(
@@ -88,7 +91,7 @@ export class HostedViews extends Map<string, HostedView> {
     return this.starts.filter(({ copy }) => copy?.isComplete === false).map(({ copy }) => copy!);
   }
 
-  /** Largest number of committed records a view is behind by, unless it has halted; null before all are open. */
+  /** Largest number of committed records a view is behind by, unless it has halted or is a paused stream; null before all are open. */
   get lagRecords(): number | null {
     if (this.size === 0) return null;
     let lag = 0;
@@ -97,7 +100,9 @@ export class HostedViews extends Map<string, HostedView> {
       for (const { served: hosted, isMovingHere } of view.starts.values()) {
         if (isMovingHere) continue;
         if (hosted === null) return null;
-        if (hosted.haltedError === null) lag = Math.max(lag, hosted.backlog.commitOffset - hosted.view.offset);
+        const isPaused = hosted.stream !== null && hosted.lastingStall !== null;
+        if (hosted.haltedError === null && !isPaused)
+          lag = Math.max(lag, hosted.backlog.commitOffset - hosted.view.offset);
       }
     }
     return lag;

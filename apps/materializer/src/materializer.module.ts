@@ -126,7 +126,7 @@ export class MaterializerModule {
     // The versions are validated here, before anything is opened.
     const { projections, derived } = new PlannedViews(definitions);
     versionsByName(projections);
-    for (const { name } of definitions) {
+    for (const name of [...projections.map((each) => each.name), ...derived.keys()]) {
       if (declared.byName.has(name) || options.topics.some((topic) => topic.name === name))
         throw new TidelineError('bad-option', `view ${name}: topic ${name} has a map view of that name`);
     }

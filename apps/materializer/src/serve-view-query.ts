@@ -11,24 +11,27 @@ import {
   viewBackupServiceV1,
   viewServiceV1,
 } from '#wire';
-import type { DerivedViews } from './derived/derived-views.js';
+import type { HostedViews } from './hosted-views.js';
 import type { HostUpkeep } from './maintenance/host-upkeep.js';
 import type { HeldVersions } from './projections/held-versions.js';
 import type { ViewMemoryMax } from './view-memory-max.js';
 
 const { watch, resumableWatch, ...reads } = viewServiceV1;
 
-const servedFeeds = (derived: DerivedViews): ServedCall[] =>
+type FeedHost = Pick<HostedViews, 'derived' | 'streams'>;
+
+const servedFeeds = ({ derived, streams }: FeedHost): ServedCall[] =>
   servedCalls(feedServiceV1, {
     feed: (request, producer) => sendChunks(producer, derived.feed(request), feedServiceV1.feed.encodeItem),
     derivedDigests: () => derived.digests(),
+    drain: (request) => streams.drain(request),
   });
 
 /** Serves the materializer's calls (libs/wire/src/messages) from a ViewQuery and its `upkeep`. */
 export const serveViewQuery = (
   query: ViewQuery & {
     readonly upkeep?: HostUpkeep;
-    readonly hosted?: { readonly derived: DerivedViews };
+    readonly hosted?: FeedHost;
     readonly memoryMax?: ViewMemoryMax;
     readonly held?: HeldVersions;
   },
@@ -48,7 +51,7 @@ export const serveViewQuery = (
     ),
     ...(query.upkeep === undefined ? [] : servedCalls({ ...snapshotServiceV1, ...archiveServiceV1 }, query.upkeep)),
     ...(query.backups === undefined ? [] : servedCalls(viewBackupServiceV1, query.backups)),
-    ...(query.hosted === undefined ? [] : servedFeeds(query.hosted.derived)),
+    ...(query.hosted === undefined ? [] : servedFeeds(query.hosted)),
     ...(query.held === undefined
       ? []
       : servedCalls(versionServiceV1, { heldVersions: (part) => query.held!.here(part) })),

@@ -1,5 +1,5 @@
 import { ConcurrencyLimit, asPartitionId, birthOf, type TidelineError } from '#kernel';
-import type { MapViewOptions } from '#views';
+import { StreamDefinition, type MapViewOptions } from '#views';
 import type { HostedViews } from './hosted-views.js';
 import { Expiry } from './maintenance/expiry.js';
 import type { HostedPartition, PartitionHost } from './partition/hosted-partition.js';
@@ -10,6 +10,7 @@ import type { HeldVersions } from './projections/held-versions.js';
 import { StateMigration } from './projections/state-migration.js';
 import { VersionBeginning } from './projections/version-beginning.js';
 import { Inheritance } from './split/inheritance.js';
+import { StreamBeginning } from './streams/stream-beginning.js';
 
 interface SourceFactoryOptions extends Pick<StartSourcesOptions, 'store' | 'peers'> {
   readonly views: HostedViews;
@@ -41,7 +42,11 @@ export class SourceFactory implements ReplayParts {
     const turns = served === null ? new ConcurrencyLimit(1) : this.migrations;
     const parts = { host, view, partition, mapOptions };
     const migration = definition?.migration ? new StateMigration({ ...parts, replays: this, turns }) : null;
-    const version = definition && new VersionBeginning({ ...parts, views, held, migration });
+    const beginning = { ...parts, views, held, migration };
+    const version =
+      definition instanceof StreamDefinition
+        ? new StreamBeginning({ ...beginning, replays: this, streams: views.streams })
+        : definition && new VersionBeginning(beginning);
     const source = { topicId, view: name, partition: asPartitionId(partition) };
     const { loads } = this;
     return new StartSources({
@@ -63,7 +68,8 @@ export class SourceFactory implements ReplayParts {
     return this.of(view, partition, host, null);
   }
 
-  expire(hosted: HostedPartition, host: PartitionHost): void {
+  equip(hosted: HostedPartition, host: PartitionHost): void {
     new Expiry(host).follow(hosted);
+    this.options.views.streams.follow(hosted, null);
   }
 }

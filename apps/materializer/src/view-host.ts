@@ -71,6 +71,7 @@ import { archiveNameOf, type SnapshotSource, type SnapshotStore } from './snapsh
 import { codeChangeText, type HostEvent } from './host-events.js';
 import { dormantReportsOf, viewReportOf } from './reads/view-stats.js';
 import { awaitsChildren, crossFences, prepareShares, splitObstaclesOf } from './split/host-splits.js';
+import { HostedStreams } from './streams/hosted-streams.js';
 import { SourceFactory } from './source-factory.js';
 import { followStartRecords } from './maintenance/start-upkeep.js';
 import { HeldVersions, type PartitionHosts } from './projections/held-versions.js';
@@ -177,6 +178,8 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
       ...(archive && { archive }),
     };
     this.parts = parts;
+    views.streams = new HostedStreams(this, parts, options.node);
+    views.streams.writers = planned.writers;
     const store = snapshots?.store ?? null;
     this.held = new HeldVersions({ views, store, peers, hostsOf: (part) => this.hostsOf(part) });
     this.sources = new SourceFactory({ views, store, peers, held: this.held });
@@ -389,6 +392,10 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
     return hosts.includes(node) ? 'here' : nextHosts.includes(node) ? 'coming' : 'elsewhere';
   }
 
+  describedPartition(topicId: string, partition: number): PartitionDescription | undefined {
+    return this.described.get(topicId)?.partitions[partition];
+  }
+
   private expiryTargetOf({ topicId, definition }: HostedView, partition: number): ExpiryTarget | null {
     const topic = this.described.get(topicId);
     if (definition !== null || topic?.expiredTo === undefined || this.parts.bookmarks === undefined) return null;
@@ -396,7 +403,7 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
       topic: topic.expiredTo,
       since: topic.expiredSince ?? 0,
       writer: topic.partitions[partition].group,
-      hostsBefore: () => hostsBefore(this.options.node, this.described.get(topicId)?.partitions[partition].hosts),
+      hostsBefore: () => hostsBefore(this.options.node, this.describedPartition(topicId, partition)?.hosts),
     };
   }
 
@@ -413,7 +420,7 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
 
   private hostsOf({ topicId, partition }: ViewPart): PartitionHosts {
     const { node } = this.options;
-    const hosts = this.described.get(topicId)?.partitions[partition]?.hosts;
+    const hosts = this.describedPartition(topicId, partition)?.hosts;
     if (node === undefined || hosts === undefined) return { count: 1, hasThisOne: true, addresses: [] };
     const others = this.nodes.filter(({ id }) => id !== node && hosts.includes(id));
     const addresses = others.flatMap(({ addresses: { view } }) => view ?? []);
@@ -461,12 +468,13 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
     followLogChanges(start);
     followStartRecords(start, parts, this.rounds);
     crossFences(start, hosted, parts);
+    start.opened.subscribe((opened) => this.hosted.streams.follow(opened, this.rounds));
     const forwarding = new ExpiryForwarding(start, parts);
     forwarding.forwardTo(this.expiryTargetOf(hosted, partition));
     this.forwardings.set(start, forwarding);
     hosted.starts.set(partition, start);
     // The retries of a thousand views would cost more than opening their logs does.
-    const group = this.described.get(source.topicId)?.partitions[partition]?.group;
+    const group = this.describedPartition(source.topicId, partition)?.group;
     void (
       (group === undefined ? null : this.options.localNode?.opening?.(group))?.then(() => start.rebuild()) ??
       start.rebuild()
@@ -487,6 +495,7 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
     const planned = new PlannedViews(definitions);
     this.hosted.projected.change([...planned.projections, ...planned.hidden]);
     this.hosted.derived.change(planned);
+    this.hosted.streams.writers = planned.writers;
   }
 
   /** Removes the snapshots of the hidden projections that earlier versions of a derived view have left. */

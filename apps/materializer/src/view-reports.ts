@@ -54,7 +54,7 @@ export const logEvent = (isCreatedHere: (topic: string) => boolean): ((event: Ho
         new Logger('Snapshots').warn(`${where}: ${event.error.message}`);
         break;
       case 'forward-failed':
-        views.warn(`${where}: expired entries wait for the topic of expiredTo: ${event.error.message}`);
+        views.warn(`${where}: records wait for topic ${event.topic}: ${event.error.message}`);
         break;
       case 'publish-failed':
         views.warn(`${where}: changes wait for the topic of publishTo: ${event.error.message}`);
@@ -101,6 +101,7 @@ const GAUGES = {
   tideline_view_applied_offset: ({ offset }) => offset,
   tideline_view_lag_records: ({ commitOffset, offset }) => commitOffset - offset,
   tideline_view_lag_seconds: ({ lagSeconds }) => lagSeconds,
+  tideline_stream_lag_records: ({ streamLag }) => streamLag ?? null,
   tideline_view_entries: ({ entries }) => entries,
   tideline_view_bytes: ({ bytes }) => bytes,
   tideline_view_dead_letters: ({ parked }) => parked,

@@ -35,6 +35,13 @@ export interface View {
       readonly problem: string;
     }[];
   };
+  /** Present for a stream. `lag` counts the records of its source whose results have not reached the topic `to`. */
+  readonly stream?: {
+    readonly to: string;
+    readonly lag: number;
+    readonly lateEvents: number;
+    readonly problem: string;
+  };
   readonly rejection?: string;
   /** The log time from which the view has every event; absent if it has the whole history. */
   readonly eventsSince?: number;

@@ -6,7 +6,7 @@ import type { ViewTopic } from './view-directory.js';
 
 export interface ReadPointsParts {
   readonly log: CommandLog;
-  readonly views: ViewQuery;
+  readonly views: Pick<ViewQuery, 'nextExpiry' | 'keyPlaces'>;
   readonly limits: { readonly readTimeoutMs: number };
   readonly time: { readonly clock: Clock };
 }

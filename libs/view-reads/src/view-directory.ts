@@ -7,6 +7,7 @@ import {
   pause,
   retryDelayMs,
   ownerOfPartials,
+  viewOfStream,
   type Clock,
   type Scheduler,
 } from '#kernel';
@@ -87,8 +88,10 @@ export class ViewDirectory {
     } catch (error) {
       if (!isTidelineError(error, 'unknown-topic')) throw error;
       const projection = await this.computed(name);
-      if (projection === null)
-        throw new TidelineError('unknown-view', `no view is named ${name}`, { details: { view: name } });
+      if (projection === null) {
+        const hint = this.described(viewOfStream(name)) ? `; the stream ${name} is the view ${viewOfStream(name)}` : '';
+        throw new TidelineError('unknown-view', `no view is named ${name}${hint}`, { details: { view: name } });
+      }
       const message = `view ${name} takes no writes: it is computed from topic ${projection.topic.name}`;
       throw new TidelineError('method-not-allowed', message, { details: { topic: projection.topic.name } });
     }

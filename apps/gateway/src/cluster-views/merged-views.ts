@@ -37,6 +37,7 @@ const joined = (one: ProjectionDescription, other: ProjectionDescription): Proje
   halted: [...one.halted, ...other.halted],
   deadLetters: one.deadLetters + other.deadLetters,
   ...(one.derived && other.derived && joinedDerived(one, other)),
+  ...(one.stream && other.stream && { stream: joinedStream(one.stream, other.stream) }),
   missedOutcomes: one.missedOutcomes || other.missedOutcomes,
   ...latestSince([one, other]),
 });
@@ -64,6 +65,15 @@ const joinedDerived = (one: ProjectionDescription, other: ProjectionDescription)
   const deadLetters = Math.max(one.deadLetters, other.deadLetters);
   return { derived: { ...one.derived!, sources, publishTo }, deadLetters };
 };
+
+type StreamFigures = NonNullable<ProjectionDescription['stream']>;
+
+const joinedStream = (one: StreamFigures, other: StreamFigures): StreamFigures => ({
+  to: one.to,
+  lag: one.lag + other.lag,
+  lateEvents: one.lateEvents + other.lateEvents,
+  problem: one.problem || other.problem,
+});
 
 const joinedBuilding = (one: ProjectionBuilding, other: ProjectionBuilding): ProjectionBuilding => {
   const offset = one.offset + other.offset;

@@ -45,6 +45,8 @@ export interface Publisher {
   readonly lag: number;
   readonly bytes: number;
   readonly problem: string;
+  /** Resolves when the topic has the rows of this partition of the view as they are now, or later ones. */
+  drain(partition: number): Promise<void>;
   maintain(): void;
   close(): void;
 }

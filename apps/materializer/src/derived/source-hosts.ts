@@ -1,7 +1,7 @@
 import type { ClusterDescription, PartitionDescription } from '#command-log';
 import { THIS_PROGRAM, TidelineError, type NodeId, type Rng, type Scheduler } from '#kernel';
 import { ReconnectingPeer, ask, readChunks, type Hello, type Transport } from '#net';
-import { feedServiceV1, type DerivedDigest, type FeedRequest, type PartitionPlace } from '#wire';
+import { feedServiceV1, type DerivedDigest, type FeedRequest, type PartitionPlace, type RequestCall } from '#wire';
 import { Observable, map, throwError } from 'rxjs';
 import { hostsBefore } from '../partition/bookmarked-writer.js';
 import type { ReleasedChunk } from './partition-feed.js';
@@ -55,6 +55,16 @@ export class SourceHosts {
     return ids.sort((a, b) => distance(a) - distance(b)).map((id) => (id === node ? HERE : id));
   }
 
+  /** Returns the hosts of a partition in the order in which they take their turns as writers, the living ones first. */
+  inTurn(partition: PartitionPlace): readonly SourceHost[] {
+    const { description } = this;
+    const { node } = this.options;
+    if (description === null || node === undefined) return [HERE];
+    const isDown = (id: NodeId): number => Number(description.nodes.find((each) => each.id === id)?.alive === false);
+    const ids = (this.placeOf(partition)?.hosts ?? []).toSorted((a, b) => isDown(a) - isDown(b));
+    return ids.map((id) => (id === node ? HERE : id));
+  }
+
   /** The last known level of the cluster. */
   get level(): number {
     return (this.description ?? THIS_PROGRAM).level;
@@ -92,9 +102,19 @@ export class SourceHosts {
   }
 
   /** Returns the digests of another host's derived views, or none if it does not answer. */
-  async digests(host: NodeId): Promise<readonly DerivedDigest[]> {
+  digests(host: NodeId): Promise<readonly DerivedDigest[]> {
+    return this.ask(host, feedServiceV1.derivedDigests, undefined, DIGESTS_TIMEOUT_MS).catch(() => []);
+  }
+
+  async ask<Request, Response>(
+    host: NodeId,
+    call: RequestCall<Request, Response, never>,
+    request: Request,
+    timeoutMs: number,
+  ): Promise<Response> {
     const peer = this.peer(host);
-    return peer === null ? [] : ask(peer, feedServiceV1.derivedDigests, undefined, DIGESTS_TIMEOUT_MS).catch(() => []);
+    if (peer === null) throw new TidelineError('not-ready', `node ${host} cannot be reached`);
+    return ask(peer, call, request, timeoutMs);
   }
 
   private addressOf(id: NodeId): string | undefined {

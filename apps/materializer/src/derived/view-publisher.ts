@@ -45,9 +45,11 @@ const LATEST: ReadPoint = { ...AS_IT_IS, maxLagMs: 0 };
 export class ViewPublisher implements Publisher {
   private readonly partitions = new Map<number, PartitionPublisher>();
   private readonly subscription = new Subscription();
+  /** For each partition of the view, the first comparison of all its rows. */
+  private readonly compared = new Map<number, Promise<void>>();
 
   constructor(
-    view: RunningView,
+    private readonly view: RunningView,
     readonly topic: LogTopic,
     host: RunningViewHost,
   ) {
@@ -66,8 +68,16 @@ export class ViewPublisher implements Publisher {
           change.type === 'put' ? this.compare(change.entry.key, change.entry) : this.compare(change.key, null),
         ),
       );
-      void inTurns(this.compareAll(rows), host, subscription);
+      this.compared.set(own, inTurns(this.compareAll(rows), host, subscription));
     }
+  }
+
+  async drain(own: number): Promise<void> {
+    await this.compared.get(own);
+    const publishers = [...this.partitions].filter(
+      ([partition]) => partition % this.view.placement.layout.partitions === own,
+    );
+    await Promise.all(publishers.map(([, publisher]) => publisher.drain()));
   }
 
   /** The keys whose records have not reached the topic yet. */
@@ -99,6 +109,7 @@ export class ViewPublisher implements Publisher {
   private compare(key: Buffer, row?: Entry | null): void {
     const publisher = this.partitions.get(partitionOf(key, this.topic.partitions))!;
     publisher.differences.compare(key, row);
+    publisher.rowChanges++;
     publisher.wake();
   }
 
@@ -132,7 +143,25 @@ interface PublishedPartition {
   readonly subscription: Subscription;
 }
 
+/** A reader that waits until the topic has the present rows. */
+interface Drain {
+  /** The records that must still be appended; null until a batch is made for it. */
+  left: number | null;
+  readonly done: (error: TidelineError | null) => void;
+}
+
+interface Batch {
+  readonly records: readonly RecordInput[];
+  readonly rank: PublisherRank;
+  /** The readers that have waited since before the batch was made. */
+  readonly drains: readonly Drain[];
+  /** The value of `rowChanges` if the batch has all differences, and otherwise null. */
+  readonly changes: number | null;
+}
+
 class PartitionPublisher {
+  /** Counts the changes of the rows. */
+  rowChanges = 0;
   readonly differences: TopicDifferences;
   readonly feed: FeedReader;
   problem: TidelineError | null = null;
@@ -144,6 +173,9 @@ class PartitionPublisher {
   /** The last bookmark from before the topic's last split. It counts until the partition has a bookmark of the present count. */
   private inherited = NO_BOOKMARK;
   private isWorking = false;
+  private drains: Drain[] = [];
+  /** The value of `rowChanges` for which this host's last batch has left no difference; −1: there is no such batch. */
+  private publishedChanges = -1;
 
   constructor(
     private readonly view: RunningView,
@@ -157,7 +189,28 @@ class PartitionPublisher {
     this.writer = bookmarks.writerOf(partition);
     const applied = this.feed.read().pipe(concatMap(() => inTurns(this.applyChunk(), host, subscription)));
     subscription.add(applied.subscribe());
-    subscription.add(() => this.waiters.failAll(new TidelineError('not-ready', 'the view is being closed')));
+    subscription.add(() => {
+      const closed = new TidelineError('not-ready', 'the view is being closed');
+      this.waiters.failAll(closed);
+      this.failDrains(closed);
+    });
+  }
+
+  /**
+   * Resolves when this host has appended the present differences. It appends even if there are none, since a host with older rows may be
+   * about to take over. That host's batch then fails, and it reads the rows again.
+   */
+  drain(): Promise<void> {
+    if (this.publishedChanges === this.rowChanges) return Promise.resolve();
+    if (this.place.subscription.closed) return Promise.reject(new TidelineError('not-ready', 'the view is closed'));
+    return new Promise((resolve, reject) => {
+      this.drains.push({ left: null, done: (error) => (error === null ? resolve() : reject(error)) });
+      this.wake();
+    });
+  }
+
+  private failDrains(error: TidelineError): void {
+    for (const { done } of this.drains.splice(0)) done(error);
   }
 
   private *applyChunk(): Work {
@@ -170,7 +223,7 @@ class PartitionPublisher {
   }
 
   wake(): void {
-    if (!this.isWorking && this.differences.size > 0) void this.work();
+    if (!this.isWorking && this.isPending) void this.work();
   }
 
   /** A host of 0.3.0 computes other rows under the same version, and would undo those of this one. So it is left to publish. */
@@ -179,13 +232,13 @@ class PartitionPublisher {
   }
 
   private get isPending(): boolean {
-    return this.differences.size > 0 && !this.place.subscription.closed;
+    return (this.differences.size > 0 || this.drains.length > 0) && !this.place.subscription.closed;
   }
 
   private async work(): Promise<void> {
     const { scheduler, events } = this.host;
     this.isWorking = true;
-    await pause(scheduler, GATHER_MS);
+    await pause(scheduler, this.drains.length > 0 ? 0 : GATHER_MS);
     for (let failures = 0; this.isPending;) {
       try {
         await this.attempt();
@@ -194,6 +247,7 @@ class PartitionPublisher {
       } catch (thrown) {
         if (!this.isPending) break;
         const error = (this.problem = toTidelineError(thrown));
+        this.failDrains(error);
         const view = this.view.placement.plan.definition.name;
         events.next({ type: 'publish-failed', view, partition: this.place.partition, error });
         await pause(scheduler, retryDelayMs(failures++, RETRY));
@@ -206,7 +260,8 @@ class PartitionPublisher {
 
   private async attempt(): Promise<void> {
     const { writer, host } = this;
-    if (this.earlierHost === undefined && writer.isOwnTurn() && (await this.append())) return;
+    const isOwnTurn = this.earlierHost === undefined && (writer.isOwnTurn() || this.drains.length > 0);
+    if (isOwnTurn && ((await this.append()) || this.drains.length > 0)) return;
     await pause(host.scheduler, POLL_MS);
     if (this.isPending) await writer.read();
   }
@@ -216,8 +271,8 @@ class PartitionPublisher {
     const { writer, place, host } = this;
     const isTakeover = this.continuesFrom === null || this.continuesFrom !== writer.bookmark;
     if (isTakeover) await this.takeOver();
-    const { records, rank } = await this.batchAt(isTakeover ? LATEST : AS_IT_IS);
-    if (records.length === 0) return true;
+    const { records, rank, drains, changes } = await this.batchAt(isTakeover);
+    if (records.length === 0 && drains.length === 0) return true;
     const last = rankOfBookmark(writer.bookmark!.sequence === NO_BOOKMARK.sequence ? this.inherited : writer.bookmark!);
     assertMayFollow(rank, last, place.topic.name);
     const hasLevel = last.inner > 0 || host.hosts.level >= LEVEL_OF.derivedRules;
@@ -225,6 +280,9 @@ class PartitionPublisher {
     const position = positionOf(hasLevel ? rank : { ...rank, inner: 0 }, timestamp);
     const timed = position.time === timestamp ? records : records.map((record) => ({ ...record, timestamp }));
     if (!(await writer.append(timed, position))) return false;
+    if (changes !== null) this.publishedChanges = changes;
+    for (const drain of drains) if ((drain.left! -= records.length) <= 0 || changes !== null) drain.done(null);
+    this.drains = this.drains.filter(({ left }) => left === null || (left > 0 && changes === null));
     await this.topicAt(writer.lastOffset);
     this.continuesFrom = writer.bookmark;
     return true;
@@ -255,15 +313,19 @@ class PartitionPublisher {
     });
   }
 
-  private batchAt(at: ReadPoint): Promise<{ readonly records: RecordInput[]; readonly rank: PublisherRank }> {
-    const { view } = this;
+  /** Makes the next batch. It has the oldest differences, so a reader waits for as many records as there are differences now. */
+  private batchAt(isTakeover: boolean): Promise<Batch> {
+    const { view, differences } = this;
+    const at = isTakeover ? LATEST : AS_IT_IS;
     return new Promise((resolve, reject) => {
-      if (!this.isPending) return resolve({ records: [], rank: { version: 0, inner: 0 } });
+      if (!this.isPending) return resolve({ records: [], rank: { version: 0, inner: 0 }, drains: [], changes: null });
       view.whenReadable(at, WAIT_MS, (error) => {
         const problem = error ?? view.haltedError;
         if (problem !== null) return reject(problem);
         try {
-          resolve({ rank: rankOfRows(view.dataflow), records: this.differences.records() });
+          const [rank, records, drains] = [rankOfRows(view.dataflow), differences.records(), [...this.drains]];
+          for (const drain of drains) if (isTakeover || drain.left === null) drain.left = differences.size;
+          resolve({ rank, records, drains, changes: records.length === differences.size ? this.rowChanges : null });
         } catch (thrown) {
           reject(thrown as Error);
         }

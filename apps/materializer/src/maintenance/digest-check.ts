@@ -183,5 +183,7 @@ export const isSamePart = (a: ViewPart, b: ViewPart): boolean =>
   a.view === b.view && a.partition === b.partition && a.topicId === b.topicId;
 
 /** Returns the view's digest marks and its current digest. */
-export const marksOf = ({ view }: HostedPartition): Digest[] =>
-  view.offset === 0 ? [] : [...view.marks.list(), { offset: view.offset, digest: view.digest }];
+export const marksOf = ({ view, stream }: HostedPartition): Digest[] => {
+  if (view.offset === 0) return [];
+  return [...view.marks.list(), ...(stream?.isWithinTimers ? [] : [{ offset: view.offset, digest: view.digest }])];
+};

@@ -225,7 +225,7 @@ export class SnapshotRounds {
 
   private async write(hosted: HostedPartition, pace: 'paced' | 'at once'): Promise<SnapshotEntry | null> {
     const { store, clock, scheduler } = this.options;
-    const { view, source, backlog, archiver } = hosted;
+    const { view, source, backlog, archiver, stream } = hosted;
     // A view that was withdrawn may hold wrong entries.
     const cancelled = (): boolean =>
       this.closed || hosted.isClosed || hosted.lacksRemovals || clock.monotonicMs() >= this.untilMs;
@@ -233,17 +233,21 @@ export class SnapshotRounds {
     const hasChanged =
       view.offset > hosted.snapshotOffset || hosted.isArchiveComplete !== hosted.snapshotArchiveComplete;
     if (cancelled() || !hasChanged || this.options.isHeld?.(hosted) === true) return null;
-    for (const untilMs = clock.monotonicMs() + DRAIN_MS_MAX; view.retention.unfinished !== null;) {
+    for (
+      const untilMs = clock.monotonicMs() + DRAIN_MS_MAX;
+      view.retention.unfinished !== null || stream?.isWithinTimers;
+    ) {
       if (cancelled() || clock.monotonicMs() >= untilMs) return null;
       await pause(scheduler, DRAIN_POLL_MS);
     }
-    // Entries in the archive queue are in no snapshot, so the queue must be empty before the log may be trimmed. Under constant eviction it
-    // empties only if applying is paused.
+    // The archive queue and a stream's outbox are in no snapshot, so they must be empty before the log may be trimmed. Under constant load
+    // they empty only if applying is paused.
     backlog.pause('snapshot');
     try {
       const drainUntil = clock.monotonicMs() + DRAIN_MS_MAX;
-      while (view.archiveQueueBytes > 0) {
-        if (cancelled() || clock.monotonicMs() >= drainUntil || archiver?.lastError) return null;
+      while (hosted.queuedBytes > 0) {
+        const isStuck = archiver?.lastError || (stream !== null && hosted.forwardError !== null);
+        if (cancelled() || clock.monotonicMs() >= drainUntil || isStuck) return null;
         await pause(scheduler, DRAIN_POLL_MS);
       }
     } finally {
@@ -293,6 +297,8 @@ export class SnapshotRounds {
   /** Takes snapshots of the changed partitions before a stop, as many as the time allows. */
   async finish(withinMs: number): Promise<void> {
     this.untilMs = this.options.clock.monotonicMs() + withinMs;
+    // A stream that has sent nothing after its last snapshot can be continued by a later version, without its own code.
+    for (const { stream, backlog } of this.partitions) if (stream !== null) backlog.pause('stop');
     await this.queue;
     for (const hosted of this.partitions) this.request(hosted);
     await this.queue;

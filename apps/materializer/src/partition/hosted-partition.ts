@@ -10,7 +10,16 @@ import {
   type Offset,
   type Scheduler,
 } from '#kernel';
-import { isHaltForRoom, noteCode, type CodeChange, type MapView, type Position, type Projection } from '#views';
+import {
+  OUTBOX_BYTES_MAX,
+  StreamProjection,
+  isHaltForRoom,
+  noteCode,
+  type CodeChange,
+  type MapView,
+  type Position,
+  type Projection,
+} from '#views';
 import { Subject, Subscription, filter, startWith, switchMap, take } from 'rxjs';
 import type { ArchiveCopy } from '../archive/archive-copy.js';
 import { discardAhead } from '../projections/discard-ahead.js';
@@ -64,6 +73,8 @@ export class HostedPartition implements LogReader {
   readonly view: MapView;
   /** The state that readers see: the projection, or else the map view. */
   readonly content: Projection | MapView;
+  /** The projection, if it is that of a stream. */
+  readonly stream: StreamProjection | null;
   readonly backlog: Backlog;
   readonly waiters: PositionWaiters;
   /** Emits the view's offset after each turn of applying. Completes when the partition is closed. */
@@ -101,7 +112,7 @@ export class HostedPartition implements LogReader {
   readonly subscriptions = new Subscription();
   /** Set while the view is paused by the memory limit. */
   memoryError: TidelineError | null = null;
-  /** The error of the last attempt to append removed entries to the topic of `expiredTo`; null if it succeeded. */
+  /** Why records do not reach the topic of `expiredTo` or of a stream; null if the last ones have. */
   forwardError: TidelineError | null = null;
   /** True if the view has dropped entries that `expiredTo` turned out to need. It is being replaced, and gets no more snapshots. */
   lacksRemovals = false;
@@ -127,6 +138,7 @@ export class HostedPartition implements LogReader {
     this.partition = source.partition;
     this.view = view;
     this.content = projection ?? view;
+    this.stream = projection instanceof StreamProjection ? projection : null;
     this.codeChange = projection && noteCode(view, projection.definition);
     const hasMap = host.log.topics.some(({ id, view: { kind } }) => id === target.id && kind === 'map');
     this.input = projection !== null && shared === null && hasMap ? new ProjectionInput(this, host) : null;
@@ -191,15 +203,25 @@ export class HostedPartition implements LogReader {
     subscriptions.add(discards.subscribe(resume));
   }
 
-  get isQueueFull(): boolean {
-    return this.view.archiveQueueBytes >= ARCHIVE_QUEUE_BYTES_MAX;
+  /** Bytes of the removed entries, and of a stream's records, that wait to be archived or sent. They are in no snapshot. */
+  get queuedBytes(): number {
+    return this.view.archiveQueueBytes + (this.stream?.outbox.bytes ?? 0);
   }
 
-  /** Why the full queue of removed entries does not empty, as a phrase; null if it is not full or does empty. */
+  get isQueueFull(): boolean {
+    return this.queuedBytes >= (this.stream === null ? ARCHIVE_QUEUE_BYTES_MAX : OUTBOX_BYTES_MAX);
+  }
+
+  /** Why a stream is paused, or a full queue of removed entries does not empty, as a phrase; otherwise null. */
   get lastingStall(): string | null {
-    const error = this.isQueueFull ? (this.forwardError ?? this.archiver?.lastError ?? null) : null;
+    const { stream, forwardError } = this;
+    if (stream !== null)
+      return (
+        forwardError && `it is paused, and sends nothing to topic ${stream.definition.target}: ${forwardError.message}`
+      );
+    const error = this.isQueueFull ? (forwardError ?? this.archiver?.lastError ?? null) : null;
     if (error === null) return null;
-    const target = error === this.forwardError ? 'the topic of expiredTo' : 'the archive';
+    const target = error === forwardError ? 'the topic of expiredTo' : 'the archive';
     return `it applies no records while its removed entries wait for ${target}: ${error.message}`;
   }
 

@@ -30,8 +30,11 @@ export interface AppliedView {
   applyWithin?(batches: Buffer, overdue: () => boolean): boolean;
 }
 
-/** Reasons to stop applying: the archive queue is full, the projection halted, a snapshot begins, memory is full, or a fence is met. */
-export type PauseReason = 'archive' | 'halt' | 'snapshot' | 'memory' | 'fence';
+/**
+ * Reasons to stop applying: the archive queue or the outbox is full, the projection halted, a snapshot begins, memory is full, a fence is
+ * met, a stream's version does not have its turn yet, or the node stops.
+ */
+export type PauseReason = 'archive' | 'halt' | 'snapshot' | 'memory' | 'fence' | 'turn' | 'stop';
 
 /** The committed chunks that a view has not applied yet. */
 export class Backlog {
@@ -63,8 +66,12 @@ export class Backlog {
     return this.appliedChunks === this.chunks.length;
   }
 
+  committed(offset: Offset): void {
+    this.knownCommit = Math.max(this.knownCommit, offset);
+  }
+
   add(chunk: TailChunk): void {
-    this.knownCommit = Math.max(this.knownCommit, chunk.commitOffset);
+    this.committed(chunk.commitOffset);
     this.chunks.push(chunk);
   }
 

@@ -39,7 +39,8 @@ export class PartitionSplit {
     const { view, projection, archiver, haltedError } = this.hosted;
     const hasOldRule =
       projection !== null && this.hosted.input !== null && view.rule.mayBeOld && view.rule.changeOffset === 0;
-    const isStuck = haltedError !== null || Boolean(archiver?.lastError) || hasOldRule;
+    const isStuck =
+      haltedError !== null || Boolean(archiver?.lastError) || hasOldRule || this.hosted.lastingStall !== null;
     return Math.min(this.shares?.percent ?? 0, isStuck ? 99 : 100);
   }
 
@@ -96,12 +97,12 @@ export class PartitionSplit {
     return states;
   }
 
-  /** Entries that expired before the fence are archived and forwarded by the parent, before any share takes over. */
+  /** Entries that expired before the fence, and a stream's records, are archived and sent by the parent before any share takes over. */
   private async removeExpired(): Promise<void> {
     const { hosted } = this;
     const { view, archiver } = hosted;
     const isDue = (until: number): boolean => (view.nextExpiry() ?? Infinity) <= until;
-    while (!hosted.isClosed && (isDue(view.logTime) || view.archiveQueueBytes > 0)) {
+    while (!hosted.isClosed && (isDue(view.logTime) || hosted.queuedBytes > 0)) {
       if (archiver === null && isDue(view.removals.removableUntil)) {
         repeatWithin(await this.host.share.next(), () => {
           view.expire({ until: view.logTime, max: EXPIRE_STEP });

@@ -1,9 +1,10 @@
 import { TidelineError, asLogTime, asOffset, pause, toTidelineError, type Offset, type Scheduler } from '#kernel';
 import {
-  Projection,
   ViewState,
   isLasting,
   isRejection,
+  projectionOf,
+  type Projection,
   type MapViewOptions,
   type PartitionHealth,
   type ProjectionDefinition,
@@ -203,7 +204,7 @@ export class PartitionStart {
       copy.begin(archivedUntil, { offset: view.offset, logTime: view.logTime });
     }
     build.start = start;
-    const projection = hosted.definition && new Projection(hosted.definition, view, source.partition);
+    const projection = hosted.definition && projectionOf(hosted.definition, view, source.partition);
     for (const _ of projection?.buildIndexes() ?? []) {
       build.steps++;
       await new Promise<void>((resolve) => {
@@ -216,7 +217,7 @@ export class PartitionStart {
 
   private feed(build: Build, { view, name, isShare, isFetched, isNew }: Start, prepared: Projection | null): void {
     const { host, hosted, source, copy } = this.options;
-    const projection = prepared ?? (hosted.definition && new Projection(hosted.definition, view, source.partition));
+    const projection = prepared ?? (hosted.definition && projectionOf(hosted.definition, view, source.partition));
     const target = { topic: hosted.topic, id: hosted.topicId, partition: source.partition };
     const partition = new HostedPartition(host, target, source, view, projection, copy, hosted.shared);
     this.problem = null;
@@ -325,6 +326,7 @@ export class PartitionStart {
     return (
       (served?.view.bytes ?? 0) +
       (served?.split.bytes ?? 0) +
+      (served?.stream?.outbox.bytes ?? 0) +
       (built === null || built === served ? 0 : built.view.bytes)
     );
   }

@@ -1,6 +1,6 @@
 import { Subject } from 'rxjs';
 import { TidelineError, asPartitionId, pause, type Offset } from '#kernel';
-import { MapView, Projection, isHaltForRoom, type Halt, type MapViewOptions, type ViewState } from '#views';
+import { MapView, isHaltForRoom, projectionOf, type Halt, type MapViewOptions, type ViewState } from '#views';
 import { hasDiscardAhead } from '../projections/discard-ahead.js';
 import { HostedPartition, REPLACED, type PartitionHost } from './hosted-partition.js';
 import type { HostedView } from './hosted-view.js';
@@ -12,8 +12,8 @@ const POLL_MS = 20;
 export interface ReplayParts {
   /** Returns the sources of a view that serves nothing. */
   unserved(view: HostedView, partition: number, host: PartitionHost): StartSources;
-  /** Removes the partition's expired entries until it is closed. */
-  expire(hosted: HostedPartition, host: PartitionHost): void;
+  /** Removes the partition's expired entries, and sends the records of a stream, until it is closed. */
+  equip(hosted: HostedPartition, host: PartitionHost): void;
 }
 
 /** The hosts of the served view archive its entries. */
@@ -51,7 +51,7 @@ export class Replay {
     const { topic, topicId: id, definition } = view;
     const source = { topicId: id, view: view.name, partition: asPartitionId(partition) };
     for (let map = start; ;) {
-      const projection = definition && new Projection(definition, map, partition);
+      const projection = definition && projectionOf(definition, map, partition);
       if (projection !== null) projection.lastOffsetMax = end;
       const hosted = new HostedPartition(host, { topic, id, partition }, source, map, projection, null);
       await this.untilStop(hosted, end, request);
@@ -76,7 +76,7 @@ export class Replay {
     const { view, projection } = hosted;
     let isTrimmed = false;
     hosted.trimmed.subscribe(() => (isTrimmed = true));
-    parts.expire(hosted, { ...host, events: new Subject() });
+    parts.equip(hosted, { ...host, events: new Subject() });
     hosted.open();
     const isOver = (): boolean => isTrimmed || request.cancelled || projection?.isOverruled === true;
     // A projection goes on by itself after a halt that a later discard ends.

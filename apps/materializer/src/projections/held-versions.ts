@@ -54,11 +54,11 @@ export class HeldVersions {
    * Asks all hosts. A log is trimmed only as far as most hosts' snapshots reach, so the answers of most hosts miss no version that has
    * counted trimmed events. @throws (rejects) TidelineError `not-ready` if too few answer
    */
-  async anywhere(part: ViewPart): Promise<HeldVersion[]> {
+  async anywhere(part: ViewPart, needed: 'most' | 'all' = 'most'): Promise<HeldVersion[]> {
     const answers = (await this.options.peers?.askAll(versionServiceV1.heldVersions, part)) ?? [];
     const { count, hasThisOne, addresses } = this.options.hostsOf(part);
     const answered = Number(hasThisOne) + answers.filter(({ address }) => addresses.includes(address)).length;
-    if (2 * answered <= count)
+    if (needed === 'all' ? answered < count : 2 * answered <= count)
       throw new TidelineError(
         'not-ready',
         `view ${part.view}, partition ${part.partition} waits to learn what the other hosts have of it: ${answered} of ${count} answer`,

@@ -1,4 +1,5 @@
 import type { BookmarkedLog, CommandLog } from '#command-log';
+import { StreamDefinition } from '#views';
 import type { HostedView } from '../partition/hosted-view.js';
 import { StartRecords } from './start-records.js';
 
@@ -11,6 +12,8 @@ export const canBeginElsewhere = async (
   host: { readonly log: CommandLog; readonly bookmarks?: BookmarkedLog },
 ): Promise<boolean> => {
   const { from, migration } = definition!;
+  // Each partition of a stream changes its version by itself.
+  if (definition instanceof StreamDefinition) return true;
   if (from !== null || shared !== null || host.bookmarks === undefined) return true;
   const canBegin = async (partition: number): Promise<boolean> => {
     const target = { topic, id, partition };

@@ -1,6 +1,7 @@
 import { TidelineError, asLogTime, pause, ownerOfPartials, viewNameOf, viewVersionOf, type Offset } from '#kernel';
 import type { LogTopic } from '#command-log';
 import {
+  StreamDefinition,
   lastingRefusal,
   versionRejection,
   type PartitionPlace,
@@ -13,6 +14,7 @@ import type { Subject } from 'rxjs';
 import { canBeginElsewhere } from './other-partitions.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
+import { streamFiguresOf } from '../streams/stream-figures.js';
 import type { HostEvent } from '../host-events.js';
 
 /** A version takes over when it lags by at most this many records. A linearizable read waits for the rest as usual. */
@@ -278,9 +280,16 @@ export class ProjectionVersions {
         places?.some((place) => place.topic === definition.topic && place.partition === partition) !== false;
       const partitionsOf = (hosted: HostedView): HostedPartition[] =>
         hosted.partitions.filter(isOpen).filter(({ partition }) => isAsked(partition));
-      const halted = [view.older, view.newest].flatMap((hosted) =>
-        hosted === null ? [] : haltsOf(hosted, partitionsOf(hosted)),
-      );
+      const isReplaced = ({ stream }: HostedPartition): boolean => stream?.hasGivenWay === true && view.newest !== null;
+      const halted = [
+        ...(view.older === null
+          ? []
+          : haltsOf(
+              view.older,
+              partitionsOf(view.older).filter((each) => !isReplaced(each)),
+            )),
+        ...(view.newest === null ? [] : haltsOf(view.newest, partitionsOf(view.newest))),
+      ];
       const rejection = view.rejection || view.refusal;
       const since = served === null ? 0 : sinceOf(partitionsOf(served));
       return {
@@ -306,6 +315,12 @@ export class ProjectionVersions {
         deadLetters: served === null ? 0 : parkedBy(partitionsOf(served)),
         rejection,
         ...(since > 0 && { eventsSince: asLogTime(since) }),
+        ...(definition instanceof StreamDefinition && {
+          stream: streamFiguresOf(
+            definition,
+            [view.older, view.newest].flatMap((each) => (each === null ? [] : partitionsOf(each))),
+          ),
+        }),
         missedOutcomes: served !== null && partitionsOf(served).some((hosted) => this.missedOutcomes(hosted)),
       };
     });
@@ -423,7 +438,13 @@ const rejectionOf = (
   if (topics.some(({ name, view }) => name === definition.name && view.kind !== 'none'))
     return `topic ${definition.name} has a map view of that name`;
   if (topic === undefined) return `there is no topic ${definition.topic}`;
-  if (topic.splits?.some(({ keys }) => keys === 'unordered') && ownerOfPartials(definition.name) === null)
+  const stream = definition instanceof StreamDefinition ? definition : null;
+  const shared =
+    stream && topics.find(({ name, shared: origin }) => origin && [topic.name, stream.target].includes(name));
+  if (shared)
+    return `topic ${shared.name} is of another Kafka, and a stream reads and writes only topics of this cluster`;
+  const needsKeyOrder = ownerOfPartials(definition.name) === null && stream?.isStateless !== true;
+  if (topic.splits?.some(({ keys }) => keys === 'unordered') && needsKeyOrder)
     return `topic ${topic.name} has grown to a count that is no multiple, so the events of one key are in several partitions`;
   if (definition.rekeyed && topic.partitions > 1)
     return (

@@ -11,6 +11,7 @@ import {
   versionRejection,
   type MapViewOptions,
   type ProjectionDefinition,
+  type VersionStart,
 } from '#views';
 import { REPLACED, type PartitionHost } from '../partition/hosted-partition.js';
 import type { HostedView } from '../partition/hosted-view.js';
@@ -68,7 +69,7 @@ export class StateMigration {
   at(start: LocatedStart, request: StartRequest): Promise<MapView | null> {
     return this.options.turns.take(async () => {
       const old = request.cancelled ? null : await this.earlierAt(start, request);
-      return old && this.migrated(old, start, request);
+      return old && migratedView({ ...this.options, fromVersion: this.from.version, old, start }, request);
     });
   }
 
@@ -86,24 +87,32 @@ export class StateMigration {
       throw versionRejection(`version ${this.definition.version} cannot migrate, because ${haltedError.message}`);
     return hosted.view;
   }
-
-  private async migrated(old: MapView, start: LocatedStart, request: StartRequest): Promise<MapView | null> {
-    const { definition, from } = this;
-    const { host, mapOptions, partition } = this.options;
-    const state = new ViewState({ ...mapOptions, partitions: old.partitions });
-    state.isSplit = old.isSplit;
-    const view = new MapView(mapOptions, state);
-    const steps = migrateStates(definition, old, view);
-    let step = steps.next();
-    while (step.done !== true) {
-      repeatWithin(await host.share.next(), () => (step = steps.next()).done !== true);
-      if (request.cancelled) return null;
-    }
-    if (step.value !== null)
-      throw versionRejection(
-        `version ${definition.version} cannot migrate a state of version ${from.version} in partition ${partition}, ${step.value}`,
-      );
-    noteStart(view, { ...start, since: startOf(old).since });
-    return view;
-  }
 }
+
+export interface CarriedOver extends Pick<StateMigrationOptions, 'host' | 'view' | 'partition' | 'mapOptions'> {
+  readonly fromVersion: number;
+  /** The earlier version's view at the start of the new one. */
+  readonly old: MapView;
+  readonly start: Omit<VersionStart, 'since'>;
+}
+
+/** Returns the new version's view with the states of `old`, or null if the request is cancelled. @throws (rejects) a `versionRejection` */
+export const migratedView = async (carried: CarriedOver, request: StartRequest): Promise<MapView | null> => {
+  const { host, mapOptions, partition, fromVersion, old, start } = carried;
+  const definition = carried.view.definition!;
+  const state = new ViewState({ ...mapOptions, partitions: old.partitions });
+  state.isSplit = old.isSplit;
+  const view = new MapView(mapOptions, state);
+  const steps = migrateStates(definition, old, view);
+  let step = steps.next();
+  while (step.done !== true) {
+    repeatWithin(await host.share.next(), () => (step = steps.next()).done !== true);
+    if (request.cancelled) return null;
+  }
+  if (step.value !== null)
+    throw versionRejection(
+      `version ${definition.version} cannot migrate a state of version ${fromVersion} in partition ${partition}, ${step.value}`,
+    );
+  noteStart(view, { ...start, since: startOf(old).since });
+  return view;
+};

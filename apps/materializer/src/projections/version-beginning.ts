@@ -33,7 +33,7 @@ import type { StateMigration } from './state-migration.js';
 import { StartRecords, type LocatedStart } from './start-records.js';
 
 /** The answer to a request for a view below an offset, if the version begins after that offset. */
-const BEGINS_LATER = lastingRefusal('the version begins later in the log');
+export const BEGINS_LATER = lastingRefusal('the version begins later in the log');
 
 /** The part of StartSources that reads the log. */
 export interface PartitionHistory {
@@ -65,9 +65,9 @@ export class VersionBeginning {
   /** Set once a view of this partition has met a start record, which a whole log does not make obsolete. */
   isRecordKnown = false;
   private readonly definition: ProjectionDefinition;
-  private readonly target: Required<Target>;
+  protected readonly target: Required<Target>;
 
-  constructor(private readonly options: VersionBeginningOptions) {
+  constructor(protected readonly options: VersionBeginningOptions) {
     const { host, view, partition } = options;
     this.definition = view.definition!;
     this.target = { topic: view.topic, id: view.topicId, partition };
@@ -79,7 +79,7 @@ export class VersionBeginning {
     return this.definition.migration !== null || this.definition.from === 'latest';
   }
 
-  private get layout(): Layout {
+  protected get layout(): Layout {
     return this.options.host.log.topics.find(({ id }) => id === this.target.id) ?? this.options.view.layout;
   }
 
@@ -90,7 +90,7 @@ export class VersionBeginning {
     return this.inherited(history, wanted, request);
   }
 
-  private inherited(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null> {
+  protected inherited(history: PartitionHistory, wanted: Wanted, request: StartRequest): Promise<Start | null> {
     return history.whole(wanted, request).catch((error: unknown) => {
       if (error === BEGINS_LATER) return null;
       throw error;
@@ -158,7 +158,7 @@ export class VersionBeginning {
     return start;
   }
 
-  private emptyAt(start: LocatedStart): MapView {
+  protected emptyAt(start: LocatedStart): MapView {
     const { mapOptions } = this.options;
     const state = new ViewState({ ...mapOptions, partitions: start.partitions });
     state.isSplit = start.partitions > mapOptions.partitions!;
@@ -261,7 +261,7 @@ export class VersionBeginning {
 }
 
 /** Returns the topic's count of partitions that holds at this offset of a partition. */
-const countAt = ({ partitions, splits = [] }: Layout, partition: number, offset: Offset): number =>
+export const countAt = ({ partitions, splits = [] }: Layout, partition: number, offset: Offset): number =>
   splits.find(({ from, fences }) => partition < from && offset <= fences[partition])?.from ?? partitions;
 
 const retentionText = (retention: Retention | undefined): string => {

@@ -13,6 +13,7 @@ import {
 } from '#kernel';
 import { assertPlacement, placementOf } from '#view-reads';
 import {
+  StreamDefinition,
   isReservedKey,
   unknownIndex,
   type ArchivePage,
@@ -122,10 +123,12 @@ export class ViewReader implements Omit<ViewQuery, 'untilTtlChanged'> {
   private readAt<T>(request: Omit<RequestOf<'get'>, 'key'>, read: (hosted: ReadablePartition) => T): Promise<T> {
     const derived = this.hosted.derived.byName.get(request.view);
     if (derived === undefined) return this.readWhenApplied(request, request.at.offset, read);
-    return derived.read(request, (projection) => {
-      const { map: view, offset, logTime } = projection;
-      return read({ view, projection, position: { offset, logTime } });
-    });
+    return this.hosted.streams.upstream.after(derived, request, (timeoutMs) =>
+      derived.read({ ...request, timeoutMs }, (projection) => {
+        const { map: view, offset, logTime } = projection;
+        return read({ view, projection, position: { offset, logTime } });
+      }),
+    );
   }
 
   /** Calls `read` when the partition has applied `offset`, synchronously if it has already. */
@@ -321,7 +324,13 @@ export class ViewReader implements Omit<ViewQuery, 'untilTtlChanged'> {
   async nextExpiry(request: RequestOf<'nextExpiry'>): ReturnType<ViewQuery['nextExpiry']> {
     const { view: topic, partition, topicId, offset, timeoutMs } = request;
     const { hosted } = this;
-    const views = [...hosted.values()].filter((view) => view.topicId === topicId && !hosted.projected.isBuilding(view));
+    // A stream may be paused for long, and asks for the time of its timers itself.
+    const views = [...hosted.values()].filter(
+      (view) =>
+        view.topicId === topicId &&
+        !hosted.projected.isBuilding(view) &&
+        !(view.definition instanceof StreamDefinition),
+    );
     if (views.length === 0) throw new TidelineError('not-ready', `this host serves no view of topic ${topic}`);
     const answers = await Promise.all(
       views.map(({ name }) =>

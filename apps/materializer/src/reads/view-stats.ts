@@ -6,6 +6,7 @@ import type { HostedPartition } from '../partition/hosted-partition.js';
 import { isOpen, type HostedView } from '../partition/hosted-view.js';
 import type { PartitionStart } from '../partition/partition-start.js';
 import type { SnapshotSource, SnapshotStore } from '../snapshots/snapshot-store.js';
+import { streamLagOf } from '../streams/stream-figures.js';
 
 /** The figures of a partition for the metrics. */
 export interface PartitionStats {
@@ -18,14 +19,17 @@ export interface PartitionStats {
   readonly bytes: number;
   /** The parked events of a projection; null for a map view. */
   readonly parked: number | null;
-  /** The events that came after their windows had expired; null unless the view aggregates events. */
+  /** The events that came after their windows had expired; null unless the view aggregates events or is a stream. */
   readonly lateEvents: number | null;
+  /** The committed records whose results a stream has not sent yet; absent for other views. */
+  readonly streamLag?: number;
   /** 1 if the archive lacks entries of other hosts, else 0; null if the view has no archive. */
   readonly archiveIncomplete: number | null;
 }
 
 export const partitionStatsOf = ({ name, partitions }: HostedView, wallMs: number): PartitionStats[] =>
-  partitions.filter(isOpen).map(({ partition, view, content, projection, backlog, archiver, isArchiveComplete }) => {
+  partitions.filter(isOpen).map((hosted) => {
+    const { partition, view, content, projection, stream, backlog, archiver, isArchiveComplete } = hosted;
     const behind = backlog.commitOffset > view.offset;
     return {
       view: name,
@@ -36,7 +40,8 @@ export const partitionStatsOf = ({ name, partitions }: HostedView, wallMs: numbe
       entries: content.entries,
       bytes: view.bytes,
       parked: projection?.parkedCount ?? null,
-      lateEvents: null,
+      lateEvents: stream?.note.lateEvents ?? null,
+      ...(stream && { streamLag: streamLagOf(hosted) }),
       archiveIncomplete: archiver === null ? null : Number(!isArchiveComplete),
     };
   });
@@ -69,11 +74,11 @@ export const statsOf = (name: string, { topic, definition, partitions }: HostedV
 };
 
 const stateOf = (
-  { projection, isQueueFull, isArchiveComplete }: HostedPartition,
+  { projection, stream, isQueueFull, lastingStall, isArchiveComplete }: HostedPartition,
   start: PartitionStart,
 ): ViewCopy['state'] => {
-  // A full archive queue stops the view, too.
-  if (projection?.halt || isQueueFull) return 'halted';
+  // A full archive queue stops the view, too. The outbox of a stream is also full whenever its source is faster.
+  if (projection?.halt || (stream === null ? isQueueFull : lastingStall !== null)) return 'halted';
   if (!start.isReady) return 'building';
   return isArchiveComplete ? 'ready' : 'archiving';
 };

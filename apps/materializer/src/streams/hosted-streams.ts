@@ -1,0 +1,146 @@
+import type { PartitionDescription, Target } from '#command-log';
+import { NO_OFFSET, TidelineError, repartitioned, type NodeId } from '#kernel';
+import { PlannedViews, lastingRefusal, type ProjectionDefinition, type TopicWriters, type ViewQuery } from '#views';
+import { streamWriterOf, type DrainRequest } from '#wire';
+import { exhaustMap, filter, repeat } from 'rxjs';
+import type { DerivedVersions } from '../derived/derived-versions.js';
+import type { HostedViews } from '../hosted-views.js';
+import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
+import { hostsBefore, type WriterIdentity } from '../partition/bookmarked-writer.js';
+import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import type { PositionCallback } from '../partition/position-waiters.js';
+import { after } from '../partition/scheduled.js';
+import { StreamSender } from './stream-sender.js';
+import { TableRows } from './table-rows.js';
+import { Upstream, type LocalWriters } from './upstream.js';
+import { VersionTurn } from './version-turn.js';
+
+/** A stream that applies nothing learns of new records this often, for its lag. */
+const LOG_END_POLL_MS = 1_000;
+
+/** The part of ViewHost that streams work with. */
+export interface StreamsHost extends ViewQuery {
+  readonly hosted: HostedViews;
+  /** Returns a partition as the cluster describes it, if there is a cluster. */
+  describedPartition(topicId: string, partition: number): PartitionDescription | undefined;
+}
+
+/** Sends the records of a host's streams, and answers those who wait for them or for the changes of `publishTo`. */
+export class HostedStreams implements LocalWriters {
+  writers: TopicWriters = new PlannedViews([]).writers;
+  readonly upstream: Upstream;
+  private readonly rows: TableRows;
+  private readonly senders = new WeakMap<HostedPartition, StreamSender>();
+
+  constructor(
+    private readonly host: StreamsHost,
+    private readonly parts: PartitionHost,
+    private readonly node: NodeId | undefined,
+  ) {
+    const { hosts } = host.hosted.derived.parts;
+    this.rows = new TableRows(parts, host, hosts);
+    this.upstream = new Upstream(parts, hosts, this);
+  }
+
+  /** Returns the writer of a version for one partition of its source. A group's number outlasts a restore, and a topic's id does not. */
+  writerOf(
+    { name, version }: Pick<ProjectionDefinition, 'name' | 'version'>,
+    { id = '', partition }: Target,
+  ): WriterIdentity {
+    const described = (): PartitionDescription | undefined => this.host.describedPartition(id, partition);
+    return {
+      writer: streamWriterOf(name, version, partition, described()?.group ?? 0),
+      hostsBefore: () => hostsBefore(this.node, described()?.hosts),
+    };
+  }
+
+  /** Equips a partition before it applies anything, if it is that of a stream. For `rounds`, see VersionTurn. */
+  follow(hosted: HostedPartition, rounds: SnapshotRounds | null): void {
+    const { parts } = this;
+    const { stream, target, backlog } = hosted;
+    if (stream === null) return;
+    void new VersionTurn(hosted, parts, rounds).follow();
+    this.senders.set(hosted, new StreamSender(hosted, this.writerOf(stream.definition, target), parts, this.rows));
+    const ends = after(parts.scheduler, LOG_END_POLL_MS).pipe(
+      repeat(),
+      filter(() => backlog.isPaused.value || !backlog.isEmpty),
+      exhaustMap(() => parts.log.extent(target).catch(() => ({ lastOffset: NO_OFFSET }))),
+    );
+    hosted.subscriptions.add(ends.subscribe(({ lastOffset }) => backlog.committed(lastOffset)));
+  }
+
+  /** Returns the newest version that has the partition. It has begun only after those before it had sent everything. */
+  private newest({ view: name, partition }: DrainRequest): HostedPartition | undefined {
+    const open = [...this.host.hosted.values()].flatMap(({ definition, partitions }) =>
+      definition?.name === name && partitions[partition]?.stream ? [partitions[partition]] : [],
+    );
+    return open.toSorted((a, b) => a.stream!.definition.version - b.stream!.definition.version).at(-1);
+  }
+
+  isDrained(request: DrainRequest): boolean {
+    const hosted = this.newest(request);
+    return (
+      hosted !== undefined &&
+      hosted.stream!.sentOffset >= request.offset &&
+      hosted.view.partitions <= request.partitions
+    );
+  }
+
+  /** See `feedServiceV1.drain`. */
+  async drain(request: DrainRequest): Promise<void> {
+    const { view: name, partition, partitions, offset, timeoutMs } = request;
+    const { hosted: views } = this.host;
+    const derived = views.derived.byName.get(name);
+    if (derived !== undefined) return this.drainPublisher(derived, request);
+    const hosted = this.newest(request) ?? views.partition(name, partition);
+    const untilMs = this.parts.clock.monotonicMs() + timeoutMs;
+    const wait = (add: (leftMs: number, done: PositionCallback) => void): Promise<void> =>
+      new Promise((resolve, reject) => {
+        const done: PositionCallback = (error) => (error === null ? resolve() : reject(reasonOf(hosted) ?? error));
+        const reason = reasonOf(hosted);
+        if (reason !== null && (hosted.haltedError !== null || hosted.forwardError?.retriable === false))
+          reject(reason);
+        else add(untilMs - this.parts.clock.monotonicMs(), done);
+      });
+    if (hosted.view.offset < offset) await wait((leftMs, done) => hosted.waiters.add(offset, leftMs, done));
+    if (hosted.view.partitions > partitions) throw repartitioned(hosted.view.partitions);
+    if (hosted.stream!.sentOffset < offset) await wait((leftMs, done) => this.senders.get(hosted)!.drain(leftMs, done));
+  }
+
+  private async drainPublisher(versions: DerivedVersions, request: DrainRequest): Promise<void> {
+    const { partition, partitions, timeoutMs } = request;
+    const read = { partition, at: { offset: NO_OFFSET, time: null, maxLagMs: 0, partitions }, timeoutMs };
+    const { publisher, placement } = await this.upstream.after(versions, read, (leftMs) =>
+      versions.read({ ...read, timeoutMs: leftMs }, (_rows, view) => view),
+    );
+    if (placement.target === null) return;
+    if (publisher === null) throw new TidelineError('not-ready', `view ${versions.name} does not publish yet`);
+    await new Promise<void>((resolve, reject) => {
+      const late = (): void =>
+        reject(
+          new TidelineError(
+            'not-ready',
+            `view ${versions.name} has not published its changes in time. ${publisher.problem}`.trim(),
+          ),
+        );
+      const cancel = this.parts.scheduler.after(timeoutMs, late);
+      publisher.drain(partition).then(resolve, reject).finally(cancel);
+    });
+  }
+}
+
+/** Returns why a stream does not go on, or null if it does. */
+const reasonOf = ({
+  stream,
+  source,
+  haltedError,
+  forwardError,
+  lastingStall,
+}: HostedPartition): TidelineError | null => {
+  // Another host, or this one in a moment, has the later version.
+  if (haltedError !== null)
+    return stream!.hasGivenWay ? new TidelineError('not-ready', haltedError.message) : haltedError;
+  if (forwardError === null) return null;
+  const message = `view ${source.view}, partition ${source.partition}: ${lastingStall}`;
+  return forwardError.retriable ? new TidelineError('not-ready', message) : lastingRefusal(message);
+};

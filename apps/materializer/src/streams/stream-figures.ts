@@ -1,0 +1,20 @@
+import type { ProjectionDescription, StreamDefinition } from '#views';
+import type { HostedPartition } from '../partition/hosted-partition.js';
+
+/** Returns the committed records of the source whose results are not known to have arrived. */
+export const streamLagOf = ({ stream, backlog }: HostedPartition): number => backlog.commitOffset - stream!.sentOffset;
+
+/** `partitions` are those of all open versions, the older version first. Each partition counts once, by its newest. */
+export const streamFiguresOf = (
+  { target }: StreamDefinition,
+  partitions: readonly HostedPartition[],
+): NonNullable<ProjectionDescription['stream']> => {
+  const newest = [...new Map(partitions.map((hosted) => [hosted.partition, hosted])).values()];
+  const paused = newest.find(({ forwardError }) => forwardError !== null);
+  return {
+    to: target,
+    lag: newest.reduce((sum, hosted) => sum + streamLagOf(hosted), 0),
+    lateEvents: newest.reduce((sum, { stream }) => sum + stream!.note.lateEvents, 0),
+    problem: paused === undefined ? '' : `partition ${paused.partition}: ${paused.forwardError!.message}`,
+  };
+};

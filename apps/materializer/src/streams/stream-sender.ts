@@ -1,0 +1,159 @@
+import { TidelineError, asOffset } from '#kernel';
+import { batchOfFailedLookup, byPlace, bytesOfRecord, comparePlaces, failureMarkOf } from '#views';
+import type { OutboxItem, OutboxRound, StreamProjection, StreamRecord } from '#views';
+import { encodeFailure, sequenceAfter, streamWriterOf } from '#wire';
+import type { WriterIdentity } from '../partition/bookmarked-writer.js';
+import { Forwarder, type Lane, type Outbox } from '../partition/forwarder.js';
+import { REPLACED, type HostedPartition, type PartitionHost } from '../partition/hosted-partition.js';
+import { PositionWaiters, type PositionCallback } from '../partition/position-waiters.js';
+import type { TableRows } from './table-rows.js';
+
+/** A batch ends with the event that reaches one of these limits. Lookups run in one turn of the event loop, and so take fewer. */
+const BATCH_RECORDS = 4_000;
+const LOOKUP_RECORDS = 500;
+const BATCH_BYTES = 1024 * 1024;
+const ERROR_CHARS_MAX = 512;
+
+const FAILED_ELSEWHERE = 'the lookup has failed on another node';
+
+const bytesOf = (records: readonly StreamRecord[]): number =>
+  records.reduce((sum, record) => sum + bytesOfRecord(record), 0);
+
+/** Returns the items of the lane's next batch. It has all records of each of its events, since a bookmark cannot stand between them. */
+const nextBatchOf = ({ items, from }: Lane<OutboxItem>, recordsMax: number): readonly OutboxItem[] => {
+  let end = from;
+  for (let bytes = 0; end < items.length; bytes += bytesOfRecord(items[end++].record)) {
+    const isFull = end - from >= recordsMax || bytes >= BATCH_BYTES;
+    if (isFull && comparePlaces(items[end - 1], items[end]) < 0) break;
+  }
+  return items.slice(from, end);
+};
+
+/**
+ * Appends the records of one partition of a stream to its topic, and completes them by its lookups.
+ *
+ * Hosts may read different rows, and the bookmark decides whose batch counts. So a failure is decided there too: a host moves the bookmark
+ * to the event's failure mark, and whichever host finds that mark lists the failure in the source's log before it passes the event.
+ */
+export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
+  private readonly stream: StreamProjection;
+  private readonly forwarder: Forwarder<OutboxItem, OutboxRound>;
+  /** Readers wait for a number of released records as they would for an offset. */
+  private readonly waiters: PositionWaiters;
+  private reportedFailures = 0;
+  /** Whether the last round did not take all records that there were. */
+  private hasLeftSome = false;
+
+  constructor(
+    private readonly hosted: HostedPartition,
+    private readonly identity: WriterIdentity,
+    private readonly host: PartitionHost,
+    private readonly rows: TableRows,
+  ) {
+    this.stream = hosted.stream!;
+    this.waiters = new PositionWaiters(host.clock, host.scheduler);
+    this.forwarder = new Forwarder(hosted, this, { ...identity, topic: this.stream.definition.target }, host);
+    hosted.subscriptions.add(() => this.waiters.failAll(REPLACED));
+  }
+
+  /** Calls back when the records that are in the outbox now have arrived. */
+  drain(timeoutMs: number, done: PositionCallback): void {
+    if (!this.mayHaveMore) return done(null);
+    this.waiters.add(asOffset(this.stream.outbox.added), timeoutMs, done);
+    this.forwarder.hurry();
+  }
+
+  get mayHaveMore(): boolean {
+    return this.stream.outbox.oldest !== undefined;
+  }
+
+  get isBehind(): boolean {
+    return this.mayHaveMore && (this.isAwaited || this.hosted.backlog.isPaused.value || this.hasLeftSome);
+  }
+
+  get isAwaited(): boolean {
+    return this.waiters.size > 0;
+  }
+
+  collect(partitions: number): Iterator<void, OutboxRound> {
+    const { outbox } = this.stream;
+    const round = outbox.round(partitions);
+    this.hasLeftSome = outbox.released + round.count < outbox.added;
+    return { next: () => ({ done: true, value: round }) };
+  }
+
+  partitionOf(item: OutboxItem, partitions: number): number {
+    return this.stream.outbox.partitionOf(item, partitions);
+  }
+
+  release(round: OutboxRound): void {
+    const { outbox } = this.stream;
+    outbox.release(round);
+    this.waiters.reached(asOffset(outbox.released));
+    this.hosted.resumeWithRoom();
+  }
+
+  async append(lane: Lane<OutboxItem>): Promise<number | null> {
+    if (this.stream.definition.chain.hasLookups) return this.appendLookedUp(lane);
+    const items = nextBatchOf(lane, BATCH_RECORDS);
+    const records = items.map(({ record }) => record);
+    return (await lane.writer.append(records, items.at(-1)!)) ? records.length : null;
+  }
+
+  private async appendLookedUp(lane: Lane<OutboxItem>): Promise<number | null> {
+    const { writer } = lane;
+    const events = byPlace(nextBatchOf(lane, LOOKUP_RECORDS));
+    const lookups = this.stream.definition.chain.lookUp(events.map((items) => items.map(({ waiting }) => waiting!)));
+    let step = lookups.next();
+    while (step.done !== true) step = lookups.next(await this.rows.read(step.value));
+    if (this.forwarder.isStopped) return null;
+    const [results, [[place]]] = [step.value, events];
+    const isMarked = comparePlaces(writer.bookmark!, failureMarkOf(place)) === 0;
+    if (isMarked || typeof results[0] === 'string') {
+      const failure = { error: typeof results[0] === 'string' ? results[0] : FAILED_ELSEWHERE, items: events[0] };
+      if (!isMarked) this.assertMayFail(failure);
+      if (!isMarked && !(await writer.append([], failureMarkOf(place)))) return null;
+      await this.report(failure, lane.partition);
+      return (await writer.append([], place)) ? 0 : null;
+    }
+    const complete: (readonly StreamRecord[])[] = [];
+    for (let bytes = 0; complete.length < results.length && bytes < BATCH_BYTES;) {
+      const result = results[complete.length];
+      if (typeof result === 'string') break;
+      bytes += bytesOf(result);
+      complete.push(result);
+    }
+    const records = complete.flat();
+    return (await writer.append(records, events[complete.length - 1][0])) ? records.length : null;
+  }
+
+  /** An event that may not become a dead letter stays in the outbox, and is tried again. @throws TidelineError `view-halted` */
+  private assertMayFail({ error, items }: Failure): void {
+    const { stream } = this;
+    const unlisted = Math.max(0, this.reportedFailures - stream.listedFailures);
+    const hasRoom = stream.hasRoomFor(unlisted + 1, bytesOf(items.map(({ record }) => record)));
+    if (hasRoom && stream.definition.onError !== 'halt') return;
+    const why = hasRoom ? '' : ', and no more dead letters are kept';
+    throw new TidelineError('view-halted', `the lookup for offset ${items[0].offset} fails${why}: ${error}`);
+  }
+
+  /** Appends the failure to the source's log, unless another host has. */
+  private async report({ error, items }: Failure, to: number): Promise<void> {
+    const { log, bookmarks } = this.host;
+    const { target: source } = this.hosted;
+    const [{ time, rank }] = items;
+    const writer = streamWriterOf(this.identity.writer, to);
+    const failure = { error: error.slice(0, ERROR_CHARS_MAX), records: batchOfFailedLookup(items) };
+    const last = await bookmarks!.bookmark(source, writer);
+    if (comparePlaces(last, { time, rank }) >= 0) return;
+    const next = { sequence: sequenceAfter(last), time, rank };
+    await log.append(source, encodeFailure(this.stream.definition.name, failure, writer, next));
+    this.reportedFailures++;
+  }
+}
+
+interface Failure {
+  readonly error: string;
+  /** The records of the event that go to one partition. */
+  readonly items: readonly OutboxItem[];
+}

@@ -1,0 +1,309 @@
+import { describe, expect, jest, test } from '@jest/globals';
+import { LEVEL_OF, NO_OFFSET, TidelineError, asOffset } from '#kernel';
+import { OUTBOX_BYTES_MAX, count, encodeReplay, events, expiring, table, viewDefinitionOf } from '#views';
+import type { Events, StreamOptions } from '#views';
+import { batchIsControl, decodeFrom, encodeBatch, type RecordInput } from '#wire';
+import { World, errorOf } from '../testing/projection-world.js';
+import type { ViewHost } from '../view-host.js';
+
+const TOPICS = [{ name: 'events' }, { name: 'out', partitions: 3 }, { name: 'more' }, { name: 'rows', partitions: 2 }];
+const numbers = events<number>('events');
+const toOut = <Value>(chain: Events<Value>, version = 1, options: Partial<StreamOptions> = {}) =>
+  chain.to('out', { name: 'copy', version, ...options });
+/** Each version sends an event to another partition, so no bookmark of one says anything about the other. */
+const tagged = (version: number) =>
+  toOut(
+    numbers.keyBy((n) => n * version).map((n) => `${n} by ${version}`),
+    version,
+  );
+const record = (value: unknown, key = 'k'): RecordInput => ({
+  key: Buffer.from(key),
+  value: Buffer.from(JSON.stringify(value)),
+});
+
+class Streams extends World {
+  constructor() {
+    super(TOPICS.map((topic) => ({ partitions: 1, ...topic })));
+  }
+
+  async write(...values: unknown[]): Promise<void> {
+    await this.append(0, ...values.map((value) => record(value)));
+    await this.time.advance(1000);
+  }
+
+  /** Returns the values in all partitions of the target, sorted. */
+  async sent(topic = 'out'): Promise<unknown[]> {
+    const values: unknown[] = [];
+    for (let partition = 0; partition < (await this.log.topic(topic)).partitions; partition++) {
+      const options = { maxBytes: 2 ** 28, maxWaitMs: 0 };
+      const { batches } = await this.time.until(this.log.fetch({ topic, partition }, asOffset(1), options));
+      for (const { value } of [...decodeFrom(batches, asOffset(1), {})].flat()) values.push(JSON.parse(String(value)));
+    }
+    return values.toSorted((a, b) => String(a).localeCompare(String(b)));
+  }
+
+  /** Lets appends to the target fail while `isRefused` says so. Returns the function that ends this. */
+  refuse(isRefused: (partition: number, batch: Buffer) => boolean = () => true): () => void {
+    const append = this.log.append.bind(this.log);
+    const spy = jest.spyOn(this.log, 'append').mockImplementation(async (target, batch, options) => {
+      if (target.topic === 'out' && isRefused(target.partition, batch))
+        throw new TidelineError('storage-full', 'the disks are full');
+      return append(target, batch, options);
+    });
+    return () => spy.mockRestore();
+  }
+
+  async stop(host: ViewHost): Promise<void> {
+    await this.time.until(host.finish(5000));
+    host.close();
+  }
+
+  async dead(host: ViewHost) {
+    const request = { view: 'stream.copy', partition: 0, at: { offset: NO_OFFSET, time: null }, timeoutMs: 1000 };
+    return (await this.time.until(host.parked({ ...request, after: NO_OFFSET, limit: 100 }))).events;
+  }
+
+  async replay(): Promise<void> {
+    await this.append(0, encodeReplay({ view: 'stream.copy', offset: null }));
+    await this.time.advance(1000);
+  }
+
+  /** Reads a row of a derived view by default. */
+  async row(host: ViewHost, view: string, key = 'all'): Promise<unknown> {
+    const at = { offset: NO_OFFSET, time: null, maxLagMs: 0 };
+    const { entry } = await this.time.until(
+      host.get({ view, partition: 0, key: Buffer.from(key), at, timeoutMs: 5000 }),
+    );
+    return entry && JSON.parse(entry.value.toString());
+  }
+}
+
+describe('a stream', () => {
+  test('sends each record once, although its host crashes after a part of them', async () => {
+    const world = new Streams();
+    const first = world.host([tagged(1)]);
+    const heal = world.refuse((partition) => partition === 1);
+    await world.write(1, 2, 3, 4, 5, 6);
+    expect((await world.sent()).length).toBeLessThan(6);
+    first.close();
+    heal();
+    world.host([tagged(1)]);
+    await world.write(7);
+    expect(await world.sent()).toEqual([1, 2, 3, 4, 5, 6, 7].map((n) => `${n} by 1`));
+  });
+
+  test('pauses within its memory while the target takes no writes, says so, and then goes on', async () => {
+    const world = new Streams();
+    const totals = toOut(numbers.map(() => 'v'.repeat(100_000)))
+      .aggregate({ n: count() })
+      .view({ name: 'totals', version: 1 });
+    const host = world.host([totals]);
+    const heal = world.refuse();
+    for (let i = 0; i < 30; i++) await world.write(...Array.from({ length: 10 }, () => 1));
+    const hosted = host.hosted.partition('stream.copy', 0);
+    expect(hosted.queuedBytes).toBeLessThan(1.1 * OUTBOX_BYTES_MAX);
+    const { stream } = await world.described(host);
+    expect(stream).toMatchObject({ to: 'out', problem: 'partition 0: the disks are full' });
+    expect(stream!.lag).toBeGreaterThanOrEqual(300);
+    expect(host.hosted.problems).toMatchObject([
+      { code: 'view-stalled', view: 'stream.copy', detail: expect.stringContaining('paused') },
+    ]);
+    expect((await errorOf(world.row(host, 'totals'))).message).toMatch(
+      /view totals cannot have all writes.*the disks are full/,
+    );
+    expect(
+      await world.time.until(host.upkeep.createSnapshots({ view: 'stream.copy', partition: 0 })).catch(() => []),
+    ).toEqual([]);
+    heal();
+    await world.time.advance(3000);
+    expect(await world.row(host, 'totals')).toEqual({ n: 300 });
+    expect([(await world.described(host)).stream, host.hosted.problems]).toMatchObject([{ lag: 0, problem: '' }, []]);
+  });
+
+  test('waits until all nodes know streams', async () => {
+    const world = new Streams();
+    world.level = LEVEL_OF.streams - 1;
+    world.host([tagged(1)]);
+    await world.write(1);
+    expect(await world.sent()).toEqual([]);
+    world.level = LEVEL_OF.streams;
+    await world.time.advance(3000);
+    expect(await world.sent()).toEqual(['1 by 1']);
+  });
+
+  test('lets a default read have the last write, behind two streams and a publisher', async () => {
+    const world = new Streams();
+    const published = tagged(1)
+      .to('more', { name: 'on', version: 1 })
+      .aggregate({ n: count() })
+      .view({ name: 'counted', version: 1, publishTo: 'rows' });
+    const host = world.host([published, table('rows').view({ name: 'last', version: 1 })]);
+    await world.time.advance(1000);
+    for (let n = 1; n <= 5; n++) {
+      await world.append(0, record(n));
+      expect(await world.row(host, 'last')).toEqual({ n });
+    }
+  });
+});
+
+describe('a new version', () => {
+  const BY_BOTH = ['1 by 1', '2 by 1', '3 by 2', '4 by 2'];
+
+  test('goes on after an orderly stop without the old code, also with what was written meanwhile', async () => {
+    const world = new Streams();
+    const first = world.host([tagged(1)]);
+    await world.write(1, 2);
+    await world.stop(first);
+    await world.write(3);
+    const second = world.host([tagged(2)]);
+    await world.write(4);
+    expect(await world.sent()).toEqual(BY_BOTH);
+    await world.stop(second);
+    const back = world.host([tagged(1)]);
+    await world.write(5);
+    expect([await world.sent(), (await world.described(back)).rejection]).toEqual([
+      BY_BOTH,
+      expect.stringContaining('replaced by version 2'),
+    ]);
+  });
+
+  test('takes over while the old one runs, once that has sent everything', async () => {
+    const world = new Streams();
+    const host = world.host([tagged(1)]);
+    const heal = world.refuse((partition) => partition === 1);
+    await world.write(1, 2, 3, 4, 5, 6);
+    host.changeProjections([tagged(1), tagged(2)].map((stream) => viewDefinitionOf(stream)));
+    await world.time.advance(1000);
+    await world.write(7, 8, 9);
+    expect((await world.sent()).filter((value) => String(value).endsWith('2'))).toEqual([]);
+    heal();
+    await world.time.advance(6000);
+    expect(await world.sent()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9].map((n) => `${n} by ${n < 7 ? 1 : 2}`));
+    expect([await world.described(host), host.hosted.problems]).toMatchObject([{ version: 2, state: 'live' }, []]);
+  });
+
+  test('is rejected after a crash of the old one, until both are registered', async () => {
+    const world = new Streams();
+    const first = world.host([tagged(1)]);
+    // A version takes a snapshot when it begins to serve.
+    await world.time.advance(1000);
+    await world.write(1, 2);
+    first.close();
+    const alone = world.host([tagged(2)]);
+    await world.time.advance(1000);
+    await world.write(3);
+    expect((await world.described(alone)).rejection).toContain('Register version 1 beside it');
+    alone.close();
+    world.host([tagged(1), tagged(2)]);
+    await world.write(4);
+    expect(await world.sent()).toEqual(BY_BOTH);
+  });
+
+  const summing = (version: number, options: Partial<StreamOptions> = {}) =>
+    toOut(
+      numbers.fold<number, string>({
+        initial: 0,
+        on: (total, n) => expiring(total + (n < 0 && version === 1 ? (null as any).n : n), 10_000),
+        expired: (total, { emit }) => emit(`${total} by ${version}`),
+      }),
+      version,
+      options,
+    );
+
+  test('has the states, timers and dead letters of the old one', async () => {
+    const world = new Streams();
+    const first = world.host([summing(1)]);
+    await world.write(5, -1);
+    await world.stop(first);
+    const second = world.host([summing(2, { migrate: (total: number) => 10 * total })]);
+    await world.time.advance(1000);
+    expect(await world.dead(second)).toHaveLength(1);
+    await world.replay();
+    await world.time.advance(12_000);
+    expect([await world.sent(), await world.dead(second)]).toEqual([['49 by 2'], []]);
+  });
+
+  test('is rejected if it cannot read the old states, and drops them on request', async () => {
+    const world = new Streams();
+    const first = world.host([summing(1)]);
+    await world.write(5);
+    await world.stop(first);
+    const second = world.host([tagged(2)]);
+    await world.write(6);
+    expect((await world.described(second)).rejection).toContain('cannot read the states of version 1');
+    second.close();
+    world.host([toOut(numbers, 3, { migrate: () => null })]);
+    await world.time.advance(12_000);
+    expect(await world.sent()).toEqual([6]);
+  });
+
+  test('sends nothing again if all snapshots are lost', async () => {
+    const world = new Streams();
+    const first = world.host([tagged(1)]);
+    await world.write(1, 2);
+    await world.stop(first);
+    const second = world.host([tagged(2)]);
+    await world.write(3);
+    await world.stop(second);
+    const { store } = second.upkeep.options.snapshots!;
+    for (const source of store.sources()) await world.time.until(store.discardAll(source));
+    world.host([tagged(2)]);
+    await world.write(4);
+    expect(await world.sent()).toEqual(BY_BOTH);
+  });
+});
+
+describe('a lookup', () => {
+  const enriched = (options: Partial<StreamOptions> = {}) =>
+    toOut(
+      numbers
+        .lookup(
+          table<string>('more'),
+          (n) => n,
+          (n, row) => `${n} ${row!.trim()}`,
+        )
+        .filter((text) => !text.endsWith('skip')),
+      1,
+      options,
+    );
+  const put = (world: World, key: number, value: string) =>
+    world.time.until(
+      world.log.append({ topic: 'more', partition: 0 }, encodeBatch([record(value, String(key))], { createTime: 1 })),
+    );
+
+  test('that throws is listed once, also if its host crashes in between, and can be replayed', async () => {
+    const world = new Streams();
+    const first = world.host([enriched()]);
+    await put(world, 1, 'one');
+    await put(world, 3, 'skip');
+    let skips = 0;
+    const heal = world.refuse((_, batch) => batchIsControl(batch) && ++skips > 1);
+    await world.write(1, 2, 3);
+    first.close();
+    heal();
+    await put(world, 2, 'two');
+    const second = world.host([enriched()]);
+    await world.time.advance(1000);
+    expect(await world.sent()).toEqual(['1 one']);
+    expect((await world.dead(second)).map(({ value, error }) => [String(value), error])).toEqual([
+      ['2', expect.stringContaining('trim')],
+    ]);
+    await put(world, 3, 'three');
+    await world.replay();
+    expect([await world.sent(), await world.dead(second)]).toEqual([['1 one', '2 two'], []]);
+  });
+
+  test("with onError 'halt' waits until the row is corrected", async () => {
+    const world = new Streams();
+    const host = world.host([enriched({ onError: 'halt' })]);
+    await put(world, 2, 'two');
+    await world.write(1, 2);
+    expect([await world.sent(), (await world.described(host)).stream!.problem]).toEqual([
+      [],
+      expect.stringContaining('trim'),
+    ]);
+    await put(world, 1, 'one');
+    await world.time.advance(3000);
+    expect(await world.sent()).toEqual(['1 one', '2 two']);
+  });
+});

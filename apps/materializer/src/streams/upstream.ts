@@ -1,0 +1,155 @@
+import type { CommandLog, LogTopic } from '#command-log';
+import { LEVEL_OF, NO_OFFSET, TidelineError, newCountIn, pause, retryDelayMs, toTidelineError } from '#kernel';
+import type { Clock, Scheduler } from '#kernel';
+import { isLasting, topicOfSource, type TopicWriter, type TopicWriters } from '#views';
+import { feedServiceV1, type DrainRequest } from '#wire';
+import type { DerivedRead, DerivedVersions } from '../derived/derived-versions.js';
+import { HERE, type SourceHosts } from '../derived/source-hosts.js';
+
+/** The first host of a writer has this long before the next one is asked. Each further attempt has twice the time. */
+const FIRST_ATTEMPT_MS = 500;
+const RETRY = { minMs: 5, maxMs: 200 };
+
+export interface UpstreamParts {
+  readonly log: CommandLog;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+}
+
+/** The writers of this host. */
+export interface LocalWriters {
+  readonly writers: TopicWriters;
+  drain(request: DrainRequest): Promise<void>;
+  /** Whether this host knows without waiting that a partition of a stream has sent everything up to the offset. */
+  isDrained(request: DrainRequest): boolean;
+}
+
+/** One drain of all writers before a view. Each topic is drained once. */
+interface Run {
+  deadlineMs: number;
+  readonly topics: Map<string, Promise<void>>;
+}
+
+/**
+ * Lets a default read of a derived view wait for the streams and publishers that lead to its sources, upstream first. The read then takes
+ * its barriers, which include what those have appended. The reads of one turn of the event loop share a drain.
+ */
+export class Upstream {
+  private next: { readonly run: Run; readonly begun: Promise<void> } | null = null;
+
+  constructor(
+    private readonly parts: UpstreamParts,
+    private readonly hosts: SourceHosts,
+    private readonly local: LocalWriters,
+  ) {}
+
+  /** Calls `read` with the time that is left. Reads that ask for no new barriers do not wait. */
+  after<T>(
+    { name, plans }: DerivedVersions,
+    { at, timeoutMs }: Pick<DerivedRead, 'at' | 'timeoutMs'>,
+    read: (timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
+    if (at.maxLagMs !== 0) return read(timeoutMs);
+    const topics = plans.flatMap(({ sources }) => sources.map(topicOfSource));
+    if (topics.every((topic) => this.writersOf(topic).length === 0)) return read(timeoutMs);
+    const deadlineMs = this.parts.clock.monotonicMs() + timeoutMs;
+    return this.drain(topics, timeoutMs).then(
+      () => read(this.leftMs({ deadlineMs })),
+      (thrown: unknown) => {
+        const { code, message, details } = toTidelineError(thrown);
+        throw new TidelineError(code, `view ${name} cannot have all writes: ${message}`, { cause: thrown, details });
+      },
+    );
+  }
+
+  /** Resolves when these topics have the records that follow from every write which was acknowledged before the call. */
+  async drain(topics: readonly string[], timeoutMs: number): Promise<void> {
+    const { clock, scheduler } = this.parts;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    const { run, begun } = (this.next ??= {
+      run: { deadlineMs, topics: new Map() },
+      begun: new Promise<void>((resolve) => scheduler.defer(() => resolve(void (this.next = null)))),
+    });
+    run.deadlineMs = Math.max(run.deadlineMs, deadlineMs);
+    await begun;
+    await Promise.all(topics.map((topic) => this.drainTopic(topic, run)));
+  }
+
+  /** Hosts of 0.3.0 cannot be asked, so reads wait for publishers only once there are none. */
+  private writersOf(topic: string): TopicWriter[] {
+    return this.local.writers.of(topic).filter(({ kind }) => kind === 'stream' || this.hosts.level >= LEVEL_OF.streams);
+  }
+
+  private leftMs({ deadlineMs }: Pick<Run, 'deadlineMs'>): number {
+    return Math.max(1, Math.ceil(deadlineMs - this.parts.clock.monotonicMs()));
+  }
+
+  private drainTopic(topic: string, run: Run): Promise<void> {
+    const drained =
+      run.topics.get(topic) ??
+      Promise.all(this.writersOf(topic).map((writer) => this.drainWriter(writer, run))).then(() => undefined);
+    run.topics.set(topic, drained);
+    return drained;
+  }
+
+  private async drainWriter(writer: TopicWriter, run: Run): Promise<void> {
+    const { log, scheduler } = this.parts;
+    // A publisher's host reads its view by default, and so drains what is before that.
+    if (writer.kind === 'stream') await this.drainTopic(writer.source, run);
+    for (let attempts = 0; ; attempts++) {
+      const source = await log.topic(writer.source).catch((thrown: unknown) => {
+        // A topic that does not exist has no writes.
+        if (toTidelineError(thrown).code === 'unknown-topic') return null;
+        throw thrown;
+      });
+      if (source === null) return;
+      const partitions = writer.isPartitioned ? source.partitions : 1;
+      try {
+        const all = Array.from({ length: partitions }, (_, partition) => ({
+          view: writer.view,
+          partition,
+          partitions,
+        }));
+        return void (await Promise.all(all.map((asked) => this.drainPartition(writer, source, asked, run))));
+      } catch (thrown) {
+        const count = newCountIn(thrown);
+        if (count === null) throw thrown;
+        if (this.leftMs(run) === 1) throw new TidelineError('not-ready', `topic ${source.name} is gaining partitions`);
+        await log.untilPartitions?.(source.name, count, this.leftMs(run));
+        await pause(scheduler, retryDelayMs(attempts, RETRY));
+      }
+    }
+  }
+
+  /** The hosts are asked in the order of their turns, so that the one which appends anyway does the work. */
+  private async drainPartition(
+    { kind }: TopicWriter,
+    { name: topic, id }: LogTopic,
+    asked: Pick<DrainRequest, 'view' | 'partition' | 'partitions'>,
+    run: Run,
+  ): Promise<void> {
+    const { hosts, local, parts } = this;
+    const place = { topic, partition: asked.partition };
+    const options = { timeoutMs: this.leftMs(run), isUntimed: true };
+    const offset = kind === 'stream' ? (await parts.log.barrier({ ...place, id }, options)).offset : NO_OFFSET;
+    if (local.isDrained({ ...asked, offset, timeoutMs: 0 })) return;
+    for (let attempts = 0, refusals = 0; ; attempts++) {
+      const candidates = hosts.inTurn(place);
+      const host = candidates[attempts % candidates.length] ?? HERE;
+      const timeoutMs = Math.min(this.leftMs(run), FIRST_ATTEMPT_MS * 2 ** attempts);
+      const request = { ...asked, offset, timeoutMs };
+      try {
+        // The host's own timeout comes first, since its error has the reason.
+        return await (host === HERE
+          ? local.drain(request)
+          : hosts.ask(host, feedServiceV1.drain, request, timeoutMs + RETRY.maxMs));
+      } catch (thrown) {
+        const error = toTidelineError(thrown);
+        refusals = isLasting(error) || error.code === 'view-halted' ? refusals + 1 : 0;
+        if (error.code === 'repartitioned' || refusals >= Math.max(1, candidates.length) || this.leftMs(run) === 1)
+          throw error;
+        if (attempts + 1 >= candidates.length) await pause(parts.scheduler, retryDelayMs(attempts, RETRY));
+      }
+    }
+  }
+}

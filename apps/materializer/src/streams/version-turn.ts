@@ -1,0 +1,97 @@
+import { LEVEL_OF, NO_OFFSET, THIS_PROGRAM, TidelineError, asOffset, assertLevel } from '#kernel';
+import { pause, retryDelayMs, toTidelineError } from '#kernel';
+import type { StreamProjection } from '#views';
+import { first } from 'rxjs';
+import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
+import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import { StreamTurns } from './stream-turns.js';
+
+const RETRY = { minMs: 20, maxMs: 1_000 };
+
+/** @throws TidelineError `not-ready` | `unsupported-version` unless every node understands streams */
+export const assertStreamsLevel = ({ cluster }: PartitionHost): void =>
+  assertLevel(cluster?.describe() ?? { level: THIS_PROGRAM.level, nodes: [] }, LEVEL_OF.streams, 'streams');
+
+/**
+ * Lets one partition of a stream apply its source only while its version has the turn, and gives the turn away when a later version asks.
+ * stream-beginning.ts is the other side.
+ */
+export class VersionTurn {
+  private readonly stream: StreamProjection;
+  private readonly turns: StreamTurns;
+
+  /** `rounds` is null for a view that serves nothing, and on a host without snapshots. */
+  constructor(
+    private readonly hosted: HostedPartition,
+    private readonly host: PartitionHost,
+    private readonly rounds: SnapshotRounds | null,
+  ) {
+    this.stream = hosted.stream!;
+    this.turns = new StreamTurns(host, hosted.target, this.stream.definition.name);
+  }
+
+  /** Must be called before the partition applies anything. Never rejects. */
+  async follow(): Promise<void> {
+    const { hosted, stream } = this;
+    hosted.backlog.pause('turn');
+    await this.until(() => this.take());
+    hosted.forwardError = null;
+    hosted.backlog.resume('turn');
+    // Readers and the partition itself learn of a halt in this way.
+    if (stream.halt !== null) hosted.applied.next(hosted.view.offset);
+    const hasEnded = (): boolean => stream.note.endedFor !== undefined;
+    if (!hasEnded()) await new Promise((resolve) => hosted.applied.pipe(first(hasEnded, null)).subscribe(resolve));
+    if (this.rounds !== null) await this.until(() => this.give());
+  }
+
+  /** Repeats the attempt until it returns true, or the partition is closed. */
+  private async until(attempt: () => Promise<boolean>): Promise<void> {
+    const { hosted, host } = this;
+    for (let attempts = 0; !hosted.isClosed; attempts++) {
+      try {
+        if (await attempt()) return;
+      } catch (thrown) {
+        hosted.forwardError = toTidelineError(thrown);
+      }
+      await pause(host.scheduler, retryDelayMs(attempts, RETRY));
+    }
+  }
+
+  private async take(): Promise<boolean> {
+    const { hosted, stream, turns, host } = this;
+    const { version, target } = stream.definition;
+    assertStreamsLevel(host);
+    const last = await turns.last();
+    if (last !== null && last.version > version) {
+      const isOwnEnd = last.from === version;
+      // The later version may be about to go on from an old snapshot. This append makes that fail, and it sees this host instead.
+      if (isOwnEnd && last.stage === 'asked') {
+        stream.sendFrom(last.firstOffset);
+        return turns.append(last, last);
+      }
+      if (!isOwnEnd || last.firstOffset <= stream.lastOffsetMax) stream.giveWayTo(last.version);
+      return true;
+    }
+    if (last !== null && (last.version < version || last.stage === 'asked'))
+      throw new TidelineError('not-ready', `version ${last.from || last.version} has not finished this partition`);
+    if (last !== null) stream.sendFrom(last.firstOffset);
+    if (last?.stage === 'taken') return true;
+    // A version that has never had a topic to send to can be replaced by any other.
+    await host.log.topic(target);
+    // The snapshots of the version before may be gone by the time that another host needs these states.
+    if (last !== null) await this.rounds?.take(hosted);
+    return turns.append(last, { version, from: 0, firstOffset: NO_OFFSET, ...last, stage: 'taken' });
+  }
+
+  /** A snapshot waits for an empty outbox, so it proves that all records up to its offset have arrived. */
+  private async give(): Promise<boolean> {
+    const { hosted, turns } = this;
+    const { offset } = hosted.view;
+    if (hosted.queuedBytes > 0) return false;
+    if (hosted.snapshotOffset < offset) await this.rounds!.take(hosted);
+    if (hosted.snapshotOffset < offset) return false;
+    const last = await turns.last();
+    if (last?.stage !== 'asked' || last.from !== this.stream.definition.version) return true;
+    return turns.append(last, { ...last, stage: 'given', firstOffset: asOffset(offset + 1) });
+  }
+}
