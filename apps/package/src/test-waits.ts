@@ -74,6 +74,13 @@ export class TestWaits {
       );
       return late === undefined ? null : `view ${late.name} still has expired entries`;
     });
+    await this.streamsDrained();
+  }
+
+  /** Waits until all streams have sent the records of their sources' events and timers so far. */
+  streamsDrained(): Promise<void> {
+    const topics = this.log.topics.map(({ name }) => name);
+    return this.host.hosted.streams.upstream.drain(topics, WAIT_MS_MAX);
   }
 
   /** Waits until the group has committed the end of each of its partitions. */

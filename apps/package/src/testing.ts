@@ -60,10 +60,12 @@ export interface TestNode {
   readonly grpcPort: number;
   /** The node's clock. Other clients take it as their option `clock`, so that their records' timestamps follow `advance`. */
   readonly clock: Clock;
-  /** Puts the clock forward by ms or by a duration such as `30m`. Resolves when the entries that expire meanwhile are removed, and have reached the topic of `expiredTo`. */
+  /** Puts the clock forward by ms or by a duration such as `30m`. Resolves when the entries that expire meanwhile are removed, and have reached the topic of `expiredTo`, and when the timers of streams have sent their records. */
   advance(duration: number | string): Promise<void>;
   /** Resolves when a consumer group has committed all records of its partitions. After `timeoutMs`, 30,000 by default, it rejects. */
   caughtUp(group: string, options?: { readonly timeoutMs?: number }): Promise<void>;
+  /** Resolves when the streams, and the views with `publishTo`, have appended what follows from all writes so far. */
+  drained(): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -124,6 +126,7 @@ export const startTestNode = async ({
         else clock.jump(ms);
         await waits.logTime(clock.wallMs());
       },
+      drained: () => waits.streamsDrained(),
       caughtUp: (group, { timeoutMs } = {}) => waits.groupCaughtUp(group, timeoutMs),
       stop: async () => {
         await client.close();

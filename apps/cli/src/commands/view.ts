@@ -10,10 +10,10 @@ const LIST_LIMIT = '100';
 const LIST_LIMIT_MAX = 1_000_000;
 const PAGE = 1000;
 
-const lagOf = ({ stats }: ViewDescription): number | null =>
-  stats === null
-    ? null
-    : stats.partitions.reduce((sum, { commitOffset, offset }) => sum + Math.max(0, commitOffset - offset), 0);
+const lagOf = ({ stats, projection }: ViewDescription): number | null =>
+  projection?.stream?.lag ??
+  stats?.partitions.reduce((sum, { commitOffset, offset }) => sum + Math.max(0, commitOffset - offset), 0) ??
+  null;
 
 const etaText = (seconds: number | null): string => (seconds === null ? 'no ETA yet' : `ETA ${seconds} s`);
 
@@ -31,6 +31,7 @@ const statesOf = (view: ViewDescription, loading?: string): { state: string; bui
     return { state: halted.length > 0 ? 'halted' : 'live', building: `version ${rejected}: rejected` };
   if (loading !== undefined && (building === null || building.version === version))
     return { state: 'loading', building: loading };
+  if (state === 'live' && view.projection?.stream?.problem) return { state: 'paused', building: null };
   if (building === null) return { state, building };
   const progress = loading ?? `${building.percent} %, ${etaText(building.etaSeconds)}`;
   return { state, building: `version ${building.version}: ${progress}` };
@@ -38,7 +39,7 @@ const statesOf = (view: ViewDescription, loading?: string): { state: string; bui
 
 const rowOf = (view: ViewDescription, loading?: string): Record<string, unknown> => ({
   view: view.view,
-  kind: view.projection?.derived ? 'derived' : view.kind,
+  kind: view.projection?.derived ? 'derived' : view.projection?.stream ? 'stream' : view.kind,
   topic: view.topic,
   version: view.projection?.version ?? null,
   ...statesOf(view, loading),
@@ -81,6 +82,7 @@ const objectOf = (view: ViewDescription): Record<string, unknown> => {
     indexes: projection?.indexes ?? [],
     ...(projection?.sorted && { sorted: projection.sorted }),
     ...(projection?.derived && { derived: projection.derived }),
+    ...(projection?.stream && { stream: projection.stream }),
     partitions: stats?.partitions ?? [],
   };
 };
@@ -231,6 +233,10 @@ export const registerViewCommands = (program: Command): void => {
           ...(projection !== null && { indexes: projection.indexes.join(', ') || null, archive: projection.archive }),
           ...(projection?.sorted && { sorted: projection.sorted.join(', ') }),
           ...(projection?.derived && flowsOf(projection.derived)),
+          ...(projection?.stream && {
+            to: flowText(projection.stream.to, projection.stream),
+            lateEvents: projection.stream.lateEvents,
+          }),
           ...(projection?.eventsSince && { eventsSince: new Date(projection.eventsSince).toISOString() }),
           ...(projection?.rejection && { rejection: projection.rejection }),
         });

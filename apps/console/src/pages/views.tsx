@@ -16,7 +16,7 @@ import { IndexFields, indexQueryOf } from './index-fields';
 import { VIEW_STATES } from './projections';
 import { ViewTabs } from './snapshots';
 
-/** Links to a view's topic, or to each source of a derived view, with the records of it that the view lacks. */
+/** Links to a view's topic, or to each source of a derived view, with the records of it that the view lacks. A stream also has its target. */
 const Sources = ({ view }: { view: View }): JSX.Element => (
   <>
     {view.derived?.sources.map(({ kind, view: name, topic, lag, problem }) => (
@@ -28,6 +28,15 @@ const Sources = ({ view }: { view: View }): JSX.Element => (
         </span>
       </div>
     )) ?? <a href={link(['topics', view.topic])}>{view.topic}</a>}
+    {view.stream && (
+      <div>
+        <span class="muted">to</span> <a href={link(['topics', view.stream.to])}>{view.stream.to}</a>{' '}
+        <span class="muted">
+          lag {countText(view.stream.lag)}
+          {view.stream.problem && `, paused in ${view.stream.problem}`}
+        </span>
+      </div>
+    )}
   </>
 );
 
@@ -58,7 +67,7 @@ export const Views = (): JSX.Element => (
               {view.view}
             </a>
           </th>
-          <td>{view.derived ? 'derived' : view.kind}</td>
+          <td>{view.derived ? 'derived' : view.stream ? 'stream' : view.kind}</td>
           <td>
             <Sources view={view} />
           </td>
