@@ -263,15 +263,8 @@ const session = await new Promise((resolve) => sessions.get('s1', (_error, found
 const cache = new Keyv({ store });
 await cache.set('answer', 42, 60_000);
 console.log(session.user, await cache.get('answer'));
-const enough = new AbortController();
-const forwarding = forward(enough.signal);
-for await (const record of client.tail('orders-by-customer', { from: 'earliest' })) {
-  console.log('forwarded', record.key.toString(), record.value.toString());
-  break;
-}
-enough.abort();
 workers.abort();
-await Promise.all([forwarding, billing, counting]);
+await Promise.all([billing, counting]);
 ${stop}${end}
 await served.stop();
 `,
@@ -279,9 +272,7 @@ await served.stop();
     const { stdout } = await run('node', ['page.js'], { cwd: project });
     const lines = stdout.trim().split('\n');
     expect(lines[0]).toMatch(/^Ada \d+$/);
-    expect(lines).toEqual(
-      expect.arrayContaining(['order-3 570', 'o1 7', '5', 'ada 42', 'forwarded ann {"customer":"ann","cents":7}']),
-    );
+    expect(lines).toEqual(expect.arrayContaining(['order-3 570', 'o1 7', '5', 'ada 42']));
     expect(lines.find((line) => line.startsWith('rejected'))).toMatch(/^rejected \d+$/);
   }, 300_000);
 

@@ -10,7 +10,7 @@ import { untilTrue } from '../support/until-true.js';
 
 /** A folder in which release 0.2.0 is built. */
 const RELEASE = process.env['TIDELINE_TEST_RELEASE_020'];
-const TOPICS = 'orders:3,changes:2';
+const TOPICS = 'orders:3,changes:2,sent:2';
 const WAIT_MS = 60_000;
 
 const PROJECTION = `
@@ -19,7 +19,7 @@ import { Apply, View } from 'tideline/views';
 export class Last { @Apply() any(_, { value }) { return value; } }`;
 
 /** While the file `wrong` exists, node 3 computes another sum, as impure code would. */
-const viewsOf = (factor = 1): string => `${PROJECTION}
+const viewsOf = (factor = 1, version = 1): string => `${PROJECTION}
 import { existsSync } from 'node:fs';
 import { count, events, sum, table } from 'tideline/views';
 const isWrong = () => process.argv.join().includes('node-3') && existsSync(__dirname + '/wrong');
@@ -27,7 +27,14 @@ export const total = table('orders')
   .aggregate({ cents: sum(({ cents }) => (isWrong() ? 0 : ${factor} * cents)) })
   .join(events('orders').aggregate({ writes: count() }), (_, key) => key, (one, other) => ({ ...one, ...other }))
   .view({ name: 'total', version: 1 });
-export const doubled = table('last').map(({ cents }) => 2 * ${factor} * cents).view({ name: 'doubled', version: 1, publishTo: 'changes' });`;
+export const doubled = table('last').map(({ cents }) => 2 * ${factor} * cents).view({ name: 'doubled', version: 1, publishTo: 'changes' });
+export const sent = events('orders')
+  .keyBy((_, { key }) => key + '/${version}')
+  .lookup(table('changes'), () => 'none', ({ cents }) => cents)
+  .to('sent', { name: 'sent', version: ${version} })
+  .aggregate({ sent: count() })
+  .join(table('changes').aggregate({ published: count() }), (_, key) => key, (one, other) => ({ ...one, ...other }))
+  .view({ name: 'downstream', version: 1 });`;
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
@@ -75,6 +82,8 @@ class Shop {
   async expectWritesIn(nodes: readonly LaunchedProcess[]): Promise<void> {
     for (const node of [...nodes, ...nodes]) {
       await this.order();
+      expect(await read(node, 'downstream/entries/all')).toEqual({ sent: this.orders, published: this.orders });
+      await this.order();
       expect(await read(node, 'total/entries/all')).toEqual({ cents: this.orders, writes: this.orders });
     }
   }
@@ -96,9 +105,10 @@ const read = async ({ url }: LaunchedProcess, path: string): Promise<unknown> =>
   return answer.json();
 };
 
-test('on three nodes, reads have the last write and changes are published once, while each node is killed', async () => {
-  const { launcher, shop, folder } = await start({ nodes: 3, given: { 'digest-interval-ms': '200' } });
+test('on three nodes, reads have the last write and records arrive once, while each node is killed and gets a new version of a stream', async () => {
+  const { launcher, shop, folder, views } = await start({ nodes: 3, given: { 'digest-interval-ms': '200' } });
   const nodes = launcher.gateways;
+  writeFileSync(views, viewsOf(1, 2));
   for (const killed of nodes) {
     await shop.order();
     await killed.stop('SIGKILL');
@@ -145,6 +155,7 @@ export const notes = topic('notes', { value: { '~standard': { validate } }, copi
   const shop = await Shop.at([au]);
   await shop.client.createTopic('orders', { partitions: 3, copies: 1, regions: ['eu', 'au'] });
   await shop.client.createTopic('changes', { partitions: 2, copies: 1, regions: ['eu', 'au'] });
+  await shop.client.createTopic('sent', { partitions: 2, copies: 1, regions: ['eu', 'au'] });
   await shop.expectWritesIn([eu, au]);
   await shop.expectEachPublishedOnce();
   await untilTrue('the declared topic', async () => (await fetch(`${au.url}/v1/topics/notes`)).ok);
@@ -153,7 +164,7 @@ export const notes = topic('notes', { value: { '~standard': { validate } }, copi
   expect([await put('"far"'), await put('1')]).toEqual([200, 422]);
   expect(await shop.client.describeTopic('notes')).toMatchObject({ regions: ['eu', 'au'] });
   await eu.stop('SIGKILL');
-  expect(await read(au, 'total/entries/all?consistency=stale')).toEqual({ cents: 4, writes: 4 });
+  expect(await read(au, 'total/entries/all?consistency=stale')).toEqual({ cents: 8, writes: 8 });
 }, 180_000);
 
 test('--watch builds a changed view again, and publishes its differences', async () => {
@@ -164,7 +175,7 @@ test('--watch builds a changed view again, and publishes its differences', async
   const published = (): Promise<unknown> => read(launcher.gateways[0], 'changes/entries/o1');
   await untilTrue('the new rows', async () => (await published()) === 200, WAIT_MS);
   const total = async () => JSON.stringify(await read(launcher.gateways[0], 'total/entries/all'));
-  await untilTrue('the new total', async () => (await total()) === '{"cents":200,"writes":2}', WAIT_MS);
+  await untilTrue('the new total', async () => (await total()) === '{"cents":400,"writes":4}', WAIT_MS);
 }, 180_000);
 
 (RELEASE === undefined ? test.skip : test)(
