@@ -569,8 +569,8 @@ export const MUTANTS = {
   'discard-of-one-takes-all': [
     {
       file: 'libs/views/src/projection/projection.js',
-      find: 'command.offset !== null && one !== command.offset',
-      replace: 'false',
+      find: ' && (command.offset ?? one) === one',
+      replace: '',
     },
   ],
   'may-stop-trusts-leases': [
