@@ -356,6 +356,13 @@ await served.stop();
       for (const file of files) for (const name of [file, file.replace(/ts$/, 'js')]) rmSync(join(project, name));
     }, 180_000);
 
+    test('compile the code of docs/streams.md', async () => {
+      const runner = 'declare const expect: <Value>(actual: Value) => { toEqual(expected: Value): void };';
+      writeFileSync(join(project, 'streams.ts'), [runner, ...snippetsOf('docs/streams.md', 'ts')].join('\n'));
+      const compiled = compile(project, '--ignoreConfig', '--skipLibCheck', '--noEmit', 'streams.ts');
+      await expect(compiled.finally(() => rmSync(join(project, 'streams.ts')))).resolves.toBeUndefined();
+    }, 180_000);
+
     test('follow docs/tutorial.md, which ends with the tests of examples/shop', async () => {
       const example = (file: string): string => readFileSync(join('examples/shop', file), 'utf8');
       const { scripts } = JSON.parse(example('package.json')) as { scripts: Record<string, string> };
