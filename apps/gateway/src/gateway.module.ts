@@ -104,7 +104,7 @@ export class GatewayModule {
               misplacedKeys: new MisplacedKeys(views, warnOfTopic),
               views,
               declared,
-              ...(views instanceof RoutingViewQuery && { hostMemory: views.fullHosts }),
+              ...(views instanceof RoutingViewQuery && { hostMemory: views.memory }),
               limits,
               joinSecret,
               ...(parts.time && { time: parts.time }),

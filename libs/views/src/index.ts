@@ -3,6 +3,7 @@ export * from './types/data-type.js';
 export { commandsOfCollection } from './types/collection-commands.js';
 export { collectionPage } from './types/collection-page.js';
 export { CommandTable } from './types/command-table.js';
+export { FullHosts, type AskedHosts } from './state/full-hosts.js';
 export { answerBytesOf } from './state/answer-bytes.js';
 export { mayGrowView } from './types/growth.js';
 export { wordsOfUsage } from './types/usage.js';

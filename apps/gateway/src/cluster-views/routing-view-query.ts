@@ -32,7 +32,7 @@ import type {
 } from '#views';
 import { viewServiceV1, type OfferedSnapshot } from '#wire';
 import { Observable, defer, from, switchMap } from 'rxjs';
-import { FullHosts } from './full-hosts.js';
+import { PeerMemory } from './peer-memory.js';
 import {
   answerHere,
   askHost,
@@ -101,7 +101,7 @@ interface Answer<Value> {
  * the partition, and to the next one if that is unreachable, starting or overloaded. Queries change nothing, so retries are safe.
  */
 export class RoutingViewQuery implements ViewQuery {
-  readonly fullHosts: FullHosts;
+  readonly memory: PeerMemory;
   private readonly hosts: ViewHosts;
   private readonly descriptions = ViewDescriptions.of(this);
   private readonly shown = new ShownOffsets((view) => this.options.local?.views.isShared?.(view) === true);
@@ -110,7 +110,7 @@ export class RoutingViewQuery implements ViewQuery {
 
   constructor(private readonly options: RoutingViewQueryOptions) {
     this.hosts = new ViewHosts({ ...options, own: options.local?.node ?? NO_NODE });
-    this.fullHosts = new FullHosts(this.hosts, options);
+    this.memory = new PeerMemory(this.hosts, options);
     this.firstAnswer = new FirstAnswer(options);
     options.changes.subscribe({
       next: (description) => {
@@ -283,7 +283,7 @@ export class RoutingViewQuery implements ViewQuery {
 
   close(): void {
     this.closed = true;
-    this.fullHosts.close();
+    this.memory.close();
     this.hosts.close();
   }
 
