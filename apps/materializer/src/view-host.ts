@@ -594,6 +594,7 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
     this.digestCheck?.close();
     this.options.snapshots?.peers?.close();
     this.subscription.unsubscribe();
+    this.hosted.streams.fullHosts.close();
     this.hosted.derived.close();
     this.hosted.projected.close();
     for (const view of this.hosted.values()) closeView(view);

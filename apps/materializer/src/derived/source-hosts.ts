@@ -65,6 +65,12 @@ export class SourceHosts {
     return ids.map((id) => (id === node ? HERE : id));
   }
 
+  /** Returns the other living nodes that host views. */
+  others(): NodeId[] {
+    const hosts = this.description?.nodes.filter(({ alive, addresses }) => alive && 'view' in addresses) ?? [];
+    return hosts.map(({ id }) => id).filter((id) => id !== this.options.node);
+  }
+
   /** The last known level of the cluster. */
   get level(): number {
     return (this.description ?? THIS_PROGRAM).level;

@@ -1,7 +1,14 @@
 import type { PartitionDescription, Target } from '#command-log';
-import { NO_OFFSET, TidelineError, repartitioned, type NodeId } from '#kernel';
-import { PlannedViews, lastingRefusal, type ProjectionDefinition, type TopicWriters, type ViewQuery } from '#views';
-import { streamWriterOf, type DrainRequest } from '#wire';
+import { NO_NODE, NO_OFFSET, TidelineError, repartitioned, type NodeId } from '#kernel';
+import {
+  FullHosts,
+  PlannedViews,
+  lastingRefusal,
+  type ProjectionDefinition,
+  type TopicWriters,
+  type ViewQuery,
+} from '#views';
+import { memoryServiceV1, streamWriterOf, type DrainRequest, type FullHost } from '#wire';
 import { exhaustMap, filter, repeat } from 'rxjs';
 import type { DerivedVersions } from '../derived/derived-versions.js';
 import type { HostedViews } from '../hosted-views.js';
@@ -10,6 +17,7 @@ import { hostsBefore, type WriterIdentity } from '../partition/bookmarked-writer
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
 import type { PositionCallback } from '../partition/position-waiters.js';
 import { after } from '../partition/scheduled.js';
+import type { ViewMemoryMax } from '../view-memory-max.js';
 import { StreamSender } from './stream-sender.js';
 import { TableRows } from './table-rows.js';
 import { Upstream, type LocalWriters } from './upstream.js';
@@ -21,6 +29,7 @@ const LOG_END_POLL_MS = 1_000;
 /** The part of ViewHost that streams work with. */
 export interface StreamsHost extends ViewQuery {
   readonly hosted: HostedViews;
+  readonly memoryMax: ViewMemoryMax;
   /** Returns a partition as the cluster describes it, if there is a cluster. */
   describedPartition(topicId: string, partition: number): PartitionDescription | undefined;
 }
@@ -29,7 +38,8 @@ export interface StreamsHost extends ViewQuery {
 export class HostedStreams implements LocalWriters {
   writers: TopicWriters = new PlannedViews([]).writers;
   readonly upstream: Upstream;
-  private readonly rows: TableRows;
+  readonly rows: TableRows;
+  readonly fullHosts: FullHosts;
   private readonly senders = new WeakMap<HostedPartition, StreamSender>();
 
   constructor(
@@ -39,6 +49,10 @@ export class HostedStreams implements LocalWriters {
   ) {
     const { hosts } = host.hosted.derived.parts;
     this.rows = new TableRows(parts, host, hosts);
+    const local = { node: node ?? NO_NODE, fullness: () => host.memoryMax.fullness() };
+    const fullnessOf = (id: NodeId, timeoutMs: number): Promise<FullHost | null> =>
+      hosts.ask(id, memoryServiceV1.fullness, undefined, timeoutMs);
+    this.fullHosts = new FullHosts({ local, others: () => hosts.others(), fullnessOf }, parts);
     this.upstream = new Upstream(parts, hosts, this);
   }
 
@@ -60,7 +74,7 @@ export class HostedStreams implements LocalWriters {
     const { stream, target, backlog } = hosted;
     if (stream === null) return;
     void new VersionTurn(hosted, parts, rounds).follow();
-    this.senders.set(hosted, new StreamSender(hosted, this.writerOf(stream.definition, target), parts, this.rows));
+    this.senders.set(hosted, new StreamSender(hosted, this.writerOf(stream.definition, target), parts, this));
     const ends = after(parts.scheduler, LOG_END_POLL_MS).pipe(
       repeat(),
       filter(() => backlog.isPaused.value || !backlog.isEmpty),

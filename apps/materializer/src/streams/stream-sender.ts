@@ -1,6 +1,6 @@
 import { TidelineError, asOffset } from '#kernel';
 import { batchOfFailedLookup, byPlace, bytesOfRecord, comparePlaces, failureMarkOf } from '#views';
-import type { OutboxItem, OutboxRound, StreamProjection, StreamRecord } from '#views';
+import type { FullHosts, OutboxItem, OutboxRound, StreamProjection, StreamRecord } from '#views';
 import { encodeFailure, sequenceAfter, streamWriterOf } from '#wire';
 import type { WriterIdentity } from '../partition/bookmarked-writer.js';
 import { Forwarder, type Lane, type Outbox } from '../partition/forwarder.js';
@@ -12,6 +12,8 @@ import type { TableRows } from './table-rows.js';
 const BATCH_RECORDS = 4_000;
 const LOOKUP_RECORDS = 500;
 const BATCH_BYTES = 1024 * 1024;
+/** The bytes that a partition still sends to each partition on a host at `--memory-max`. The last accepted writes then arrive, and reads that wait for them go on. */
+const IN_FLIGHT_BYTES = 1024 * 1024;
 const ERROR_CHARS_MAX = 512;
 
 const FAILED_ELSEWHERE = 'the lookup has failed on another node';
@@ -29,6 +31,12 @@ const nextBatchOf = ({ items, from }: Lane<OutboxItem>, recordsMax: number): rea
   return items.slice(from, end);
 };
 
+/** What a sender needs to know of the cluster's views. */
+export interface SenderViews {
+  readonly rows: TableRows;
+  readonly fullHosts: FullHosts;
+}
+
 /**
  * Appends the records of one partition of a stream to its topic, and completes them by its lookups.
  *
@@ -43,12 +51,14 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   private reportedFailures = 0;
   /** Whether the last round did not take all records that there were. */
   private hasLeftSome = false;
+  /** The bytes sent to each partition of the target since one of its hosts is full. */
+  private readonly bytesToFull = new Map<number, number>();
 
   constructor(
     private readonly hosted: HostedPartition,
     private readonly identity: WriterIdentity,
     private readonly host: PartitionHost,
-    private readonly rows: TableRows,
+    private readonly views: SenderViews,
   ) {
     this.stream = hosted.stream!;
     this.waiters = new PositionWaiters(host.clock, host.scheduler);
@@ -97,7 +107,21 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     if (this.stream.definition.chain.hasLookups) return this.appendLookedUp(lane);
     const items = nextBatchOf(lane, BATCH_RECORDS);
     const records = items.map(({ record }) => record);
-    return (await lane.writer.append(records, items.at(-1)!)) ? records.length : null;
+    return this.send(lane, records, items.at(-1)!);
+  }
+
+  /** No gateway sees these records, so the limit on memory is checked here. @throws (rejects) TidelineError `storage-full` */
+  private async send(
+    { writer, partition }: Lane<OutboxItem>,
+    records: readonly StreamRecord[],
+    last: OutboxItem,
+  ): Promise<number | null> {
+    const refusal = this.views.fullHosts.refusalOf({ topic: this.stream.definition.target, partition });
+    const sent = this.bytesToFull.get(partition) ?? 0;
+    if (refusal === null) this.bytesToFull.delete(partition);
+    else if (sent >= IN_FLIGHT_BYTES && records.some(({ value }) => value !== null)) throw refusal;
+    else this.bytesToFull.set(partition, sent + bytesOf(records));
+    return (await writer.append(records, last)) ? records.length : null;
   }
 
   private async appendLookedUp(lane: Lane<OutboxItem>): Promise<number | null> {
@@ -105,7 +129,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     const events = byPlace(nextBatchOf(lane, LOOKUP_RECORDS));
     const lookups = this.stream.definition.chain.lookUp(events.map((items) => items.map(({ waiting }) => waiting!)));
     let step = lookups.next();
-    while (step.done !== true) step = lookups.next(await this.rows.read(step.value));
+    while (step.done !== true) step = lookups.next(await this.views.rows.read(step.value));
     if (this.forwarder.isStopped) return null;
     const [results, [[place]]] = [step.value, events];
     const isMarked = comparePlaces(writer.bookmark!, failureMarkOf(place)) === 0;
@@ -123,8 +147,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
       bytes += bytesOf(result);
       complete.push(result);
     }
-    const records = complete.flat();
-    return (await writer.append(records, events[complete.length - 1][0])) ? records.length : null;
+    return this.send(lane, complete.flat(), events[complete.length - 1][0]);
   }
 
   /** An event that may not become a dead letter stays in the outbox, and is tried again. @throws TidelineError `view-halted` */

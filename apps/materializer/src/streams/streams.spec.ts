@@ -120,6 +120,26 @@ describe('a stream', () => {
     expect([(await world.described(host)).stream, host.hosted.problems]).toMatchObject([{ lag: 0, problem: '' }, []]);
   });
 
+  test("pauses at --memory-max, although its target's log would take more, after the writes that were in flight", async () => {
+    const world = new Streams();
+    const totals = numbers
+      .keyBy((n) => n)
+      .map(() => 'v'.repeat(100_000))
+      .to('more', { name: 'copy', version: 1 })
+      .aggregate({ n: count() })
+      .view({ name: 'totals', version: 1 });
+    const host = world.host([totals]);
+    world.memoryMax.bytes = 1;
+    await world.write(0);
+    expect(await world.row(host, 'totals')).toEqual({ n: 1 });
+    await world.write(...Array.from({ length: 60 }, (_, i) => i + 1));
+    expect((await world.sent('more')).length).toBeLessThan(25);
+    expect((await world.described(host)).stream!.problem).toContain('--memory-max');
+    world.memoryMax.bytes = Infinity;
+    await world.time.advance(3000);
+    expect(await world.row(host, 'totals')).toEqual({ n: 61 });
+  });
+
   test('waits until all nodes know streams', async () => {
     const world = new Streams();
     world.level = LEVEL_OF.streams - 1;

@@ -66,6 +66,8 @@ export class World {
   readonly archive = new InMemoryArchive(this.time);
   /** The level of the cluster, as its hosts see it. */
   level = THIS_PROGRAM.level;
+  /** The `--memory-max` of all hosts. */
+  readonly memoryMax = { bytes: Infinity, say: (line: string): void => void this.reports.push(line) };
 
   constructor(topics: readonly MemoryTopic[] = [{ name: 'events', partitions: 2 }]) {
     this.log = new MemoryCommandLog({ topics, clock: this.time, scheduler: this.time });
@@ -88,6 +90,7 @@ export class World {
       bookmarks: this.log,
       cluster: { changes: NEVER, describe: () => ({ ...this.log.describe(), level: this.level }) },
       archive: this.archive,
+      memoryMax: this.memoryMax,
       snapshots: { store, intervalMs: 1_000_000 },
       clock,
       scheduler,
