@@ -88,16 +88,17 @@ export class ViewDirectory {
     } catch (error) {
       if (!isTidelineError(error, 'unknown-topic')) throw error;
       const projection = await this.computed(name);
-      if (projection === null) {
-        const hint = this.described(viewOfStream(name)) ? `; the stream ${name} is the view ${viewOfStream(name)}` : '';
-        throw new TidelineError('unknown-view', `no view is named ${name}${hint}`, { details: { view: name } });
-      }
+      if (projection === null) throw this.noView(name, `no view is named ${name}`);
       const message = `view ${name} takes no writes: it is computed from topic ${projection.topic.name}`;
       throw new TidelineError('method-not-allowed', message, { details: { topic: projection.topic.name } });
     }
-    if (topic.view.kind === 'none')
-      throw new TidelineError('unknown-view', `topic ${name} has no view`, { details: { view: name } });
+    if (topic.view.kind === 'none') throw this.noView(name, `topic ${name} has no view`);
     return topic;
+  }
+
+  private noView(name: string, message: string): TidelineError {
+    const hint = this.described(viewOfStream(name)) ? `; the stream ${name} is the view ${viewOfStream(name)}` : '';
+    return new TidelineError('unknown-view', message + hint, { details: { view: name } });
   }
 
   /** Returns a view of any kind as last known, or null. */
