@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { partitionOf } from '#kernel';
-import { count, sum, table } from '#views';
+import { count, events, sum, table } from '#views';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker, type ScriptedPartition } from '../../../libs/kafka-log/src/testing/index.js';
 import { untilTrue } from '../../support/until-true.js';
@@ -60,3 +60,16 @@ test('after an unclean election the view loses the records that the log has lost
   await untilTrue('the rebuilt source', async () => (await source().catch(() => null)) === 1);
   expect(await total('prices')).toEqual({ rows: 1, total: 1 });
 });
+
+test('a stream is rejected if its source or its target is in the other Kafka', async () => {
+  const views = [
+    events('prices').to('default', { name: 'in', version: 1 }),
+    events('default').to('scattered', { name: 'out', version: 1 }),
+  ];
+  const options = {
+    kafka: `127.0.0.1:${broker.address.port}`,
+    'kafka-topics': 'scattered,prices',
+    'log-level': 'fatal',
+  };
+  for (const view of views) await expect(startTestNode({ views: [view], options })).rejects.toThrow(/of another Kafka/);
+}, 60_000);

@@ -190,3 +190,23 @@ test(
   },
   TEST_MS,
 );
+
+// This test comes last, because a cluster with users asks every client for credentials.
+test('a stream needs no rights, and its states and dead letters have those of its name', async () => {
+  const password = 'a long enough password';
+  const call = async (user: string, method: string, path: string, body?: object): Promise<Response> => {
+    const headers = {
+      ...(user && { authorization: `Basic ${btoa(`${user}:${password}`)}` }),
+      ...(body && { 'content-type': 'application/json' }),
+    };
+    return fetch(`${node.url}/v1${path}`, { method, headers, ...(body && { body: JSON.stringify(body) }) });
+  };
+  await call('', 'POST', '/users', { name: 'root', password, allow: ['admin'] });
+  const allow = ['write clicks', 'read totals', 'read stream.visits'];
+  await call('root', 'POST', '/users', { name: 'site', password, allow });
+  expect((await call('site', 'PUT', '/views/clicks/entries/last', { user: 'ann', n: 1 })).status).toBe(200);
+  expect(await (await call('site', 'GET', '/views/totals/entries/all')).json()).toEqual({ clicks: 2, n: 5 });
+  const paths = ['stream.visits/entries/ANN', 'stream.by-user/dead-letters', 'named/entries/ann'];
+  const answers = await Promise.all(paths.map((path) => call('site', 'GET', `/views/${path}`)));
+  expect(answers.map(({ status }) => status)).toEqual([200, 403, 403]);
+});
