@@ -25,6 +25,8 @@ import type { Publisher, RunningView, RunningViewHost } from './running-view.js'
 const GATHER_MS = 10;
 /** Time between two reads of a bookmark that another host is to move. */
 const POLL_MS = 200;
+/** The same for a waiting reader. The other host's batch may need this event loop to be committed. */
+const AWAITED_POLL_MS = 5;
 const WAIT_MS = 5_000;
 const RETRY = { minMs: 100, maxMs: 2_000 };
 const SCAN_KEYS = 200;
@@ -261,8 +263,8 @@ class PartitionPublisher {
   private async attempt(): Promise<void> {
     const { writer, host } = this;
     const isOwnTurn = this.earlierHost === undefined && (writer.isOwnTurn() || this.drains.length > 0);
-    if (isOwnTurn && ((await this.append()) || this.drains.length > 0)) return;
-    await pause(host.scheduler, POLL_MS);
+    if (isOwnTurn && (await this.append())) return;
+    await pause(host.scheduler, isOwnTurn && this.drains.length > 0 ? AWAITED_POLL_MS : POLL_MS);
     if (this.isPending) await writer.read();
   }
 

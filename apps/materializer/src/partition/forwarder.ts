@@ -10,6 +10,11 @@ import { TopicBookmarks } from './topic-bookmarks.js';
 const GATHER_MS = 20;
 /** Time between two reads of a bookmark that another host is to move. */
 const POLL_MS = 100;
+/**
+ * The same for a waiting reader. It is never 0: a leader in this process refuses a batch at once while that of another host is not
+ * committed, and the commit needs the event loop.
+ */
+const AWAITED_POLL = { minMs: 1, maxMs: POLL_MS };
 const RETRY = { minMs: 100, maxMs: 2_000 };
 
 export interface ForwardTarget extends WriterIdentity {
@@ -155,7 +160,7 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
     const items = this.bookmarks!.unsent(due, outbox);
     const { view, partition } = this.partition.source;
     let from = 0;
-    while (!this.isRoundOver) {
+    for (let refusals = 0; !this.isRoundOver;) {
       const bookmark = writer.bookmark ?? (await writer.read());
       while (from < items.length && comparePlaces(items[from], bookmark) <= 0) from++;
       if (from === items.length) return writer.rest();
@@ -164,21 +169,21 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
         if (this.isStopped) return;
         const count = await outbox.append({ writer, partition: to, items, from });
         if (count !== null) host.events.next({ type: 'forwarded', view, partition, count });
-        if (count !== null || outbox.isAwaited) continue;
+        if (count !== null) continue;
       }
-      await this.waitForOthers();
+      await this.waitForOthers(outbox.isAwaited ? retryDelayMs(refusals++, AWAITED_POLL) : POLL_MS);
       if (!this.isStopped) await writer.read();
     }
   }
 
-  private waitForOthers(): Promise<void> {
+  private waitForOthers(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {
         cancel();
         this.waits.delete(end);
         resolve();
       };
-      const cancel = this.host.scheduler.after(POLL_MS, end);
+      const cancel = this.host.scheduler.after(ms, end);
       this.waits.add(end);
     });
   }

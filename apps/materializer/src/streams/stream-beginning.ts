@@ -87,8 +87,9 @@ export class StreamBeginning extends VersionBeginning {
       if (last.version < version) await turns.append(own, askedAfter(last, version));
       else if (!(await this.isRunning(last.from)))
         await turns.append(last, { ...last, stage: 'given', firstOffset: await this.endOf(last.from, request) });
-      else if (polls < POLLS_MAX) await pause(this.options.host.scheduler, POLL_MS);
-      else throw this.waitsFor(last.from);
+      else if (polls >= POLLS_MAX) throw this.waitsFor(last.from);
+      // A refused turn needs the pause too, since that of another host may not be committed yet.
+      await pause(this.options.host.scheduler, POLL_MS);
     }
     return null;
   }

@@ -164,6 +164,28 @@ describe('a stream', () => {
       expect(await world.row(host, 'last')).toEqual({ n });
     }
   });
+
+  test.each(['out', 'rows'])(
+    "leaves the event loop free while a reader waits and another host's batch to %s is not committed yet",
+    async (topic) => {
+      const world = new Streams();
+      const published = tagged(1).aggregate({ n: count() }).view({ name: 'counted', version: 1, publishTo: 'rows' });
+      const host = world.host([published, table('rows').view({ name: 'last', version: 1 })]);
+      await world.time.advance(1000);
+      // A leader in the same process refuses at once, and shows the bookmark only once that batch is committed.
+      const append = world.log.append.bind(world.log);
+      const untilMs = world.time.monotonicMs() + 200;
+      let refusals = 0;
+      jest.spyOn(world.log, 'append').mockImplementation(async (target, batch, options) => {
+        if (target.topic === topic && world.time.monotonicMs() < untilMs && ++refusals < 1000)
+          throw new TidelineError('condition-failed', 'the bookmark has moved');
+        return append(target, batch, options);
+      });
+      await world.append(0, record(1));
+      expect(await world.row(host, 'last')).toEqual({ n: 1 });
+      expect(refusals).toBeLessThan(100);
+    },
+  );
 });
 
 describe('a new version', () => {
