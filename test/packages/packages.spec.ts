@@ -359,7 +359,7 @@ await served.stop();
     test('compile the code of docs/streams.md', async () => {
       const runner = 'declare const expect: <Value>(actual: Value) => { toEqual(expected: Value): void };';
       writeFileSync(join(project, 'streams.ts'), [runner, ...snippetsOf('docs/streams.md', 'ts')].join('\n'));
-      const compiled = compile(project, '--ignoreConfig', '--skipLibCheck', '--noEmit', 'streams.ts');
+      const compiled = compile(project, '--ignoreConfig', '--skipLibCheck', '--noEmit', '--declaration', 'streams.ts');
       await expect(compiled.finally(() => rmSync(join(project, 'streams.ts')))).resolves.toBeUndefined();
     }, 180_000);
 

@@ -25,10 +25,13 @@ export interface Aggregate<Row, Result, Context = unknown> {
 }
 
 export type Aggregates<Row, Context> = Readonly<Record<string, Aggregate<Row, unknown, Context>>>;
-export type Results<Columns> = {
+// These two are not exported, so that an application's declaration files spell them out and need no name for them.
+type Results<Columns> = {
   [Name in keyof Columns]: Columns[Name] extends Aggregate<never, infer Result, never> ? Result : never;
 };
-export type Flat<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
+type Flat<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
+/** A row that has these fields and the results of these aggregates. */
+export type Aggregated<Fields, Columns> = Flat<Fields & Results<Columns>>;
 type NoFields = Record<never, never>;
 interface WindowFields {
   /** ISO 8601, in UTC. */

@@ -1,6 +1,6 @@
 import { TidelineError } from '#kernel';
 import type { AggregateStep, ChainStep, RowFunction } from '../derived/steps.js';
-import { Rows, type Aggregates, type Flat, type ForeignKey, type Results, type Table } from '../derived/table.js';
+import { Rows, type Aggregated, type Aggregates, type ForeignKey, type Table } from '../derived/table.js';
 import type { Next } from '../projection/definition.js';
 import { foldProblem, handlersOf, type FoldHandler } from '../projection/fold.js';
 import { declaredValueOf, type ViewEvent } from '../projection/view-event.js';
@@ -91,7 +91,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
     gapMs: number,
     columns: Columns,
     options: TimeOptions<Value> = {},
-  ): Events<Flat<Session & Results<Columns>>> {
+  ): Events<Aggregated<Session, Columns>> {
     return folded(
       this.step,
       sessioning(gapMs, columns as AggregateStep['aggregates'], options as TimeOptions<unknown>),
@@ -102,7 +102,7 @@ export class Events<Value> extends Rows<Value, ViewEvent> {
   finalWindows<Columns extends Aggregates<Value, ViewEvent>>(
     options: FinalWindowOptions<Value>,
     columns: Columns,
-  ): Events<Flat<FinalWindow & Results<Columns>>> {
+  ): Events<Aggregated<FinalWindow, Columns>> {
     const folding = finalWindowing(options as FinalWindowOptions<unknown>, columns as AggregateStep['aggregates']);
     return folded(this.step, folding);
   }
