@@ -212,7 +212,8 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
       if (partition.origin !== null)
         partition.subscriptions.add(forgetDeletions(partition, views.named(partition.source.view), parts).subscribe());
       this.rounds?.follow(partition);
-      if (partition.shared === null) prepareShares(views.named(partition.source.view));
+      // `named` would throw for a version that another partition has rejected.
+      if (partition.shared === null) prepareShares(views.get(partition.source.view)!);
     });
     // The hosts are learned before the topics, because a new view may start from another host's snapshot.
     this.subscription = new Subscription();
@@ -524,7 +525,7 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
     // The served version needs a snapshot for the next restart. The wait also lets a closed version's snapshot finish, so it is removed.
     for (const hosted of by.partitions) rounds?.request(hosted);
     await rounds?.settled();
-    const editions = snapshots.store.sources().filter(({ view }) => isEditionOf(view, by.definition!.name));
+    const editions = snapshots.store.readableSources().filter(({ view }) => isEditionOf(view, by.definition!.name));
     for (const id of new Set([...ids, ...editions.map(({ view }) => view)])) {
       for (const partition of by.partitions.keys()) {
         if (this.closed || this.hosted.has(id)) return;

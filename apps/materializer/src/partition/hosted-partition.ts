@@ -11,7 +11,7 @@ import {
   type Scheduler,
 } from '#kernel';
 import {
-  OUTBOX_BYTES_MAX,
+  STREAM_SIZES,
   StreamProjection,
   isHaltForRoom,
   noteCode,
@@ -209,7 +209,7 @@ export class HostedPartition implements LogReader {
   }
 
   get isQueueFull(): boolean {
-    return this.queuedBytes >= (this.stream === null ? ARCHIVE_QUEUE_BYTES_MAX : OUTBOX_BYTES_MAX);
+    return this.queuedBytes >= (this.stream === null ? ARCHIVE_QUEUE_BYTES_MAX : STREAM_SIZES.outboxBytesMax);
   }
 
   /** Why a stream is paused, or a full queue of removed entries does not empty, as a phrase; otherwise null. */

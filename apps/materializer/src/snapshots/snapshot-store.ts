@@ -356,6 +356,16 @@ export class SnapshotStore {
     );
   }
 
+  /** Like `sources`, for a clean-up that nobody waits for. A disk's error is reported, and gives none. */
+  readableSources(): SnapshotSource[] {
+    try {
+      return this.sources();
+    } catch (error) {
+      this.options.report(`old snapshots cannot be listed: ${toTidelineError(error).message}`);
+      return [];
+    }
+  }
+
   /** Returns the partition that a request names, if it has a folder here. */
   find({
     topicId,

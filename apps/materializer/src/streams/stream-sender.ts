@@ -1,5 +1,5 @@
 import { TidelineError, asOffset } from '#kernel';
-import { batchOfFailedLookup, byPlace, bytesOfRecord, comparePlaces, failureMarkOf } from '#views';
+import { STREAM_SIZES, batchOfFailedLookup, byPlace, bytesOfRecord, comparePlaces, failureMarkOf } from '#views';
 import type { FullHosts, OutboxItem, OutboxRound, StreamProjection, StreamRecord } from '#views';
 import { encodeFailure, sequenceAfter, streamWriterOf } from '#wire';
 import type { WriterIdentity } from '../partition/bookmarked-writer.js';
@@ -8,9 +8,7 @@ import { REPLACED, type HostedPartition, type PartitionHost } from '../partition
 import { PositionWaiters, type PositionCallback } from '../partition/position-waiters.js';
 import type { TableRows } from './table-rows.js';
 
-/** A batch ends with the event that reaches one of these limits. Lookups run in one turn of the event loop, and so take fewer. */
-const BATCH_RECORDS = 4_000;
-const LOOKUP_RECORDS = 500;
+/** A batch ends with the event that reaches this size. */
 const BATCH_BYTES = 1024 * 1024;
 /** The bytes that a partition still sends to each partition on a host at `--memory-max`. The last accepted writes then arrive, and reads that wait for them go on. */
 const IN_FLIGHT_BYTES = 1024 * 1024;
@@ -105,7 +103,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
 
   async append(lane: Lane<OutboxItem>): Promise<number | null> {
     if (this.stream.definition.chain.hasLookups) return this.appendLookedUp(lane);
-    const items = nextBatchOf(lane, BATCH_RECORDS);
+    const items = nextBatchOf(lane, STREAM_SIZES.batchRecords);
     const records = items.map(({ record }) => record);
     return this.send(lane, records, items.at(-1)!);
   }
@@ -126,7 +124,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
 
   private async appendLookedUp(lane: Lane<OutboxItem>): Promise<number | null> {
     const { writer } = lane;
-    const events = byPlace(nextBatchOf(lane, LOOKUP_RECORDS));
+    const events = byPlace(nextBatchOf(lane, STREAM_SIZES.lookupRecords));
     const lookups = this.stream.definition.chain.lookUp(events.map((items) => items.map(({ waiting }) => waiting!)));
     let step = lookups.next();
     while (step.done !== true) step = lookups.next(await this.views.rows.read(step.value));

@@ -1,6 +1,6 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import { LEVEL_OF, NO_OFFSET, TidelineError, asOffset } from '#kernel';
-import { OUTBOX_BYTES_MAX, count, encodeReplay, events, expiring, table, viewDefinitionOf } from '#views';
+import { LEVEL_OF, NO_OFFSET, TidelineError, asOffset, pause } from '#kernel';
+import { STREAM_SIZES, count, encodeReplay, events, expiring, table, viewDefinitionOf } from '#views';
 import type { Events, StreamOptions } from '#views';
 import { batchIsControl, decodeFrom, encodeBatch, type RecordInput } from '#wire';
 import { World, errorOf } from '../testing/projection-world.js';
@@ -101,7 +101,7 @@ describe('a stream', () => {
     const heal = world.refuse();
     for (let i = 0; i < 30; i++) await world.write(...Array.from({ length: 10 }, () => 1));
     const hosted = host.hosted.partition('stream.copy', 0);
-    expect(hosted.queuedBytes).toBeLessThan(1.1 * OUTBOX_BYTES_MAX);
+    expect(hosted.queuedBytes).toBeLessThan(1.1 * STREAM_SIZES.outboxBytesMax);
     const { stream } = await world.described(host);
     expect(stream).toMatchObject({ to: 'out', problem: 'partition 0: the disks are full' });
     expect(stream!.lag).toBeGreaterThanOrEqual(300);
@@ -239,6 +239,26 @@ describe('a new version', () => {
     world.host([tagged(1), tagged(2)]);
     await world.write(4);
     expect(await world.sent()).toEqual(BY_BOTH);
+  });
+
+  test('that is rejected in one partition may still begin in another', async () => {
+    const world = new Streams();
+    const copy = (version: number) => toOut(events<number>('rows'), version);
+    const first = world.host([copy(1)]);
+    await world.time.advance(1000);
+    await world.time.until(
+      world.log.append({ topic: 'rows', partition: 0 }, encodeBatch([record(1)], { createTime: 1 })),
+    );
+    await world.time.advance(1000);
+    first.close();
+    const barrier = world.log.barrier.bind(world.log);
+    jest.spyOn(world.log, 'barrier').mockImplementation(async (target, options) => {
+      if (target.topic === 'rows' && target.partition === 1) await pause(world.time, 500);
+      return barrier(target, options);
+    });
+    const alone = world.host([copy(2)]);
+    await world.time.advance(5000);
+    expect(alone.hosted.get('stream.copy@2')!.partitions.map((hosted) => hosted !== null)).toEqual([false, true]);
   });
 
   const summing = (version: number, options: Partial<StreamOptions> = {}) =>

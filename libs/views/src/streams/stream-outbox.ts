@@ -16,10 +16,15 @@ const EVENT_RANK_MIN = 2 ** 52;
 const RANKS_PER_OFFSET = 2 * 1024;
 const OFFSET_MAX = 2 ** 41 - 2 ** 10;
 
-/** A stream applies no more of its source while a partition's outbox takes this much memory. */
-export const OUTBOX_BYTES_MAX = 16 * 1024 * 1024;
-/** A round takes a part of a full outbox, so that the stream goes on while the next one is sent. */
-const ROUND_BYTES = OUTBOX_BYTES_MAX / 2;
+/** No record depends on these sizes; the simulator makes them small. */
+export const STREAM_SIZES = {
+  /** A stream applies no more of its source while a partition's outbox takes this much memory. */
+  outboxBytesMax: 16 * 1024 * 1024,
+  /** A batch ends with the event that reaches this many records. */
+  batchRecords: 4_000,
+  /** Lookups run in one turn of the event loop, so their batches are smaller. */
+  lookupRecords: 500,
+};
 /** About how many bytes a record takes beside its key, value and headers, and by which factor a waiting one is larger. */
 const ITEM_OVERHEAD_BYTES = 400;
 const WAITING_FACTOR = 4;
@@ -103,10 +108,12 @@ export class StreamOutbox {
   round(partitions: number): OutboxRound {
     const { items } = this;
     const byPartition = new Map<number, OutboxItem[]>();
+    // A round takes a part of a full outbox, so that the stream goes on while the next one is sent.
+    const roundBytes = STREAM_SIZES.outboxBytesMax / 2;
     let count = 0;
     for (let bytes = 0; count < items.length; count++) {
       const item = items[count];
-      if (bytes >= ROUND_BYTES && comparePlaces(item, items[count - 1]) > 0) break;
+      if (bytes >= roundBytes && comparePlaces(item, items[count - 1]) > 0) break;
       bytes += sizeOf(item);
       const partition = this.partitionOf(item, partitions);
       if (byPartition.get(partition)?.push(item) === undefined) byPartition.set(partition, [item]);
