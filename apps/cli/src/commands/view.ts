@@ -29,9 +29,9 @@ const statesOf = (view: ViewDescription, loading?: string): { state: string; bui
   const rejected = rejectedSuccessorOf(view);
   if (rejected !== null)
     return { state: halted.length > 0 ? 'halted' : 'live', building: `version ${rejected}: rejected` };
+  if (state !== 'halted' && view.projection?.stream?.problem) return { state: 'paused', building: null };
   if (loading !== undefined && (building === null || building.version === version))
     return { state: 'loading', building: loading };
-  if (state === 'live' && view.projection?.stream?.problem) return { state: 'paused', building: null };
   if (building === null) return { state, building };
   const progress = loading ?? `${building.percent} %, ${etaText(building.etaSeconds)}`;
   return { state, building: `version ${building.version}: ${progress}` };

@@ -68,7 +68,7 @@ export const Views = (): JSX.Element => (
             </a>
           </th>
           <td>{view.derived ? 'derived' : view.stream ? 'stream' : view.kind}</td>
-          <td>
+          <td class="wraps">
             <Sources view={view} />
           </td>
           <td class="number">{countText(view.entries ?? 0)}</td>
@@ -275,9 +275,9 @@ export const ViewPage = ({ name }: { name: string }): JSX.Element => {
                   ? 'The index has no such entry.'
                   : prefix
                     ? 'No key has this prefix.'
-                    : 'No entries now. Write one:'}
+                    : `No entries now.${isProjection ? '' : ' Write one:'}`}
               </p>
-              {!prefix && !byIndex && (
+              {!prefix && !byIndex && !isProjection && (
                 <Command text={`curl -X PUT '${location.origin}/v1/views/${name}/entries/hello?ttl=30s' -d 'world'`} />
               )}
             </div>
