@@ -4,7 +4,7 @@
  *     0  skip      in a target   nothing more. The writer passes a position that has no records
  *     1  turn      in a source   the stream's name. The bookmark says which version has the partition:
  *                                  time  `firstOffset`     rank  from the highest bits: 25 bits `version` · 25 bits `from` · 2 bits stage
- *     2  failure   in a source   the stream's name · the error · a batch of the records for which a lookup has failed
+ *     2  failure   in a source   the stream's name · the error · a batch of the records that the sender could not complete or send
  *
  * Names and errors are UTF-8 with a varint length.
  */
@@ -41,7 +41,7 @@ export interface StreamTurn {
   readonly firstOffset: Offset;
 }
 
-/** The records of one event that a stream could not complete by its lookups. */
+/** The records of one event that a stream could not complete by its lookups, or that its target does not take. */
 export interface StreamFailure {
   readonly error: string;
   /** A batch with the records as they were before the first lookup. */

@@ -1,5 +1,5 @@
 import { TidelineError, asOffset } from '#kernel';
-import { STREAM_SIZES, batchOfFailedLookup, byPlace, bytesOfRecord, comparePlaces, failureMarkOf } from '#views';
+import { STREAM_SIZES, batchOfFailure, byPlace, bytesOfRecord, comparePlaces, failureMarkOf } from '#views';
 import type { FullHosts, OutboxItem, OutboxRound, StreamProjection, StreamRecord } from '#views';
 import { encodeFailure, sequenceAfter, streamWriterOf } from '#wire';
 import type { WriterIdentity } from '../partition/bookmarked-writer.js';
@@ -14,7 +14,7 @@ const BATCH_BYTES = 1024 * 1024;
 const IN_FLIGHT_BYTES = 1024 * 1024;
 const ERROR_CHARS_MAX = 512;
 
-const FAILED_ELSEWHERE = 'the lookup has failed on another node';
+const FAILED_ELSEWHERE = 'the event has failed on another node';
 
 const bytesOf = (records: readonly StreamRecord[]): number =>
   records.reduce((sum, record) => sum + bytesOfRecord(record), 0);
@@ -38,7 +38,7 @@ export interface SenderViews {
 /**
  * Appends the records of one partition of a stream to its topic, and completes them by its lookups.
  *
- * Hosts may read different rows, and the bookmark decides whose batch counts. So a failure is decided there too: a host moves the bookmark
+ * Hosts may see different rows, or settings of the topic, and the bookmark decides whose batch counts. So a failure is decided there too: a host moves the bookmark
  * to the event's failure mark, and whichever host finds that mark lists the failure in the source's log before it passes the event.
  */
 export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
@@ -102,7 +102,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   }
 
   async append(lane: Lane<OutboxItem>): Promise<number | null> {
-    if (this.stream.definition.chain.hasLookups) return this.appendLookedUp(lane);
+    if (this.stream.definition.chain.hasLookups || this.needsKeys) return this.appendOrFail(lane);
     const items = nextBatchOf(lane, STREAM_SIZES.batchRecords);
     const records = items.map(({ record }) => record);
     return this.send(lane, records, items.at(-1)!);
@@ -122,14 +122,31 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     return (await writer.append(records, last)) ? records.length : null;
   }
 
-  private async appendLookedUp(lane: Lane<OutboxItem>): Promise<number | null> {
+  private get needsKeys(): boolean {
+    const { target } = this.stream.definition;
+    return this.host.log.topics.some(({ name, compaction }) => name === target && compaction?.needsKeys);
+  }
+
+  /** Returns the records of each event, or why it has none. */
+  private async resultsOf(events: readonly (readonly OutboxItem[])[]): Promise<(readonly StreamRecord[] | string)[]> {
+    const { chain, target } = this.stream.definition;
+    let results: (readonly StreamRecord[] | string)[] = events.map((items) => items.map(({ record }) => record));
+    if (chain.hasLookups) {
+      const lookups = chain.lookUp(events.map((items) => items.map(({ waiting }) => waiting!)));
+      let step = lookups.next();
+      while (step.done !== true) step = lookups.next(await this.views.rows.read(step.value));
+      results = step.value;
+    }
+    if (!this.needsKeys) return results;
+    const keyless = `topic ${target} is compacted, so every record needs a key`;
+    return results.map((each) => (typeof each !== 'string' && each.some(({ key }) => key === null) ? keyless : each));
+  }
+
+  private async appendOrFail(lane: Lane<OutboxItem>): Promise<number | null> {
     const { writer } = lane;
     const events = byPlace(nextBatchOf(lane, STREAM_SIZES.lookupRecords));
-    const lookups = this.stream.definition.chain.lookUp(events.map((items) => items.map(({ waiting }) => waiting!)));
-    let step = lookups.next();
-    while (step.done !== true) step = lookups.next(await this.views.rows.read(step.value));
+    const [results, [[place]]] = [await this.resultsOf(events), events];
     if (this.forwarder.isStopped) return null;
-    const [results, [[place]]] = [step.value, events];
     const isMarked = comparePlaces(writer.bookmark!, failureMarkOf(place)) === 0;
     if (isMarked || typeof results[0] === 'string') {
       const failure = { error: typeof results[0] === 'string' ? results[0] : FAILED_ELSEWHERE, items: events[0] };
@@ -155,7 +172,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     const hasRoom = stream.hasRoomFor(unlisted + 1, bytesOf(items.map(({ record }) => record)));
     if (hasRoom && stream.definition.onError !== 'halt') return;
     const why = hasRoom ? '' : ', and no more dead letters are kept';
-    throw new TidelineError('view-halted', `the lookup for offset ${items[0].offset} fails${why}: ${error}`);
+    throw new TidelineError('view-halted', `the event at offset ${items[0].offset} fails${why}: ${error}`);
   }
 
   /** Appends the failure to the source's log, unless another host has. */
@@ -164,7 +181,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     const { target: source } = this.hosted;
     const [{ time, rank }] = items;
     const writer = streamWriterOf(this.identity.writer, to);
-    const failure = { error: error.slice(0, ERROR_CHARS_MAX), records: batchOfFailedLookup(items) };
+    const failure = { error: error.slice(0, ERROR_CHARS_MAX), records: batchOfFailure(items) };
     const last = await bookmarks!.bookmark(source, writer);
     if (comparePlaces(last, { time, rank }) >= 0) return;
     const next = { sequence: sequenceAfter(last), time, rank };

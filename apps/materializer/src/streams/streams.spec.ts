@@ -6,7 +6,13 @@ import { batchIsControl, decodeFrom, encodeBatch, type RecordInput } from '#wire
 import { World, errorOf } from '../testing/projection-world.js';
 import type { ViewHost } from '../view-host.js';
 
-const TOPICS = [{ name: 'events' }, { name: 'out', partitions: 3 }, { name: 'more' }, { name: 'rows', partitions: 2 }];
+const TOPICS = [
+  { name: 'events' },
+  { name: 'latest', compact: true },
+  { name: 'out', partitions: 3 },
+  { name: 'more' },
+  { name: 'rows', partitions: 2 },
+];
 const numbers = events<number>('events');
 const toOut = <Value>(chain: Events<Value>, version = 1, options: Partial<StreamOptions> = {}) =>
   chain.to('out', { name: 'copy', version, ...options });
@@ -138,6 +144,16 @@ describe('a stream', () => {
     world.memoryMax.bytes = Infinity;
     await world.time.advance(3000);
     expect(await world.row(host, 'totals')).toEqual({ n: 61 });
+  });
+
+  test('lists a record without a key whose target is compacted, and goes on', async () => {
+    const world = new Streams();
+    const host = world.host([numbers.to('latest', { name: 'copy', version: 1 })]);
+    await world.append(0, record(1), { ...record(2), key: null }, record(3));
+    await world.write(4);
+    await world.replay();
+    expect(await world.sent('latest')).toEqual([1, 3, 4]);
+    expect(await world.dead(host)).toMatchObject([{ error: 'topic latest is compacted, so every record needs a key' }]);
   });
 
   test('waits until all nodes know streams', async () => {

@@ -106,11 +106,14 @@ export class StreamChain {
     });
   }
 
-  /** Takes up a value again whose lookup has failed. */
-  resume(event: StreamEvent): Outcome {
+  /** Takes up a value again that has failed at the sender, before a lookup or as a complete record. */
+  resume(isBeforeLookup: boolean, event: StreamEvent): Outcome {
     return this.run(NO_STATES, () => {
-      if (!this.hasLookups) throw new TypeError('the event has failed in a lookup, and this version has none');
-      this.give(recordOf(event.value, event), { value: event.value, event });
+      if (isBeforeLookup !== this.hasLookups)
+        throw new TypeError(
+          `the event has failed ${isBeforeLookup ? 'in a lookup, and this version has none' : 'in a version without a lookup'}`,
+        );
+      this.give(recordOf(event.value, event), isBeforeLookup ? { value: event.value, event } : null);
     });
   }
 

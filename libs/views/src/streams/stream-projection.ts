@@ -32,12 +32,15 @@ export const streamNoteOf = ({ notes }: MapView): StreamNote | null =>
 
 /** A dead letter that is no event of the source has this header. A replay takes it up where it has failed. */
 const FAILED_IN = 'tideline-failed-in';
-const failedIn = (part: 'timer' | 'lookup'): RecordHeader => ({ name: FAILED_IN, value: Buffer.from(part) });
+const failedIn = (part: 'timer' | 'lookup' | 'target'): RecordHeader => ({ name: FAILED_IN, value: Buffer.from(part) });
 
-/** Returns the dead letter for the records of one event whose lookup has failed. */
-export const batchOfFailedLookup = (items: readonly OutboxItem[]): Buffer =>
+/** Returns the dead letter for the records of one event whose lookup has failed, or that the target does not take. */
+export const batchOfFailure = (items: readonly OutboxItem[]): Buffer =>
   encodeBatch(
-    items.map(({ record }) => ({ ...record, headers: [...record.headers, failedIn('lookup')] })),
+    items.map(({ record, waiting }) => ({
+      ...record,
+      headers: [...record.headers, failedIn(waiting ? 'lookup' : 'target')],
+    })),
     { createTime: items[0].time },
   );
 
@@ -180,7 +183,7 @@ export class StreamProjection extends Projection {
     return Object.assign(event, { recordHeaders: ownHeadersOf(cursor.headers) });
   }
 
-  /** Replays a dead letter of a timer or a lookup. The cursor is at its first record. */
+  /** Replays a dead letter of a timer or of the sender. The cursor is at its first record. */
   private retry(part: string, first: StreamEvent, cursor: RecordCursor): Outcome {
     const { chain } = this.definition;
     if (part === 'timer') {
@@ -192,7 +195,9 @@ export class StreamProjection extends Projection {
     }
     const events = [first];
     while (cursor.next()) events.push(this.eventAt(cursor, first.logTime) as StreamEvent);
-    const outcomes = events.map((event) => chain.resume({ ...event, recordHeaders: event.recordHeaders.slice(0, -1) }));
+    const outcomes = events.map((event) =>
+      chain.resume(part === 'lookup', { ...event, recordHeaders: event.recordHeaders.slice(0, -1) }),
+    );
     return { ...outcomes[0], outputs: outcomes.flatMap(({ outputs }) => outputs) };
   }
 
