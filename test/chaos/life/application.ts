@@ -15,9 +15,10 @@ import { mailer } from './parts/mailer.js';
 import { meter } from './parts/meter.js';
 import { orders } from './parts/orders.js';
 import { payments } from './parts/payments.js';
+import { visits } from './parts/visits.js';
 import { Reading } from './reading.js';
 
-export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer, meter, jobs];
+export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer, meter, jobs, visits];
 
 /** The pause of each writer between two writes. */
 const TURN_MS = 100;

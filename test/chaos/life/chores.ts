@@ -9,10 +9,11 @@ import { MEMORY_BYTES_MAX, type Operator } from './operator.js';
 
 export type Chore = (operator: Operator) => Promise<void>;
 
-const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold', 'usage-totals'];
+const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold', 'usage-totals', 'stream.by-user', 'stream.visits'];
 /** A new version needs the whole log, so `orders` keeps it. */
-export const TRIMMED_TOPICS = ['payments', 'ledger'];
+export const TRIMMED_TOPICS = ['payments', 'ledger', 'clicks'];
 const SPLIT_TOPICS = ['orders', 'payments', 'ledger', 'carts', 'abandoned-carts'];
+const STREAM_TOPICS = ['clicks', 'clicks-by-user', 'visits'];
 const BETWEEN_SPLITS_MS = 10 * 60_000;
 const PARTITIONS_MAX = 8;
 const BAD_EVENTS = 1_200;
@@ -67,10 +68,10 @@ const changeRetention: Chore = async (operator) => {
     await operator.tideline(`topic alter ${topic} --yes --retention ${operator.shuffled(['2s', '5s', '20s'])[0]}`);
 };
 
-/** Follows docs/repartitioning.md, with the first topic that may be split. */
-const split: Chore = async (operator) => {
+/** Follows docs/repartitioning.md, with the first of the topics that may be split. */
+const splitOneOf = async (operator: Operator, candidates: readonly string[]): Promise<void> => {
   const { topics } = await operator.ask<Cluster>('cluster status');
-  for (const topic of operator.shuffled(SPLIT_TOPICS)) {
+  for (const topic of candidates) {
     const count = 2 * topics.find(({ name }) => name === topic)!.partitions.length;
     const sinceMs = performance.now() - (operator.splitAtMs.get(topic) ?? -Infinity);
     if (count > PARTITIONS_MAX || sinceMs < BETWEEN_SPLITS_MS) continue;
@@ -78,6 +79,10 @@ const split: Chore = async (operator) => {
     operator.splitAtMs.set(topic, performance.now());
     return;
   }
+};
+
+const split: Chore = async (operator) => {
+  await Promise.all([SPLIT_TOPICS, STREAM_TOPICS].map((topics) => splitOneOf(operator, operator.shuffled(topics))));
 };
 
 /** Follows docs/projections.md#events-that-cannot-be-applied: fixed code on every node, and a replay. */

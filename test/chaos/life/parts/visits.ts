@@ -1,0 +1,90 @@
+import { json } from '#client';
+import { randomBelow } from '#kernel';
+import type { Application } from '../application.js';
+import { centsOf, type Event } from '../model.js';
+import { rowsOf, type Part } from '../part.js';
+
+const USERS = 12;
+const DEVICES_PER_USER = 3;
+/** This is about the time between two clicks of a user, so that a timer fires as often as it is put off. */
+const GAP_MS = 1_000;
+/** A default read hurries the streams, so only one in so many writes is followed by one. */
+const READ_EVERY = 3;
+
+/** The first stream's versions have different keys, and the second one passes each click on and reports each visit when it has ended. */
+const rekeyingOf = (version: number): string => `
+  export const byUser = views.events('clicks')
+    .map((click, { key }) => ({ device: key, click }))
+    .keyBy(({ click }) => click.customer + '/${version}')
+    .to('clicks-by-user', { name: 'by-user', version: ${version} });`;
+
+const visitsOf = (version: number): string => `
+  export const visits${version} = views.events('clicks-by-user')
+    .fold({
+      initial: { clicks: 0, cents: 0 },
+      ttlMs: ${GAP_MS},
+      on: (visit, { click: { customer, cents } }, { emit }) => {
+        emit({ customer, clicks: 1, cents });
+        return { customer, clicks: visit.clicks + 1, cents: visit.cents + cents };
+      },
+      expired: ({ customer, clicks, cents }, { emit }) => emit({ customer, endedClicks: clicks, endedCents: cents }),
+    })
+    .to('visits', { name: 'visits', version: ${version} });`;
+
+const TOTALS = `
+  export const visitTotals = views.events('visits')
+    .groupBy(({ customer }) => ({ customer }))
+    .aggregate({
+      clicks: views.sum(({ clicks = 0 }) => clicks),
+      cents: views.sum(({ cents = 0 }) => cents),
+      endedClicks: views.sum(({ endedClicks = 0 }) => endedClicks),
+      endedCents: views.sum(({ endedCents = 0 }) => endedCents),
+    })
+    .view({ name: 'visit-totals', version: 1 });`;
+
+const totalOf = (events: readonly Event[]) => ({ clicks: events.length, cents: centsOf(events) });
+
+const browse = async (app: Application): Promise<void> => {
+  const { client, model, rng } = app;
+  while (await app.nextTurn()) {
+    const customer = `user-${randomBelow(rng, USERS)}`;
+    const key = `${customer}-device-${randomBelow(rng, DEVICES_PER_USER)}`;
+    const event = { n: model.eventsOf('clicks', key).length + 1, customer, cents: 1 + randomBelow(rng, 999) };
+    const written = await app.write('clicks', key, event, ({ idempotencyKey }) =>
+      client.append('clicks', { key, value: json(event) }, { idempotencyKey }),
+    );
+    if (written !== null && randomBelow(rng, READ_EVERY) === 0)
+      await app.expect('visit-totals', customer, totalOf(model.byCustomer('clicks').get(customer)!));
+  }
+};
+
+const tailRekeyed = async (app: Application): Promise<void> => {
+  const reading = app.reading('the tail of clicks-by-user', 'clicks');
+  for await (const { value, timestamp } of app.client.tail('clicks-by-user', {
+    from: 'earliest',
+    signal: app.signal,
+  })) {
+    const { device, click } = JSON.parse(String(value)) as { device: string; click: Event };
+    reading.note({ key: Buffer.from(device), value: Buffer.from(JSON.stringify(click)), timestamp });
+  }
+};
+
+/**
+ * A rekeying, a fold with a timer behind it, and a derived view behind both. The manual has two ways to a new version of a stream: the
+ * rekeying is simply replaced, and the fold stays registered beside its successor.
+ */
+export const visits: Part = {
+  topics: ['clicks --partitions 2', 'clicks-by-user --partitions 2 --view none', 'visits --partitions 2 --view none'],
+  views: ({ versions }) => [rekeyingOf(versions.at(-1)!), ...versions.map(visitsOf), TOTALS].join(''),
+  write: browse,
+  follow: tailRekeyed,
+  expected: (model) => ({
+    'visit-totals': rowsOf(model.byCustomer('clicks'), (events, customer) => ({
+      customer,
+      ...totalOf(events),
+      endedClicks: events.length,
+      endedCents: centsOf(events),
+    })),
+    'stream.visits': new Map(),
+  }),
+};
