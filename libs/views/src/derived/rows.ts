@@ -18,6 +18,7 @@ export const shown = (value: unknown): string => {
 };
 
 /** Every whole number with fewer digits is a double. */
+const LONG_DIGITS = 16;
 const LONG_NUMBER = /(?:^|[^\d."])\d{16}/;
 const TEXTS_AND_NUMBERS = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][-+.\deE]*/g;
 const LONG_WHOLE_NUMBER = /^-?[1-9]\d{15,}$/;
@@ -27,9 +28,21 @@ export const isLongWholeNumber = (text: string): boolean => LONG_WHOLE_NUMBER.te
 const withDigitsKept = (token: string): string =>
   isLongWholeNumber(token) && String(Number(token)) !== token ? `"${token}"` : token;
 
+const isDigitAt = (text: string, at: number): boolean => text.charCodeAt(at) >= 0x30 && text.charCodeAt(at) <= 0x39;
+
+/** Reads few characters of most texts: a run of digits that is long enough is tested from its end, and any other character ends the test. */
+const hasLongDigits = (text: string): boolean => {
+  for (let last = LONG_DIGITS - 1; last < text.length;) {
+    let at = last;
+    while (isDigitAt(text, at)) if (last - --at === LONG_DIGITS) return true;
+    last = at + LONG_DIGITS;
+  }
+  return false;
+};
+
 /** Returns `parsed`, the value of this JSON text, with a text in place of each whole number whose digits a double would change. */
 export const unrounded = (parsed: unknown, json: string): unknown =>
-  LONG_NUMBER.test(json) ? JSON.parse(json.replace(TEXTS_AND_NUMBERS, withDigitsKept)) : parsed;
+  hasLongDigits(json) && LONG_NUMBER.test(json) ? JSON.parse(json.replace(TEXTS_AND_NUMBERS, withDigitsKept)) : parsed;
 
 /** @throws TypeError or RangeError. Depth is limited because the depth at which the stack overflows differs from host to host. */
 export const parseRow = (text: string): unknown => {

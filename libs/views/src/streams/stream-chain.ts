@@ -6,8 +6,9 @@ import { checkedTime } from '../derived/windows.js';
 import { checkedKey, messageOf, type ProjectionDefinition, type Step } from '../projection/definition.js';
 import { handlersOf } from '../projection/fold.js';
 import { textOfKey } from '../projection/key-text.js';
+import { foldEventOf, type StreamEvent } from './stream-event.js';
 import { StreamTarget, bytesOfRecord, checkOutput, keyBytesOf, recordOf } from './stream-output.js';
-import type { StreamEvent, StreamRecord } from './stream-output.js';
+import type { StreamRecord } from './stream-output.js';
 import { stepsUpTo, type Emit, type FoldStep, type LookupStep, type StreamStep } from './stream-steps.js';
 
 /** A value that waits for the stream's first lookup. */
@@ -226,7 +227,7 @@ export class StreamChain {
       // After flatMap, an earlier value of the event may have changed the state.
       const { step } = this;
       const text = step.effect === 'none' ? this.read(key) : step.effect === 'put' ? step.value.toString() : null;
-      const seen = { ...event, emit: emitter(next, event), late };
+      const seen = foldEventOf(event, emitter(next, event), late);
       this.change(key, handler(JSON.parse(text ?? initialText), value, seen));
     };
   }

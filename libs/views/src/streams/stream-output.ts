@@ -1,17 +1,11 @@
-import { CONTENT_TYPE_HEADER, JSON_TYPE, KEY_BYTES_MAX, RECORD_BYTES_MAX, isHiddenKey } from '#kernel';
+import { CONTENT_TYPE_HEADER, KEY_BYTES_MAX, RECORD_BYTES_MAX, isHiddenKey } from '#kernel';
 import type { RecordHeader, RecordInput } from '#wire';
 import { encodeRow, shown } from '../derived/rows.js';
 import { bytesOfKey } from '../projection/key-text.js';
-import type { ViewEvent } from '../projection/view-event.js';
 import { checkWrite } from '../topics/topic-writes.js';
 import { isDeclaredTopic, type DeclaredTopic } from '../topics/topic.js';
+import { JSON_HEADER, ONLY_JSON, type StreamEvent } from './stream-event.js';
 import type { StreamStep } from './stream-steps.js';
-
-/** An event on its way through a stream. Its `value` and `bytes` stay those of its record. */
-export interface StreamEvent extends ViewEvent {
-  /** The record's headers as bytes. They belong to the event, and not to a batch of the log. */
-  readonly recordHeaders: readonly RecordHeader[];
-}
 
 export interface StreamRecord extends RecordInput {
   readonly key: Buffer | null;
@@ -26,19 +20,7 @@ const OF_RECORD = { what: 'record', bytesMax: RECORD_BYTES_MAX };
 /** A batch stores twice the difference between a record's timestamp and its own. */
 const TIMESTAMP_MAX = 2 ** 51;
 
-const JSON_HEADER: RecordHeader = { name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) };
-const ONLY_JSON: readonly RecordHeader[] = [JSON_HEADER];
-
 const isContentType = ({ name }: RecordHeader): boolean => name.toLowerCase() === CONTENT_TYPE_HEADER;
-
-/** Copies the headers of a record in the log. Most records have none but the content type of JSON, and share one list. */
-export const ownHeadersOf = (headers: readonly RecordHeader[]): readonly RecordHeader[] => {
-  if (headers.length === 0) return headers;
-  const [{ name, value }] = headers;
-  if (headers.length === 1 && name === JSON_HEADER.name && Buffer.compare(value, JSON_HEADER.value) === 0)
-    return ONLY_JSON;
-  return headers.map((header) => ({ name: header.name, value: Buffer.from(header.value) }));
-};
 
 /** Returns the bytes of a key that a user's function has returned. @throws TypeError or RangeError */
 export const keyBytesOf = (given: unknown, call: string): Buffer => {
@@ -56,7 +38,7 @@ export const recordOf = (value: unknown, event: StreamEvent, type = event.type ?
   const { keyBytes: key, recordHeaders: own, bytes } = event;
   const timestamp = event.timestamp >= 0 && event.timestamp <= TIMESTAMP_MAX ? event.timestamp : event.logTime;
   const isUnchanged = value === event.value && bytes !== null;
-  if (isUnchanged && (value === bytes || own.some(isContentType)))
+  if (isUnchanged && (value === bytes || own === ONLY_JSON || own.some(isContentType)))
     return { key, value: bytes, type, timestamp, headers: own };
   const others = own === ONLY_JSON ? [] : own.filter((header) => !isContentType(header));
   if (value === null || value instanceof Uint8Array)

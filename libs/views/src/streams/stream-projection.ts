@@ -1,17 +1,15 @@
-import { CONTENT_TYPE_HEADER, JSON_TYPE, NO_OFFSET, asOffset, type LogTime, type Offset } from '#kernel';
+import { NO_OFFSET, asOffset, type LogTime, type Offset } from '#kernel';
 import { batchFirstOffset, encodeBatch, streamNoteAt, type RecordCursor, type RecordHeader } from '#wire';
-import { asInTable } from '../derived/chain-event.js';
 import type { MapView } from '../map/map-view.js';
 import type { ProjectionDefinition } from '../projection/definition.js';
 import { encodeParked } from '../projection/parked-event.js';
 import { Projection } from '../projection/projection.js';
-import { eventOf } from '../projection/view-event.js';
 import type { RemovalPlace } from '../removal/removal-place.js';
 import type { Entry } from '../state/view-query.js';
 import type { Outcome } from './stream-chain.js';
 import { StreamDefinition } from './stream-definition.js';
+import { JSON_HEADER, streamEventOf, type StreamEvent } from './stream-event.js';
 import { StreamOutbox, type OutboxItem } from './stream-outbox.js';
-import { ownHeadersOf, type StreamEvent } from './stream-output.js';
 
 /** A stream's map has the note `stream`, in JSON. The next version reads it without this version's code. */
 export interface StreamNote {
@@ -151,7 +149,7 @@ export class StreamProjection extends Projection {
       // Only the states that one record has replayed share an offset. They are listed under the free ones before it.
       let listed = offset;
       while (parked.offsets.includes(listed)) listed = asOffset(listed - 1);
-      const headers = [{ name: CONTENT_TYPE_HEADER, value: Buffer.from(JSON_TYPE) }, failedIn('timer')];
+      const headers = [JSON_HEADER, failedIn('timer')];
       this.parkOrHalt(encodeBatch([{ key, value, headers }], { createTime: time }), step.message, at, listed);
       if (this.halt !== null) return;
     }
@@ -162,7 +160,7 @@ export class StreamProjection extends Projection {
 
   protected override applyAt(cursor: RecordCursor, offset: Offset, logTime: LogTime): string | null {
     const place = this.outbox.nextPlace('event', logTime, offset);
-    const event = this.eventAt(cursor, logTime);
+    const event = streamEventOf(cursor, this.partition, logTime);
     if (typeof event === 'string') return event;
     const part = cursor.offset === offset ? undefined : event.headers[FAILED_IN];
     if (part === undefined && event.bytes === null) return null;
@@ -173,14 +171,6 @@ export class StreamProjection extends Projection {
     const error = this.store(outcome.step, offset, logTime);
     this.send(outcome, place, offset);
     return error;
-  }
-
-  /** Returns the event at the cursor, or why it cannot be read. */
-  private eventAt(cursor: RecordCursor, logTime: LogTime): StreamEvent | string {
-    const read = eventOf(cursor, { partition: this.partition, logTime });
-    if ('problem' in read) return read.problem;
-    const event = read.event.bytes === null ? read.event : asInTable(read.event);
-    return Object.assign(event, { recordHeaders: ownHeadersOf(cursor.headers) });
   }
 
   /** Replays a dead letter of a timer or of the sender. The cursor is at its first record. */
@@ -194,7 +184,7 @@ export class StreamProjection extends Projection {
       return isTaken ? { ...outcome, step: { effect: 'none' } } : outcome;
     }
     const events = [first];
-    while (cursor.next()) events.push(this.eventAt(cursor, first.logTime) as StreamEvent);
+    while (cursor.next()) events.push(streamEventOf(cursor, this.partition, first.logTime) as StreamEvent);
     const outcomes = events.map((event) =>
       chain.resume(part === 'lookup', { ...event, recordHeaders: event.recordHeaders.slice(0, -1) }),
     );

@@ -12,15 +12,18 @@ export const isSafeMember = (name: string): boolean => !UNSAFE.has(name);
 
 /**
  * Parses JSON text, or returns its problem. Depth is checked before parsing, because the depth at which the engine's stack overflows
- * differs from host to host.
+ * differs from host to host. `text` is the decoded bytes, if the caller needs them too.
  */
-export const parseJson = (bytes: Buffer): { readonly value: Json } | { readonly problem: string } => {
-  if (!isUtf8(bytes)) return { problem: 'is not UTF-8' };
+export const parseJson = (
+  bytes: Buffer,
+  text = bytes.toString(),
+): { readonly value: Json } | { readonly problem: string } => {
+  if (text.includes('\ufffd') && !isUtf8(bytes)) return { problem: 'is not UTF-8' };
   if (bytes.length > JSON_DEPTH_MAX && depthOfText(bytes) > JSON_DEPTH_MAX)
     return { problem: `is nested deeper than ${JSON_DEPTH_MAX}` };
   let value: Json;
   try {
-    value = JSON.parse(bytes.toString()) as Json;
+    value = JSON.parse(text) as Json;
   } catch {
     return { problem: 'is not JSON text (text is written with its quotes)' };
   }
