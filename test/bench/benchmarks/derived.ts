@@ -13,7 +13,7 @@ import {
   type ViewUnderLoad,
 } from '../derived-load.js';
 import { runInFlight } from '../in-flight.js';
-import { startKafkaStreams } from '../peers/kafka-streams.js';
+import { startFlightViews } from '../peers/kafka-streams.js';
 import { startTideline } from '../tideline-cluster.js';
 
 const ROWS = 200_000;
@@ -85,7 +85,7 @@ export const derived: Benchmark = {
     return contender(views, { description: 'Tideline ×1, not synced', which, rows: rowsFor(seconds, ROWS), stop });
   },
   peer: async ({ directory, seconds }, which) => {
-    const view = which === 'projection' ? null : await startKafkaStreams(directory, which);
+    const view = which === 'projection' ? null : await startFlightViews(directory, which);
     if (view === null) return null;
     const description = 'Kafka Streams and one broker, not synced';
     return contender({ view }, { description, which, rows: rowsFor(seconds, ROWS), stop: view.stop });

@@ -28,6 +28,7 @@ import { replay } from './replay.js';
 import { scale } from './scale.js';
 import { snapshot } from './snapshot.js';
 import { split } from './split.js';
+import { streams } from './streams.js';
 import { tail } from './tail.js';
 import { validation } from './validation.js';
 import { viewMap } from './view-map.js';
@@ -51,6 +52,7 @@ export const benchmarks: readonly Benchmark[] = [
   derived,
   derivedReads,
   derivedRebuild,
+  streams,
   replay,
   memory,
   viewMap,

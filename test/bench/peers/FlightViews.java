@@ -24,7 +24,7 @@ import org.apache.kafka.streams.state.ReadOnlyKeyValueStore;
 import org.apache.kafka.streams.state.Stores;
 
 /**
- * The views of derived-views.ts in Kafka Streams: java FlightViews.java BROKERS aggregate|join|events STATE_FOLDER
+ * The views of derived-views.ts in Kafka Streams: java FlightViews.java BROKERS STATE_FOLDER aggregate|join|events
  *
  * It answers each line of its input with one line, as soon as the view is in the state that the line names:
  *
@@ -67,7 +67,7 @@ public class FlightViews {
   }
 
   public static void main(String[] args) throws Exception {
-    String which = args[1];
+    String which = args[2];
     var builder = new StreamsBuilder();
     var flights = Consumed.with(Serdes.String(), json(Flight.class));
     var grouped = Grouped.with(Serdes.String(), json(Flight.class));
@@ -90,7 +90,7 @@ public class FlightViews {
     }
     var properties = new Properties();
     properties.putAll(Map.of(
-        "application.id", "flight-views", "bootstrap.servers", args[0], "state.dir", args[2], "commit.interval.ms", "100",
+        "application.id", "flight-views", "bootstrap.servers", args[0], "state.dir", args[1], "commit.interval.ms", "100",
         "dsl.store.suppliers.class", "org.apache.kafka.streams.state.BuiltInDslStoreSuppliers$InMemoryDslStoreSuppliers"));
     var streams = new KafkaStreams(builder.build(), properties);
     streams.start();

@@ -1,4 +1,4 @@
-<!-- The libraries of FlightViews.java. To fetch them: mvn -f test/bench/peers/kafka-streams.pom.xml dependency:build-classpath -->
+<!-- The libraries of FlightViews.java and ClickStreams.java. To fetch them: mvn -f test/bench/peers/kafka-streams.pom.xml dependency:build-classpath -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>tideline</groupId>
