@@ -30,6 +30,8 @@ export interface Round<Item> {
 export interface Lane<Item> {
   readonly writer: BookmarkedWriter;
   readonly partition: number;
+  /** The target's count of partitions. */
+  readonly partitions: number;
   readonly items: readonly Item[];
   readonly from: number;
 }
@@ -45,6 +47,8 @@ export interface Outbox<Item extends RemovalPlace, Collected extends Round<Item>
   /** Collects the next round for a target with this many partitions. It may yield between steps. */
   collect(partitions: number): Iterator<void, Collected>;
   partitionOf(item: Item, partitions: number): number;
+  /** Finishes what a split has interrupted, given the bookmarks of each earlier count. Returns the items that remain to be sent. */
+  afterSplits?(items: readonly Item[], frozen: readonly (readonly RemovalPlace[])[]): Promise<readonly Item[]>;
   /** Appends one batch, and returns its number of records. Returns null if another host's batch has come first. */
   append(lane: Lane<Item>): Promise<number | null>;
   /** Called when all items of the round have arrived. */
@@ -156,8 +160,11 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
   /** Resolves when all these items have arrived, or the round is over. */
   private async send(to: number, due: readonly Item[]): Promise<void> {
     const { outbox, host } = this;
-    const writer = this.bookmarks!.writerOf(to);
-    const items = this.bookmarks!.unsent(due, outbox);
+    const bookmarks = this.bookmarks!;
+    const { partitions } = bookmarks.topic;
+    const writer = bookmarks.writerOf(to);
+    let items = bookmarks.unsent(due, outbox);
+    if (outbox.afterSplits !== undefined) items = await outbox.afterSplits(items, bookmarks.allFrozen!);
     const { view, partition } = this.partition.source;
     let from = 0;
     for (let refusals = 0; !this.isRoundOver;) {
@@ -167,7 +174,7 @@ export class Forwarder<Item extends RemovalPlace, Collected extends Round<Item>>
       if (writer.isOwnTurn() || outbox.isAwaited) {
         if (!outbox.isAwaited) await host.share.next();
         if (this.isStopped) return;
-        const count = await outbox.append({ writer, partition: to, items, from });
+        const count = await outbox.append({ writer, partition: to, partitions, items, from });
         if (count !== null) host.events.next({ type: 'forwarded', view, partition, count });
         if (count !== null) continue;
       }

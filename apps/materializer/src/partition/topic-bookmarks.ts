@@ -23,7 +23,7 @@ export class TopicBookmarks {
   /** For each split, the frozen bookmarks that were read, by partition. */
   private readonly frozen: readonly Map<number, Promise<Bookmark>>[];
   /** For each split, all its frozen bookmarks, once they are read. */
-  private allFrozen: readonly (readonly Bookmark[])[] | null = null;
+  allFrozen: readonly (readonly Bookmark[])[] | null = null;
 
   constructor(
     private readonly host: WriterHost,

@@ -1,6 +1,6 @@
 import { TidelineError, asOffset } from '#kernel';
 import { STREAM_SIZES, batchOfFailure, byPlace, bytesOfRecord, comparePlaces, failureMarkOf } from '#views';
-import type { FullHosts, OutboxItem, OutboxRound, StreamProjection, StreamRecord } from '#views';
+import type { FullHosts, OutboxItem, OutboxRound, RemovalPlace, StreamProjection, StreamRecord } from '#views';
 import { encodeFailure, sequenceAfter, streamWriterOf } from '#wire';
 import type { WriterIdentity } from '../partition/bookmarked-writer.js';
 import { Forwarder, type Lane, type Outbox } from '../partition/forwarder.js';
@@ -15,6 +15,7 @@ const IN_FLIGHT_BYTES = 1024 * 1024;
 const ERROR_CHARS_MAX = 512;
 
 const FAILED_ELSEWHERE = 'the event has failed on another node';
+const FAILED_IN_SPLIT = 'the event has failed while the target was split';
 
 const bytesOf = (records: readonly StreamRecord[]): number =>
   records.reduce((sum, record) => sum + bytesOfRecord(record), 0);
@@ -122,6 +123,27 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
     return (await writer.append(records, last)) ? records.length : null;
   }
 
+  /** A failure mark still counts when a fence has frozen it, since a host may have listed that failure. */
+  async afterSplits(
+    items: readonly OutboxItem[],
+    frozen: readonly (readonly RemovalPlace[])[],
+  ): Promise<readonly OutboxItem[]> {
+    const { outbox } = this.stream;
+    let left = items;
+    for (const bookmarks of frozen) {
+      const partitions = bookmarks.length;
+      for (const [partition, bookmark] of bookmarks.entries()) {
+        if (left.length === 0 || comparePlaces(bookmark, failureMarkOf(left[0])) < 0) continue;
+        const isMarked = (item: OutboxItem): boolean =>
+          comparePlaces(bookmark, failureMarkOf(item)) === 0 && outbox.partitionOf(item, partitions) === partition;
+        if (!left.some(isMarked)) continue;
+        await this.report({ error: FAILED_IN_SPLIT, items: outbox.filter(isMarked) }, { partition, partitions });
+        left = left.filter((item) => !isMarked(item));
+      }
+    }
+    return left;
+  }
+
   private get needsKeys(): boolean {
     const { target } = this.stream.definition;
     return this.host.log.topics.some(({ name, compaction }) => name === target && compaction?.needsKeys);
@@ -152,7 +174,7 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
       const failure = { error: typeof results[0] === 'string' ? results[0] : FAILED_ELSEWHERE, items: events[0] };
       if (!isMarked) this.assertMayFail(failure);
       if (!isMarked && !(await writer.append([], failureMarkOf(place)))) return null;
-      await this.report(failure, lane.partition);
+      await this.report(failure, lane);
       return (await writer.append([], place)) ? 0 : null;
     }
     const complete: (readonly StreamRecord[])[] = [];
@@ -176,11 +198,14 @@ export class StreamSender implements Outbox<OutboxItem, OutboxRound> {
   }
 
   /** Appends the failure to the source's log, unless another host has. */
-  private async report({ error, items }: Failure, to: number): Promise<void> {
+  private async report(
+    { error, items }: Failure,
+    to: Pick<Lane<OutboxItem>, 'partition' | 'partitions'>,
+  ): Promise<void> {
     const { log, bookmarks } = this.host;
     const { target: source } = this.hosted;
     const [{ time, rank }] = items;
-    const writer = streamWriterOf(this.identity.writer, to);
+    const writer = streamWriterOf(this.identity.writer, to.partition, to.partitions);
     const failure = { error: error.slice(0, ERROR_CHARS_MAX), records: batchOfFailure(items) };
     const last = await bookmarks!.bookmark(source, writer);
     if (comparePlaces(last, { time, rank }) >= 0) return;

@@ -181,6 +181,16 @@ describe('a stream', () => {
     }
   });
 
+  test('that has not begun fails a default read behind a publisher', async () => {
+    const world = new Streams();
+    world.level = LEVEL_OF.streams - 1;
+    const published = tagged(1).aggregate({ n: count() }).view({ name: 'counted', version: 1, publishTo: 'rows' });
+    const host = world.host([published, table('rows').view({ name: 'last', version: 1 })]);
+    host.hosted.derived.parts.hosts.follow({ ...world.log.describe(), level: world.level });
+    await world.write(1);
+    expect((await errorOf(world.row(host, 'last'))).message).toContain('cannot have all writes');
+  });
+
   test.each(['out', 'rows'])(
     "leaves the event loop free while a reader waits and another host's batch to %s is not committed yet",
     async (topic) => {

@@ -75,9 +75,10 @@ export class Upstream {
     await Promise.all(topics.map((topic) => this.drainTopic(topic, run)));
   }
 
-  /** Hosts of 0.3.0 cannot be asked, so reads wait for publishers only once there are none. */
+  /** Hosts of 0.3.0 cannot be asked, so a read that depends on no stream waits for publishers only once there are none. */
   private writersOf(topic: string): TopicWriter[] {
-    return this.local.writers.of(topic).filter(({ kind }) => kind === 'stream' || this.hosts.level >= LEVEL_OF.streams);
+    const { writers } = this.local;
+    return this.hosts.level >= LEVEL_OF.streams || writers.isBehindStream(topic) ? writers.of(topic) : [];
   }
 
   private leftMs({ deadlineMs }: Pick<Run, 'deadlineMs'>): number {

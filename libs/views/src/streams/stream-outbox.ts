@@ -84,6 +84,10 @@ export class StreamOutbox {
     return this.items[0];
   }
 
+  filter(keeps: (item: OutboxItem) => boolean): OutboxItem[] {
+    return this.items.filter(keeps);
+  }
+
   /** Returns the place of the next event or timer. Each must ask for one, whether or not it gives records. */
   nextPlace(kind: 'event' | 'timer', time: number, offset: number): RemovalPlace {
     assert(offset < OFFSET_MAX, 'the offset is too high for the place of a record');

@@ -73,6 +73,14 @@ export class TopicWriters {
       throw wrong(`it would read what it ${kind === 'stream' ? 'sends' : 'publishes'} to ${target}`);
   }
 
+  /** Whether a stream leads to the topic, directly or through views with `publishTo`. */
+  isBehindStream(topic: string): boolean {
+    return this.flows.some(
+      ({ kind, target, needs }) =>
+        target === topic && (kind === 'stream' || needs.some((each) => this.isBehindStream(each))),
+    );
+  }
+
   of(topic: string): TopicWriter[] {
     const writers = this.flows.filter(({ target }) => target === topic);
     return writers.filter(({ view }, at) => writers.findIndex((other) => other.view === view) === at);
