@@ -1,6 +1,7 @@
 import { cpSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { STREAM_MUTANTS, STREAM_SCENARIO_OF } from './streams/mutants.js';
 
 /** The replacement of a text in a compiled file. */
 export interface Replacement {
@@ -16,6 +17,7 @@ const TOPIC_BOOKMARKS = 'apps/materializer/src/partition/topic-bookmarks.js';
 
 /** Defects that prove that the simulator would find them: replacements of text, made in a copy of the compiled program. */
 export const MUTANTS = {
+  ...STREAM_MUTANTS,
   'ack-before-sync': [
     {
       file: 'libs/replica/src/group/held-messages.js',
@@ -637,6 +639,7 @@ export const MUTANTS = {
 
 /** The scenarios that reveal the mutants which random faults seldom reach. */
 export const SCENARIO_OF: Readonly<Record<string, string>> = {
+  ...STREAM_SCENARIO_OF,
   'births-skip-no-time': 'split-late-snapshots',
   'parents-snapshotted-first': 'split-late-snapshots',
   'shares-of-another-count': 'split-late-host',

@@ -158,12 +158,14 @@ export const runSeed = (
     if (swarm.hasCompaction && options.script === undefined) compacting = new CompactingClient(world, root.fork());
     if (swarm.hasSplits) growing = new GrowingTopic(world, root.fork());
     if (swarm.changesRetention && script === undefined) retaining = new RetainingClient(world, root.fork());
+    if (script === undefined) world.streams?.operator.actAtRandom();
     if (script === undefined) world.run(swarm.safetyMs);
     else script.play(world, growing);
     nemesis.stop();
     compacting?.stop();
     retaining?.stop();
     growing?.end();
+    world.streams?.stop();
     new LivenessChecker(world).check(clients);
     for (const client of clients) client.end();
     world.end();
@@ -211,6 +213,7 @@ export const runSeed = (
       groupCommits: consumerGroups.commits,
       derivedViews: world?.derivedViews?.compared ?? 0,
       publishedRows: world?.publishedRows.records ?? 0,
+      ...world?.streams?.seen,
       splits: growing?.checker.splits ?? 0,
       projections: world?.sameOutcomes.projections ?? 0,
       scripts: world?.scripts.taken ?? 0,

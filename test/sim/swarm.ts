@@ -43,6 +43,8 @@ export interface Swarm {
   readonly hasCompaction: boolean;
   /** Whether a client keeps changing the retention of a compacted topic. It needs the same. */
   readonly changesRetention: boolean;
+  /** Whether the hosts run streams. They need the same. */
+  readonly hasStreams: boolean;
   readonly valueBytesMax: number;
 
   readonly network: {
@@ -172,6 +174,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     hasSplitReaders: false,
     hasCompaction: false,
     changesRetention: false,
+    hasStreams: false,
     valueBytesMax: oneOf(rng, [16, 64, 400, 3000]),
     network: {
       lossRate: randomChance(rng, 0.5) ? 0 : between(rng, 0, randomChance(rng, 0.2) ? 0.3 : 0.05),
@@ -285,6 +288,7 @@ const withSplits = (swarm: Swarm, rng: Rng): Swarm => {
     hasSplitReaders,
     isUpgraded: randomChance(rng, 0.25),
     changesRetention: swarm.hasCompaction && randomChance(rng, 0.5),
+    hasStreams: maySplit && randomChance(rng, 0.4),
   };
 };
 

@@ -61,6 +61,7 @@ import { GroupRecord, Observer, type Replica } from './observer.js';
 import { EVENTS, THINGS, keyIn, type Place } from './place.js';
 import { LIMITED_ENTRIES, LimitedReference, ReferenceView } from './reference-view.js';
 import { ArchiveDatabase } from './simulated-archive.js';
+import { Streams } from './streams/streams.js';
 import type { Swarm } from './swarm.js';
 import { Trace } from './trace.js';
 import { Violation, rethrowViolation } from './violation.js';
@@ -115,6 +116,7 @@ export class World {
   /** Null until the first sample of a run with derived views. */
   derivedViews: DerivedViewsChecker | null = null;
   readonly publishedRows = new PublishedRowsChecker(this);
+  readonly streams: Streams | null;
   readonly sameOutcomes = new SameOutcomesChecker();
   readonly foundingLevel = new FoundingLevelChecker();
   readonly durableReads = new DurableReadsChecker();
@@ -181,6 +183,7 @@ export class World {
     this.viewIsFold = new ViewIsFoldChecker(this.references, rng.fork());
     this.scripts = new ScriptsChecker(swarm.partitions);
     this.bounds = new BoundsChecker({ sessionsMax: swarm.sessionsMax, pendingAppendsMax: 1000 });
+    this.streams = swarm.hasStreams ? new Streams(this, rng.fork()) : null;
     this.observer = new Observer([
       new OneLeaderChecker(),
       new LeaderAppendOnlyChecker((group, node) => this.replica(group, node)),
@@ -203,6 +206,7 @@ export class World {
       this.viewIsFold,
       this.forwardedExpiries,
       this.publishedRows,
+      ...(this.streams === null ? [] : [this.streams.lookups]),
       this.exactlyOnce,
       new ProducerOrderChecker(),
       { committed: (record, entry) => this.ledger.committed(record, entry) },
@@ -449,6 +453,7 @@ export class World {
   end(): void {
     this.forwardedExpiries.end();
     this.publishedRows.end();
+    this.streams?.check();
     for (const machine of this.machines) {
       if (machine.hasLostFirstDisk) for (const replica of machine.replicas) this.keptAcknowledgements.outcast(replica);
       if (machine.unusable !== null) continue;

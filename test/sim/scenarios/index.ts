@@ -7,6 +7,7 @@ import { DISCARDS } from './discards.js';
 import { LAST_PROJECTION, MOVED_PROJECTION } from './moved-projection.js';
 import { HASTY_RESTARTS, TAKEOVER } from './second-day.js';
 import { versionsOfView } from './versions.js';
+import { STREAM_STALLS, STREAMS_UNDER_FAULTS, STREAM_CHANGES } from './streams.js';
 import { SLOW_LEADER } from './slow-leader.js';
 import {
   CHILD_WITHOUT_SNAPSHOTS,
@@ -45,6 +46,9 @@ export const SCENARIOS = {
   discards: DISCARDS,
   versions: versionsOfView(false),
   'versions-across-a-split': versionsOfView(true),
+  'stream-changes': STREAM_CHANGES,
+  'stream-stalls': STREAM_STALLS,
+  'stream-faults': STREAMS_UNDER_FAULTS,
   'slow-leader': SLOW_LEADER,
   'split-crashes': CRASH_AFTER_EACH_STEP,
   'split-readers': CRASH_BESIDE_READERS,

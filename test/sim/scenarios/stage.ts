@@ -14,6 +14,7 @@ export const quiet = (swarm: Swarm): Swarm => ({
   copies: 'all',
   regions: 1,
   hasSplits: false,
+  hasStreams: false,
   partitions: 1,
   clients: 4,
   thinkMs: 60,

@@ -1,0 +1,109 @@
+import { randomBelow } from '#kernel';
+import { STREAM_SIZES } from '#views';
+import { batchBookmark, batchHasBookmark } from '#wire';
+import type { Script } from '../run.js';
+import { ITEMS, PRICED, PRICES, VISITS } from '../streams/pipeline.js';
+import { SMALL_SIZES } from '../streams/streams.js';
+import type { Swarm } from '../swarm.js';
+import type { World } from '../world.js';
+import { until } from './split-steps.js';
+import { holdBack, joined, requestNodeChange, settled, withAutomaticPlacement } from './stage.js';
+
+/** Little else happens, so that the time goes to the streams. */
+const withStreams = (swarm: Swarm): Swarm => ({
+  ...swarm,
+  hasStreams: true,
+  snapshotEveryMs: 1500,
+  partitions: 1,
+  clients: 1,
+  thinkMs: 1000,
+  consumers: 0,
+  scripters: 0,
+  archive: 'none',
+  evictions: false,
+  readLease: false,
+  hasProjection: false,
+  hasDerivedViews: false,
+  hasSplits: false,
+});
+
+const swarm: Script['swarm'] = (given) => withStreams({ ...withAutomaticPlacement(3)(given), isUpgraded: false });
+
+/** Keeps a topic's last partition from committing. Returns the functions that end this. */
+const stall = (world: World, topic: string): (() => void)[] => {
+  const group = until(world, topic, 'known', () => true).partitions.at(-1)!;
+  return world.up.map((machine) => holdBack(machine.group(group)!));
+};
+
+/** The target of the lookup is split after it has got a failure mark, and before the source has committed that failure. */
+const splitAtFailure = (world: World): void => {
+  const isMark = (batch: Uint8Array): boolean => batchHasBookmark(batch) && batchBookmark(batch).rank % 2 === 0;
+  until(world, PRICED, 'marked', ({ partitions }) => isMark(world.record(partitions[0]).committed.at(-1)!.bytes!));
+  const releases = stall(world, VISITS);
+  world.streams!.operator.split(PRICED);
+  until(world, PRICED, 'split', ({ partitions }) => partitions.length > 1);
+  world.run(1000);
+  for (const release of releases) release();
+};
+
+/**
+ * The hosts of the table lag behind its log, and a split meets a failed lookup. Then a target takes no writes for longer than the interval of
+ * snapshots, and the power fails.
+ */
+export const STREAM_STALLS: Script = {
+  swarm,
+  play(world) {
+    const streams = world.streams!;
+    streams.settle();
+    const tables = world.machines.map(({ views }) => views!.hosted.partition(PRICES, 0).backlog);
+    for (const backlog of tables) backlog.pause('turn');
+    world.run(1500);
+    for (const backlog of tables) backlog.resume('turn');
+    splitAtFailure(world);
+    streams.settle();
+    stall(world, ITEMS);
+    world.run(4000);
+    for (const machine of world.machines) machine.crash();
+    // The outboxes fill again, and are now sent in several rounds and batches.
+    Object.assign(STREAM_SIZES, SMALL_SIZES);
+    for (const machine of world.machines) machine.start();
+    streams.settle();
+  },
+};
+
+/** The streams get a new version node by node, while the source and the target of the fold are split. Then their hosts change. */
+export const STREAM_CHANGES: Script = {
+  swarm,
+  play(world) {
+    const streams = world.streams!;
+    const { operator } = streams;
+    streams.settle();
+    const changes = [
+      () => operator.release({ keepsOld: false }),
+      () => operator.split(ITEMS),
+      () => operator.split(VISITS),
+    ];
+    while (changes.length > 0) {
+      changes.splice(randomBelow(world.rng, changes.length), 1)[0]();
+      world.run(randomBelow(world.rng, 3000));
+    }
+    streams.settle();
+    joined(world);
+    requestNodeChange(world, world.machines[0], 'drain');
+    settled(world);
+  },
+};
+
+/** A run with streams and with the faults of its seed, as only a few of the other seeds are. */
+export const STREAMS_UNDER_FAULTS: Script = {
+  swarm: (given) => ({
+    ...withStreams(given),
+    voters: given.nodes,
+    copies: given.copies === 'all' ? 3 : given.copies,
+    everyMs: { ...given.everyMs, membership: 0 },
+  }),
+  play(world) {
+    world.streams!.operator.actAtRandom();
+    world.run(world.swarm.safetyMs);
+  },
+};

@@ -1,0 +1,62 @@
+import type { Replacement } from '../mutants.js';
+
+const UPSTREAM = 'apps/materializer/src/streams/upstream.js';
+
+/** The defects of streams. See ../mutants.ts. */
+export const STREAM_MUTANTS = {
+  /** The records that an event has given before it throws are sent. */
+  'emit-after-throw': [
+    { file: 'libs/views/src/streams/stream-chain.js', find: 'outputs: [],', replace: 'outputs: this.outputs,' },
+  ],
+  'batch-ends-within-event': [
+    {
+      file: 'apps/materializer/src/streams/stream-sender.js',
+      find: ' && comparePlaces(items[end - 1], items[end]) < 0',
+      replace: '',
+    },
+  ],
+  /** A version goes on after it has given its turn away. */
+  'both-versions-emit': [
+    { file: 'libs/views/src/streams/stream-projection.js', find: 'this.giveWayTo(note.version);', replace: '' },
+  ],
+  'snapshot-with-full-outbox': [
+    {
+      file: 'apps/materializer/src/maintenance/snapshot-rounds.js',
+      find: 'hosted.queuedBytes > 0',
+      replace: 'view.archiveQueueBytes > 0',
+    },
+  ],
+  /** After a split of the target, an event whose failure may be listed is looked up again. */
+  'splits-forget-failure-marks': [
+    {
+      file: 'apps/materializer/src/partition/forwarder.js',
+      find: 'outbox.afterSplits !== undefined',
+      replace: 'false',
+    },
+  ],
+  'lookup-without-barrier': [
+    {
+      file: 'apps/materializer/src/streams/table-rows.js',
+      find: 'await this.points.pointFor(topic, partition, LINEARIZABLE, deadlineMs)',
+      replace: '{ offset: 0, time: null }',
+    },
+  ],
+  /** A read takes the barriers of its view first, and waits for the streams afterwards. */
+  'barrier-before-drain': [
+    {
+      file: UPSTREAM,
+      find: 'return this.drain(topics, timeoutMs).then(',
+      replace:
+        'const early = read(timeoutMs); read = ()=>early; return early.then(()=>this.drain(topics, timeoutMs)).then(',
+    },
+  ],
+  'drain-one-hop': [{ file: UPSTREAM, find: 'await this.drainTopic(writer.source, run);', replace: ';' }],
+  'drain-skips-publishers': [
+    { file: UPSTREAM, find: 'writers.of(topic)', replace: "writers.of(topic).filter(({ kind })=>kind === 'stream')" },
+  ],
+} as const satisfies Record<string, readonly Replacement[]>;
+
+export const STREAM_SCENARIO_OF: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(Object.keys(STREAM_MUTANTS).map((name) => [name, 'stream-stalls'])),
+  'both-versions-emit': 'stream-changes',
+};

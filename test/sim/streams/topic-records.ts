@@ -1,0 +1,31 @@
+import { groupsOf } from '#cluster';
+import { decodeRecords } from '#wire';
+import { topicOf } from '../scenarios/split-steps.js';
+import type { ShadowEntry } from '../shadow-log.js';
+import type { World } from '../world.js';
+
+export interface Logged<Value> {
+  readonly partition: number;
+  readonly offset: number;
+  readonly logTime: number;
+  readonly key: string;
+  readonly value: Value;
+  readonly batch: ShadowEntry;
+}
+
+/** Returns all committed records of a topic by their offsets, which is the order of each partition and of each key. It needs a leader of the metadata. */
+export const recordsOf = <Value>(world: World, topic: string): Logged<Value>[] =>
+  groupsOf(topicOf(world, topic)!)
+    .flatMap((group, partition) =>
+      world.record(group).committed.flatMap((batch) =>
+        decodeRecords(Buffer.from(batch.bytes!)).map(({ offset, logTime, key, value }) => ({
+          partition,
+          offset,
+          logTime,
+          key: String(key),
+          value: JSON.parse(String(value)) as Value,
+          batch,
+        })),
+      ),
+    )
+    .sort((a, b) => a.offset - b.offset);
