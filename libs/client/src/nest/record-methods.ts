@@ -1,6 +1,6 @@
 import type { Type } from '@nestjs/common';
 import { MetadataScanner, type DiscoveryService } from '@nestjs/core';
-import type { InstanceWrapper } from '@nestjs/core/internal';
+import type { InstanceWrapper } from '@nestjs/core/injector/instance-wrapper.js';
 import { TidelineError } from '../index.js';
 import { subscriptionsOf, type Subscription } from './on-record.js';
 

@@ -13,19 +13,16 @@ import {
   type ExternalContextCreator,
   type NestContainer,
 } from '@nestjs/core';
+// Nest 11 has these files, but not `@nestjs/core/internal`.
 import { ExternalExceptionFilterContext } from '@nestjs/core/exceptions/external-exception-filter-context.js';
-import {
-  ExecutionContextHost,
-  GuardsConsumer,
-  GuardsContextCreator,
-  Injector,
-  InterceptorsConsumer,
-  InterceptorsContextCreator,
-  PipesContextCreator,
-  REQUEST_CONTEXT_ID,
-  STATIC_CONTEXT,
-  type InstanceWrapper,
-} from '@nestjs/core/internal';
+import { GuardsConsumer, GuardsContextCreator } from '@nestjs/core/guards/index.js';
+import { ExecutionContextHost } from '@nestjs/core/helpers/execution-context-host.js';
+import { STATIC_CONTEXT } from '@nestjs/core/injector/constants.js';
+import { Injector } from '@nestjs/core/injector/injector.js';
+import type { InstanceWrapper } from '@nestjs/core/injector/instance-wrapper.js';
+import { InterceptorsConsumer, InterceptorsContextCreator } from '@nestjs/core/interceptors/index.js';
+import { PipesContextCreator } from '@nestjs/core/pipes/index.js';
+import { REQUEST_CONTEXT_ID } from '@nestjs/core/router/request/request-constants.js';
 import { isObservable, lastValueFrom, tap } from 'rxjs';
 import type { ConsumedRecord } from '../group-consumer.js';
 import { TidelineError } from '../index.js';
