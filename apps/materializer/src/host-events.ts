@@ -78,5 +78,5 @@ export const codeChangeText = ({ view: id, partition }: ViewPart, { lateOption }
   lateOption !== null
     ? `view ${viewNameOf(id)} got ${lateOption} after version ${viewVersionOf(id)} had begun in partition ${partition}, so its states stay as they are. ` +
       'The option takes effect only with a higher version'
-    : `the code of view ${viewNameOf(id)} has changed under version ${viewVersionOf(id)}, and its earlier states stay as the old code made them. ` +
-      'If the same events give other states now, raise its version';
+    : `the code of view ${viewNameOf(id)} has changed under version ${viewVersionOf(id)}, and its earlier results stay as the old code made them. ` +
+      'If the same events give other results now, raise its version';

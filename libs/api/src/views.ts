@@ -38,7 +38,8 @@ export interface View {
   /** Present for a stream. `lag` counts the records of its source whose results have not reached the topic `to`. */
   readonly stream?: {
     readonly to: string;
-    readonly lag: number;
+    /** Null while a version is rejected. */
+    readonly lag: number | null;
     readonly lateEvents: number;
     readonly problem: string;
   };

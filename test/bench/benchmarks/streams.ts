@@ -26,7 +26,7 @@ const underLoad = (
 ): StreamsUnderLoad => {
   const next = Array.from({ length: PARTITIONS }, () => 0);
   const lagOf = async (view: string): Promise<number> =>
-    ((await (await fetch(`http://${launcher.gateways[0].httpAddress}/v1/views/${view}`)).json()) as View).stream!.lag;
+    ((await (await fetch(`http://${launcher.gateways[0].httpAddress}/v1/views/${view}`)).json()) as View).stream!.lag!;
   return {
     pids: launcher.processes.map(({ pid }) => pid),
     append: (rows) => client.append(source, rows),

@@ -11,9 +11,10 @@ const LIST_LIMIT_MAX = 1_000_000;
 const PAGE = 1000;
 
 const lagOf = ({ stats, projection }: ViewDescription): number | null =>
-  projection?.stream?.lag ??
-  stats?.partitions.reduce((sum, { commitOffset, offset }) => sum + Math.max(0, commitOffset - offset), 0) ??
-  null;
+  projection?.stream
+    ? projection.stream.lag
+    : (stats?.partitions.reduce((sum, { commitOffset, offset }) => sum + Math.max(0, commitOffset - offset), 0) ??
+      null);
 
 const etaText = (seconds: number | null): string => (seconds === null ? 'no ETA yet' : `ETA ${seconds} s`);
 
@@ -87,8 +88,8 @@ const objectOf = (view: ViewDescription): Record<string, unknown> => {
   };
 };
 
-const flowText = (name: string, { lag, problem }: { readonly lag: number; readonly problem: string }): string =>
-  `${name} (lag ${lag}${problem && `: ${problem}`})`;
+const flowText = (name: string, { lag, problem }: { readonly lag: number | null; readonly problem: string }): string =>
+  `${name} (lag ${lag ?? 'unknown'}${problem && `: ${problem}`})`;
 
 /** Describes the sources of a derived view, and the topic that it publishes to. */
 const flowsOf = ({ sources, publishTo }: NonNullable<NonNullable<ViewDescription['projection']>['derived']>) => ({

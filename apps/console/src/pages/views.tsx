@@ -32,7 +32,7 @@ const Sources = ({ view }: { view: View }): JSX.Element => (
       <div>
         <span class="muted">to</span> <a href={link(['topics', view.stream.to])}>{view.stream.to}</a>{' '}
         <span class="muted">
-          lag {countText(view.stream.lag)}
+          {view.stream.lag !== null && `lag ${countText(view.stream.lag)}`}
           {view.stream.problem && `, paused in ${view.stream.problem}`}
         </span>
       </div>

@@ -70,7 +70,7 @@ type StreamFigures = NonNullable<ProjectionDescription['stream']>;
 
 const joinedStream = (one: StreamFigures, other: StreamFigures): StreamFigures => ({
   to: one.to,
-  lag: one.lag + other.lag,
+  lag: one.lag === null || other.lag === null ? null : one.lag + other.lag,
   lateEvents: one.lateEvents + other.lateEvents,
   problem: one.problem || other.problem,
 });

@@ -168,7 +168,7 @@ export const components = {
         description: 'Present for a derived view: its sources, each with the committed records that the view lacks',
       },
       stream: {
-        ...object({ ...all(string, 'to', 'problem'), ...integers('lag', 'lateEvents') }),
+        ...object({ ...all(string, 'to', 'problem'), lag: orNull(integer), lateEvents: integer }),
         description:
           "Present for a stream: its topic, and the source's committed records whose results have not arrived there",
       },

@@ -25,7 +25,7 @@ import type { Publisher, RunningView, RunningViewHost } from './running-view.js'
 const GATHER_MS = 10;
 /** Time between two reads of a bookmark that another host is to move. */
 const POLL_MS = 200;
-/** The same for a waiting reader. The other host's batch may need this event loop to be committed. */
+/** Time between those reads while a reader waits. The other host's batch may need this event loop to be committed. */
 const AWAITED_POLL_MS = 5;
 const WAIT_MS = 5_000;
 const RETRY = { minMs: 100, maxMs: 2_000 };

@@ -11,8 +11,8 @@ const GATHER_MS = 20;
 /** Time between two reads of a bookmark that another host is to move. */
 const POLL_MS = 100;
 /**
- * The same for a waiting reader. It is never 0: a leader in this process refuses a batch at once while that of another host is not
- * committed, and the commit needs the event loop.
+ * Time between those reads while a reader waits. It is never 0: a leader in this process refuses a batch at once while that of another
+ * host is not committed, and the commit needs the event loop.
  */
 const AWAITED_POLL = { minMs: 1, maxMs: POLL_MS };
 const RETRY = { minMs: 100, maxMs: 2_000 };

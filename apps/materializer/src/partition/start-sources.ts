@@ -227,8 +227,7 @@ export class StartSources implements PartitionHistory {
     const message =
       `${this.name} cannot be built: its log begins at offset ${this.logStartOffset} and ${best}, here or on the ` +
       `${connected} of ${count} other hosts that answer; a host with a newer snapshot makes it possible`;
-    const anew = ". If no host has one, a higher version with from: 'retained' begins without the lost events";
-    return lastingRefusal(this.version === null ? message : message + anew);
+    return lastingRefusal(this.version === null ? message : `${message}. If no host has one, ${this.version.wayOn}`);
   }
 
   /** Returns the usable snapshots, cheapest first. */

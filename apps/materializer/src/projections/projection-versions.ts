@@ -319,6 +319,7 @@ export class ProjectionVersions {
           stream: streamFiguresOf(
             definition,
             [view.older, view.newest].flatMap((each) => (each === null ? [] : partitionsOf(each))),
+            rejection !== '',
           ),
         }),
         missedOutcomes: served !== null && partitionsOf(served).some((hosted) => this.missedOutcomes(hosted)),

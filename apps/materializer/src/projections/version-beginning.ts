@@ -64,6 +64,8 @@ export class VersionBeginning {
   readonly records: StartRecords;
   /** Set once a view of this partition has met a start record, which a whole log does not make obsolete. */
   isRecordKnown = false;
+  /** The advice for a partition that cannot be built. */
+  readonly wayOn: string = "a higher version with from: 'retained' begins without the lost events";
   private readonly definition: ProjectionDefinition;
   protected readonly target: Required<Target>;
 

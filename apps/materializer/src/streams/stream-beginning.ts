@@ -44,6 +44,7 @@ export interface StreamBeginningOptions extends VersionBeginningOptions {
  *            └─ no host runs that version, and its bookmarks are not beyond its newest snapshot ──────────┘
  */
 export class StreamBeginning extends VersionBeginning {
+  override readonly wayOn = 'only a stream with another name can go on, without the lost events';
   private readonly stream: StreamDefinition;
   private readonly turns: StreamTurns;
 
@@ -79,10 +80,7 @@ export class StreamBeginning extends VersionBeginning {
       if (last === null || firstOffset === NO_OFFSET) return super.find(history, wanted, request);
       if (firstOffset !== null)
         return this.startAt(firstOffset, last.stage === 'asked' ? null : last.from, { history, wanted, request });
-      if (last.version > version)
-        throw versionRejection(
-          `version ${version} was replaced by version ${last.version}. To go back to this code, release it as version ${last.version + 1}`,
-        );
+      if (last.version > version) throw this.errorAfter(last.version);
       if (wanted.below !== undefined) throw BEGINS_LATER;
       if (last.version < version) await turns.append(own, askedAfter(last, version));
       else if (!(await this.isRunning(last.from)))
@@ -110,6 +108,20 @@ export class StreamBeginning extends VersionBeginning {
     return passing === version ? null : { ...last, stage: 'taken', version: passing, from: 0, firstOffset: NO_OFFSET };
   }
 
+  /** A rejection closes all partitions of this version. Beside a later one it must stay open, since that may need it in another partition. */
+  private errorAfter(later: number): TidelineError {
+    const text = `version ${this.stream.version} was replaced by version ${later}`;
+    return this.versionsHere.some((version) => version >= later)
+      ? new TidelineError('not-ready', `view ${this.stream.name}, partition ${this.target.partition}: ${text}`)
+      : versionRejection(`${text}. To go back to this code, release it as version ${later + 1}`);
+  }
+
+  private get versionsHere(): number[] {
+    return [...this.options.views.values()].flatMap(({ definition }) =>
+      definition?.name === this.stream.name ? [definition.version] : [],
+    );
+  }
+
   private waitsFor(version: number): TidelineError {
     const { id } = this.stream;
     return new TidelineError(
@@ -129,12 +141,9 @@ export class StreamBeginning extends VersionBeginning {
 
   /** Whether a host applies this partition with that version, or this host is about to. */
   private async isRunning(version: number): Promise<boolean> {
-    const isHere = [...this.options.views.values()].some(
-      ({ definition }) => definition?.name === this.stream.name && definition.version === version,
-    );
     const isAmong = async (needed: 'most' | 'all'): Promise<boolean> =>
       (await this.heldOf(version, needed)).some(({ hasSnapshots }) => !hasSnapshots);
-    return isHere || (await isAmong('most')) || isAmong('all');
+    return this.versionsHere.includes(version) || (await isAmong('most')) || isAmong('all');
   }
 
   /** Returns the offset after the newest snapshot of a version that runs nowhere. @throws a `versionRejection` if it has sent more */
@@ -145,7 +154,7 @@ export class StreamBeginning extends VersionBeginning {
     const old = await this.snapshotOf(held, offset, request);
     // The version may have passed a fence, and have sent records from the children.
     const hasFenceAhead = (this.layout.splits ?? []).some(({ fences }) => (fences.at(partition) ?? 0) > offset);
-    if (old !== null && !hasFenceAhead && !(await this.hasSentAfter(old, version))) return asOffset(offset + 1);
+    if (old !== null && !hasFenceAhead && !(await this.hasSentAfter(old.view, version))) return asOffset(offset + 1);
     throw versionRejection(
       `version ${this.stream.version} cannot tell where version ${version} has stopped in partition ${partition}, because that may have sent records after its last snapshot. ` +
         `Nothing is lost. Register version ${version} beside it until it has taken over`,
@@ -168,12 +177,12 @@ export class StreamBeginning extends VersionBeginning {
     held: readonly HeldVersion[],
     offset: Offset,
     request: StartRequest,
-  ): Promise<MapView | null> {
+  ): Promise<{ readonly view: MapView; readonly version: number } | null> {
     const { host, view, partition, replays } = this.options;
     for (const name of new Set(held.map(({ id }) => id))) {
       const sources = replays.unserved({ ...view, name, starts: new Map(), shares: new Map() }, partition, host);
       const start = await sources.snapshot({ offset }, silently(request));
-      if (start !== null) return start.view;
+      if (start !== null) return { view: start.view, version: viewVersionOf(name) };
     }
     return null;
   }
@@ -187,14 +196,12 @@ export class StreamBeginning extends VersionBeginning {
     const end = asOffset(firstOffset - 1);
     if (firstOffset > below) throw BEGINS_LATER;
     if (end <= after) return null;
-    const old = await this.snapshotOf(await this.heldOf(from, 'most'), end, search.request);
-    if (old === null) return this.recomputed(start, from, search);
-    const fromVersion = from ?? stream.version - 1;
+    const found = await this.snapshotOf(await this.heldOf(from, 'most'), end, search.request);
+    if (found === null) return this.recomputed(start, from, search);
+    const { view: old, version: fromVersion } = found;
     const hasStates = new Projection(stream, old, options.partition).entries > 0;
-    if (hasStates && streamNoteOf(old)!.shape !== stream.shape && !stream.hasMigrate)
-      throw versionRejection(
-        `version ${stream.version} cannot read the states of version ${fromVersion}: give it migrate, which converts each state, or migrate: () => null, which drops them`,
-      );
+    const problem = hasStates ? stream.migrationProblem(fromVersion, streamNoteOf(old)!.shape) : null;
+    if (problem !== null) throw versionRejection(`version ${stream.version} ${problem}`);
     const view = await migratedView({ ...options, fromVersion, old, start }, search.request);
     return view && { view, name: `the states of version ${fromVersion}`, archiveIncomplete: false, isNew: true };
   }

@@ -8,12 +8,13 @@ export const streamLagOf = ({ stream, backlog }: HostedPartition): number => bac
 export const streamFiguresOf = (
   { target }: StreamDefinition,
   partitions: readonly HostedPartition[],
+  isRejected: boolean,
 ): NonNullable<ProjectionDescription['stream']> => {
   const newest = [...new Map(partitions.map((hosted) => [hosted.partition, hosted])).values()];
   const paused = newest.find(({ forwardError }) => forwardError !== null);
   return {
     to: target,
-    lag: newest.reduce((sum, hosted) => sum + streamLagOf(hosted), 0),
+    lag: isRejected ? null : newest.reduce((sum, hosted) => sum + streamLagOf(hosted), 0),
     lateEvents: newest.reduce((sum, { stream }) => sum + stream!.note.lateEvents, 0),
     problem: paused === undefined ? '' : `partition ${paused.partition}: ${paused.forwardError!.message}`,
   };

@@ -10,7 +10,10 @@ import type { TableRows } from './table-rows.js';
 
 /** A batch ends with the event that reaches this size. */
 const BATCH_BYTES = 1024 * 1024;
-/** The bytes that a partition still sends to each partition on a host at `--memory-max`. The last accepted writes then arrive, and reads that wait for them go on. */
+/**
+ * The bytes that a partition still sends to each partition on a host at `--memory-max`. The last accepted writes then arrive, and reads
+ * that wait for them go on.
+ */
 const IN_FLIGHT_BYTES = 1024 * 1024;
 const ERROR_CHARS_MAX = 512;
 
@@ -30,7 +33,7 @@ const nextBatchOf = ({ items, from }: Lane<OutboxItem>, recordsMax: number): rea
   return items.slice(from, end);
 };
 
-/** What a sender needs to know of the cluster's views. */
+/** A sender looks up rows in the cluster's views, and asks whether their hosts are full. */
 export interface SenderViews {
   readonly rows: TableRows;
   readonly fullHosts: FullHosts;

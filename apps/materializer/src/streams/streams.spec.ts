@@ -287,6 +287,32 @@ describe('a new version', () => {
     expect(alone.hosted.get('stream.copy@2')!.partitions.map((hosted) => hosted !== null)).toEqual([false, true]);
   });
 
+  test('takes over beside the old one, although that is not needed in one partition any more', async () => {
+    const world = new Streams();
+    const copy = (version: number) => toOut(events<number>('rows'), version);
+    const write = async (partition: number, value: number) => {
+      await world.time.until(
+        world.log.append({ topic: 'rows', partition }, encodeBatch([record(value)], { createTime: 1 })),
+      );
+      await world.time.advance(5000);
+    };
+    const first = world.host([copy(1)]);
+    await world.time.advance(1000);
+    await write(0, 1);
+    first.close();
+    const alone = world.host([copy(2)]);
+    await write(1, 2);
+    const { store } = alone.upkeep.options.snapshots!;
+    await world.stop(alone);
+    const old = store.sources().find(({ view, partition }) => view === 'stream.copy@1' && partition === 1)!;
+    await world.time.until(store.discardAll(old));
+    const both = world.host([copy(1), copy(2)]);
+    await write(0, 3);
+    expect(await world.sent()).toEqual([1, 2, 3]);
+    expect([await world.described(both), both.hosted.problems]).toMatchObject([{ version: 2, state: 'live' }, []]);
+  });
+
+  const TIMES_TEN = { from: 1, state: (total: number) => 10 * total };
   const summing = (version: number, options: Partial<StreamOptions> = {}) =>
     toOut(
       numbers.fold<number, string>({
@@ -303,12 +329,31 @@ describe('a new version', () => {
     const first = world.host([summing(1)]);
     await world.write(5, -1);
     await world.stop(first);
-    const second = world.host([summing(2, { migrate: (total: number) => 10 * total })]);
+    const second = world.host([summing(2, { migrate: TIMES_TEN })]);
     await world.time.advance(1000);
     expect(await world.dead(second)).toHaveLength(1);
     await world.replay();
     await world.time.advance(12_000);
     expect([await world.sent(), await world.dead(second)]).toEqual([['49 by 2'], []]);
+  });
+
+  test('is rejected if it still has the migrate of the version before', async () => {
+    const world = new Streams();
+    for (const stream of [summing(1), summing(2, { migrate: TIMES_TEN })]) {
+      const host = world.host([stream]);
+      await world.write(1);
+      await world.stop(host);
+    }
+    const third = world.host([summing(3, { migrate: TIMES_TEN })]);
+    await world.time.advance(1000);
+    expect(await world.described(third)).toMatchObject({
+      rejection: expect.stringContaining('the states are those of version 2: remove migrate'),
+      stream: { lag: null },
+    });
+    third.close();
+    world.host([summing(3)]);
+    await world.time.advance(12_000);
+    expect(await world.sent()).toEqual(['11 by 3']);
   });
 
   test('is rejected if it cannot read the old states, and drops them on request', async () => {
@@ -320,9 +365,23 @@ describe('a new version', () => {
     await world.write(6);
     expect((await world.described(second)).rejection).toContain('cannot read the states of version 1');
     second.close();
-    world.host([toOut(numbers, 3, { migrate: () => null })]);
+    world.host([toOut(numbers, 3, { migrate: { from: 1, state: () => null } })]);
     await world.time.advance(12_000);
     expect(await world.sent()).toEqual([6]);
+  });
+
+  test('does not skip events that were trimmed while no version ran', async () => {
+    const world = new Streams();
+    const first = world.host([tagged(1)]);
+    await world.write(1);
+    await world.stop(first);
+    const { lastOffset } = await world.append(0, record(2));
+    world.log.cluster.log('events').trimBefore(asOffset(lastOffset + 1));
+    const second = world.host([tagged(1)]);
+    await world.write(3);
+    await world.time.advance(60_000);
+    expect(await world.sent()).toEqual(['1 by 1']);
+    expect(second.hosted.problems.map(({ detail }) => detail).join()).toContain('a stream with another name');
   });
 
   test('sends nothing again if all snapshots are lost', async () => {

@@ -158,8 +158,12 @@ export const nameOfView = (type: ViewType): string => markedOptionsOf(type).name
 
 const markedOptionsOf = (type: ViewType): ViewOptions => {
   const options = optionsOf.get(type);
-  if (options === undefined) throw rejected(`class ${type.name} is not marked with @View`);
-  return options;
+  if (options !== undefined) return options;
+  throw rejected(
+    typeof type === 'function'
+      ? `class ${type.name} is not marked with @View`
+      : 'one of the views is neither a class nor a finished chain: end a chain with view() or to()',
+  );
 };
 
 /** Whether the value is a class marked with `View`. */
@@ -404,7 +408,7 @@ export const checkedKey = (key: Buffer): Buffer => {
   return key;
 };
 
-/** What a JSON text is, as errors name it, and its limit. */
+/** The limit of a JSON text, and the name that errors give that text. */
 export interface JsonLimit {
   readonly what: string;
   readonly bytesMax: number;

@@ -23,7 +23,7 @@ export interface Output {
   readonly waiting: Waiting | null;
 }
 
-/** What an event or a timer has done. If `step` is an error, it has given nothing. */
+/** The result of an event or a timer. If `step` is an error, there are no outputs. */
 export interface Outcome {
   readonly step: Step;
   readonly outputs: readonly Output[];

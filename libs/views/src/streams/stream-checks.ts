@@ -38,7 +38,10 @@ const optionsProblem = ({ options }: StreamStep): string | null => {
     return `version is a whole number from 1 to ${STREAM_VERSION_MAX}, not ${String(version)}`;
   if (from !== 'retained' && from !== 'latest') return "from is 'retained' or 'latest'";
   if (onError !== 'dead-letter' && onError !== 'halt') return 'onError is dead-letter or halt';
-  return migrate === undefined ? null : functionProblem('migrate', migrate);
+  if (migrate === undefined) return null;
+  if (!Number.isInteger(migrate?.from) || migrate.from < 1 || migrate.from >= version)
+    return 'migrate is { from, state }, where from is the number of an earlier version';
+  return functionProblem("migrate's state", migrate.state);
 };
 
 const targetProblem = ({ target, options: { type } }: StreamStep, steps: readonly ChainStep[]): string | null => {

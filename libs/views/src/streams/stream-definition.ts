@@ -57,8 +57,14 @@ export class StreamDefinition extends ProjectionDefinition {
     return this.shape === STATELESS;
   }
 
-  get hasMigrate(): boolean {
-    return this.stream.options.migrate !== undefined;
+  /** Returns why this version cannot take over the states of that one, or null if it can. */
+  migrationProblem(version: number, shape: string): string | null {
+    const { migrate } = this.stream.options;
+    if (migrate === undefined && shape !== this.shape)
+      return `cannot read the states of version ${version}: give it migrate: { from: ${version}, state }, where state converts a state or returns null to drop it`;
+    if (migrate !== undefined && migrate.from !== version)
+      return `migrates from version ${migrate.from}, but the states are those of version ${version}: remove migrate, or give it from: ${version}`;
+    return null;
   }
 
   isVersionOf({ name, version }: StreamDefinition): boolean {
@@ -71,7 +77,7 @@ export class StreamDefinition extends ProjectionDefinition {
 
   protected override migrated(old: object, key: string): unknown {
     const { migrate } = this.stream.options;
-    const next = migrate === undefined ? old : migrate(old as never, key);
+    const next = migrate === undefined ? old : migrate.state(old as never, key);
     if (next !== null && this.isStateless) throw new TypeError('this version has no states, so migrate returns null');
     return next;
   }

@@ -37,7 +37,7 @@ export interface Folding {
   readonly call: string;
   /** Differs between folds that cannot read each other's states. */
   readonly shape: string;
-  /** What is wrong with the call's arguments, or null. It is reported with the name of the stream. */
+  /** The error in the call's arguments, or null. It is reported with the name of the stream. */
   readonly problem: string | null;
   readonly initial: unknown;
   /** A handler, or one for each type of event. */
@@ -84,8 +84,15 @@ export interface StreamOptions {
   readonly from?: ViewStart;
   /** The response to a function that throws: `dead-letter` (default) sets the event aside and continues, `halt` stops the stream. */
   readonly onError?: 'dead-letter' | 'halt';
-  /** Returns what becomes of a state of the version before, or null to drop it. By default, states are carried over as they are. */
-  readonly migrate?: (old: never, key: string) => Next<unknown> | Expiring<unknown>;
+  /** Converts the states of the version before. By default, they are carried over as they are. */
+  readonly migrate?: StreamMigration;
+}
+
+export interface StreamMigration {
+  /** The version whose states are converted. If the states are those of another version, the new one is rejected. */
+  readonly from: number;
+  /** Returns what becomes of a state, or null to drop it. */
+  readonly state: (old: never, key: string) => Next<unknown> | Expiring<unknown>;
 }
 
 /** The end of a stream's chain. */

@@ -107,8 +107,8 @@ const derived = message({ isPartitioned: bool, sources: list(derivedSource), pub
 const stream = message({
   /** The topic that it appends to. */
   to: text,
-  /** Committed records of the source whose results have not all reached that topic yet. */
-  lag: u64,
+  /** Committed records of the source whose results have not all reached that topic yet. Null while a version is rejected. */
+  lag: optional(u64),
   /** Events that were dropped because their windows were closed. */
   lateEvents: u64,
   /** Why the stream is paused; empty if it runs. */
