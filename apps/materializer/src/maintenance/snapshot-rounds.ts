@@ -78,6 +78,8 @@ export class SnapshotRounds {
   private queue: Promise<void> = Promise.resolve();
   private readonly partitions = new Set<HostedPartition>();
   private readonly queued = new Set<HostedPartition>();
+  /** The writes that go before the next one in the queue. None of them rejects. */
+  private readonly urgent: (() => Promise<void>)[] = [];
   /** Number of snapshots that a caller is waiting for. */
   private awaitedCount = 0;
   private untilMs = Number.POSITIVE_INFINITY;
@@ -201,6 +203,7 @@ export class SnapshotRounds {
     if (!hosted || this.closed || this.queued.has(hosted)) return;
     this.queued.add(hosted);
     this.queue = this.queue.then(async () => {
+      if (this.urgent.length > 0) await this.writeUrgent();
       try {
         await this.write(hosted, 'paced');
       } catch (error) {
@@ -221,6 +224,19 @@ export class SnapshotRounds {
     };
     this.queue = written.then(over, over);
     return written;
+  }
+
+  /** Like `take`, but goes before the paced snapshots. A starting node has many of those, and a stream that changes its version stands still. */
+  takeFirst(hosted: HostedPartition): Promise<SnapshotEntry | null> {
+    this.awaitedCount++;
+    return new Promise<SnapshotEntry | null>((resolve, reject) => {
+      this.urgent.push(() => this.write(hosted, 'at once').then(resolve, reject));
+      this.queue = this.queue.then(() => this.writeUrgent());
+    }).finally(() => this.awaitedCount--);
+  }
+
+  private async writeUrgent(): Promise<void> {
+    while (this.urgent.length > 0) await this.urgent.shift()!();
   }
 
   private async write(hosted: HostedPartition, pace: 'paced' | 'at once'): Promise<SnapshotEntry | null> {

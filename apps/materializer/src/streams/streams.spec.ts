@@ -250,6 +250,25 @@ describe('a new version', () => {
     expect([await world.described(host), host.hosted.problems]).toMatchObject([{ version: 2, state: 'live' }, []]);
   });
 
+  test('does not wait for the snapshots that other views of a starting host have queued', async () => {
+    const world = new Streams();
+    const first = world.host([tagged(1)]);
+    await world.write(1);
+    await world.stop(first);
+    await world.write(2);
+    const others = Array.from({ length: 20 }, (_, i) => numbers.to('more', { name: `other-${i}`, version: 1 }));
+    const host = world.host(others);
+    await world.time.advance(1000);
+    await world.write(3);
+    const { store } = host.upkeep.options.snapshots!;
+    const write = store.write.bind(store);
+    jest.spyOn(store, 'write').mockImplementation((...args) => pause(world.time, 1000).then(() => write(...args)));
+    for (const { name } of others) host['rounds']!.request(host.hosted.partition(`stream.${name}`, 0));
+    host.changeProjections([...others, tagged(2)].map((stream) => viewDefinitionOf(stream)));
+    await world.time.advance(5000);
+    expect(await world.sent()).toEqual(['1 by 1', '2 by 2', '3 by 2']);
+  });
+
   test('is rejected after a crash of the old one, until both are registered', async () => {
     const world = new Streams();
     const first = world.host([tagged(1)]);

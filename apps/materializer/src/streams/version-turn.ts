@@ -79,7 +79,7 @@ export class VersionTurn {
     // A version that has never had a topic to send to can be replaced by any other.
     await host.log.topic(target);
     // The snapshots of the version before may be gone by the time that another host needs these states.
-    if (last !== null) await this.rounds?.take(hosted);
+    if (last !== null) await this.rounds?.takeFirst(hosted);
     return turns.append(last, { version, from: 0, firstOffset: NO_OFFSET, ...last, stage: 'taken' });
   }
 
@@ -88,7 +88,7 @@ export class VersionTurn {
     const { hosted, turns } = this;
     const { offset } = hosted.view;
     if (hosted.queuedBytes > 0) return false;
-    if (hosted.snapshotOffset < offset) await this.rounds!.take(hosted);
+    if (hosted.snapshotOffset < offset) await this.rounds!.takeFirst(hosted);
     if (hosted.snapshotOffset < offset) return false;
     const last = await turns.last();
     if (last?.stage !== 'asked' || last.from !== this.stream.definition.version) return true;
