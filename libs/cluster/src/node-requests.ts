@@ -50,8 +50,9 @@ export class NodeRequests {
   private async silentAmong(nodes: readonly NodeRecord[]): Promise<NodeId[]> {
     if (nodes.length === 0) return [];
     const { clock } = this.parts;
-    const askedAtMs = clock.monotonicMs();
+    // A term's reports begin when they are first asked for, which must not look like a later beat.
     const { reports } = this.leader.leading();
+    const askedAtMs = clock.monotonicMs();
     const isUnheard = ({ directory }: NodeRecord): boolean => reports.silentSinceMs(directory) <= askedAtMs;
     const mayBeat = (node: NodeRecord): boolean => isUnheard(node) && !reports.isAway(node.directory);
     while (nodes.some(mayBeat) && clock.monotonicMs() - askedAtMs < NEXT_BEAT_MS)
@@ -84,6 +85,8 @@ export class NodeRequests {
     const membership = this.parts.directory.membership!;
     const founder = membership.founders.get(directory);
     if (founder !== undefined) return { ...admissionOf(founder, membership), level: this.parts.directory.level };
+    // A leader that has just been elected may not have applied the records of the newcomer's predecessors yet.
+    await this.leader.commit(() => []);
     const { members } = this.metadata;
     const superseded = (): NodeRecord[] => (members.withDirectory(directory) ? [] : supersededBy(newcomer, members));
     const silent = await this.silentAmong(superseded());

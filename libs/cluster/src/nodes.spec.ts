@@ -66,6 +66,7 @@ describe('the metadata leader, tracking nodes,', () => {
     const at = (id: NodeId) => beatOf(0, { addresses: beatOf(id).addresses, directory: 'empty' });
     const refused = leader.join(at(cluster.up[0].id)).catch((error: unknown) => error);
     await passing(cluster, leader.status());
+    cluster.time.pass(100);
     await beatFor(1000);
     expect(await passing(cluster, refused)).toMatchObject({ code: 'bad-option' });
 
@@ -76,6 +77,30 @@ describe('the metadata leader, tracking nodes,', () => {
     expect(takeover).toBe(`taking over from node ${dead.id}: 1 replica to go`);
     const { problems } = await passing(cluster, leader.status());
     expect(problems).toContainEqual({ code: 'node-away', detail: expect.stringContaining('takes over from it') });
+  });
+
+  test('lets a newcomer take over that asks at the moment of the first election after a restart of all nodes', async () => {
+    await beatFor(3000);
+    const dead = crashOne();
+    const newcomer = beatOf(0, { addresses: beatOf(dead.id).addresses, directory: 'empty' });
+    // As with a real clock, no two readings are equal.
+    let readings = 0;
+    const clock = {
+      wallMs: () => cluster.time.wallMs(),
+      monotonicMs: () => cluster.time.monotonicMs() + ++readings / 1e6,
+    };
+    const joined = new Promise((resolve) => {
+      for (const machine of cluster.up) {
+        nodes.get(machine)!.close();
+        machine.crash();
+        machine.start();
+        const node = new MetadataNode(cluster, machine, { clock });
+        nodes.set(machine, node);
+        machine.group(0).onRoleChange(() => node.leader.leads && resolve(node.leader.join(newcomer)));
+      }
+    });
+    expect(await passing(cluster, joined)).toMatchObject({ node: 4 });
+    expect(leading().metadata.members.nodes.get(dead.id)).toMatchObject({ leaving: 'removed' });
   });
 
   test('takes a member that restarts at the address of a stopped one for no newcomer', async () => {
