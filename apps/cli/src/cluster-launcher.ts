@@ -5,6 +5,7 @@ import { get as getPlain } from 'node:http';
 import { get as getOverTls } from 'node:https';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { machineMemory, makeJoinSecret, memoryForViews, viewBytesMaxOf } from '#platform';
 
@@ -186,10 +187,10 @@ export class ClusterLauncher {
   async ready(timeoutMs = 60_000, processes: readonly LaunchedProcess[] = this.processes): Promise<void> {
     const beganMs = performance.now();
     for (const process of processes) {
-      while (!(await isReadyAt(process.url))) {
+      for (let reason; (reason = await whyUnreadyAt(process.url)) !== null;) {
         if (!process.running) throw this.notReady(process, 'ended before it was ready');
         const waitedMs = performance.now() - beganMs;
-        if (waitedMs > timeoutMs) throw this.notReady(process, `was not ready after ${timeoutMs} ms`);
+        if (waitedMs > timeoutMs) throw this.notReady(process, `was not ready after ${timeoutMs} ms (${reason})`);
         const pauseMs = Math.min(Math.max(READY_POLL_MS, waitedMs * READY_POLL_SHARE), READY_POLL_MS_MAX);
         await new Promise((resolve) => setTimeout(resolve, pauseMs));
       }
@@ -205,19 +206,20 @@ export class ClusterLauncher {
   }
 }
 
-/** Asks `/readyz` of a server on this machine. */
-export const isReadyAt = (url: string): Promise<boolean> =>
+/** Asks `/readyz` of a server on this machine. Resolves with its failing checks or the request's error, and with null if it is ready. */
+const whyUnreadyAt = (url: string): Promise<string | null> =>
   new Promise((resolve) => {
     const get = url.startsWith('https') ? getOverTls : getPlain;
     // The name in the certificate does not matter, because the server is on this machine.
     const options = { timeout: 1000, agent: false, rejectUnauthorized: false };
     const probe = get(`${url}/readyz`, options, (response) => {
-      response.resume();
-      resolve(response.statusCode === 200);
+      resolve(text(response).then((body) => (response.statusCode === 200 ? null : body), String));
     });
-    probe.once('error', () => resolve(false));
+    probe.on('error', (error) => resolve(String(error)));
     probe.once('timeout', () => probe.destroy());
   });
+
+export const isReadyAt = async (url: string): Promise<boolean> => (await whyUnreadyAt(url)) === null;
 
 const isTls = ({ options }: ClusterLauncherOptions): boolean => options?.['tls-cert'] !== undefined;
 
