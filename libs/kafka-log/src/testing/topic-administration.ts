@@ -22,17 +22,19 @@ export const createAnew = async (
       topics: [{ name, topicId: NO_TOPIC_ID }],
       timeoutMs: TIMEOUT_MS,
     });
+    let topicId: Buffer;
     for (;;) {
       const { topics } = await brokers.askAny(createTopics, { topics: [topic], timeoutMs: TIMEOUT_MS });
+      topicId = Buffer.from(topics[0].topicId);
       if (topics[0].errorCode === KafkaError.none) break;
       if (topics[0].errorCode !== KafkaError.topicAlreadyExists) throw new Error(`error ${topics[0].errorCode}`);
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
-    // The broker learns of the topic and its leaders a moment later.
+    // The broker learns of the topic and its leaders a moment later. Until then it may describe the deleted one.
     for (;;) {
       const [described] = await brokers.metadata([name]);
-      if (described.partitions.length === partitions && described.partitions.every(({ leaderId }) => leaderId >= 0))
-        return;
+      const led = described.partitions.filter(({ leaderId }) => leaderId >= 0);
+      if (described.topicId.equals(topicId) && led.length === partitions) return;
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   } finally {
