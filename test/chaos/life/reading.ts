@@ -5,7 +5,7 @@ import type { Counts, Event, Model } from './model.js';
 /** A reader that is stuck may get going at the next restart of a node, so its delay counts even if it catches up. */
 const DELAY_MS_MAX = 90_000;
 
-interface ReadRecord {
+export interface ReadRecord {
   readonly key: Buffer | null;
   readonly value: Buffer | null;
   /** Milliseconds since the epoch. */
@@ -29,10 +29,15 @@ export class Reading {
     this.progress = group === null ? new Map() : model.progressOf(group);
   }
 
+  /** Returns how many events of the key the reader has got. */
+  countOf(key: string): number {
+    return this.progress.get(key) ?? 0;
+  }
+
   note(record: ReadRecord): void {
     const [key, text] = [String(record.key), String(record.value)];
     const event = JSON.parse(text) as Event;
-    const count = this.progress.get(key) ?? 0;
+    const count = this.countOf(key);
     if (!isDeepStrictEqual(event, this.model.eventsOf(this.topic, key)[event.n - 1]))
       this.wrong.push(`${key} has ${text}, which was never accepted`);
     else if (event.n > count + 1 || (event.n <= count && this.group === null))
@@ -44,8 +49,8 @@ export class Reading {
 
   get findings(): Findings {
     const missing = [...this.model.keysOf(this.topic)]
-      .filter(([key, events]) => (this.progress.get(key) ?? 0) < events.length)
-      .map(([key, events]) => `${key} has ${this.progress.get(key) ?? 0} of ${events.length} events`);
+      .filter(([key, events]) => this.countOf(key) < events.length)
+      .map(([key, events]) => `${key} has ${this.countOf(key)} of ${events.length} events`);
     return [...this.wrong, ...missing, ...(this.delayMs > DELAY_MS_MAX ? [`a record took ${this.delayMs} ms`] : [])];
   }
 }

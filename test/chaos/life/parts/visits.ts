@@ -3,6 +3,7 @@ import { randomBelow } from '#kernel';
 import type { Application } from '../application.js';
 import { centsOf, type Event } from '../model.js';
 import { rowsOf, type Part } from '../part.js';
+import type { ReadRecord } from '../reading.js';
 
 const USERS = 12;
 const DEVICES_PER_USER = 3;
@@ -58,14 +59,22 @@ const browse = async (app: Application): Promise<void> => {
   }
 };
 
+/**
+ * Each version gives a device's clicks another key, and so perhaps another partition. A tail has no order between partitions, so the
+ * clicks under a new key are held back until those before them have come. Under one key they must come in order.
+ */
 const tailRekeyed = async (app: Application): Promise<void> => {
   const reading = app.reading('the tail of clicks-by-user', 'clicks');
-  for await (const { value, timestamp } of app.client.tail('clicks-by-user', {
-    from: 'earliest',
-    signal: app.signal,
-  })) {
+  const runs = new Map<string, { readonly device: string; readonly first: number; readonly held: ReadRecord[] }>();
+  const records = app.client.tail('clicks-by-user', { from: 'earliest', signal: app.signal });
+  for await (const { key, value, timestamp } of records) {
     const { device, click } = JSON.parse(String(value)) as { device: string; click: Event };
-    reading.note({ key: Buffer.from(device), value: Buffer.from(JSON.stringify(click)), timestamp });
+    const name = `${key} ${device}`;
+    const run = runs.get(name) ?? runs.set(name, { device, first: click.n, held: [] }).get(name)!;
+    run.held.push({ key: Buffer.from(device), value: Buffer.from(JSON.stringify(click)), timestamp });
+    const ofDevice = [...runs.values()].filter((each) => each.device === device);
+    for (const { first, held } of ofDevice.toSorted((a, b) => a.first - b.first))
+      if (first <= reading.countOf(device) + 1) for (const record of held.splice(0)) reading.note(record);
   }
 };
 
