@@ -9,7 +9,14 @@
  * Names and errors are UTF-8 with a varint length.
  */
 import { ByteReader, ByteWriter, asOffset, keyDigest, type Offset } from '#kernel';
-import { NO_BOOKMARK, batchBookmark, bookmarkSession, type Bookmark } from './bookmark.js';
+import {
+  NO_BOOKMARK,
+  batchBookmark,
+  batchHasBookmark,
+  batchWriter,
+  bookmarkSession,
+  type Bookmark,
+} from './bookmark.js';
 import {
   ControlKind,
   batchControlKind,
@@ -58,6 +65,12 @@ const WRITER_MIN = 2 ** 50;
 /** Returns the number of a stream's writer, from 48 bits of the digest of the parts that tell it from other writers. */
 export const streamWriterOf = (...parts: readonly (string | number)[]): number =>
   WRITER_MIN + keyDigest(Buffer.from(parts.join('/'))).readUIntLE(0, 6);
+
+/** Returns the source's log time of the last event or timer whose records are in this batch, or null if no stream has sent it. */
+export const batchSourceTime = (header: Uint8Array): number | null =>
+  batchHasBookmark(header) && !batchIsControl(header) && batchWriter(header) >= WRITER_MIN
+    ? batchBookmark(header).time
+    : null;
 
 const encode = (payload: Uint8Array, writer: number, to: Bookmark): Buffer => {
   const batch = encodeControlBatch(ControlKind.Stream, payload, to.time);

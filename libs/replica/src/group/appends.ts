@@ -21,6 +21,7 @@ import {
   batchIsOwnControl,
   batchRecordCount,
   batchSessionHigh,
+  batchSourceTime,
   batchesOfTransaction,
   checkBatch,
   encodeCounts,
@@ -217,7 +218,7 @@ export class Appends {
     group.catchUpWithCore();
     const { core, uncommitted } = group;
     const { nodeId: node } = group.host;
-    const logTime = group.logClock.now(group.configuration.voters);
+    const logTime = group.logClock.nowAfter(batchSourceTime(batches[0]), group.configuration.voters);
     // The session or idempotency key of a transaction is that of its last batch: without this one it has no effect.
     const last = batches.at(-1)!;
     const { sessions } = group.state;

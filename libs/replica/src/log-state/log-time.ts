@@ -152,6 +152,17 @@ export class LogClock {
     return asLogTime(Math.max(this.floor, Math.floor(nowMs + this.lead!)));
   }
 
+  /**
+   * The log time of a batch whose cause has the time `cause` in another log. It is not earlier, so logs that are cut at one time have no
+   * effect without its cause. A cause that is further ahead than changes of leaders explain is ignored, so a wrong time does not spread.
+   */
+  nowAfter(cause: number | null, voters: readonly NodeId[]): LogTime {
+    const now = this.now(voters);
+    if (cause === null || cause <= now || cause > now + 2 * LOG_TIME_LEAD_MS) return now;
+    this.continueFrom(asLogTime(cause));
+    return this.now(voters);
+  }
+
   private compare(nowMs: number, voters: readonly NodeId[]): void {
     const leads = this.clocks.leadsOf(voters);
     const slower = leads[(leads.length - 1) >> 1];
