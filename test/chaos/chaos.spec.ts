@@ -6,7 +6,8 @@ import { CHORES } from './life/chores.js';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 const RUN_MS_MAX = 280_000;
-const LIFE_MS_MAX = 600_000;
+/** One round of all chores takes eight minutes beside other specs. Each chore has its own limit. */
+const LIFE_MS_MAX = 780_000;
 
 let child: ReturnType<typeof spawn> | null = null;
 
