@@ -28,7 +28,9 @@ const passedRun = async (...args: readonly string[]): Promise<string> => {
   let output = '';
   for (const stream of [child.stdout!, child.stderr!]) stream.on('data', (chunk: Buffer) => (output += String(chunk)));
   const code = await new Promise((resolve) => child!.once('exit', resolve));
-  expect(output).toMatch(/chaos passed/);
+  // The problems come first, since a reader of a long output may see only its beginning.
+  const problems = output.split('\n').filter((line) => /PROBLEM|^FAIL|^ {7}/.test(line));
+  expect([...problems, output].join('\n')).toMatch(/chaos passed/);
   expect(code).toBe(0);
   return output;
 };

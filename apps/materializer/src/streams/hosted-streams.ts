@@ -3,6 +3,7 @@ import { NO_NODE, NO_OFFSET, TidelineError, repartitioned, type NodeId } from '#
 import {
   FullHosts,
   PlannedViews,
+  StreamDefinition,
   lastingRefusal,
   type ProjectionDefinition,
   type TopicWriters,
@@ -15,6 +16,7 @@ import type { HostedViews } from '../hosted-views.js';
 import type { SnapshotRounds } from '../maintenance/snapshot-rounds.js';
 import { hostsBefore, type WriterIdentity } from '../partition/bookmarked-writer.js';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
+import type { HostedView } from '../partition/hosted-view.js';
 import type { PositionCallback } from '../partition/position-waiters.js';
 import { after } from '../partition/scheduled.js';
 import type { ViewMemoryMax } from '../view-memory-max.js';
@@ -66,6 +68,15 @@ export class HostedStreams implements LocalWriters {
       writer: streamWriterOf(name, version, partition, described()?.group ?? 0),
       hostsBefore: () => hostsBefore(this.node, described()?.hosts),
     };
+  }
+
+  /** Whether this host loads or builds a view that is no stream. */
+  get areOthersBuilding(): boolean {
+    const { hosted } = this.host;
+    const isBuilding = ({ definition, starts }: HostedView): boolean =>
+      !(definition instanceof StreamDefinition) &&
+      [...starts.values()].some((start) => start.isBuilding && start.fault === null && !start.served?.haltedError);
+    return hosted.derived.building.length > 0 || [...hosted.values()].some(isBuilding);
   }
 
   /** Equips a partition before it applies anything, if it is that of a stream. For `rounds`, see VersionTurn. */

@@ -23,6 +23,8 @@ import { assertStreamsLevel } from './version-turn.js';
 const POLL_MS = 50;
 /** After this many polls the wait for the version before is reported. */
 const POLLS_MAX = 100;
+/** The longest time for which a new version lets the host's other views be built first. */
+const OTHERS_FIRST_MS_MAX = 30_000;
 
 /** The arguments of one search for a start. */
 interface Search {
@@ -33,7 +35,7 @@ interface Search {
 
 export interface StreamBeginningOptions extends VersionBeginningOptions {
   readonly replays: ReplayParts;
-  readonly streams: Pick<HostedStreams, 'writerOf'>;
+  readonly streams: Pick<HostedStreams, 'writerOf' | 'areOthersBuilding'>;
 }
 
 /**
@@ -82,14 +84,28 @@ export class StreamBeginning extends VersionBeginning {
         return this.startAt(firstOffset, last.stage === 'asked' ? null : last.from, { history, wanted, request });
       if (last.version > version) throw this.errorAfter(last.version);
       if (wanted.below !== undefined) throw BEGINS_LATER;
-      if (last.version < version) await turns.append(own, askedAfter(last, version));
-      else if (!(await this.isRunning(last.from)))
+      if (last.version < version) {
+        if (last.stage === 'taken') await this.untilOthersAreBuilt(last.version, request);
+        if (!request.cancelled) await turns.append(own, askedAfter(last, version));
+      } else if (!(await this.isRunning(last.from)))
         await turns.append(last, { ...last, stage: 'given', firstOffset: await this.endOf(last.from, request) });
       else if (polls >= POLLS_MAX) throw this.waitsFor(last.from);
       // A refused turn needs the pause too, since that of another host may not be committed yet.
       await pause(this.options.host.scheduler, POLL_MS);
     }
     return null;
+  }
+
+  /**
+   * The stream stands still from `asked` to `taken`. Those steps take a starting host ten times as long, because they queue behind its other
+   * views. So the version before goes on until these are built.
+   */
+  private async untilOthersAreBuilt(before: number, request: StartRequest): Promise<void> {
+    const { host, streams } = this.options;
+    const untilMs = host.clock.monotonicMs() + OTHERS_FIRST_MS_MAX;
+    const mayWait = (): boolean =>
+      streams.areOthersBuilding && !request.cancelled && host.clock.monotonicMs() < untilMs;
+    while (mayWait() && (await this.isRunning(before))) await pause(host.scheduler, 10 * POLL_MS);
   }
 
   /**

@@ -269,6 +269,29 @@ describe('a new version', () => {
     expect(await world.sent()).toEqual(['1 by 1', '2 by 2', '3 by 2']);
   });
 
+  test.each([
+    { buildMs: 10_000, untilMs: 10_000 },
+    { buildMs: 100_000, untilMs: 30_000 },
+  ])('lets the old one go on for $untilMs ms while another view takes $buildMs ms', async ({ buildMs, untilMs }) => {
+    const world = new Streams();
+    const host = world.host([tagged(1)]);
+    await world.write(1);
+    const slow = events('rows').aggregate({ n: count() }).view({ name: 'slow', version: 1 });
+    const { store } = host.upkeep.options.snapshots!;
+    const list = store.list.bind(store);
+    jest
+      .spyOn(store, 'list')
+      .mockImplementation((source) =>
+        pause(world.time, source.view.includes('slow') ? buildMs : 0).then(() => list(source)),
+      );
+    host.changeProjections([tagged(1), tagged(2), slow].map((view) => viewDefinitionOf(view)));
+    await world.time.advance(untilMs - 2000);
+    await world.write(2);
+    await world.time.advance(4000);
+    await world.write(3, 4);
+    expect(await world.sent()).toEqual(BY_BOTH);
+  });
+
   test('is rejected after a crash of the old one, until both are registered', async () => {
     const world = new Streams();
     const first = world.host([tagged(1)]);
