@@ -163,12 +163,12 @@ export class LocalLogNode implements LogNode, LocalNode {
     const hosted = this.group(group);
     // The followers alone may form the majority, so a leader can acknowledge a write before its own disk has it.
     if (hosted.readableOffset < hosted.commitOffset)
-      await this.untilReadable(hosted, hosted.commitOffset, OWN_DISK_WAIT_MS);
-    const { readableOffset: lastOffset, reads, state, currentLogTime: now } = hosted;
+      await this.untilReadable(hosted, hosted.commitOffset, { maxWaitMs: OWN_DISK_WAIT_MS, isStored: true });
+    const { reads, state, currentLogTime: now } = hosted;
     const { logStartOffset: firstOffset, trimmedRecordsEnd } = reads.start;
     return {
       firstOffset,
-      lastOffset,
+      lastOffset: reads.stableOffset,
       now,
       ...(trimmedRecordsEnd < firstOffset && { trimmedRecordsEnd }),
       ...(state.deletedBefore > 0 && { deletedBefore: state.deletedBefore }),
@@ -188,6 +188,14 @@ export class LocalLogNode implements LogNode, LocalNode {
   async producers(group: GroupId): Promise<readonly ActiveProducer[]> {
     const { state, currentLogTime } = this.group(group);
     return state.sessions.producersAt(currentLogTime);
+  }
+
+  async openTransactions(): ReturnType<LogNode['openTransactions']> {
+    const { node } = this.options;
+    return node.groupIds().flatMap((group) => {
+      const hosted = node.group(group);
+      return hosted?.isLeader ? hosted.state.transactions.open.map((open) => ({ group, ...open })) : [];
+    });
   }
 
   split(group: GroupId, step: SplitStep): Promise<FencePoint> {
@@ -231,12 +239,18 @@ export class LocalLogNode implements LogNode, LocalNode {
     const hosted = this.group(group);
     const { readableOffset } = hosted;
     const maxWaitMs = from > readableOffset + 1 ? Math.min(options.maxWaitMs, BEYOND_END_WAIT_MS) : options.maxWaitMs;
-    if (from > readableOffset && maxWaitMs > 0) await this.untilReadable(hosted, from, maxWaitMs);
-    return toPromise((done) => readerOf(hosted, options)({ from, maxBytes: options.maxBytes }, done));
+    const { maxBytes, isStored = false } = options;
+    if (from > hosted.reads.endFor(options) && maxWaitMs > 0)
+      await this.untilReadable(hosted, from, { maxWaitMs, isStored });
+    return toPromise((done) => readerOf(hosted, options)({ from, maxBytes, isStored }, done));
   }
 
   /** Resolves when the offset is readable, or after the wait. Rejects if the copy is closed. */
-  private untilReadable(hosted: Group, offset: Offset, maxWaitMs: number): Promise<void> {
+  private untilReadable(
+    hosted: Group,
+    offset: Offset,
+    read: { readonly maxWaitMs: number } & ReadOptions,
+  ): Promise<void> {
     return new Promise((resolve, reject) => {
       const end = (why?: TidelineError): void => {
         unfollow();
@@ -247,11 +261,11 @@ export class LocalLogNode implements LogNode, LocalNode {
       const unfollow = this.follow(
         hosted,
         () => {
-          if (hosted.readableOffset >= offset) end();
+          if (hosted.reads.endFor(read) >= offset) end();
         },
         end,
       );
-      const cancel = this.options.scheduler.after(maxWaitMs, () => end());
+      const cancel = this.options.scheduler.after(read.maxWaitMs, () => end());
     });
   }
 
@@ -262,7 +276,7 @@ export class LocalLogNode implements LogNode, LocalNode {
       let credit = options.creditBytes;
       let reading = false;
       let pumping = false;
-      const atEnd = (): boolean => position > hosted.readableOffset && position >= hosted.logStartOffset;
+      const atEnd = (): boolean => position > hosted.reads.stableOffset && position >= hosted.logStartOffset;
       const pumpLater = (): void => {
         // At the end of the log, the next commit resumes the tail.
         if (pumping || reading || credit <= 0 || atEnd()) return;
@@ -423,7 +437,7 @@ export class LocalLogNode implements LogNode, LocalNode {
   }
 }
 
-const readerOf = ({ reads }: Group, { isForReader }: ReadOptions): Group['read'] =>
+const readerOf = ({ reads }: Group, { isForReader }: ReadOptions): Group['reads']['read'] =>
   isForReader ? reads.readKept.bind(reads) : reads.read.bind(reads);
 
 /** Adapts a call with a callback to a promise. */

@@ -83,7 +83,7 @@ describe('the metadata leader, tracking nodes,', () => {
     await beatFor(3000);
     const dead = crashOne();
     const newcomer = beatOf(0, { addresses: beatOf(dead.id).addresses, directory: 'empty' });
-    // As with a real clock, no two readings are equal.
+    // No two readings of this clock are equal, as with a real one.
     let readings = 0;
     const clock = {
       wallMs: () => cluster.time.wallMs(),

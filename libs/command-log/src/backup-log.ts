@@ -35,7 +35,11 @@ export const backupLogCalls = (log: CommandLog, calls: LeaderCalls, map: Cluster
     logBase: ({ group }) => onLeader(group, (node) => node.base(group)),
     logEnd: ({ group }) => onLeader(group, (node) => node.barrier(group)),
     readLog: async ({ group, from, maxBytes }) => {
-      const options = { maxBytes: Math.min(Math.max(1, maxBytes), READ_BYTES_MAX), maxWaitMs: WAIT_MS_MAX };
+      const options = {
+        maxBytes: Math.min(Math.max(1, maxBytes), READ_BYTES_MAX),
+        maxWaitMs: WAIT_MS_MAX,
+        isStored: true,
+      };
       if (group === META_GROUP) return onLeader(group, (node) => node.fetch(group, from, options));
       return log.fetch(await targetOf(group), from, options);
     },

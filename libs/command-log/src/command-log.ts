@@ -3,6 +3,7 @@ import type {
   TtlChange,
   LogTime,
   Offset,
+  OpenTransaction,
   TopicReads,
   ViewSettings,
   WithConfigs,
@@ -87,7 +88,13 @@ export interface LogPage extends FetchResult {
 }
 
 export type AppendResult = Omit<Appended, 'term' | 'node'>;
-export type Barrier = Pick<BarrierPoint, 'offset' | 'time' | 'unloggedTime'>;
+export type Barrier = Pick<BarrierPoint, 'offset' | 'time' | 'unloggedTime' | 'held'>;
+
+/**
+ * Returns the offset that a view must reach for a read after this barrier. It is below the barrier's own while only open transactions
+ * follow. Batches after it may have a log time before the barrier's.
+ */
+export const viewOffsetOf = ({ offset, held }: Pick<Barrier, 'offset' | 'held'>): Offset => held?.viewOffset ?? offset;
 
 export interface BarrierOptions {
   readonly timeoutMs?: number;
@@ -111,6 +118,8 @@ export interface ReadOptions {
   readonly prefersLeader?: boolean;
   /** True if the offset is known to be committed. A fetch then passes over replicas that lack it, and rejects with `not-ready` if all do. */
   readonly isCommitted?: boolean;
+  /** True if a fetch gets the log as it is stored. Other reads stop before open transactions, and get no aborted records. */
+  readonly isStored?: boolean;
 }
 
 /** Errors of every call that names a partition: `unknown-topic` · `unknown-partition` · `shutting-down`. */
@@ -161,4 +170,17 @@ export interface BookmarkedLog {
    * it is no older than the fence that gave the topic this count of partitions.
    */
   bookmark(target: Target, writer: number, fencedAt?: number): Promise<Bookmark>;
+}
+
+/** A transaction that is open in a partition. */
+export interface PlacedTransaction extends OpenTransaction {
+  readonly topic: string;
+  readonly topicId: string;
+  readonly partition: number;
+}
+
+/** A log that hides the records of transactions until a marker commits them (libs/wire transaction-batches.ts). */
+export interface TransactionLog {
+  /** Asks each log node about the partitions that it leads. Those of a node that does not answer in time are left out. */
+  openTransactions(): Promise<readonly PlacedTransaction[]>;
 }

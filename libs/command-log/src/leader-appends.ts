@@ -1,5 +1,13 @@
 import { LEVEL_OF, TidelineError, hasHashedKeys, newCountIn, repartitioned, type Clock, type GroupId } from '#kernel';
-import { batchSequence, batchSessionHigh, batchSessionLow, hasMisplacedKeys, isProducer, packBatch } from '#wire';
+import {
+  batchSequence,
+  batchSessionHigh,
+  batchSessionLow,
+  hasMisplacedKeys,
+  isProducer,
+  packBatch,
+  batchIsMarker,
+} from '#wire';
 import { ClusterMap } from './cluster-map.js';
 import type { AppendOptions, AppendResult, LogTopic, Target } from './command-log.js';
 import { LeaderCalls } from './leader-calls.js';
@@ -33,7 +41,10 @@ export class LeaderAppends {
     const stored = packs && map.current.level >= LEVEL_OF.packedBatches ? packBatch(batch) : batch;
     for (let sent = stored, leftMs = timeoutMs; ; sent = Buffer.from(stored)) {
       const topic = map.topicIfKnown(target.topic);
-      const stated = topic?.splits === undefined ? 0 : this.countFor(batch, topic, target.partition, placing);
+      const stated =
+        topic?.splits === undefined || batchIsMarker(batch)
+          ? 0
+          : this.countFor(batch, topic, target.partition, placing);
       try {
         return await this.send(target, sent, stated, leftMs);
       } catch (error) {
@@ -60,7 +71,7 @@ export class LeaderAppends {
     const { map, calls } = this.parts;
     return calls.onLeader(target, {
       timeoutMs,
-      repeatable: batchSessionLow(batch) !== 0 || batchSessionHigh(batch) !== 0,
+      repeatable: batchSessionLow(batch) !== 0 || batchSessionHigh(batch) !== 0 || batchIsMarker(batch),
       retriesSequenceGaps: !isProducer(batchSessionHigh(batch)),
       // A leader stamps the batch in place, and a log or socket may still hold the last attempt's bytes. So retries get a copy.
       run: async (node, group, attempt) => {

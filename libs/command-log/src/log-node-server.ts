@@ -48,6 +48,7 @@ export const serveLogNode = (
       split: ({ group, ...step }) => node.split(group, step),
       holdAppends: ({ group, key, isHeld }) => node.holdAppends(group, key, isHeld),
       producers: ({ group }) => node.producers(group),
+      openTransactions: () => node.openTransactions(),
       transferLeadership: ({ group, to }) => node.transferLeadership(group, to),
       changeMembers: ({ group, ...change }) => node.changeMembers(group, change),
       tail: ({ group, from, ...options }, producer) => {

@@ -1,4 +1,4 @@
-import type { GroupId, LogTime, NodeId, Offset } from '#kernel';
+import type { GroupId, LogTime, NodeId, Offset, OpenTransaction } from '#kernel';
 import type { ActiveProducer, Bookmark, FencePoint, GroupMembers, LogBaseMessage, SplitStep } from '#wire';
 import type { Observable } from 'rxjs';
 import type { ChannelCalls } from './channels.js';
@@ -48,6 +48,8 @@ export interface LogNode {
   /** Begins or ends a hold, as `HoldCalls` describes. */
   holdAppends(group: GroupId, key: Buffer, isHeld: boolean): Promise<void>;
   producers(group: GroupId): Promise<readonly ActiveProducer[]>;
+  /** The open transactions of the groups that this node leads. */
+  openTransactions(): Promise<readonly (OpenTransaction & { readonly group: GroupId })[]>;
   transferLeadership(group: GroupId, to: NodeId): Promise<void>;
   /**
    * Changes the group's members, given as copy names. Resolves once they are `to`, also if they were already.

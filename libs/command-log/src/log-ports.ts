@@ -4,7 +4,7 @@ import type { BackupLogCalls } from './backup-log.js';
 import type { Beats } from './beats.js';
 import type { ChannelCalls } from './channels.js';
 import type { ClusterAdmin } from './cluster-admin.js';
-import type { BookmarkedLog, CommandLog, ProducerSessions } from './command-log.js';
+import type { BookmarkedLog, CommandLog, ProducerSessions, TransactionLog } from './command-log.js';
 import type { GroupCalls } from './groups.js';
 import type { LocalNode } from './late-services.js';
 import type { RosterCalls } from './roster.js';
@@ -35,6 +35,8 @@ export interface LogPorts {
   readonly bookmarks?: BookmarkedLog;
   /** Present if the log is a Tideline cluster. */
   readonly backups?: BackupLogCalls;
+  /** Present if the log is a Tideline cluster. */
+  readonly transactions?: TransactionLog;
 }
 
 /** The sessions of a log that does not recognise repeated batches. A producer then has one batch in flight and repeats none in doubt. */

@@ -130,6 +130,10 @@ export class RemoteLogNode implements LogNode {
     return this.call(logServiceV1.producers, { group });
   }
 
+  openTransactions(): ReturnType<LogNode['openTransactions']> {
+    return this.call(logServiceV1.openTransactions, undefined);
+  }
+
   transferLeadership(group: GroupId, to: NodeId): Promise<void> {
     return this.call(logServiceV1.transferLeadership, { group, to });
   }

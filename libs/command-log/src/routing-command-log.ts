@@ -63,6 +63,7 @@ import type { LogNode } from './log-node.js';
 import type { LogPorts } from './log-ports.js';
 import { REQUEST_TIMEOUT_MS } from './remote-log-node.js';
 import { TopicMap } from './topic-map.js';
+import { listOpenTransactions } from './open-transactions.js';
 
 export const APPEND_TIMEOUT_MS = 10_000;
 /** Time limit of one attempt at a repeatable call, ms. After it the leader is looked up again. */
@@ -171,6 +172,7 @@ export class RoutingCommandLog implements CommandLog, ProducerSessions, Bookmark
     cluster: this,
     sessions: this,
     bookmarks: this,
+    transactions: { openTransactions: () => listOpenTransactions(this.calls, this.map) },
     channels: this.channels,
     groups: this.groups,
     roster: this.roster,

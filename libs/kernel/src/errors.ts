@@ -77,6 +77,11 @@ export const ERROR_CODES = {
   'stale-generation': rejected(409, 'the partitions have been shared out anew since; join again'),
   rebalancing: rejected(409, 'the partitions are being shared out anew; join again'),
   'inconsistent-protocol': rejected(409, 'the members of the consumer group share out partitions in other ways'),
+  // transactions
+  'unknown-transaction': rejected(404, 'no producer has that transactional id'),
+  'producer-fenced': rejected(409, 'a newer producer has the transactional id, or the transaction was aborted'),
+  'no-transaction': rejected(409, 'the producer has no open transaction that this request belongs to'),
+  'transaction-open': retry(503, 'the request has to wait for the end of an open transaction'),
   // state of the cluster
   repartitioned: rejected(409, 'the topic has gained partitions; send the request again by the new count'),
   'not-leader': retry(503, 'this node does not lead the partition'),

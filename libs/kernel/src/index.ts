@@ -30,3 +30,4 @@ export * from './topic-settings.js';
 export * from './concurrency-limit.js';
 export * from './view-settings.js';
 export * from './stated-settings.js';
+export * from './transactions.js';

@@ -105,6 +105,8 @@ export const LEVEL_OF = {
   memoryUse: 6,
   /** 0.4.0: streams: their control batches, their descriptions, and the call that waits for their records and those of `publishTo`. */
   streams: 6,
+  /** 0.4.0: transactions across partitions: their markers, log state 3, the coordinator's calls, and barriers that name an open one. */
+  transactions: 6,
 } as const;
 
 /** Returns the error for data in a format that this program does not know. Following its advice loses no data. */

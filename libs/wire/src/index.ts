@@ -93,3 +93,5 @@ export * from './split-batches.js';
 export * from './retention-batches.js';
 export * from './start-record.js';
 export * from './stream-batches.js';
+export * from './transaction-batches.js';
+export * from './transaction-table.js';

@@ -14,6 +14,7 @@ import {
   writeU32,
   writeU64,
   writeVarint,
+  ROUND_EPOCH,
   type GroupId,
   type LogTime,
   type Offset,
@@ -85,6 +86,9 @@ export const ControlKind = {
   DeleteEntries: 11,
   /** Moves a bookmark of a stream, without records: see stream-batches.ts. */
   Stream: 12,
+  /** The two kinds of transactions across partitions: see transaction-batches.ts. */
+  Marker: 13,
+  Aborted: 14,
 } as const;
 export type ControlKind = (typeof ControlKind)[keyof typeof ControlKind];
 
@@ -174,9 +178,14 @@ export const batchLogTime = (bytes: Uint8Array, at = 0): LogTime => asLogTime(re
 export const batchSessionLow = (bytes: Uint8Array, at = 0): number => readU64(bytes, at + 40);
 export const batchSessionHigh = (bytes: Uint8Array, at = 0): number => readU64(bytes, at + 48);
 export const batchSequence = (bytes: Uint8Array, at = 0): number => readU32(bytes, at + 56);
+/** The high halves of the sessions of a round's batches: see transaction-batches.ts. */
+export const ROUND_HIGH = { last: ROUND_EPOCH + 1, continued: ROUND_EPOCH + 2 } as const;
 /** Whether the next batch belongs to the same transaction: see whole-transactions.ts. */
-export const batchIsContinued = (bytes: Uint8Array, at = 0): boolean =>
-  batchSequence(bytes, at) !== 0 && batchSessionLow(bytes, at) === 0 && batchSessionHigh(bytes, at) === 0;
+export const batchIsContinued = (bytes: Uint8Array, at = 0): boolean => {
+  if (batchSequence(bytes, at) === 0) return false;
+  const high = batchSessionHigh(bytes, at);
+  return high === 0 ? batchSessionLow(bytes, at) === 0 : high === ROUND_HIGH.continued;
+};
 export const batchGroup = (bytes: Uint8Array, at = 0): GroupId => asGroupId(readU32(bytes, at + 60));
 export const batchCreateTime = (bytes: Uint8Array, at = 0): number => readU64(bytes, at + 64);
 

@@ -14,6 +14,7 @@ import {
   batchSequence,
   batchSessionHigh,
   encodeBatch,
+  ROUND_HIGH,
   type BatchSession,
   type RecordInput,
 } from './record-batch-v1.js';
@@ -71,7 +72,7 @@ export const producerSession = ({ producerId, epoch, firstNumber }: ProducerBatc
 /** Returns the id of the producer whose session has this low half. */
 export const producerIdOf = (sessionLow: number): number => sessionLow - PRODUCER_LOW_MIN;
 
-export const isProducer = (sessionHigh: number): boolean => sessionHigh > 0 && sessionHigh < IDEMPOTENCY_HIGH_MIN;
+export const isProducer = (sessionHigh: number): boolean => sessionHigh > 0 && sessionHigh < ROUND_HIGH.last;
 
 /** A producer's position in a log. */
 export interface ProducerPosition {

@@ -21,11 +21,21 @@ import { idempotencySession } from './session.js';
 const BATCH_BYTES = 1024 * 1024;
 const CONTINUED: BatchSession = { low: 0, high: 0, sequence: 1 };
 
-/** Returns the concatenated batches, as `CommandLog.append` takes them. Tests set `batchBytesMax` to get shorter batches. */
-export const encodeTransaction = (
+/** Tests set `batchBytesMax` to get shorter batches. */
+export interface RunOptions {
+  readonly createTime: number;
+  readonly batchBytesMax: number;
+}
+
+/** Returns the concatenated batches, as `CommandLog.append` takes them. */
+export const encodeTransaction = (records: readonly RecordInput[], key: string, options: RunOptions): Buffer =>
+  encodeRun(records, { continued: CONTINUED, last: idempotencySession(key) }, options);
+
+/** Encodes records as one batch or several, with the sessions that mark the last batch and those before it. */
+export const encodeRun = (
   records: readonly RecordInput[],
-  key: string,
-  { createTime, batchBytesMax }: { readonly createTime: number; readonly batchBytesMax: number },
+  { continued, last }: { readonly continued: BatchSession; readonly last: BatchSession },
+  { createTime, batchBytesMax }: RunOptions,
 ): Buffer => {
   const builder = new BatchBuilder(() => createTime);
   const batchBytes = Math.min(BATCH_BYTES, batchBytesMax);
@@ -33,9 +43,9 @@ export const encodeTransaction = (
   for (const [i, record] of records.entries()) {
     builder.add(record);
     if (builder.byteLength < batchBytes || i === records.length - 1 || belongsToNext(record)) continue;
-    batches.push(builder.finish(CONTINUED));
+    batches.push(builder.finish(continued));
   }
-  return Buffer.concat([...batches, builder.finish(idempotencySession(key))]);
+  return Buffer.concat([...batches, builder.finish(last)]);
 };
 
 /** A command on several keys stays in one batch with the `also` records before it, which name its keys. */

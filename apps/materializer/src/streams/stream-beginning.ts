@@ -97,7 +97,7 @@ export class StreamBeginning extends VersionBeginning {
   }
 
   /**
-   * The stream stands still from `asked` to `taken`. Those steps take a starting host ten times as long, because they queue behind its other
+   * The stream stands still from `asked` to `taken`. Those steps take a starting host much longer, because they queue behind its other
    * views. So the version before goes on until these are built.
    */
   private async untilOthersAreBuilt(before: number, request: StartRequest): Promise<void> {

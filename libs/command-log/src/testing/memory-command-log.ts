@@ -11,7 +11,7 @@ import { MemoryLogCluster, type MemoryLogNode, type MemoryTopic } from './memory
 export class MemoryCommandLog extends RoutingCommandLog {
   readonly cluster: MemoryLogCluster;
   readonly node: MemoryLogNode;
-  override readonly ports: LogPorts;
+  declare readonly ports: LogPorts;
 
   constructor(
     options: {
@@ -37,7 +37,9 @@ export class MemoryCommandLog extends RoutingCommandLog {
     });
     this.cluster = cluster;
     this.node = node;
+    const { transactions } = (this as RoutingCommandLog).ports;
     this.ports = {
+      transactions,
       log: this,
       cluster: this,
       sessions: this,

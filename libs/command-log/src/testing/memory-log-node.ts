@@ -241,7 +241,8 @@ export class MemoryLogNode implements LogNode, LocalNode {
     if (now > log.lastLogTime + 1_000) log.timeRecord();
     const time = asLogTime(Math.max(now, log.lastLogTime));
     await this.committed(log, log.commitOffset);
-    return { offset: log.commitOffset, time, term: log.term, node: this.id };
+    const held = log.transactions.heldAt(log.commitOffset);
+    return { offset: log.commitOffset, time, term: log.term, node: this.id, ...(held && { held }) };
   }
 
   async bookmark(group: GroupId, writer: number): Promise<Bookmark> {
@@ -259,6 +260,12 @@ export class MemoryLogNode implements LogNode, LocalNode {
 
   producers(): Promise<never> {
     return Promise.reject(new TidelineError('method-not-allowed', 'these nodes do not list their producers'));
+  }
+
+  async openTransactions(): ReturnType<LogNode['openTransactions']> {
+    if (this.down) throw connectionLost();
+    const led = [...this.cluster.logs.values()].filter(({ leader }) => leader === this.id);
+    return led.flatMap(({ group, transactions }) => transactions.open.map((open) => ({ group, ...open })));
   }
 
   async offsetAtTime(group: GroupId, time: LogTime): Promise<Offset> {
@@ -284,7 +291,7 @@ export class MemoryLogNode implements LogNode, LocalNode {
     const log = this.hosting(group);
     assertInLog(log, from);
     if (from > this.visible(log) && options.maxWaitMs > 0) await this.waitForRecords(log, from, options.maxWaitMs);
-    const batches = log.read({ from, to: this.visible(log), bytesMax: options.maxBytes });
+    const batches = this.read(log, from, options.maxBytes);
     return {
       batches,
       nextOffset: nextAfter(batches, from),
@@ -315,7 +322,7 @@ export class MemoryLogNode implements LogNode, LocalNode {
       const pump = (): void => {
         scheduled = false;
         while (!subscriber.closed && credit > 0 && position <= this.visible(log)) {
-          const batches = log.read({ from: position, to: this.visible(log), bytesMax: CHUNK_BYTES });
+          const batches = this.read(log, position, CHUNK_BYTES);
           if (batches.length === 0) return;
           position = nextAfter(batches, position);
           credit -= batches.length;
@@ -348,8 +355,8 @@ export class MemoryLogNode implements LogNode, LocalNode {
   }
 
   async extent(group: GroupId): Promise<LogExtent> {
-    const { logStartOffset: firstOffset, commitOffset: lastOffset } = this.leading(group);
-    return { firstOffset, lastOffset };
+    const { logStartOffset: firstOffset, commitOffset, transactions } = this.leading(group);
+    return { firstOffset, lastOffset: transactions.stableOffset(commitOffset) };
   }
 
   async describe(): Promise<ClusterDescription> {
@@ -390,7 +397,11 @@ export class MemoryLogNode implements LogNode, LocalNode {
   }
 
   private visible(log: MemoryLog): Offset {
-    return asOffset(Math.max(0, log.commitOffset - this.lag));
+    return log.transactions.stableOffset(asOffset(Math.max(0, log.commitOffset - this.lag)));
+  }
+
+  private read(log: MemoryLog, from: Offset, bytesMax: number): Buffer {
+    return log.transactions.aborted.hiddenIn(log.read({ from, to: this.visible(log), bytesMax }));
   }
 
   private hosting(group: GroupId): MemoryLog {

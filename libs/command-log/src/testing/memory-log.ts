@@ -33,6 +33,10 @@ import {
   producerPlace,
   sessionTableKey,
   stampBatch,
+  TransactionTable,
+  batchIsOfRound,
+  batchIsTransactional,
+  batchesOfTransaction,
   type Bookmark,
 } from '#wire';
 import type { NodeAppendResult } from '../log-node.js';
@@ -59,6 +63,9 @@ export class MemoryLog {
   commitLimit = Number.POSITIVE_INFINITY;
   private readonly sessions = new Map<number | string, RememberedBatch[]>();
   private readonly bookmarks = new Map<number, Bookmark>();
+  private readonly table = new TransactionTable();
+  /** The batches that the table has not applied yet. */
+  private readonly unapplied: Buffer[] = [];
   private readonly listeners = new Set<() => void>();
 
   constructor(
@@ -72,6 +79,13 @@ export class MemoryLog {
 
   get commitOffset(): Offset {
     return asOffset(Math.min(this.lastOffset, this.commitLimit));
+  }
+
+  /** The transactions of the committed batches. */
+  get transactions(): TransactionTable {
+    const { table, unapplied } = this;
+    while (unapplied.length > 0 && batchLastOffset(unapplied[0]) <= this.commitOffset) table.apply(unapplied.shift()!);
+    return table;
   }
 
   /** Calls the listener after each change of the readable log. Returns a function that removes the listener. */
@@ -94,6 +108,11 @@ export class MemoryLog {
 
   /** Appends the batch, unless its session or key shows it to be a duplicate. It fails as a real leader would. */
   append(batch: Buffer): NodeAppendResult {
+    if (batchIsOfRound(batch)) {
+      this.assertInTransaction(batch);
+      const appended = (batchesOfTransaction(batch) ?? [batch]).map((each) => this.write(each));
+      return { ...appended.at(-1)!, firstOffset: appended[0].firstOffset };
+    }
     checkBatch(batch);
     const low = batchSessionLow(batch);
     const high = batchSessionHigh(batch);
@@ -113,9 +132,11 @@ export class MemoryLog {
       if (known !== undefined && newest !== undefined && !followsProducer(batch, producerPlace(newest))) {
         const same = known.find((candidate) => candidate.sequence === sequence && candidate.payloadCrc === payloadCrc);
         if (same !== undefined && batchSessionHigh(same.batch) === high) return this.answer(same.batch, true);
+        this.assertInTransaction(batch);
         const details = high < batchSessionHigh(newest) ? { isOldEpoch: true } : {};
         throw new TidelineError('sequence-gap', `record ${sequence - 1} of a producer does not come next`, { details });
       }
+      this.assertInTransaction(batch);
       if (known === undefined) this.sessions.set(key, (known = []));
     } else if (isIdempotencyKey(high)) {
       if (known !== undefined) {
@@ -138,6 +159,11 @@ export class MemoryLog {
     known.push({ sequence, payloadCrc, batch });
     if (known.length > SESSION_BATCHES_KEPT) known.shift();
     return this.write(batch);
+  }
+
+  private assertInTransaction(batch: Buffer): void {
+    const refusal = batchIsTransactional(batch) ? this.transactions.refusalOf(batch, this.unapplied) : null;
+    if (refusal !== null) throw refusal;
   }
 
   bookmark(writer: number): Bookmark {
@@ -205,6 +231,7 @@ export class MemoryLog {
     this.lastLogTime = asLogTime(Math.max(this.clock.wallMs(), this.lastLogTime));
     stampBatch(batch, { firstOffset, term: this.term, logTime: this.lastLogTime, group: this.group });
     this.batches.push(batch);
+    this.unapplied.push(batch);
     this.lastOffset = asOffset(this.lastOffset + batchRecordCount(batch));
     this.changed();
     return this.answer(batch, false);

@@ -26,6 +26,9 @@ import {
   checkBatch,
   encodeCounts,
   isProducer,
+  batchIsMarker,
+  batchIsTransactional,
+  batchMarker,
   type Appended,
   type SplitCounts,
   type FencePoint,
@@ -65,15 +68,18 @@ export class Appends {
    * Appends one encoded batch, or the batches of a transaction (whole-transactions.ts). The log takes over the bytes, and writes offset,
    * term and log time into them.
    * Errors: `malformed-batch`, `unsupported-version`, `request-too-large`, `bad-request`, `not-leader` (details.leader), `overloaded`,
-   * `storage-full`, `shutting-down`, `repartitioned`, `not-ready`, the session errors, `leadership-lost` (outcome `rejected` when the entry was seen to be replaced).
+   * `storage-full`, `shutting-down`, `repartitioned`, `not-ready`, the session errors, `producer-fenced`, `no-transaction`,
+   * `leadership-lost` (outcome `rejected` when the entry was seen to be replaced).
    */
   append(batch: Buffer, { notifyFollowers, partitions = 0 }: AppendOptions, done: AppendCallback): void {
     const batches = batchesOfTransaction(batch) ?? [batch];
-    let error = this.rejection();
+    const isMarker = batchIsMarker(batch);
+    let error = this.rejection(isMarker);
     for (const each of batches) error ??= this.rejectionOf(each);
     if (batchIsContinued(batches.at(-1)!))
       error ??= new TidelineError('bad-request', 'the rest of a transaction is missing');
     if (error !== null) this.reject(error, done);
+    else if (isMarker) this.propose(batches, this.announcingAfter(done));
     else this.propose(batches, notifyFollowers === true ? this.announcingAfter(done) : done, partitions);
   }
 
@@ -161,26 +167,29 @@ export class Appends {
     }
     try {
       checkBatch(batch);
+      if (batchIsMarker(batch)) batchMarker(batch);
     } catch (error) {
       if (error instanceof TidelineError) return error;
       throw error;
     }
     const mayBeGiven = batchIsOwnControl(batch)
       ? batchHasBookmark(batch)
-      : batchChangesEntries(batch) || (batchIsForwarded(batch) && isProducer(batchSessionHigh(batch)));
+      : batchIsMarker(batch) ||
+        batchChangesEntries(batch) ||
+        (batchIsForwarded(batch) && isProducer(batchSessionHigh(batch)));
     if (batchIsControl(batch) && !mayBeGiven)
       return new TidelineError('bad-request', 'control batches are written by the log itself');
     return null;
   }
 
-  /** The error with which every proposal is rejected at present, or null. */
-  private rejection(): TidelineError | null {
+  /** The error with which every proposal is rejected at present, or null. A full disk takes markers, since trimming waits for them. */
+  private rejection(isMarker = false): TidelineError | null {
     const { failure, core, id, host } = this.group;
     if (failure !== null) return failure;
     if (core.role !== 'leader') return notLeader(id, core.leader);
     const full = this.fullVoters();
     // A leader whose disk is full hands over while a majority has room.
-    if (full.length > 0)
+    if (full.length > 0 && !isMarker)
       return this.canCommitWithout(full) ? notLeader(id, NO_NODE) : storageFull(full, host.fullDisks.advice);
     return this.pending >= host.limits.pendingAppendsMax
       ? overloaded(`${host.limits.pendingAppendsMax} appends wait for this partition`)
@@ -212,7 +221,7 @@ export class Appends {
     done(error, null);
   }
 
-  /** `statedCount` is null for the log's own batches. */
+  /** `statedCount` is null for markers and the log's own batches. */
   private propose(batches: readonly Buffer[], done: AppendCallback, statedCount: number | null = null): void {
     const { group } = this;
     group.catchUpWithCore();
@@ -223,8 +232,12 @@ export class Appends {
     const last = batches.at(-1)!;
     const { sessions } = group.state;
     const verdict = uncommitted.check(last, sessions) ?? sessions.check(last, logTime);
+    const outside =
+      verdict.kind !== 'duplicate' && batchIsTransactional(last)
+        ? group.state.transactions.refusalOf(last, uncommitted.ofTransactions)
+        : null;
     if (verdict.kind === 'refused') {
-      this.reject(verdict.error, done);
+      this.reject(outside ?? verdict.error, done);
       return;
     }
     if (verdict.kind === 'duplicate') {
@@ -237,7 +250,7 @@ export class Appends {
       return;
     }
     // The session table comes first, so that a batch from before a fence gets its old answer.
-    const refusal = statedCount === null ? null : this.refusalOfCount(statedCount);
+    const refusal = outside ?? (statedCount === null ? null : this.refusalOfCount(statedCount));
     if (refusal !== null) {
       this.reject(refusal, done);
       return;

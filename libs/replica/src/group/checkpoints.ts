@@ -137,14 +137,14 @@ export class Checkpoints {
   }
 
   /**
-   * Removes committed batches below `offset`, by whole segments. The state that followers need in their place is made durable first. Calls
+   * Removes batches below `offset` and the stable offset, by whole segments. The state that followers need in their place is made durable first. Calls
    * back when the log has been trimmed, or at once if there is nothing to trim or a trim is in progress.
    */
   trimBefore(offset: Offset, done: (error: TidelineError | null) => void): void {
     const { group } = this;
     const to = group.log.oldestSegmentEnd;
     const base = this.current;
-    if (group.failure !== null || this.moving || to === null || to >= offset || to > group.readableOffset) {
+    if (group.failure !== null || this.moving || to === null || to >= offset || to > group.reads.stableOffset) {
       done(group.failure);
       return;
     }
@@ -200,7 +200,8 @@ export class Checkpoints {
   }
 
   private reportTrimmed(): void {
-    const { core, log } = this.group;
+    const { core, log, state, logStartOffset } = this.group;
+    state.transactions.aborted.dropBefore(logStartOffset);
     core.step({ type: 'trimmed', baseOffset: log.baseOffset, baseTerm: log.baseTerm });
     this.group.wake();
   }

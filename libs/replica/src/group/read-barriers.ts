@@ -56,10 +56,11 @@ export class ReadBarriers {
     for (const barrier of this.shared) if (barrier.id === id) barrier.readOffset = offset;
   }
 
-  /** Takes the next one that can be answered at this commit offset. */
-  takeReady(commit: Offset): SharedBarrier | null {
+  /** Takes the next one that can be answered at this commit offset, unless its own offset is beyond `offsetMax`. */
+  takeReady(commit: Offset, offsetMax = Number.POSITIVE_INFINITY): SharedBarrier | null {
     const first = this.shared[0];
     if (first === undefined || first.readOffset === null || first.waitOffset > commit) return null;
+    if (ReadBarriers.offsetOf(first) > offsetMax) return null;
     this.shared.shift();
     return first;
   }

@@ -5,13 +5,15 @@ import { LOG_TIME_LEAD_MS } from '../log-state/log-time.js';
 import { entriesOfRun } from '../peers/entry-of-batch.js';
 import { notLeader, overloaded, storageError } from './group-errors.js';
 import type { Group } from './group.js';
-import { ReadBarriers, type BarrierCallback } from './read-barriers.js';
+import { ReadBarriers, type BarrierCallback, type SharedBarrier } from './read-barriers.js';
 
 const NO_BYTES = Buffer.alloc(0);
 
 export interface ReadRequest {
   readonly from: Offset;
   readonly maxBytes: number;
+  /** True to read the log as it is stored, with the records of open and aborted transactions. */
+  readonly isStored?: boolean;
   /** If the reader has closed while it waited for the disk, nothing is read and nothing is answered. */
   readonly reader?: { readonly closed: boolean };
 }
@@ -101,23 +103,32 @@ export class Reads {
   }
 
   answerUpTo(commit: Offset): void {
-    const { barriers, group } = this;
+    const { group } = this;
     // Commits of another leader say nothing about the batches these barriers wait for.
     if (this.hasLostTerm) {
       this.hasLostTerm = false;
       this.failBarriers();
     }
-    for (let next = barriers.takeReady(commit); next !== null; next = barriers.takeReady(commit)) {
+    for (let next = this.takeReady(commit); next !== null; next = this.takeReady(commit)) {
       const offset = ReadBarriers.offsetOf(next);
+      const held = group.state.transactions.heldAt(offset);
       const point = {
         offset,
         time: next.time,
         term: group.term,
         node: group.host.nodeId,
         ...(next.unloggedTime !== null && { unloggedTime: next.unloggedTime }),
+        ...(held !== null && { held }),
       };
       for (const caller of next.callers) caller(null, point);
     }
+  }
+
+  /** Only the state tells which records are open, so a barrier among transactions waits until this node's disk has its offset. */
+  private takeReady(commit: Offset): SharedBarrier | null {
+    const { state, uncommitted } = this.group;
+    const needsState = state.transactions.hasOpenRecords || uncommitted.ofTransactions.length > 0;
+    return this.barriers.takeReady(commit, needsState ? state.lastOffset : undefined);
   }
 
   failBarriers(): void {
@@ -132,19 +143,43 @@ export class Reads {
 
   /* ---- the log ---- */
 
+  /** The last offset that readers get: committed, durable here, and before the first record of an open transaction. */
+  get stableOffset(): Offset {
+    const { id, state, readableOffset, log } = this.group;
+    if (id === META_GROUP) return readableOffset;
+    const stable = state.transactions.stableOffset(
+      state.lastOffset < readableOffset ? state.lastOffset : readableOffset,
+    );
+    // A peer's snapshot may begin the log inside a transaction whose marker has not arrived here.
+    return stable < log.baseOffset && log.baseOffset <= readableOffset ? log.baseOffset : stable;
+  }
+
+  /** The last offset that such a read gets. */
+  endFor({ isStored }: Pick<ReadRequest, 'isStored'>): Offset {
+    return isStored ? this.group.readableOffset : this.stableOffset;
+  }
+
+  /** The first offset that such a read gets. Aborted ranges may be dropped a moment before their batches are. */
+  private startFor({ isStored }: Pick<ReadRequest, 'isStored'>): Offset {
+    const { logStartOffset, state } = this.group;
+    const { knownFrom } = state.transactions.aborted;
+    return isStored || knownFrom < logStartOffset ? logStartOffset : knownFrom;
+  }
+
   /**
-   * Committed batches that are durable here, from any replica: the end of the log from memory, what lies before from disk.
-   * Errors: `offset-out-of-range` (details.logStartOffset, details.trimmedRecordsEnd), `storage-damaged`.
+   * Batches up to the stable offset, from any replica: the end of the log from memory, what lies before from disk. A control batch stands
+   * in for each aborted one. Errors: `offset-out-of-range` (details.logStartOffset, details.trimmedRecordsEnd), `storage-damaged`.
    */
   read(request: ReadRequest, done: ReadCallback): void {
     if (!this.answersWithoutDisk(request, done)) this.readDisk(request, done);
   }
 
   /** Returns false, and does not call back, if the batches are on the disk only. */
-  private answersWithoutDisk({ from, maxBytes }: ReadRequest, done: ReadCallback): boolean {
+  private answersWithoutDisk(request: ReadRequest, done: ReadCallback): boolean {
     const { group } = this;
-    const { failure, logStartOffset, readableOffset: to } = group;
-    if (failure !== null) done(failure, null);
+    const { from, maxBytes } = request;
+    const [logStartOffset, to] = [this.startFor(request), this.endFor(request)];
+    if (group.failure !== null) done(group.failure, null);
     else if (from < logStartOffset) {
       const message = `offset ${from} is below the log start ${logStartOffset}`;
       const details = { logStartOffset, trimmedRecordsEnd: group.checkpoints.trimmedRecordsEnd };
@@ -152,27 +187,30 @@ export class Reads {
     } else {
       const recent = from > to ? [] : group.core.recentEntries(from, maxBytes);
       if (recent === null) return false;
-      done(null, this.resultOf(joined(recent, to), from));
+      done(null, this.resultOf(joined(recent, to), request));
     }
     return true;
   }
 
-  private readDisk({ from, maxBytes }: ReadRequest, done: ReadCallback): void {
+  private readDisk(request: ReadRequest, done: ReadCallback): void {
     const { group } = this;
-    group.log.read({ from, to: group.readableOffset, bytesMax: maxBytes }, (error, batches) => {
-      if (error === null) done(null, this.resultOf(batches, from));
-      else {
+    const { from, maxBytes, isStored } = request;
+    group.log.read({ from, to: this.endFor(request), bytesMax: maxBytes }, (error, batches) => {
+      if (error !== null) {
         group.repairDamage();
         done(storageError(error), null);
-      }
+      } else if (!isStored && from < group.state.transactions.aborted.knownFrom) {
+        // The log was trimmed during the read, so it is no longer known which of the batches are aborted.
+        this.answersWithoutDisk(request, done);
+      } else done(null, this.resultOf(batches, request));
     });
   }
 
   /** The first offset for readers of records, and the offset from which they miss none. Deleted records count as trimmed. */
   get start(): { readonly logStartOffset: Offset; readonly trimmedRecordsEnd: Offset } {
-    const { logStartOffset, checkpoints, state } = this.group;
+    const { checkpoints, state } = this.group;
     return {
-      logStartOffset: asOffset(Math.max(logStartOffset, state.deletedBefore)),
+      logStartOffset: asOffset(Math.max(this.startFor({}), state.deletedBefore)),
       trimmedRecordsEnd: asOffset(Math.max(checkpoints.trimmedRecordsEnd, state.deletedBefore)),
     };
   }
@@ -202,8 +240,11 @@ export class Reads {
     });
   }
 
-  private resultOf(batches: Buffer, from: Offset): FetchResult {
-    const { readableOffset: commitOffset, logStartOffset } = this.group;
+  private resultOf(stored: Buffer, request: ReadRequest): FetchResult {
+    const { from, isStored } = request;
+    const { logStartOffset, state } = this.group;
+    const batches = isStored ? stored : state.transactions.aborted.hiddenIn(stored);
+    const commitOffset = this.endFor(request);
     let nextOffset = from;
     forEachBatch(batches, (at) => {
       nextOffset = asOffset(batchLastOffset(batches, at) + 1);
@@ -211,7 +252,7 @@ export class Reads {
     return { batches, nextOffset, commitOffset, logStartOffset };
   }
 
-  /** First offset whose batch has this log time or a later one; one beyond the readable end when there is none. */
+  /** First offset whose batch has this log time or a later one; one beyond the stable offset when there is none. */
   offsetAtTime(time: LogTime, done: (error: TidelineError | null, offset: Offset) => void): void {
     const { failure, log } = this.group;
     if (failure !== null) {
@@ -220,8 +261,7 @@ export class Reads {
     }
     log.offsetAtTime(time, (error, offset) => {
       if (error !== null) done(storageError(error), NO_OFFSET);
-      else
-        done(null, asOffset(Math.min(Math.max(offset, this.group.state.deletedBefore), this.group.readableOffset + 1)));
+      else done(null, asOffset(Math.min(Math.max(offset, this.group.state.deletedBefore), this.stableOffset + 1)));
     });
   }
 

@@ -54,6 +54,7 @@ export const advanceBase = (
   const state = LogState.decode(base.bytes, limits.sessions);
   const next = (): void => {
     state.sessions.expireKeys(now);
+    state.transactions.aborted.dropBefore(asOffset(state.lastOffset + 1));
     if (state.lastOffset >= to || state.sessions.idempotencyKeyCount > limits.snapshotKeysMax) {
       done(null, baseOf(state, level));
       return;

@@ -27,6 +27,7 @@ import {
   batchLastOffset,
   batchLogTime,
   batchTerm,
+  TransactionTable,
   type FencePoint,
 } from '#wire';
 import { SESSION_LIMITS, SessionTable, type SessionLimits } from './session-table.js';
@@ -37,16 +38,17 @@ export interface ConfigurationAt {
 }
 
 /**
- * The state that results from the headers of a log's committed and locally durable batches: last offset, log time, Raft configuration and
- * session table. It is never rolled back; later batches are in `UncommittedBatches`.
+ * The state that results from the headers of a log's committed and locally durable batches: last offset, log time, Raft configuration,
+ * sessions and transactions. It is never rolled back; later batches are in `UncommittedBatches`.
  *
  * Serialised (little endian):
  *
  *     u8 version · u64 offset · u32 term · u64 log time · u64 configuration offset · varint length, configuration · session table
  *     version 2 goes on:  u64 end of the records · u64 offset below which records are deleted · evicted producers (evicted-producers.ts)
+ *     version 3 goes on:  transactions (libs/wire transaction-table.ts); only a log that has had one is in this version
  *     and after a split:  u32 count of partitions · u64 offset and u64 log time of the fence or birth
  */
-const FORMAT_VERSION = { first: 1, second: 2 };
+const FORMAT_VERSION = { first: 1, second: 2, third: 3 };
 
 export class LogState {
   /** No record is at or after this offset: only control batches are. A state of version 1 knows no better bound than the log's end. */
@@ -55,7 +57,8 @@ export class LogState {
   deletedBefore = NO_OFFSET;
   /** The last fence or birth, with the count of partitions that it set; null if the topic was never split. */
   split: (FencePoint & { readonly partitions: number }) | null = null;
-  /** Whether the state was read from version 2, which proves that all nodes know that version. */
+  readonly transactions = new TransactionTable();
+  /** Whether the state was read from version 2 or later, which proves that all nodes know that version. */
   private isOfSecondVersion = false;
 
   private constructor(
@@ -78,6 +81,7 @@ export class LogState {
   apply(header: Uint8Array): void {
     assert(batchFirstOffset(header) === this.lastOffset + 1, 'batches are folded in order');
     this.sessions.apply(header);
+    this.transactions.apply(header);
     this.configuration = configurationOf(header) ?? this.configuration;
     this.logTime = batchLogTime(header);
     this.lastOffset = batchLastOffset(header);
@@ -91,34 +95,33 @@ export class LogState {
 
   /** Serialises the state, in pieces that later changes of the state do not affect. `level` is the cluster's. */
   encode(level = FIRST_PROGRAM.level): readonly Uint8Array[] {
-    const { split } = this;
-    const isSecond = this.isOfSecondVersion || split !== null || this.deletedBefore > 0 || level >= LEVEL_OF.logStateV2;
+    const { split, transactions } = this;
+    const isThird = !transactions.isEmpty;
+    const isSecond =
+      isThird || this.isOfSecondVersion || split !== null || this.deletedBefore > 0 || level >= LEVEL_OF.logStateV2;
     const { configuration, offset } = this.configuration;
     const writer = new ByteWriter(256);
     writer
-      .u8(isSecond ? FORMAT_VERSION.second : FORMAT_VERSION.first)
+      .u8(isThird ? FORMAT_VERSION.third : isSecond ? FORMAT_VERSION.second : FORMAT_VERSION.first)
       .u64(this.lastOffset)
       .u32(this.lastTerm)
       .u64(this.logTime);
     writer.u64(offset).lengthPrefixed(encodeConfiguration(configuration));
     const pieces = [writer.finish(), ...this.sessions.encode()];
-    return isSecond
-      ? [
-          ...pieces,
-          new ByteWriter(16).u64(this.recordsEnd).u64(this.deletedBefore).finish(),
-          this.sessions.evicted.encode(),
-          ...(split === null
-            ? []
-            : [new ByteWriter(20).u32(split.partitions).u64(split.offset).u64(split.logTime).finish()]),
-        ]
-      : pieces;
+    if (!isSecond) return pieces;
+    const end = new ByteWriter(32);
+    if (isThird) transactions.write(end);
+    if (split !== null) end.u32(split.partitions).u64(split.offset).u64(split.logTime);
+    const records = new ByteWriter(16).u64(this.recordsEnd).u64(this.deletedBefore);
+    return [...pieces, records.finish(), this.sessions.evicted.encode(), end.finish()];
   }
 
   /** @throws TidelineError `malformed-frame` | `unsupported-version` */
   static decode(bytes: Uint8Array, limits: SessionLimits = SESSION_LIMITS): LogState {
     const reader = new ByteReader(bytes);
     const version = reader.u8();
-    const isSecond = version === FORMAT_VERSION.second;
+    const isThird = version === FORMAT_VERSION.third;
+    const isSecond = isThird || version === FORMAT_VERSION.second;
     if (!isSecond && version !== FORMAT_VERSION.first)
       throw new TidelineError('unsupported-version', `log state version ${version}`);
     const lastOffset = reader.offset();
@@ -132,6 +135,7 @@ export class LogState {
     state.recordsEnd = isSecond ? reader.offset() : asOffset(lastOffset + 1);
     if (isSecond) state.deletedBefore = reader.offset();
     if (isSecond) sessions.evicted.read(reader);
+    if (isThird) state.transactions.read(reader);
     if (isSecond && reader.remaining > 0)
       state.split = { partitions: reader.u32(), offset: reader.offset(), logTime: asLogTime(reader.u64()) };
     if (reader.remaining > 0) throw new TidelineError('malformed-frame', 'bytes after the log state');

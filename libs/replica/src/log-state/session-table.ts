@@ -21,6 +21,7 @@ import {
   producerIdOf,
   producerPlace,
   producerSequenceBefore,
+  batchIsOfRound,
   type ActiveProducer,
   type Bookmark,
   type ProducerPosition,
@@ -134,7 +135,7 @@ export class SessionTable {
     const id = batchSessionLow(batch);
     if (batchHasBookmark(batch)) return afterBookmark(batch, this.bookmarks.of(batchWriter(batch)));
     if (isIdempotencyKey(batchSessionHigh(batch))) return this.checkKey(batch, at);
-    if (id === 0) return APPEND;
+    if (id === 0 || batchIsOfRound(batch)) return APPEND;
     const sequence = batchSequence(batch);
     if (sequence === 0) return refused('bad-request', 'a batch of a session needs a sequence from 1');
     if (isProducer(batchSessionHigh(batch))) return this.checkProducer(batch, at);
@@ -204,7 +205,7 @@ export class SessionTable {
       if (batchControlKind(header) === ControlKind.OpenSession) this.open(batchFirstOffset(header), logTime);
     } else if (batchHasBookmark(header)) this.bookmarks.apply(header);
     else if (isIdempotencyKey(batchSessionHigh(header))) this.keys.add(header);
-    else if (batchSessionLow(header) !== 0) this.addBatch(batchSessionLow(header), header);
+    else if (batchSessionLow(header) !== 0 && !batchIsOfRound(header)) this.addBatch(batchSessionLow(header), header);
   }
 
   private open(id: number, logTime: LogTime): Session {

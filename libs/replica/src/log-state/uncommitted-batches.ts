@@ -18,6 +18,9 @@ import {
   isIdempotencyKey,
   isProducer,
   producerPlace,
+  batchIsMarker,
+  batchIsOfRound,
+  batchIsTransactional,
 } from '#wire';
 import { batchFacts } from './idempotency-keys.js';
 import { configurationOf, type ConfigurationAt, type LogState } from './log-state.js';
@@ -50,6 +53,8 @@ export class UncommittedBatches {
   logTimeSince: Offset = NO_OFFSET;
   /** Whether one of the batches is a fence or a birth. */
   changesCount = false;
+  /** Those of the headers that are markers or of transactional batches. */
+  ofTransactions: Uint8Array[] = [];
 
   constructor(state: LogState) {
     this.restart(state);
@@ -58,6 +63,7 @@ export class UncommittedBatches {
   /** Empties the list, so that the log ends where the state does. */
   restart({ lastOffset, logTime }: LogState): void {
     this.headers = [];
+    this.ofTransactions = [];
     this.newest.clear();
     this.changesCount = false;
     this.lastOffset = lastOffset;
@@ -83,6 +89,7 @@ export class UncommittedBatches {
   add(header: Uint8Array): void {
     this.headers.push(header);
     this.changesCount ||= batchChangesCount(header);
+    if (batchIsTransactional(header) || batchIsMarker(header)) this.ofTransactions.push(header);
     const id = sessionOf(header);
     if (id !== 0) this.newest.set(id, header);
     const logTime = batchLogTime(header);
@@ -100,6 +107,8 @@ export class UncommittedBatches {
     while (count < headers.length && batchLastOffset(headers[count]) <= offset) count++;
     const taken = headers.splice(0, count);
     this.changesCount &&= headers.some(batchChangesCount);
+    if (this.ofTransactions.length > 0)
+      this.ofTransactions = this.ofTransactions.filter((header) => batchLastOffset(header) > offset);
     for (const header of taken) {
       const id = sessionOf(header);
       if (id !== 0 && newest.get(id) === header) newest.delete(id);
@@ -111,6 +120,7 @@ export class UncommittedBatches {
   cutAfter(offset: Offset): void {
     if (offset >= this.lastOffset) return;
     this.headers = this.headers.filter((header) => batchLastOffset(header) <= offset);
+    this.ofTransactions = this.ofTransactions.filter((header) => batchLastOffset(header) <= offset);
     this.newest.clear();
     this.changesCount &&= this.headers.some(batchChangesCount);
     for (const header of this.headers) if (sessionOf(header) !== 0) this.newest.set(sessionOf(header), header);
@@ -151,7 +161,7 @@ export class UncommittedBatches {
 }
 
 /** Low half of the session or idempotency key; for a batch that opens a session the session's id; 0: none. */
-const sessionOf = (header: Uint8Array): number =>
-  batchIsControl(header) && batchControlKind(header) === ControlKind.OpenSession
-    ? batchFirstOffset(header)
-    : batchSessionLow(header);
+const sessionOf = (header: Uint8Array): number => {
+  if (batchIsControl(header) && batchControlKind(header) === ControlKind.OpenSession) return batchFirstOffset(header);
+  return batchIsOfRound(header) ? 0 : batchSessionLow(header);
+};

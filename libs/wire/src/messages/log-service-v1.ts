@@ -19,6 +19,7 @@ import {
   u32,
   u64,
   varint,
+  text,
   type Codec,
   type Decoded,
   type FieldValues,
@@ -49,8 +50,26 @@ export const barrier = message({
   /** The leader that gave the barrier. */
   node: nodeId,
 });
-/** If an untimed barrier's time was held back, `unloggedTime` is the present one. A later leader may stamp batches below it. */
-const logBarrier = joined(barrier, optionalMember(LEVEL_OF.untimedBarriers, 'unloggedTime', logTime));
+
+const openTransaction = {
+  producerId: u64,
+  epoch: u32,
+  number: u64,
+  transactionalId: text,
+  isRound: bool,
+  firstOffset: offset,
+  bytes: u64,
+  since: logTime,
+};
+
+/**
+ * If an untimed barrier's time was held back, `unloggedTime` is the present one. A later leader may stamp batches below it. `held` is
+ * present while a transaction has open records at or below the offset (transaction-table.ts).
+ */
+const logBarrier = joined(
+  joined(barrier, optionalMember(LEVEL_OF.untimedBarriers, 'unloggedTime', logTime)),
+  optionalMember(LEVEL_OF.transactions, 'held', message({ viewOffset: offset, transaction: message(openTransaction) })),
+);
 export type BarrierPoint = Decoded<typeof logBarrier>;
 
 export const fetched = message({
@@ -85,6 +104,7 @@ export type LogExtent = Decoded<typeof logExtent>;
 
 /** See ReadOptions in libs/command-log. */
 const forReader = optionalMember(LEVEL_OF.logAdministration, 'isForReader', bool);
+const stored = optionalMember(LEVEL_OF.transactions, 'isStored', bool);
 
 /** A producer that numbers its records: the number of its last record, and the log time of its last batch. */
 const producer = joined(
@@ -129,7 +149,7 @@ export const logServiceV1 = {
   appendPieces: requestCall(0x020b, message({ group: groupId, id: u64, partitions: statedCount }), message(appended)),
   fetch: requestCall(
     0x0203,
-    joined(message({ group: groupId, from: offset, maxBytes: u32, maxWaitMs: u32 }), forReader),
+    joined(message({ group: groupId, from: offset, maxBytes: u32, maxWaitMs: u32 }), joined(forReader, stored)),
     fetched,
   ),
   barrier: requestCall(0x0204, joined(group, optionalMember(LEVEL_OF.untimedBarriers, 'isUntimed', bool)), logBarrier),
@@ -150,6 +170,8 @@ export const logServiceV1 = {
   /** Begins or ends a hold on the group's appends (libs/command-log append-holds.ts). It needs LEVEL_OF.scriptReceipts. */
   holdAppends: requestCall(0x0221, message({ group: groupId, key: bytes, isHeld: bool }), nothing),
   producers: requestCall(0x020e, group, list(producer)),
+  /** The open transactions of the groups that the node leads. It needs LEVEL_OF.transactions. */
+  openTransactions: requestCall(0x0222, nothing, list(message({ group: groupId, ...openTransaction }))),
   base: requestCall(0x0a10, group, logBase),
   /** Changes a group's members, given as copy names. Rejects with `condition-failed` if they are neither `from` nor `to`. */
   changeMembers: requestCall(0x0208, message({ group: groupId, from: members, to: members }), nothing),

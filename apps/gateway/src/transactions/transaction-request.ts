@@ -1,0 +1,46 @@
+import type { Offset } from '#kernel';
+import type { ApplyResult } from '#views';
+import type { KeyCondition, RecordInput } from '#wire';
+
+export interface TopicCondition extends KeyCondition {
+  readonly topic: string;
+}
+
+/** A put, a deletion, a command of a data type, or any other record. */
+export interface TopicWrite {
+  readonly topic: string;
+  readonly record: RecordInput;
+}
+
+/** The record whose effects a transaction has. The transaction commits the offset after it for the group. */
+export interface ConsumedRecord {
+  readonly group: string;
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+/** Writes to any keys and topics, which all take effect if the conditions hold, and otherwise none does. */
+export interface TransactionRequest {
+  readonly conditions: readonly TopicCondition[];
+  readonly writes: readonly TopicWrite[];
+  readonly consumed: ConsumedRecord | null;
+  readonly idempotencyKey: string | null;
+  /** How long the caller may repeat the request, if it has made up the key itself. Null: the key is remembered as long as any other. */
+  readonly retryForMs: number | null;
+}
+
+export interface WriteOutcome {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: Offset;
+  /** The view's result for a command of a data type; otherwise null. */
+  readonly result: ApplyResult | null;
+}
+
+export interface TransactionOutcome {
+  /** True if the group was past the consumed record already, so that nothing was written. */
+  readonly isSkipped: boolean;
+  /** In the order of the request's writes. */
+  readonly writes: readonly WriteOutcome[];
+}

@@ -1,0 +1,44 @@
+import type { LogTime, Offset } from './brand.js';
+
+/** The id of a transactional producer is this plus an offset of the groups topic, so no id is issued twice. */
+export const TRANSACTIONAL_ID_MIN = 2 ** 51;
+/** The epoch of the producer that writes a coordinator's rounds. Kafka's epochs end at 32,767. */
+export const ROUND_EPOCH = 65_533;
+export const TRANSACTIONAL_ID_BYTES_MAX = 255;
+/** The most partitions that one `client.transaction` reads and writes. */
+export const TRANSACTION_PARTITIONS_MAX = 64;
+
+/** Begins or ends a producer's transaction in one partition. */
+export interface TransactionMarker {
+  readonly step: 'begin' | 'commit' | 'abort';
+  readonly producerId: number;
+  /** An end marker may have a higher epoch than the transaction, which fences its producer. */
+  readonly epoch: number;
+  /** The transaction's number. It rises from each transaction of a producer to the next. */
+  readonly number: number;
+  /** The offset of the write to the groups topic that decided the transaction; 0 if none did. */
+  readonly decision: number;
+  /** The name that a Kafka client has given its producer; empty for a round. Only a begin marker needs it. */
+  readonly transactionalId: string;
+}
+
+/** A transaction that has begun in a partition and not ended there. */
+export interface OpenTransaction extends Pick<
+  TransactionMarker,
+  'producerId' | 'epoch' | 'number' | 'transactionalId'
+> {
+  readonly isRound: boolean;
+  /** The offset of its first record; 0 while it has none. */
+  readonly firstOffset: Offset;
+  /** The size of its batches as they are stored. */
+  readonly bytes: number;
+  readonly since: LogTime;
+}
+
+/** Returns the command line that aborts the open transaction of a transactional id, quoted for a POSIX shell. */
+export const abortCommand = (transactionalId: string): string => {
+  const word = /^[\w.:@%+=,/-]+$/.test(transactionalId)
+    ? transactionalId
+    : `'${transactionalId.replaceAll("'", String.raw`'\''`)}'`;
+  return `tideline transaction abort ${transactionalId.startsWith('-') ? '-- ' : ''}${word}`;
+};
