@@ -366,7 +366,7 @@ export class Machine {
       time: { clock, scheduler },
       rng,
     });
-    log.local.groupService.provide(this.gateway.groups.consumers!);
+    log.local.groupService.provide(this.gateway.coordinatorCalls!);
     if (swarm.scripters > 0) {
       this.redis = simulatedRedis(this.gateway);
       log.local.scriptService.provide(this.redis.scripts.leader);

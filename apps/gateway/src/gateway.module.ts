@@ -66,6 +66,7 @@ export const limitsOf = (options: TidelineOptions): Partial<GatewayLimits> => ({
   streamsMax: options.tailSubscribersMax,
   writeTimeoutMs: options.requestTimeoutMs,
   readTimeoutMs: options.requestTimeoutMs,
+  transactionTimeoutMsMax: options.transactionTimeoutMax,
 });
 
 /** The gateway serves all client protocols over a command log and views, which may be in this process or in others. */
@@ -109,7 +110,7 @@ export class GatewayModule {
               joinSecret,
               ...(parts.time && { time: parts.time }),
             });
-            if (services.groups.consumers !== null) ports.localNode?.groupService.provide(services.groups.consumers);
+            if (services.coordinatorCalls !== null) ports.localNode?.groupService.provide(services.coordinatorCalls);
             return services;
           },
         },

@@ -45,6 +45,8 @@ export const NO_GROUP: GroupRecord = {
   members: [],
 };
 
+export const groupKey = (group: string): string => `g/${group}`;
+
 const base64 = (bytes: Buffer): string => bytes.toString('base64');
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'base64');
 

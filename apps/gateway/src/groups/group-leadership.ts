@@ -1,6 +1,6 @@
 import { ANNOUNCE_EVERY_MS, answerRelayed, type CommandLog, type GroupCalls, type LogPorts } from '#command-log';
 import { THIS_PROGRAM } from '#kernel';
-import type { Leadership } from '#groups';
+import type { TermLeadership } from '#groups';
 import type { GatewayTime } from '../service/gateway-options.js';
 import { hasGateway, type GatewayPeers } from './gateway-peers.js';
 import type { SystemServices } from '../service/gateway-services.js';
@@ -16,7 +16,7 @@ export interface LeadershipParts extends Pick<LogPorts, 'cluster' | 'roster' | '
  * Decides which gateway coordinates the groups: the one in the process that leads their topic. If that process is only a log, it is the
  * first gateway on the roster, which then fetches the members' calls from the log node.
  */
-export class GroupLeadership implements Leadership {
+export class GroupLeadership implements TermLeadership {
   private cancelCheck = (): void => undefined;
   private isClosed = false;
 
@@ -25,6 +25,10 @@ export class GroupLeadership implements Leadership {
   get isHere(): boolean {
     const { system, localNode } = this.parts;
     return system.groups.leader.node === localNode?.id || this.isRelayedHere;
+  }
+
+  get election(): number {
+    return this.parts.system.groups.leader.term;
   }
 
   /** The id by which Kafka's clients know the coordinator, or undefined if none is known. */

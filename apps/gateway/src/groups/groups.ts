@@ -12,7 +12,7 @@ import { GroupLeadership, type LeadershipParts } from './group-leadership.js';
 import { GroupOffsets, positionOf, type TopicOffset, type TopicPartition } from './group-offsets.js';
 import { HeldChildren } from './held-children.js';
 import { ViewGroupStore } from './view-group-store.js';
-import { TopicConsumers } from './topic-consumers.js';
+import { TopicConsumers, type MemberCalls } from './topic-consumers.js';
 
 export interface GroupsParts extends LeadershipParts {
   readonly topics: TopicDirectory;
@@ -37,8 +37,8 @@ export class Groups {
   /** Takes the members' `sync` calls in the coordinator's place. Null if there is no coordinator. */
   readonly added: AddedPartitions | null = null;
   readonly children: HeldChildren;
-  /** The coordinator's side of members' calls, which log nodes offer. Null if there is no coordinator. */
-  readonly consumers: GroupCalls | null = null;
+  /** The coordinator's side of members' calls. Null if there is no coordinator. */
+  readonly consumers: MemberCalls | null = null;
 
   constructor(private readonly parts: GroupsParts) {
     const { system, topics, time, calls } = parts;
@@ -51,7 +51,6 @@ export class Groups {
     const coordinating = { ...parts, coordinator: this.coordinator, offsets: this.offsets };
     this.added = new AddedPartitions(coordinating);
     this.consumers = new TopicConsumers({ ...coordinating, added: this.added, children: this.children });
-    leadership.serve(this.consumers);
   }
 
   /** @throws TidelineError `forbidden` · `bad-request` */

@@ -10,6 +10,8 @@ import { assignedTo } from './assignments.js';
 import { positionOf, type GroupOffsets, type TopicOffset, type TopicPartition } from './group-offsets.js';
 import { HOLD_WITHOUT_POSITION_MS, isAtBirth, positionsIn, type HeldChildren } from './held-children.js';
 
+export type MemberCalls = Pick<GroupCalls, 'join' | 'heartbeat' | 'commit' | 'leave'>;
+
 interface GroupMember {
   readonly group: string;
   readonly member: string;
@@ -34,7 +36,7 @@ const identityOf = ({ member, generation }: Omit<GroupMember, 'group'>) => ({
  * Serves group members that use the native protocol. When such a member leads its group, the assignment is computed here, in the format of
  * Kafka's consumers, so that both kinds can share a group. A member is told of a held child only when that is due.
  */
-export class TopicConsumers implements GroupCalls {
+export class TopicConsumers implements MemberCalls {
   /** The key is the member's assignment, which the coordinator keeps for one generation. */
   private readonly withheld = new WeakMap<Buffer, Withheld>();
 

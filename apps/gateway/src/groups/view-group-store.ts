@@ -1,15 +1,6 @@
-import { GROUPS_TOPIC, TidelineError, asOffset, isTidelineError, type Offset } from '#kernel';
+import { GROUPS_TOPIC, TidelineError, asOffset, type Offset } from '#kernel';
 import { encodeOp, type Result } from '#wire';
-import {
-  NO_GROUP,
-  decodeGroup,
-  encodeGroup,
-  type CommittedOffset,
-  type GroupChange,
-  type GroupStore,
-  type PartitionOfTopic,
-  type StoredGroup,
-} from '#groups';
+import { NO_GROUP, decodeGroup, encodeGroup, groupKey, type CommittedOffset, type GroupChange, type GroupStore, type PartitionOfTopic, type StoredGroup } from '#groups';
 import type { Consistency } from '#view-reads';
 import { SYSTEM_USER } from '../access/user.js';
 import type { EntryCommand } from '../service/records/commands.js';
@@ -17,12 +8,10 @@ import type { SystemServices } from '../service/gateway-services.js';
 
 /** How long an empty group and its offsets are kept. */
 export const EMPTY_GROUP_TTL_MS = 7 * 24 * 3_600_000;
-const PAGE_ENTRIES = 1_000;
-const PAGE_BYTES = 4 * 1024 * 1024;
-const RECORD_PREFIX = 'g/';
+const RECORD_PREFIX = groupKey('');
 const LINEARIZABLE: Consistency = { kind: 'linearizable' };
 
-const recordKey = (group: string): Buffer => Buffer.from(`${RECORD_PREFIX}${group}`);
+const recordKey = (group: string): Buffer => Buffer.from(groupKey(group));
 const offsetsKey = (group: string): Buffer => Buffer.from(`o/${group}`);
 const command = (key: Buffer, name: string, ...args: readonly (string | Buffer)[]): EntryCommand => ({
   key,
@@ -31,6 +20,23 @@ const command = (key: Buffer, name: string, ...args: readonly (string | Buffer)[
     args.map((arg) => Buffer.from(arg)),
   ),
 });
+
+/** Returns the commands that make the change. The offsets of an empty group expire with its record. */
+export const commandsOf = (group: string, { record, commits = [], forgotten = [] }: GroupChange): EntryCommand[] => {
+  const commands: EntryCommand[] = [];
+  const offsets = offsetsKey(group);
+  if (commits.length > 0) commands.push(command(offsets, 'hset', ...commits.flatMap(fieldOf)));
+  if (forgotten.length > 0) commands.push(command(offsets, 'hdel', ...forgotten.map(partitionName)));
+  if (record) {
+    const isEmpty = record.members.length === 0;
+    commands.unshift({ key: recordKey(group), value: encodeGroup(record), ...(isEmpty && { ttlMs: EMPTY_GROUP_TTL_MS }) });
+    commands.push(isEmpty ? expiryOfOffsets(group) : command(offsets, 'persist'));
+  }
+  return commands;
+};
+
+export const expiryOfOffsets = (group: string): EntryCommand =>
+  command(offsetsKey(group), 'expire', String(EMPTY_GROUP_TTL_MS));
 
 /**
  * The groups as entries of the view of a topic that no user reaches:
@@ -42,34 +48,22 @@ export class ViewGroupStore implements GroupStore {
   constructor(private readonly system: SystemServices) {}
 
   async read(group: string): Promise<StoredGroup> {
-    if (!(await this.exists())) return { record: NO_GROUP, version: asOffset(0) };
+    if (!(await this.system.groups.exists())) return { record: NO_GROUP, version: asOffset(0) };
     const { entry } = await this.system.reads.get(SYSTEM_USER, GROUPS_TOPIC, recordKey(group), LINEARIZABLE);
     return entry === null
       ? { record: NO_GROUP, version: asOffset(0) }
       : { record: decodeGroup(entry.value), version: entry.offset };
   }
 
-  async change(group: string, version: Offset, { record, commits = [], forgotten = [] }: GroupChange): Promise<Offset> {
+  async change(group: string, version: Offset, change: GroupChange): Promise<Offset> {
     await this.system.groups.open();
-    const commands: EntryCommand[] = [];
-    const offsets = offsetsKey(group);
-    if (commits.length > 0) commands.push(command(offsets, 'hset', ...commits.flatMap(fieldOf)));
-    if (forgotten.length > 0) commands.push(command(offsets, 'hdel', ...forgotten.map(partitionName)));
-    if (record) {
-      const isEmpty = record.members.length === 0;
-      commands.unshift({
-        key: recordKey(group),
-        value: encodeGroup(record),
-        ...(isEmpty && { ttlMs: EMPTY_GROUP_TTL_MS }),
-      });
-      commands.push(isEmpty ? command(offsets, 'expire', String(EMPTY_GROUP_TTL_MS)) : command(offsets, 'persist'));
-    }
+    const commands = commandsOf(group, change);
     const { firstOffset } = await this.transact(group, version, commands);
-    return record ? firstOffset : version;
+    return change.record ? firstOffset : version;
   }
 
   async offsets(group: string): Promise<readonly CommittedOffset[]> {
-    if (!(await this.exists())) return [];
+    if (!(await this.system.groups.exists())) return [];
     const asked = [{ key: offsetsKey(group), name: 'hgetall', args: [] }];
     const { results } = await this.system.reads.commands(SYSTEM_USER, GROUPS_TOPIC, asked, LINEARIZABLE);
     const [{ ok, value, code, message }] = results;
@@ -85,32 +79,11 @@ export class ViewGroupStore implements GroupStore {
   }
 
   async list(): Promise<(StoredGroup & { readonly group: string })[]> {
-    if (!(await this.exists())) return [];
-    const groups: (StoredGroup & { readonly group: string })[] = [];
-    const page = { prefix: Buffer.from(RECORD_PREFIX), limit: PAGE_ENTRIES, bytesMax: PAGE_BYTES, values: true };
-    for (let after: Buffer | null = null; ;) {
-      const request = { ...page, after, partition: 0 };
-      const { entries, more } = await this.system.reads.scan(SYSTEM_USER, GROUPS_TOPIC, request, LINEARIZABLE);
-      for (const { key, value, offset } of entries) {
-        const group = key.toString().slice(RECORD_PREFIX.length);
-        groups.push({ group, record: decodeGroup(value), version: offset });
-      }
-      const last = entries.at(-1);
-      if (!more || last === undefined) return groups;
-      after = last.key;
-    }
-  }
-
-  /** Whether the groups topic exists. The check does not create it. */
-  private async exists(): Promise<boolean> {
-    if (this.system.topics.known(GROUPS_TOPIC) !== null) return true;
-    try {
-      await this.system.topics.topic(GROUPS_TOPIC);
-      return true;
-    } catch (error) {
-      if (isTidelineError(error, 'unknown-topic')) return false;
-      throw error;
-    }
+    return (await this.system.groups.entries(RECORD_PREFIX)).map(({ key, value, offset }) => ({
+      group: key.toString().slice(RECORD_PREFIX.length),
+      record: decodeGroup(value),
+      version: offset,
+    }));
   }
 
   private transact(group: string, version: Offset, commands: readonly EntryCommand[]) {

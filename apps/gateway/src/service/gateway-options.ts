@@ -10,6 +10,7 @@ import {
   systemClock,
   systemScheduler,
 } from '#kernel';
+import { PRODUCER_LIMITS } from '#groups';
 
 /** Size and time limits of requests. A request beyond a limit is rejected, not truncated, unless the limit's comment says otherwise. */
 export interface GatewayLimits {
@@ -51,6 +52,8 @@ export interface GatewayLimits {
   readonly searchMs: number;
   /** A Redis script is stopped when it has run for this long, not counting its pauses. */
   readonly scriptMsMax: number;
+  /** The longest timeout that a Kafka producer may give its transactions. */
+  readonly transactionTimeoutMsMax: number;
 }
 
 export const DEFAULT_LIMITS: GatewayLimits = {
@@ -76,6 +79,7 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   readTimeoutMs: 5_000,
   searchMs: 1_000,
   scriptMsMax: 5_000,
+  transactionTimeoutMsMax: PRODUCER_LIMITS.timeoutMsMax,
 };
 
 export interface GatewayTime {

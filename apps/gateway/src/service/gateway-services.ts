@@ -1,9 +1,10 @@
 import { TidelineError, systemRng, type NodeId, type Rng } from '#kernel';
-import { ChannelHub, NO_SESSIONS, type ChannelCalls, type LogPorts } from '#command-log';
+import { ChannelHub, NO_SESSIONS, type ChannelCalls, type LogPorts, type GroupCalls } from '#command-log';
+import { forwarded } from '#net';
 import { parseJson, type MetricsHistory } from '#platform';
 import type { Consistency } from '#view-reads';
 import { DeclaredTopics, isReadCommand, type ViewQuery } from '#views';
-import { decodeOp } from '#wire';
+import { decodeOp, groupServiceV1 } from '#wire';
 import type { JsonCheck } from '#wire';
 import { Administration } from './administration.js';
 import type { BackupSourceParts } from './backup-source.js';
@@ -33,6 +34,7 @@ import { RecordsEnd } from './records/records-end.js';
 import { TailStream, type TailRequest } from './streams/tail-stream.js';
 import { TopicDirectory } from './topic-directory.js';
 import { TopicSearch } from './history/topic-search.js';
+import { Transactions } from '../transactions/transactions.js';
 import type { User } from '../access/user.js';
 import { WatchStream, type WatchRequest } from './streams/watch-stream.js';
 import { WritePath, type EntryWrite, type RecordProducer } from './writes/write-path.js';
@@ -115,6 +117,9 @@ export class GatewayServices {
   readonly system: SystemServices;
   readonly peers: GatewayPeers;
   readonly groups: Groups;
+  readonly transactions: Transactions;
+  /** The coordinator's side of the calls that log nodes offer. Null if the log is not a Tideline cluster. */
+  readonly coordinatorCalls: GroupCalls | null;
   private readonly producer: RecordProducer;
   /** Batches the records of Kafka's producers, which choose their partitions. */
   private readonly kafkaProducer: RecordProducer;
@@ -188,16 +193,23 @@ export class GatewayServices {
       growth: new GrowthLimit(),
       topics: new TopicDirectory(ports, { views: { projections: async () => [] }, time: this.time }, () => false),
     };
+    const systemReads = new ReadPath(systemParts);
     this.system = {
       topics: systemParts.topics,
       writes: new WritePath({ ...systemParts, producer: this.producer }),
-      reads: new ReadPath(systemParts),
-      groups: new GroupsTopic(systemParts),
+      reads: systemReads,
+      groups: new GroupsTopic({ ...systemParts, reads: systemReads }),
     };
     const { topics, records, recordsEnd, system } = this;
     this.peers = new GatewayPeers(ports, this.time);
     const groupParts = { system, topics, records, recordsEnd, peers: this.peers, time: this.time };
     this.groups = new Groups({ ...ports, ...groupParts, calls: ports.groups });
+    const { leadership, consumers } = this.groups;
+    this.transactions = new Transactions({ ...ports, ...parts, system, leadership, calls: ports.groups });
+    const { served } = this.transactions;
+    this.coordinatorCalls =
+      consumers && forwarded(groupServiceV1, (callOn, name) => callOn((name in served ? served : consumers) as GroupCalls));
+    if (this.coordinatorCalls !== null) leadership.serve(this.coordinatorCalls);
     this.administration = new Administration({
       cluster,
       views,
@@ -270,6 +282,7 @@ export class GatewayServices {
     this.topics.close();
     this.system.topics.close();
     this.groups.close();
+    this.transactions.close();
     await Promise.all([
       this.peers.close(),
       this.producer.close(),

@@ -436,6 +436,12 @@ export const OPTION_TABLE = {
     10_000,
     'maximum time a request waits for its response',
   ),
+  'transaction-timeout-max': limit(
+    EDGE,
+    kind.durationMs({ min: 1000, max: 7 * DAY_MS }),
+    15 * MINUTE_MS,
+    'maximum transaction.timeout.ms of a Kafka producer',
+  ),
 } as const satisfies Record<string, OptionSpec<unknown>>;
 
 export type OptionName = keyof typeof OPTION_TABLE;

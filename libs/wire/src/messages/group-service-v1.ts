@@ -66,6 +66,13 @@ const generation = { ...member, generation: u32 };
 
 const committed = message({ topic: text, partition: varint, offset: u64 });
 
+const addedPartitions = message({
+  transactionalId: text,
+  producerId: u64,
+  epoch: u32,
+  partitions: list(message({ topic: text, topicId: text, partition: varint })),
+});
+
 export const groupServiceV1 = {
   /** Waits for the assignment of partitions. After `rebalancing` the member repeats the call. */
   join: requestCall(0x0701, message(joinRequest), groupAssignment),
@@ -73,4 +80,7 @@ export const groupServiceV1 = {
   heartbeat: requestCall(0x0702, message(generation), nothing),
   commit: requestCall(0x0703, message({ ...generation, offsets: list(committed) }), nothing),
   leave: requestCall(0x0704, message(member), nothing),
+  /** Adds partitions to the transaction of a Kafka producer, which sends its batches to any gateway. */
+  addPartitions: requestCall(0x0710, addedPartitions, nothing),
+  abortTransaction: requestCall(0x0711, message({ transactionalId: text }), message({ wasOpen: bool })),
 } as const;

@@ -1,0 +1,78 @@
+import type { GroupCalls, LogPorts } from '#command-log';
+import {
+  CoordinatorTerms,
+  PRODUCER_LIMITS,
+  ProducerCoordinator,
+  type ProducerAt,
+  type TermLeadership,
+  type TransactionPlace,
+} from '#groups';
+import { LEVEL_OF, TidelineError } from '#kernel';
+import type { ClusterLevel } from '../service/cluster-level.js';
+import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
+import type { SystemServices } from '../service/gateway-services.js';
+import { LogPartitions } from './log-partitions.js';
+import { ViewTransactionStore } from './view-transaction-store.js';
+
+export interface TransactionsParts extends Pick<LogPorts, 'log' | 'cluster' | 'transactions'> {
+  readonly system: SystemServices;
+  readonly level: ClusterLevel;
+  readonly leadership: TermLeadership;
+  readonly limits: GatewayLimits;
+  readonly time: GatewayTime;
+  /** The way to the coordinator. Undefined if the log is not a Tideline cluster. */
+  readonly calls: GroupCalls | undefined;
+}
+
+/** Transactions across partitions. The gateway that coordinates the groups coordinates them too. Callers check the user's rights. */
+export class Transactions {
+  readonly terms: CoordinatorTerms;
+  /** Kafka's transactions. Only the coordinator answers, except for `pendingOffsets`. */
+  readonly producers: ProducerCoordinator;
+  /** The coordinator's side of the calls that other gateways send it. */
+  readonly served = {
+    addPartitions: (request) => this.producers.addPartitions(request),
+    abortTransaction: async ({ transactionalId }) => ({ wasOpen: await this.producers.abort(transactionalId) }),
+  } satisfies Partial<GroupCalls>;
+
+  constructor(private readonly parts: TransactionsParts) {
+    const { system, level, leadership, limits, time, cluster } = parts;
+    const store = new ViewTransactionStore(system, level);
+    this.terms = new CoordinatorTerms({ store, partitions: new LogPartitions(parts), leadership, time });
+    this.producers = new ProducerCoordinator({
+      terms: this.terms,
+      store,
+      time,
+      limits: { ...PRODUCER_LIMITS, timeoutMsMax: limits.transactionTimeoutMsMax },
+      cluster: {
+        get id() {
+          return cluster?.describe().clusterId ?? '';
+        },
+      },
+    });
+    this.terms.register(this.producers);
+    if (parts.calls !== undefined) this.terms.start();
+  }
+
+  /** `producers.addPartitions`, from any gateway. */
+  async addPartitions(request: ProducerAt & { readonly partitions: readonly TransactionPlace[] }): Promise<void> {
+    await (await this.coordinator()).addPartitions(request);
+  }
+
+  /** `producers.abort`, from any gateway. */
+  async abort(transactionalId: string): Promise<boolean> {
+    return (await (await this.coordinator()).abortTransaction({ transactionalId })).wasOpen;
+  }
+
+  close(): void {
+    this.terms.close();
+  }
+
+  private async coordinator(): Promise<GroupCalls> {
+    const { calls, level, system } = this.parts;
+    if (calls === undefined) throw new TidelineError('method-not-allowed', 'this log has no transactions');
+    level.assert(LEVEL_OF.transactions, 'transactions across partitions');
+    if (await system.groups.exists()) return calls;
+    throw new TidelineError('unknown-transaction', 'the cluster has had no transactional producer');
+  }
+}

@@ -1,0 +1,61 @@
+import type { Clock, Offset, OpenTransaction, Scheduler, TransactionMarker } from '#kernel';
+import type { CommittedOffset, PartitionOfTopic } from '../group-store.js';
+
+/** A partition that takes part in a transaction. */
+export interface TransactionPlace extends PartitionOfTopic {
+  readonly topic: string;
+}
+
+export interface StoredEntry {
+  readonly key: string;
+  readonly value: Buffer;
+  /** The offset of the write that set the entry. */
+  readonly version: Offset;
+}
+
+export interface GroupCommits {
+  readonly group: string;
+  readonly offsets: readonly CommittedOffset[];
+}
+
+/** Changes of the groups topic that take effect together or not at all. */
+export interface StoreWrite {
+  /** The versions that entries must have; 0 for an entry that must not exist. */
+  readonly conditions?: readonly { readonly key: string; readonly version: Offset }[];
+  readonly puts?: readonly { readonly key: string; readonly value: Buffer; readonly ttlMs?: number }[];
+  readonly deletes?: readonly string[];
+  /** Offsets to commit, whatever the groups' generations. A group that does not exist is created without members. */
+  readonly commits?: readonly GroupCommits[];
+}
+
+/**
+ * The entries that transactions keep in the groups topic. Reads are linearizable, and find nothing while the topic does not exist.
+ *
+ *     c                   the coordinator's term (coordinator-term.ts)
+ *     t/ID                a transactional id (producer-record.ts)
+ *     p/LENGTH/GROUP/ID   the partitions in which the id's open transaction has offsets of the group (pending-offsets.ts)
+ */
+export interface TransactionStore {
+  /** Prepares the store for writes. @throws (rejects) `unsupported-version` while a node does not know transactions */
+  open(): Promise<void>;
+  read(keys: readonly string[]): Promise<readonly (StoredEntry | null)[]>;
+  list(prefix: string): Promise<readonly StoredEntry[]>;
+  /** Resolves with the offset of the first change, which is the version of the first put. @throws (rejects) `condition-failed` … */
+  write(write: StoreWrite): Promise<Offset>;
+}
+
+/** The logs of the partitions in which transactions write. */
+export interface TransactionPartitions {
+  /** Resolves when the partition has the marker, or when its topic is known to be deleted. */
+  mark(place: TransactionPlace, marker: TransactionMarker): Promise<void>;
+  /** Partitions that do not answer are left out. */
+  open(): Promise<readonly (TransactionPlace & OpenTransaction)[]>;
+}
+
+export interface TransactionPorts {
+  readonly store: TransactionStore;
+  readonly partitions: TransactionPartitions;
+  readonly time: { readonly clock: Clock; readonly scheduler: Scheduler };
+}
+
+export const placeName = ({ topicId, partition }: PartitionOfTopic): string => `${topicId}/${partition}`;
