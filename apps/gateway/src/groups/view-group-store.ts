@@ -1,6 +1,16 @@
 import { GROUPS_TOPIC, TidelineError, asOffset, type Offset } from '#kernel';
 import { encodeOp, type Result } from '#wire';
-import { NO_GROUP, decodeGroup, encodeGroup, groupKey, type CommittedOffset, type GroupChange, type GroupStore, type PartitionOfTopic, type StoredGroup } from '#groups';
+import {
+  NO_GROUP,
+  decodeGroup,
+  encodeGroup,
+  groupKey,
+  type CommittedOffset,
+  type GroupChange,
+  type GroupStore,
+  type PartitionOfTopic,
+  type StoredGroup,
+} from '#groups';
 import type { Consistency } from '#view-reads';
 import { SYSTEM_USER } from '../access/user.js';
 import type { EntryCommand } from '../service/records/commands.js';
@@ -29,7 +39,11 @@ export const commandsOf = (group: string, { record, commits = [], forgotten = []
   if (forgotten.length > 0) commands.push(command(offsets, 'hdel', ...forgotten.map(partitionName)));
   if (record) {
     const isEmpty = record.members.length === 0;
-    commands.unshift({ key: recordKey(group), value: encodeGroup(record), ...(isEmpty && { ttlMs: EMPTY_GROUP_TTL_MS }) });
+    commands.unshift({
+      key: recordKey(group),
+      value: encodeGroup(record),
+      ...(isEmpty && { ttlMs: EMPTY_GROUP_TTL_MS }),
+    });
     commands.push(isEmpty ? expiryOfOffsets(group) : command(offsets, 'persist'));
   }
   return commands;

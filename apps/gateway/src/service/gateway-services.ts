@@ -208,7 +208,8 @@ export class GatewayServices {
     this.transactions = new Transactions({ ...ports, ...parts, system, leadership, calls: ports.groups });
     const { served } = this.transactions;
     this.coordinatorCalls =
-      consumers && forwarded(groupServiceV1, (callOn, name) => callOn((name in served ? served : consumers) as GroupCalls));
+      consumers &&
+      forwarded(groupServiceV1, (callOn, name) => callOn((name in served ? served : consumers) as GroupCalls));
     if (this.coordinatorCalls !== null) leadership.serve(this.coordinatorCalls);
     this.administration = new Administration({
       cluster,

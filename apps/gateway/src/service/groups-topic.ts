@@ -15,7 +15,9 @@ const SETTINGS: GivenTopicSettings = { partitions: 1, copies: 3, retention: 'sta
 export class GroupsTopic {
   readonly target: Target = { topic: GROUPS_TOPIC, partition: 0 };
 
-  constructor(private readonly parts: { readonly topics: TopicDirectory; readonly level: ClusterLevel; readonly reads: ReadPath }) {}
+  constructor(
+    private readonly parts: { readonly topics: TopicDirectory; readonly level: ClusterLevel; readonly reads: ReadPath },
+  ) {}
 
   /** Creates the topic on first use. @throws (rejects) TidelineError `unsupported-version` while a node is too old · `no-leader` … */
   async open(): Promise<LogTopic> {
@@ -46,7 +48,12 @@ export class GroupsTopic {
     const found: Entry[] = [];
     const page = { prefix: Buffer.from(prefix), limit: PAGE_ENTRIES, bytesMax: PAGE_BYTES, values: true, partition: 0 };
     for (let after: Buffer | null = null; ;) {
-      const { entries, more } = await this.parts.reads.scan(SYSTEM_USER, GROUPS_TOPIC, { ...page, after }, LINEARIZABLE);
+      const { entries, more } = await this.parts.reads.scan(
+        SYSTEM_USER,
+        GROUPS_TOPIC,
+        { ...page, after },
+        LINEARIZABLE,
+      );
       found.push(...entries);
       const last = entries.at(-1);
       if (!more || last === undefined) return found;

@@ -1,5 +1,21 @@
-import { GROUPS_TOPIC, LEVEL_OF, NO_OFFSET, isTidelineError, toTidelineError, TidelineError, type Offset } from '#kernel';
-import { NO_GROUP, decodeGroup, groupKey, type GroupCommits, type StoreWrite, type StoredEntry, type TransactionStore } from '#groups';
+import {
+  GROUPS_TOPIC,
+  LEVEL_OF,
+  NO_OFFSET,
+  isTidelineError,
+  toTidelineError,
+  TidelineError,
+  type Offset,
+} from '#kernel';
+import {
+  NO_GROUP,
+  decodeGroup,
+  groupKey,
+  type GroupCommits,
+  type StoreWrite,
+  type StoredEntry,
+  type TransactionStore,
+} from '#groups';
 import { LINEARIZABLE, type Consistency } from '#view-reads';
 import type { KeyCondition } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';

@@ -51,7 +51,11 @@ export const checkTimeout = (timeoutMs: number, { timeoutMsMax: limit }: Produce
 };
 
 /** `bytes` is the size of the transaction's record. @throws TidelineError `request-too-large` */
-export const checkSize = ({ partitions, commits }: ProducerTransaction, bytes: number, limits: ProducerLimits): void => {
+export const checkSize = (
+  { partitions, commits }: ProducerTransaction,
+  bytes: number,
+  limits: ProducerLimits,
+): void => {
   const check = (count: number, limit: number, parts: string): void =>
     checkCount(count, limit, 'request-too-large', ['a transaction', parts]);
   const offsets = commits.reduce((sum, each) => sum + each.offsets.length, 0);

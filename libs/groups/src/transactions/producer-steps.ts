@@ -62,7 +62,8 @@ export const initialised = (record: ProducerRecord | null, request: InitRequest,
     if (isSameEpoch(record.previous, previous)) return record;
     if (!isSameEpoch(record, previous)) throw fenced();
   }
-  const next = record.transaction?.state === 'open' ? aborted(record, at) : { ...raised(record, at), transaction: null };
+  const next =
+    record.transaction?.state === 'open' ? aborted(record, at) : { ...raised(record, at), transaction: null };
   return { ...next, previous, timeoutMs };
 };
 
