@@ -1,15 +1,16 @@
-import type {
-  Compaction,
-  TtlChange,
-  LogTime,
-  Offset,
-  OpenTransaction,
-  TopicReads,
-  ViewSettings,
-  WithConfigs,
-  WithSplits,
+import {
+  asOffset,
+  type Compaction,
+  type TtlChange,
+  type LogTime,
+  type Offset,
+  type OpenTransaction,
+  type TopicReads,
+  type ViewSettings,
+  type WithConfigs,
+  type WithSplits,
 } from '#kernel';
-import type { Appended, BarrierPoint, Bookmark, FetchResult, LogExtent, Tailed } from '#wire';
+import type { Appended, BarrierPoint, Bookmark, FetchResult, LogExtent, Tailed, ReadPoint } from '#wire';
 import type { Observable } from 'rxjs';
 
 export type { FetchResult, LogExtent } from '#wire';
@@ -95,6 +96,13 @@ export type Barrier = Pick<BarrierPoint, 'offset' | 'time' | 'unloggedTime' | 'h
  * follow. Batches after it may have a log time before the barrier's.
  */
 export const viewOffsetOf = ({ offset, held }: Pick<Barrier, 'offset' | 'held'>): Offset => held?.viewOffset ?? offset;
+
+/** Returns the last offset that readers of the log got at this barrier. Views get no further until the oldest open transaction ends. */
+export const stableOffsetOf = ({ offset, held }: Pick<Barrier, 'offset' | 'held'>): Offset =>
+  held === undefined ? offset : asOffset(held.transaction.firstOffset - 1);
+
+/** Returns the point at which a view has every acknowledged write, and judges expiry by the barrier's time. */
+export const readPointOf = (barrier: Barrier): ReadPoint => ({ offset: viewOffsetOf(barrier), time: barrier.time });
 
 export interface BarrierOptions {
   readonly timeoutMs?: number;

@@ -1,6 +1,6 @@
 import type { LogTime, Offset } from '#kernel';
 import type { Answers, ReadPoint, viewServiceV1 } from '#wire';
-import type { CommandLog, LogTopic } from './command-log.js';
+import { readPointOf, viewOffsetOf, type CommandLog, type LogTopic } from './command-log.js';
 
 /** After a partition's views have not answered, its reads get timed barriers for this long. */
 const UNANSWERED_MS = 10_000;
@@ -31,12 +31,13 @@ export class QuietBarriers {
     const target = { topic: topic.name, partition };
     const barrier = await log.barrier(target, { timeoutMs: remainingMs(), isUntimed: true });
     const { unloggedTime: time } = barrier;
-    if (time === undefined) return barrier;
+    if (time === undefined) return readPointOf(barrier);
+    const offset = viewOffsetOf(barrier);
     let known = this.known.get(topic)?.[partition];
-    if (known === undefined || (known.offset === null ? known.askAgainAt <= time : known.offset < barrier.offset))
-      known = await this.ask(topic, partition, { offset: barrier.offset, time }, remainingMs());
+    if (known === undefined || (known.offset === null ? known.askAgainAt <= time : known.offset < offset))
+      known = await this.ask(topic, partition, { offset, time }, remainingMs());
     if (known.offset === null || (known.nextExpiry ?? Infinity) <= time)
-      return log.barrier(target, { timeoutMs: remainingMs() });
+      return readPointOf(await log.barrier(target, { timeoutMs: remainingMs() }));
     return { offset: known.offset, time, isTimeUnlogged: true };
   }
 

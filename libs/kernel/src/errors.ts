@@ -177,7 +177,7 @@ export const toTidelineError = (error: unknown): TidelineError =>
 export const errorOfCall = (error: TidelineError, inDoubt: boolean, outOfTime: boolean): TidelineError => {
   // `repartitioned` proves that no attempt has appended the batch.
   if (!inDoubt || error.outcome === 'unknown' || error.code === 'repartitioned') return error;
-  if (outOfTime) {
+  if (outOfTime && error.code !== 'transaction-open') {
     return new TidelineError('timeout', `no answer in time; at last: ${error.message}`, {
       cause: error,
       details: { last: error.code },

@@ -1,5 +1,5 @@
 import { NO_OFFSET, TidelineError, formatDurationMs, isTidelineError, recentSplits, type Clock } from '#kernel';
-import { QuietBarriers, TopicMap, type Barrier, type CommandLog, type LogTopic } from '#command-log';
+import { QuietBarriers, TopicMap, readPointOf, type CommandLog, type LogTopic } from '#command-log';
 import type { ReadPoint, ViewQuery } from '#views';
 import { maxLagMsOf, type Consistency } from './consistency.js';
 import type { ViewTopic } from './view-directory.js';
@@ -129,9 +129,9 @@ export class ReadPoints {
     this.barrier(topic, partition, this.deadlineMs(undefined)).then(ended, ended);
   }
 
-  /** Returns a barrier with the present time. */
-  timedBarrier(topic: string, partition: number, deadlineMs: number): Promise<Barrier> {
-    return this.parts.log.barrier({ topic, partition }, { timeoutMs: this.remainingMs(deadlineMs) });
+  /** Returns the point of a barrier with the present time. */
+  async timedPoint(topic: string, partition: number, deadlineMs: number): Promise<ReadPoint> {
+    return readPointOf(await this.parts.log.barrier({ topic, partition }, { timeoutMs: this.remainingMs(deadlineMs) }));
   }
 
   private async barrier(topic: LogTopic, partition: number, deadlineMs: number): Promise<ReadPoint> {

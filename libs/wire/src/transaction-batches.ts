@@ -16,7 +16,10 @@ import {
   ROUND_EPOCH,
   TRANSACTIONAL_ID_MIN,
   TidelineError,
+  NO_OFFSET,
+  asOffset,
   type TransactionMarker,
+  type Offset,
 } from '#kernel';
 import {
   ControlKind,
@@ -33,6 +36,7 @@ import {
   batchTerm,
   encodeControlBatch,
   stampBatch,
+  forEachBatch,
   type RecordInput,
 } from './record-batch-v1.js';
 import { isIdempotencyKey, producerIdOf, producerSession } from './session.js';
@@ -57,6 +61,16 @@ export const batchMarker = (bytes: Uint8Array, at = 0): TransactionMarker => {
   if (step === undefined) throw new TidelineError('malformed-batch', 'a marker has an unknown step');
   const [producerId, epoch, number, decision] = [from.u64(), from.u32(), from.u64(), from.u64()];
   return { step, producerId, epoch, number, decision, transactionalId: from.string() };
+};
+
+/** Returns the offset after the last commit or abort marker in a run of batches; 0 if it has none. */
+export const endOfMarkers = (batches: Buffer): Offset => {
+  let end = NO_OFFSET;
+  forEachBatch(batches, (at) => {
+    if (batchIsMarker(batches, at) && batchMarker(batches, at).step !== 'begin')
+      end = asOffset(batchFirstOffset(batches, at) + 1);
+  });
+  return end;
 };
 
 export const batchProducerId = (bytes: Uint8Array, at = 0): number => producerIdOf(batchSessionLow(bytes, at));

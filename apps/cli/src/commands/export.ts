@@ -78,8 +78,13 @@ const exportLog = (
 ): Promise<void> =>
   withClient(command, async ({ client }) => {
     const { partitions, compact = false } = await client.describeTopic(topic);
-    const ofLogs = await Promise.all(partitions.map(({ partition }) => client.extent(topic, partition)));
-    const extents = ofLogs.map((extent) => (compact ? { ...extent, firstOffset: 1 } : extent));
+    const extents = await Promise.all(
+      partitions.map(async ({ partition }) => ({
+        firstOffset: compact ? 1 : (await client.extent(topic, partition)).firstOffset,
+        // An extent ends before an open transaction, and acknowledged records may lie behind that.
+        lastOffset: (await client.endOffset(topic, partition)) - 1,
+      })),
+    );
     const offsets = extents.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset + 1 - firstOffset, 0);
     const progress = startProgress('exporting', offsets);
     let written = 0;
@@ -96,7 +101,7 @@ const exportLog = (
           if (page.nextOffset <= from)
             throw new TidelineError(
               'timeout',
-              `${topic}/${partition} has no records from offset ${from} on, although it ends at ${lastOffset}`,
+              `${topic}/${partition} has no records from offset ${from} on, although it ends at ${lastOffset}: see in tideline cluster status whether a transaction is open there`,
             );
           const records = page.records
             .filter((each) => each.offset <= lastOffset && !isDiscard(each))

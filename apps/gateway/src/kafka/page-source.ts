@@ -1,6 +1,7 @@
 import { ConcurrencyLimit, type Offset } from '#kernel';
 import type { FetchResult, Target } from '#command-log';
 import { gzipBatch } from '#kafka';
+import { endOfMarkers } from '#wire';
 import { SYSTEM_USER } from '../access/user.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { compresses, usesAppendTime } from './config-table.js';
@@ -42,8 +43,12 @@ export class PageSource {
     const fetched = compresses(topic, wasPacked)
       ? await Promise.all(plain.map((batch) => this.compressed(batch)))
       : plain;
-    const endsHidden = recordsEnd > (fetched.at(-1)?.lastOffset ?? from - 1) + 1;
-    if (endsHidden && (await this.isLast(target, recordsEnd))) fetched.push(endMarker(recordsEnd - 1));
+    const shownEnd = (fetched.at(-1)?.lastOffset ?? from - 1) + 1;
+    // As in Kafka, a consumer passes the marker of a transaction, and with it the aborted records.
+    const markersEnd = endOfMarkers(batches);
+    if (recordsEnd > Math.max(shownEnd, markersEnd) && (await this.isLast(target, recordsEnd)))
+      fetched.push(endMarker(recordsEnd - 1));
+    else if (markersEnd > shownEnd) fetched.push(endMarker(markersEnd - 1));
     return { ...offsets, from, batches: fetched };
   }
 

@@ -34,6 +34,8 @@ export class PartitionRead implements PageReader {
   extent: LogExtent | null = null;
   /** The offset after the last record found, or the one that was asked for. */
   private recordsEnd: number;
+  /** The offset after the last one that readers got, if the consumer is beyond that. */
+  private stableEnd: Offset | null = null;
   private readonly partition: string;
 
   constructor(
@@ -46,6 +48,11 @@ export class PartitionRead implements PageReader {
     this.arrivedAt = server.pages.tick();
     this.recordsEnd = asked.fetchOffset;
     this.next = server.emptyRanges.skipFrom(this.partition, asOffset(Math.max(1, asked.fetchOffset)));
+  }
+
+  /** The offset to wait for. Consumers share a poll of the log, so one that has begun among open records must not move it there. */
+  get awaited(): Offset {
+    return this.stableEnd ?? this.next;
   }
 
   /** Whether waiting could add nothing. */
@@ -101,7 +108,7 @@ export class PartitionRead implements PageReader {
   /** Finds the offsets of a partition for whose records there is no room. */
   private async findEnd(): Promise<void> {
     const { server, user, target } = this;
-    this.highWatermark = kafkaBoundOf(await server.services.recordsEnd.of(user, target));
+    this.highWatermark = kafkaBoundOf(await server.services.recordsEnd.withMarkers(user, target));
     this.logStartOffset = await server.logStarts.of(target);
     this.isFull = !this.isHeld;
   }
@@ -119,6 +126,7 @@ export class PartitionRead implements PageReader {
     const logStartOffset = this.extent?.firstOffset ?? Infinity;
     this.logStartOffset = logStartOffset <= from ? logStartOffset : Math.min(page.logStartOffset, from);
     this.highWatermark = commitOffset + 1;
+    this.stableEnd = from > commitOffset + 1 ? asOffset(commitOffset + 1) : null;
     for (const batch of page.batches) {
       if (batch.lastOffset < from || this.take(batch, bytesMax, isFirst)) continue;
       this.isFull = true;

@@ -1,7 +1,8 @@
-import type { Barrier, CommandLog } from '#command-log';
-import { asOffset, toTidelineError, type Clock, type Offset, type Scheduler } from '#kernel';
+import { stableOffsetOf, viewOffsetOf, type Barrier, type CommandLog } from '#command-log';
+import { asOffset, toTidelineError, type Clock, type Offset, type Scheduler, type TidelineError } from '#kernel';
 import { Subject } from 'rxjs';
-import { PositionWaiters, type PositionCallback } from '../partition/position-waiters.js';
+import { PositionWaiters, type PositionCallback, type StallCause } from '../partition/position-waiters.js';
+import { TransactionWatch } from '../partition/transaction-watch.js';
 import type { FeedReader } from './feed-reader.js';
 
 /** One barrier of every feed's partition. Readers wait for its number as they would for an offset. */
@@ -22,12 +23,15 @@ const ROUNDS_MAX = 64;
  * A barrier that promises the present time costs an idle log an offset, which adds to the lag of consumer groups. So a round asks for that
  * promise only after an earlier one has found a row that is due to expire.
  */
-export class ReadRounds {
+export class ReadRounds implements StallCause {
   readonly waiters: PositionWaiters;
   /** Emits when the barriers of a round have arrived. */
   readonly answered = new Subject<void>();
   /** When the newest round that the published view covers was requested, by the monotonic clock. */
   coveredAskedMs = -Infinity;
+  /** Whether the published view has had all that its sources could give while open transactions held a round back. */
+  hasReachedOpen = false;
+  private readonly watches: readonly TransactionWatch[];
   private rounds: Round[] = [];
   private asked = 0;
   /** The longest timeout of the readers that wait for the next round; null if there are none. */
@@ -38,7 +42,21 @@ export class ReadRounds {
     private readonly feeds: readonly FeedReader[],
     private readonly parts: { readonly log: CommandLog; readonly clock: Clock; readonly scheduler: Scheduler },
   ) {
-    this.waiters = new PositionWaiters(parts.clock, parts.scheduler);
+    this.waiters = new PositionWaiters(parts.clock, parts.scheduler, this);
+    this.watches = feeds.map(({ target }) => new TransactionWatch(parts, target));
+  }
+
+  look(): void {
+    for (const [i, { held }] of this.rounds.at(-1)?.barriers.entries() ?? [])
+      if (held !== undefined) this.watches[i].look();
+  }
+
+  errorFor(number: Offset): TidelineError | null {
+    const barriers = this.rounds.find((round) => round.number >= number)?.barriers ?? [];
+    const errors = barriers.map((barrier, i) =>
+      this.watches[i].errorFor({ reached: this.feeds[i].input.offset, awaited: viewOffsetOf(barrier) }),
+    );
+    return errors.find((error) => error !== null) ?? null;
   }
 
   /** Calls back when the published view has every write that was acknowledged before this call. */
@@ -62,7 +80,7 @@ export class ReadRounds {
     this.isNextTimed = false;
     Promise.all(this.feeds.map(({ target }) => log.barrier(target, { timeoutMs, isUntimed }))).then(
       (barriers) => {
-        for (const [i, feed] of this.feeds.entries()) feed.committed(barriers[i].offset);
+        for (const [i, feed] of this.feeds.entries()) feed.committed(stableOffsetOf(barriers[i]));
         this.rounds = this.rounds.filter(({ deadlineMs }) => deadlineMs > askedMs).slice(0, ROUNDS_MAX - 1);
         this.rounds.push({ number, askedMs, deadlineMs: askedMs + timeoutMs, barriers });
         this.answered.next();
@@ -77,10 +95,14 @@ export class ReadRounds {
    */
   takeReached(): (nextExpiry: number) => void {
     const { feeds } = this;
-    const reached = this.rounds.filter(({ barriers }) => feeds.every((feed, i) => feed.hasReached(barriers[i].offset)));
+    const hasReached = ({ barriers }: Round, offsetOf: (barrier: Barrier) => Offset): boolean =>
+      feeds.every((feed, i) => feed.hasReached(offsetOf(barriers[i])));
+    const reached = this.rounds.filter((round) => hasReached(round, viewOffsetOf));
     if (reached.length > 0) this.rounds = this.rounds.filter((round) => !reached.includes(round));
     for (const { barriers } of reached) for (const [i, { input }] of feeds.entries()) input.advance(barriers[i].time);
+    const isAtOpen = !this.hasReachedOpen && this.rounds.some((round) => hasReached(round, stableOffsetOf));
     return (nextExpiry) => {
+      this.hasReachedOpen ||= isAtOpen;
       for (const { number, askedMs, deadlineMs, barriers } of reached) {
         if (barriers.some(({ unloggedTime = -Infinity }) => nextExpiry <= unloggedTime)) {
           this.isNextTimed = true;

@@ -227,6 +227,7 @@ export class RunningView {
     const answerReaders = this.rounds.takeReached();
     yield* dataflow.publish();
     answerReaders(Math.min(...dataflow.nextExpiries));
+    this.isLive ||= this.rounds.hasReachedOpen;
     for (const done of this.held.splice(0)) done(null);
     const halt = this.watches.size === 0 ? null : this.haltedError;
     if (halt !== null) for (const end of this.watches) end(halt);

@@ -1,4 +1,4 @@
-import type { LogTopic } from '#command-log';
+import { viewOffsetOf, type LogTopic } from '#command-log';
 import {
   LEVEL_OF,
   NO_OFFSET,
@@ -296,7 +296,7 @@ class PartitionPublisher {
     const { topic } = feed.target;
     const { name } = this.view.placement.plan.definition;
     const { sequence } = await writer.read();
-    await this.topicAt((await host.log.barrier(feed.target, { timeoutMs: WAIT_MS })).offset);
+    await this.topicAt(viewOffsetOf(await host.log.barrier(feed.target, { timeoutMs: WAIT_MS })));
     if (sequence !== NO_BOOKMARK.sequence) return;
     this.inherited = await this.place.bookmarks.inherited(this.place.partition);
     if (this.inherited.sequence !== NO_BOOKMARK.sequence || differences.isTopicEmpty) return;

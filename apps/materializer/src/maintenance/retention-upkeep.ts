@@ -1,4 +1,4 @@
-import type { CommandLog, Target } from '#command-log';
+import { stableOffsetOf, viewOffsetOf, type CommandLog, type Target } from '#command-log';
 import { TidelineError, asLogTime, asOffset, firstOffsetOf, type Layout, type Offset } from '#kernel';
 import { batchIsControl, batchLastOffset, batchLogTime, encodeTtlRecord, forEachBatch } from '#wire';
 import type { HostedPartition, PartitionHost } from '../partition/hosted-partition.js';
@@ -78,7 +78,7 @@ export class RetentionUpkeep {
     const topic = log.topics.find(({ id }) => id === target.id);
     const change = topic?.ttlChange;
     if (change === undefined || change.atMs <= view.retention.ttlChangedAtMs) return;
-    await this.untilApplied((await log.barrier(target, { isUntimed: true })).offset);
+    await this.untilApplied(viewOffsetOf(await log.barrier(target, { isUntimed: true })));
     if (change.atMs <= view.retention.ttlChangedAtMs) return;
     const record = encodeTtlRecord({ ...change, ttlMs: topic!.view.defaultTtlMs });
     await this.untilApplied((await log.append(target, record)).lastOffset);
@@ -93,7 +93,7 @@ export class RetentionUpkeep {
     // Entries that a child has inherited are records of its parent.
     const start = Math.max(deletedBefore, firstOffsetOf(this.layout, target.partition));
     if ((await this.endOfExpired(now)) <= start) return;
-    await this.untilApplied((await log.barrier(target)).offset);
+    await this.untilApplied(stableOffsetOf(await log.barrier(target)));
     const before = await this.endOfExpired(view.logTime);
     if (before > start) await cluster.deleteBefore(target, asOffset(before));
   }

@@ -35,6 +35,7 @@ import { PartitionSplit } from './partition-split.js';
 import { PositionWaiters } from './position-waiters.js';
 import { after } from './scheduled.js';
 import { SharedOrigin } from './shared-origin.js';
+import { TransactionWatch } from './transaction-watch.js';
 
 /** Minimum time between barriers prompted by the wall clock, which may stay ahead of log time. Each barrier may write to the log. */
 const ASK_BY_CLOCK_EVERY_MS = 10_000;
@@ -151,7 +152,12 @@ export class HostedPartition implements LogReader {
     this.snapshotViewBytes = view.bytes;
     this.evictedCount = view.evictedCount;
     this.lastTime = { logTime: view.logTime, atMs: clock.monotonicMs() };
-    this.waiters = new PositionWaiters(clock, scheduler);
+    const watch = new TransactionWatch(host, target);
+    const cause = {
+      look: () => watch.look(),
+      errorFor: (awaited: Offset) => watch.errorFor({ reached: view.offset, awaited }),
+    };
+    this.waiters = new PositionWaiters(clock, scheduler, shared === null ? cause : null);
     this.recentChanges = new RecentChanges(this.content, scheduler);
     this.archiver = view.archives ? new ArchiveWriter({ ...host, archive: host.archive!, source, view }) : null;
     this.archiver?.written.subscribe(() => this.resumeWithRoom());

@@ -3,6 +3,14 @@ import { TidelineError, type Clock, type Offset, type Scheduler } from '#kernel'
 /** Called with null when the awaited offset is applied, or with `timeout` or another error. */
 export type PositionCallback = (error: TidelineError | null) => void;
 
+/** Finds out why a view does not advance. */
+export interface StallCause {
+  /** Called repeatedly while readers wait and nothing is applied. */
+  look(): void;
+  /** Returns the error for a reader of this offset whose time is up, or null if no cause is known. */
+  errorFor(offset: Offset): TidelineError | null;
+}
+
 interface Waiter {
   readonly offset: Offset;
   readonly deadlineMs: number;
@@ -21,10 +29,13 @@ export class PositionWaiters {
   private waiters: Waiter[] = [];
   private lowest = Number.POSITIVE_INFINITY;
   private cancelSweep: (() => void) | null = null;
+  /** Whether anything was applied since the last sweep. */
+  private hasAdvanced = false;
 
   constructor(
     private readonly clock: Clock,
     private readonly scheduler: Scheduler,
+    private readonly cause: StallCause | null = null,
   ) {}
 
   get size(): number {
@@ -38,32 +49,42 @@ export class PositionWaiters {
     }
     this.waiters.push({ offset, deadlineMs: this.clock.monotonicMs() + timeoutMs, done });
     if (offset < this.lowest) this.lowest = offset;
-    this.cancelSweep ??= this.scheduler.after(SWEEP_MS, this.sweep);
+    if (this.cancelSweep === null) this.sweepLater();
   }
 
   /** Everything up to `offset` is applied. */
   reached(offset: Offset): void {
+    this.hasAdvanced = true;
     if (this.lowest > offset) return;
-    this.completeWhere((waiter) => waiter.offset <= offset, null);
+    this.completeWhere(
+      (waiter) => waiter.offset <= offset,
+      () => null,
+    );
   }
 
   failAt(offset: Offset, error: TidelineError): void {
-    this.completeWhere((waiter) => waiter.offset === offset, error);
+    this.completeWhere(
+      (waiter) => waiter.offset === offset,
+      () => error,
+    );
   }
 
   failAll(error: TidelineError): void {
-    this.completeWhere(() => true, error);
+    this.completeWhere(
+      () => true,
+      () => error,
+    );
     this.cancelSweep?.();
     this.cancelSweep = null;
   }
 
-  private completeWhere(isDone: (waiter: Waiter) => boolean, error: TidelineError | null): void {
+  private completeWhere(isDone: (waiter: Waiter) => boolean, errorOf: (offset: Offset) => TidelineError | null): void {
     const all = this.waiters;
     this.waiters = [];
     this.lowest = Number.POSITIVE_INFINITY;
     for (const waiter of all) {
       if (isDone(waiter)) {
-        waiter.done(error);
+        waiter.done(errorOf(waiter.offset));
         continue;
       }
       this.waiters.push(waiter);
@@ -71,13 +92,20 @@ export class PositionWaiters {
     }
   }
 
+  private sweepLater(): void {
+    this.hasAdvanced = false;
+    this.cancelSweep = this.scheduler.after(SWEEP_MS, this.sweep);
+  }
+
   private readonly sweep = (): void => {
     this.cancelSweep = null;
+    if (!this.hasAdvanced && this.waiters.length > 0) this.cause?.look();
     const now = this.clock.monotonicMs();
+    const timeout = new TidelineError('timeout', 'the view did not reach the offset in time', { outcome: 'unknown' });
     this.completeWhere(
       (waiter) => waiter.deadlineMs <= now,
-      new TidelineError('timeout', 'the view did not reach the offset in time', { outcome: 'unknown' }),
+      (offset) => this.cause?.errorFor(offset) ?? timeout,
     );
-    if (this.waiters.length > 0) this.cancelSweep ??= this.scheduler.after(SWEEP_MS, this.sweep);
+    if (this.waiters.length > 0 && this.cancelSweep === null) this.sweepLater();
   };
 }

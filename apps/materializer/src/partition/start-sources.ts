@@ -1,5 +1,5 @@
 import type { SnapshotEntry } from '#catalog';
-import type { CommandLog, SharedTopic, Target } from '#command-log';
+import { stableOffsetOf, type CommandLog, type SharedTopic, type Target } from '#command-log';
 import {
   TidelineError,
   asLogTime,
@@ -294,8 +294,10 @@ export class StartSources implements PartitionHistory {
     const { log, scheduler, report } = this.options;
     while (!request.cancelled) {
       try {
-        const { offset } = await log.barrier(this.target);
-        request.logEnds(offset);
+        const barrier = await log.barrier(this.target);
+        const { offset } = barrier;
+        // A node must get ready while a transaction is open.
+        request.logEnds(stableOffsetOf(barrier));
         if (candidate.offset <= offset) return !request.cancelled;
         const message = `the ${candidate.name} is ahead of the log, which ends at ${offset}`;
         report(new TidelineError('storage-damaged', message));

@@ -1,4 +1,4 @@
-import type { CommandLog, Target } from '#command-log';
+import { stableOffsetOf, type CommandLog, type Target } from '#command-log';
 import { TidelineError, asOffset, type Offset, type Scheduler } from '#kernel';
 import { nextDiscardOfAll, type ProjectionDefinition } from '#views';
 import { defer, filter, map, repeat, retry, take, type Observable } from 'rxjs';
@@ -16,7 +16,7 @@ interface Halted {
 
 /** Whether `discardAhead` finds a record in the log as it is now. */
 export const hasDiscardAhead = async ({ target, definition, offset }: Halted, log: CommandLog): Promise<boolean> => {
-  const { offset: end } = await log.barrier(target, { isUntimed: true });
+  const end = stableOffsetOf(await log.barrier(target, { isUntimed: true }));
   for (let from = offset; from <= end;) {
     const { batches, nextOffset } = await log.fetch(target, from, {
       maxBytes: CREDIT_BYTES,

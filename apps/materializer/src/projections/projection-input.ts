@@ -1,5 +1,6 @@
 import {
   filterTail,
+  viewOffsetOf,
   type CommandLog,
   type OutcomeSource,
   type OutcomesRequest,
@@ -114,7 +115,7 @@ export class ProjectionInput implements OutcomeSource {
   private async appendChange(): Promise<void> {
     const { target, source, view } = this.hosted;
     const { log, clock } = this.host;
-    await this.mapAt((await log.barrier(target)).offset);
+    await this.mapAt(viewOffsetOf(await log.barrier(target)));
     if (view.rule.changeOffset > 0) return;
     const record = { key: null, op: encodeOp(RULE_CHANGE, [Buffer.from(source.view)]) };
     await this.mapAt((await log.append(target, encodeBatch([record], { createTime: clock.wallMs() }))).lastOffset);

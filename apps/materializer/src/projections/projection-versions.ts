@@ -1,5 +1,5 @@
 import { TidelineError, asLogTime, pause, ownerOfPartials, viewNameOf, viewVersionOf, type Offset } from '#kernel';
-import type { LogTopic } from '#command-log';
+import { stableOffsetOf, type LogTopic } from '#command-log';
 import {
   StreamDefinition,
   lastingRefusal,
@@ -173,8 +173,7 @@ export class ProjectionVersions {
         view.began ??= { ms: clock.monotonicMs(), offset: appliedBy(partitions()) };
         const barriers = await Promise.all(
           [...newest.starts.keys()].map(async (partition) => {
-            const { offset } = await log.barrier({ topic: topic.name, partition });
-            return [partition, offset] as const;
+            return [partition, stableOffsetOf(await log.barrier({ topic: topic.name, partition }))] as const;
           }),
         ).catch(() => null);
         if (this.closed || view.newest !== newest) return;

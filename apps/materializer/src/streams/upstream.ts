@@ -1,4 +1,4 @@
-import type { CommandLog, LogTopic } from '#command-log';
+import { viewOffsetOf, type CommandLog, type LogTopic } from '#command-log';
 import { LEVEL_OF, NO_OFFSET, TidelineError, newCountIn, pause, retryDelayMs, toTidelineError } from '#kernel';
 import type { Clock, Scheduler } from '#kernel';
 import { isLasting, topicOfSource, type TopicWriter, type TopicWriters } from '#views';
@@ -132,8 +132,9 @@ export class Upstream {
     const { hosts, local, parts } = this;
     const place = { topic, partition: asked.partition };
     const options = { timeoutMs: this.leftMs(run), isUntimed: true };
-    const offset = kind === 'stream' ? (await parts.log.barrier({ ...place, id }, options)).offset : NO_OFFSET;
+    const offset = kind === 'stream' ? viewOffsetOf(await parts.log.barrier({ ...place, id }, options)) : NO_OFFSET;
     if (local.isDrained({ ...asked, offset, timeoutMs: 0 })) return;
+    let behindOpen: TidelineError | null = null;
     for (let attempts = 0, refusals = 0; ; attempts++) {
       const candidates = hosts.inTurn(place);
       const host = candidates[attempts % candidates.length] ?? HERE;
@@ -146,9 +147,11 @@ export class Upstream {
           : hosts.ask(host, feedServiceV1.drain, request, timeoutMs + RETRY.maxMs));
       } catch (thrown) {
         const error = toTidelineError(thrown);
+        if (error.code === 'transaction-open') behindOpen = error;
         refusals = isLasting(error) || error.code === 'view-halted' ? refusals + 1 : 0;
         if (error.code === 'repartitioned' || refusals >= Math.max(1, candidates.length) || this.leftMs(run) === 1)
-          throw error;
+          // The last attempt may be too short for its host to find the transaction.
+          throw error.code === 'timeout' ? (behindOpen ?? error) : error;
         if (attempts + 1 >= candidates.length) await pause(parts.scheduler, retryDelayMs(attempts, RETRY));
       }
     }

@@ -333,6 +333,7 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
     const avoided = new Set<Gateway>();
     let inDoubt = false;
     let detour: Gateway | null = null;
+    let behindOpen: TidelineError | null = null;
     for (let attempt = 0; ; attempt++) {
       const gateway: Gateway = detour?.isOpen ? detour : this.chooseFor(call, avoided);
       let error: TidelineError;
@@ -356,6 +357,9 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
         error = toTidelineError(thrown);
       }
       if (error.outcome === 'unknown') inDoubt = true;
+      if (error.code === 'transaction-open') behindOpen = error;
+      // The last attempt may be too short for its gateway to name the transaction that all have waited for.
+      const last = error.code === 'timeout' ? (behindOpen ?? error) : error;
       // A request that is not repeatable is retried only if the attempt certainly had no effect.
       const mayRepeat = error.retriable && !isFinal(error) && (call.repeatable || error.outcome === 'rejected');
       if (!mayRepeat) throw errorOfCall(error, inDoubt, false);
@@ -364,11 +368,11 @@ export class GatewayRouter implements AppendPort<GatewayAppendResponse> {
         detour = this.elsewhere();
         if (!detour?.isOpen || detour === gateway) throw errorOfCall(error, inDoubt, false);
       }
-      if (clock.monotonicMs() >= deadline) throw errorOfCall(error, inDoubt, true);
+      if (clock.monotonicMs() >= deadline) throw errorOfCall(last, inDoubt, true);
       this.learnFromError(error, gateway, avoided);
       await this.sleep(Math.min(retryDelayMs(attempt, { rng }), Math.max(0, deadline - clock.monotonicMs())));
       if (this.closed) throw errorOfCall(new TidelineError('shutting-down', 'the client is closed'), inDoubt, false);
-      if (clock.monotonicMs() >= deadline) throw errorOfCall(error, inDoubt, true);
+      if (clock.monotonicMs() >= deadline) throw errorOfCall(last, inDoubt, true);
     }
   }
 

@@ -183,7 +183,7 @@ export class SourcePartition {
     this.isLoaded = true;
   }
 
-  /** Sets the time of a barrier whose offset is reached. No later record of the partition has an earlier time. */
+  /** Sets the time of a barrier whose offset is reached. Only records of an open transaction may follow with an earlier time. */
   advance(time: number): void {
     this.time = Math.max(this.time, time);
   }

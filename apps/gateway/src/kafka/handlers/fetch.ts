@@ -114,5 +114,5 @@ const waitForRecords = (all: readonly PartitionRead[], ms: number, { server }: K
     };
     const cancels = [server.services.time.scheduler.after(ms, done)];
     for (const read of all)
-      if (!read.isDone && !read.isHeld) cancels.push(server.fetchWaiters.listen(read.target, read.next, done));
+      if (!read.isDone && !read.isHeld) cancels.push(server.fetchWaiters.listen(read.target, read.awaited, done));
   });

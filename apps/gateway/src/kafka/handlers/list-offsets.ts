@@ -1,5 +1,5 @@
 import { TidelineError, asLogTime, asOffset } from '#kernel';
-import { EARLIEST, EARLIEST_LOCAL, LATEST, MAX_TIMESTAMP, listOffsets } from '#kafka';
+import { EARLIEST, EARLIEST_LOCAL, LATEST, MAX_TIMESTAMP, listOffsets, READ_UNCOMMITTED } from '#kafka';
 import type { Target } from '#command-log';
 import { usesAppendTime } from '../config-table.js';
 import { KafkaError, errorNumberOf } from '../errors.js';
@@ -11,13 +11,13 @@ const NONE = { offset: -1, timestamp: -1 };
 
 export const listOffsetsHandler = handler({
   api: listOffsets,
-  async answer({ topics }, call) {
+  async answer({ topics, isolationLevel }, call) {
     const answers = topics.map(async ({ name, partitions }) => ({
       name,
       partitions: await Promise.all(
         partitions.map(async ({ partition, timestamp }) => {
           try {
-            const found = await find({ topic: name, partition }, timestamp, call);
+            const found = await find({ topic: name, partition }, timestamp, isolationLevel, call);
             return { partition, errorCode: KafkaError.none, ...found };
           } catch (error) {
             return { partition, errorCode: errorNumberOf(error) };
@@ -32,14 +32,17 @@ export const listOffsetsHandler = handler({
 const find = async (
   target: Target,
   time: number,
+  isolationLevel: number,
   { server, client }: KafkaCall,
 ): Promise<{ readonly offset: number; readonly timestamp?: number }> => {
   const { records, topics } = server.services;
   const { user } = client;
   if (time === EARLIEST || time === EARLIEST_LOCAL)
     return { offset: kafkaBoundOf(await records.earliest(user, target, { effects: true })) };
+  // Kafka Streams restores a store up to this end, so that it waits for the transactions of the store's last owner.
+  const hasOpen = isolationLevel === READ_UNCOMMITTED;
+  if (time === LATEST) return { offset: kafkaBoundOf(await records.latestMarked(user, target, { hasOpen })) };
   const end = await records.latest(user, target);
-  if (time === LATEST) return { offset: kafkaBoundOf(end) };
   if (time < 0 && time !== MAX_TIMESTAMP)
     throw new TidelineError('unsupported-version', `${time} stands for no offset`);
   if (!usesAppendTime(await topics.topic(target.topic))) {

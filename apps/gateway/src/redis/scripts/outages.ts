@@ -2,12 +2,13 @@ import { TidelineError, isRegionUnreachable, toTidelineError, type Outcome } fro
 import type { Reply } from '#redis';
 import { replyOf } from '../errors.js';
 
-/** Whether an error comes from a node that is away, so that the script is tried again. A full disk or a lost region is unlikely to clear soon. */
+/** Whether an error comes from a node that is away, so that the script is tried again. A full disk, a lost region or an open transaction may last. */
 export const isOutage = (error: unknown): error is TidelineError =>
   error instanceof TidelineError &&
   // A host that has just started may not know the view yet.
   (error.retriable || error.code === 'unknown-view') &&
   error.code !== 'storage-full' &&
+  error.code !== 'transaction-open' &&
   error.code !== 'internal' &&
   !isRegionUnreachable(error);
 

@@ -1,5 +1,5 @@
 import { TidelineError, asLogTime, asOffset, partitionOf, type LogTime, type Offset } from '#kernel';
-import type { CommandLog, LogTopic, Target } from '#command-log';
+import { stableOffsetOf, viewOffsetOf, type CommandLog, type LogTopic, type Target, type Barrier } from '#command-log';
 import { LINEARIZABLE, isScattered } from '#view-reads';
 import { batchLogTime, type LogRecord } from '#wire';
 import { BackwardScan, type RecordFilter } from './backward-scan.js';
@@ -61,10 +61,12 @@ export class EntryHistory {
     user.allow('read', view, key);
     const { log, limits, time, search } = this.parts;
     const { topic, target, lineage } = await this.placeOf(view, key);
+    const barrier = await log.barrier(target);
+    const lastOffset = viewOffsetOf(barrier);
+    await this.untilStable(user, { view, key }, barrier, asOffset(Math.min(lastOffset, (before ?? Infinity) - 1)));
     return search.turns.take(async () => {
       const endMs = time.clock.monotonicMs() + limits.searchMs;
       const firstOffset = await lineage.firstOffset();
-      const { offset: lastOffset } = await log.barrier(target);
       const end = before === null || before > lastOffset ? asOffset(lastOffset + 1) : before;
       const scan = new BackwardScan(lineage, target, firstOffset, end);
       const records: LogRecord[] = [];
@@ -111,7 +113,10 @@ export class EntryHistory {
     } = this.parts;
     const endMs = clock.monotonicMs() + limits.readTimeoutMs;
     const { topic, target, lineage } = await this.placeOf(view, key);
-    const { end, time } = await this.endOf(target, lineage, moment);
+    const now = await this.parts.log.barrier(target);
+    checkMoment(moment, now);
+    await this.untilStable(user, { view, key }, now, 'time' in moment ? viewOffsetOf(now) : moment.offset);
+    const { end, time } = await this.endOf(lineage, moment);
     const answer = { partition: target.partition, position: { offset: asOffset(end - 1), logTime: time }, time };
     const current = await reads.get(user, view, key, LINEARIZABLE);
     // The entry of that moment is still the current one: no record has touched it since.
@@ -151,20 +156,22 @@ export class EntryHistory {
     return { topic, target, lineage: new LineageLog(this.parts, topic, target) };
   }
 
+  /** Waits as a read does, if the offset lies behind an open transaction. The log gives nobody its records before. */
+  private async untilStable(
+    user: User,
+    { view, key }: Pick<HistoryRequest, 'view' | 'key'>,
+    barrier: Barrier,
+    offset: Offset,
+  ): Promise<void> {
+    if (offset > stableOffsetOf(barrier))
+      await this.parts.reads.get(user, view, key, { kind: 'session', after: offset });
+  }
+
   /** The first offset after the moment, and its log time. */
-  private async endOf(target: Target, lineage: LineageLog, moment: Moment): Promise<{ end: Offset; time: LogTime }> {
+  private async endOf(lineage: LineageLog, moment: Moment): Promise<{ end: Offset; time: LogTime }> {
     const { log } = this.parts;
-    const now = await log.barrier(target);
-    if ('time' in moment) {
-      if (moment.time > now.time)
-        throw new TidelineError('bad-request', 'at is a time that has not come yet', { details: { parameter: 'at' } });
-      return { end: await lineage.offsetAtTime(asLogTime(moment.time + 1)), time: moment.time };
-    }
+    if ('time' in moment) return { end: await lineage.offsetAtTime(asLogTime(moment.time + 1)), time: moment.time };
     const { offset } = moment;
-    if (offset > now.offset)
-      throw new TidelineError('offset-out-of-range', `the partition ends at offset ${now.offset}`, {
-        details: { lastOffset: now.offset },
-      });
     const { batches } = await log.fetch(lineage.targetOf(offset), offset, {
       maxBytes: 1,
       maxWaitMs: 0,
@@ -173,6 +180,16 @@ export class EntryHistory {
     return { end: asOffset(offset + 1), time: batchLogTime(batches) };
   }
 }
+
+/** @throws TidelineError `bad-request` · `offset-out-of-range` for a moment after the barrier */
+const checkMoment = (moment: Moment, now: Barrier): void => {
+  if ('time' in moment && moment.time > now.time)
+    throw new TidelineError('bad-request', 'at is a time that has not come yet', { details: { parameter: 'at' } });
+  if ('offset' in moment && moment.offset > now.offset)
+    throw new TidelineError('offset-out-of-range', `the partition ends at offset ${now.offset}`, {
+      details: { lastOffset: now.offset },
+    });
+};
 
 const keyFilter = (key: Buffer): RecordFilter => ({
   bytes: key,

@@ -288,7 +288,7 @@ export class ReadPath {
       const message = `the keys of topic ${topic} may be in any partition, and a script reads only one`;
       return Promise.reject(new TidelineError('cross-partition', message));
     }
-    return this.points.timedBarrier(topic, partition, this.points.deadlineMs(undefined));
+    return this.points.timedPoint(topic, partition, this.points.deadlineMs(undefined));
   }
 
   /** Runs `copy-entry` for each key. The caller must check the user's rights for each command of the script. */

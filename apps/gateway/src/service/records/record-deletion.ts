@@ -63,7 +63,8 @@ export class RecordDeletion {
       throw new TidelineError('bad-request', message);
     }
     const end = await recordsEnd.of(SYSTEM_USER, target);
-    if (offset !== null && (offset < 0 || (offset > end && offset > (await log.extent(target)).lastOffset + 1)))
+    const logEnd = async (): Promise<number> => (await log.barrier(target, { isUntimed: true })).offset + 1;
+    if (offset !== null && (offset < 0 || (offset > end && offset > (await logEnd()))))
       throw new TidelineError(
         'offset-out-of-range',
         `the records of ${target.topic}/${target.partition} end before offset ${end}`,

@@ -1,6 +1,15 @@
 import { NO_OFFSET, TidelineError, asLogTime, asOffset, isTidelineError, type LogTime, type Offset } from '#kernel';
 import { batchIsControl, batchLastOffset, decodeRecords, forEachBatch, type LogRecord } from '#wire';
-import type { Barrier, CommandLog, FetchResult, LogExtent, LogTopic, TailChunk, Target } from '#command-log';
+import {
+  viewOffsetOf,
+  type Barrier,
+  type CommandLog,
+  type FetchResult,
+  type LogExtent,
+  type LogTopic,
+  type TailChunk,
+  type Target,
+} from '#command-log';
 import { checkPartition } from '#view-reads';
 import { Observable, defer, ignoreElements, map, merge, retry, switchMap, takeUntil } from 'rxjs';
 import { heldIn } from '../memory/held-chunks.js';
@@ -71,7 +80,7 @@ export class RecordReader {
     switch (start.kind) {
       case 'latest': {
         const barrier = await this.parts.log.barrier(target, { isUntimed: true });
-        return asOffset(barrier.offset + 1);
+        return asOffset(viewOffsetOf(barrier) + 1);
       }
       case 'time':
         return this.parts.compacted.offsetAtTime(topic, target, asLogTime(start.time));
@@ -153,9 +162,11 @@ export class RecordReader {
     );
   }
 
+  /** Returns a barrier for a client. Its offset leaves out open transactions at the end, so a tail from there gets them whole. */
   async barrier(user: User, target: Target): Promise<Barrier> {
     await this.readable(user, target);
-    return this.parts.log.barrier(target);
+    const barrier = await this.parts.log.barrier(target);
+    return { offset: viewOffsetOf(barrier), time: barrier.time };
   }
 
   async extent(user: User, target: Target): Promise<LogExtent> {
@@ -179,6 +190,19 @@ export class RecordReader {
   async latest(user: User, target: Target): Promise<Offset> {
     this.parts.compacted.announceReader(await this.readable(user, target), target);
     return this.parts.recordsEnd.of(user, target);
+  }
+
+  /**
+   * Returns the end for a reader that passes the markers of transactions, as Kafka's consumers do. An end that `hasOpen` records is reached
+   * once their transactions have ended, because the markers come after it.
+   */
+  async latestMarked(user: User, target: Target, { hasOpen }: { readonly hasOpen: boolean }): Promise<Offset> {
+    const { log, compacted, recordsEnd } = this.parts;
+    const topic = await this.readable(user, target);
+    compacted.announceReader(topic, target);
+    // Only a barrier proves that a new leader knows of every open record.
+    const barrier = hasOpen && topic.shared === undefined ? await log.barrier(target, { isUntimed: true }) : null;
+    return barrier?.held === undefined ? recordsEnd.withMarkers(user, target) : asOffset(barrier.offset + 1);
   }
 
   /** @throws (rejects) `forbidden` · `unknown-topic` · `unknown-partition` */

@@ -1,5 +1,5 @@
 import { COMMANDS_MAX, SMALL_RECORD_BYTES_MAX, TidelineError, NO_OFFSET, asOffset, isTidelineError } from '#kernel';
-import type { CommandLog, Target } from '#command-log';
+import { readPointOf, type CommandLog, type Target } from '#command-log';
 import {
   RESULT_BYTES_MAX,
   hasLongResult,
@@ -158,7 +158,7 @@ export class AwaitedResults {
   private async checkLength({ topic, partition }: Target, records: readonly RecordInput[], max: number): Promise<void> {
     const { log, views, limits } = this.parts;
     const timeoutMs = limits.readTimeoutMs;
-    const place = { view: topic, partition, at: await log.barrier({ topic, partition }, { timeoutMs }) };
+    const place = { view: topic, partition, at: readPointOf(await log.barrier({ topic, partition }, { timeoutMs })) };
     let bytes = 0;
     const add = (more: number): void => {
       bytes += more;
