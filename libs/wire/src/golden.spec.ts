@@ -33,6 +33,7 @@ import {
   viewServiceV1 as view,
   writeFound,
   writeNotAnswered,
+  abortedBatchFor,
   type Pieces,
   type RequestCall,
   type StreamCall,
@@ -62,6 +63,7 @@ import {
   viewScan,
   watched,
 } from './testing/sample-messages.js';
+import { SampleProducer, sampleRound } from './testing/transaction-samples.js';
 
 /**
  * Bytes that must never change: what an older program wrote, a newer one reads. A new message version is a new file with new
@@ -84,6 +86,16 @@ const golden = (file: string, samples: Readonly<Record<string, Buffer>>): void =
     expect(written.split('\n')).toEqual(readFileSync(path, 'utf8').split('\n'));
   });
 };
+
+const producer = new SampleProducer(7);
+golden('transaction-batches', {
+  begin: producer.begin(),
+  batch: producer.batch('a'),
+  commit: producer.marker('commit', { decision: 9, transactionalId: '' }),
+  abort: producer.marker('abort', { epoch: 1, transactionalId: '' }),
+  round: sampleRound(3, ['a', 'b'], 1),
+  aborted: abortedBatchFor(stamped, 0),
+});
 
 golden('record-batch-v1', {
   batch,

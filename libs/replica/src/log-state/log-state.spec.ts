@@ -1,6 +1,9 @@
+import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { ByteWriter, LEVEL_OF, asGroupId, asLogTime, asNodeId, asOffset, asTerm } from '#kernel';
 import { ControlKind, encodeBatch, encodeControlBatch, producerSession, stampBatch } from '#wire';
+import { SampleProducer, roundMarker, sampleRound } from '../../../wire/src/testing/transaction-samples.js';
+import { codeOf } from '../testing/log-contents.js';
 import { EVICTED_MS_MIN } from './evicted-producers.js';
 import { LogState } from './log-state.js';
 import { SESSION_LIMITS } from './session-table.js';
@@ -63,4 +66,39 @@ test('a deletion never moves back, and is written even before this node knows th
   for (const offset of [5, 3])
     apply(state, encodeControlBatch(ControlKind.DeleteBefore, new ByteWriter(8).u64(offset).finish(), 0));
   expect(restored(state).deletedBefore).toBe(5);
+});
+
+test('a log without transactions stays in version 2, which release 0.3.0 reads', () => {
+  const state = initial();
+  produce(state, 1);
+  expect(state.encode(LEVEL_OF.transactions)[0][0]).toBe(2);
+});
+
+test('version 3 is encoded as it always was, and has the open, ended and aborted transactions before the split', () => {
+  const state = initial();
+  const [ann, bob] = [new SampleProducer(1), new SampleProducer(2)];
+  const batches = [
+    [sampleRound(1, ['trimmed']), roundMarker('abort', 1)],
+    [ann.begin(), ann.batch('aborted'), ann.marker('abort', { epoch: 1 })],
+    [bob.begin(), bob.batch('open'), encodeBatch(RECORDS, { createTime: 0 })],
+  ];
+  for (const [i, batch] of batches.flat().entries()) apply(state, batch, 1000 + i);
+  state.transactions.aborted.dropBefore(asOffset(2));
+  state.split = { partitions: 4, offset: asOffset(2), logTime: asLogTime(1001) };
+  const path = new URL('log-state-3.hex', import.meta.url);
+  const written = `${Buffer.concat(state.encode()).toString('hex')}\n`;
+  if (process.env['TIDELINE_REWRITE_GOLDEN'] === '1') writeFileSync(path, written);
+  const golden = readFileSync(path, 'utf8');
+  expect(written).toBe(golden);
+
+  const bytes = Buffer.from(golden.trim(), 'hex');
+  const { transactions, split } = LogState.decode(bytes, LIMITS);
+  expect(split).toEqual(state.split);
+  expect(transactions.heldAt(asOffset(8))).toMatchObject({
+    viewOffset: 8,
+    transaction: { transactionalId: bob.name, number: 1, firstOffset: 7, since: 1005 },
+  });
+  expect([transactions.aborted.has(ann.id, 4), transactions.aborted.knownFrom]).toEqual([true, 2]);
+  expect(transactions.refusalOf(ann.batch('late'))?.code).toBe('producer-fenced');
+  expect(codeOf(() => LogState.decode(bytes.subarray(0, -21), LIMITS))).toBe('malformed-frame');
 });
