@@ -1,23 +1,15 @@
-import { execFile, spawnSync } from 'node:child_process';
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect } from '@jest/globals';
 import { startRealCluster, type RealCluster } from '../../support/real-cluster.js';
 import { hasJava, javaArguments } from './java.js';
+import { BUILD_TIMEOUT_MS, TIMEOUT_MS, buildGo, clientFile, outputOf, python, run, succeeds, testIf } from './programs.js';
 
 /** What the same small program prints with every library: it sends three records, and reads them as a member of a group. */
 const PRINTED = ['key one', 'key two', 'key three'];
 const KAFKA_PORT_OFFSET = 5;
-const TIMEOUT_MS = 120_000;
-/** The first build compiles the library. */
-const BUILD_TIMEOUT_MS = 300_000;
 
-const run = promisify(execFile);
-const succeeds = (program: string, ...args: readonly string[]): boolean => spawnSync(program, args).status === 0;
-const testIf = (isInstalled: boolean): typeof test => (isInstalled ? test : (test.skip as typeof test));
-const python = process.env['TIDELINE_TEST_PYTHON'] ?? 'python3';
 const folder = mkdtempSync(join(tmpdir(), 'tideline-kafka-'));
 
 let cluster: RealCluster;
@@ -31,11 +23,6 @@ afterAll(async () => {
   await cluster.stop();
   rmSync(folder, { recursive: true });
 });
-
-const outputOf = async (program: string, args: readonly string[]): Promise<string[]> => {
-  const { stdout } = await run(program, [...args], { timeout: TIMEOUT_MS });
-  return stdout.trim().split('\n');
-};
 
 testIf(succeeds('kcat', '-V'))(
   'kcat produces, and consumes in a group',
@@ -60,7 +47,7 @@ testIf(hasJava)(
 testIf(succeeds(python, '-c', 'import confluent_kafka'))(
   'confluent-kafka for Python produces, and consumes in a group',
   async () => {
-    const file = resolve('test/e2e/kafka/clients/example.py');
+    const file = clientFile('example.py');
     expect(await outputOf(python, [file, address, 'python', 'python'])).toEqual(PRINTED);
   },
   TIMEOUT_MS,
@@ -69,11 +56,7 @@ testIf(succeeds(python, '-c', 'import confluent_kafka'))(
 testIf(succeeds('go', 'version'))(
   'franz-go produces, and consumes in a group',
   async () => {
-    copyFileSync('test/e2e/kafka/clients/example.go', join(folder, 'main.go'));
-    await run('go', ['mod', 'init', 'example'], { cwd: folder });
-    await run('go', ['mod', 'tidy'], { cwd: folder });
-    await run('go', ['build', '-o', 'example', '.'], { cwd: folder, timeout: BUILD_TIMEOUT_MS });
-    expect(await outputOf(join(folder, 'example'), [address, 'go', 'go'])).toEqual(PRINTED);
+    expect(await outputOf(await buildGo('example.go', folder), [address, 'go', 'go'])).toEqual(PRINTED);
   },
   TIMEOUT_MS + BUILD_TIMEOUT_MS,
 );

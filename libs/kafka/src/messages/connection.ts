@@ -1,5 +1,5 @@
 import { API_VERSIONS_KEY, api } from '../api.js';
-import { array, bytes, int16, int32, int64, nullableString, since, string, struct } from '../field.js';
+import { array, bytes, int16, int32, int64, nullableString, since, string, struct, tagged } from '../field.js';
 
 const NO_BYTES = Buffer.alloc(0);
 
@@ -12,6 +12,9 @@ export const apiVersions = api({
     errorCode: int16,
     apiKeys: array(struct({ apiKey: int16, minVersion: int16, maxVersion: int16 })),
     throttleTimeMs: since(1, int32, 0),
+    supportedFeatures: tagged(0, array(struct({ name: string, minVersion: int16, maxVersion: int16 }))),
+    finalizedFeaturesEpoch: tagged(1, int64),
+    finalizedFeatures: tagged(2, array(struct({ name: string, maxVersion: int16, minVersion: int16 }))),
   }),
 });
 

@@ -25,7 +25,7 @@ export const NO_TOPIC_ID = Buffer.alloc(UUID_BYTES);
 
 export const produce = api({
   key: 0,
-  versions: [3, 9],
+  versions: [3, 12],
   flexibleFrom: 9,
   request: struct({
     transactionalId: withDefault(nullableString, null),
@@ -165,7 +165,7 @@ export const listOffsets = api({
 
 export const initProducerId = api({
   key: 22,
-  versions: [0, 4],
+  versions: [0, 5],
   flexibleFrom: 2,
   request: struct({
     transactionalId: nullableString,

@@ -20,6 +20,7 @@ import {
 const instanceId = (first: number) => since(first, nullableString, null);
 
 export const GROUP_COORDINATOR = 0;
+export const TRANSACTION_COORDINATOR = 1;
 
 export const findCoordinator = api({
   key: 10,

@@ -3,3 +3,4 @@ export * from './connection.js';
 export * from './data.js';
 export * from './groups.js';
 export * from './topics.js';
+export * from './transactions.js';
