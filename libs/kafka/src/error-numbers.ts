@@ -10,6 +10,7 @@ export const KafkaError = {
   requestTimedOut: 7,
   messageTooLarge: 10,
   offsetMetadataTooLarge: 12,
+  coordinatorLoadInProgress: 14,
   coordinatorNotAvailable: 15,
   notCoordinator: 16,
   invalidTopic: 17,
@@ -63,5 +64,4 @@ export const KafkaError = {
   producerFenced: 90,
   unknownTopicId: 100,
   transactionalIdNotFound: 105,
-  transactionAbortable: 120,
 } as const;

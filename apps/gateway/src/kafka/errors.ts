@@ -3,9 +3,6 @@ import { KafkaError } from '#kafka';
 
 export { KafkaError };
 
-export const NO_TRANSACTIONS =
-  'Tideline does not support Kafka transactions: remove transactional.id, and keep enable.idempotence';
-
 const NUMBERS: Partial<Record<ErrorCode, number>> = {
   'unknown-topic': KafkaError.unknownTopicOrPartition,
   'unknown-partition': KafkaError.unknownTopicOrPartition,
@@ -27,6 +24,9 @@ const NUMBERS: Partial<Record<ErrorCode, number>> = {
   'storage-full': KafkaError.storageError,
   'sequence-gap': KafkaError.outOfOrderSequence,
   'sequence-reused': KafkaError.duplicateSequence,
+  'producer-fenced': KafkaError.invalidProducerEpoch,
+  'no-transaction': KafkaError.invalidTxnState,
+  'unknown-transaction': KafkaError.invalidProducerIdMapping,
   'unsupported-version': KafkaError.unsupportedVersion,
   unauthorized: KafkaError.saslAuthenticationFailed,
   forbidden: KafkaError.topicAuthorizationFailed,
@@ -99,3 +99,24 @@ export const groupErrorNumberOf = (thrown: unknown): number => {
     ? KafkaError.coordinatorNotAvailable
     : number;
 };
+
+/** The codes with which a limit of transactions refuses. Others of these codes, without the detail `limit`, are the log's. */
+const OF_LIMITS: readonly ErrorCode[] = ['request-too-large', 'overloaded', 'no-room'];
+
+/** Returns Kafka's error number for a call to the coordinator of transactions. Clients ask again after any failure that may pass. */
+export const transactionErrorNumberOf = (thrown: unknown): number => {
+  const { code, details, retriable } = toTidelineError(thrown);
+  if (details['parameter'] === 'timeoutMs') return KafkaError.invalidTransactionTimeout;
+  if (OF_LIMITS.includes(code) && 'limit' in details) return KafkaError.policyViolation;
+  if (code === 'transaction-open') return KafkaError.concurrentTransactions;
+  if (code === 'method-not-allowed') return KafkaError.unsupportedVersion;
+  const number = groupErrorNumberOf(thrown);
+  const isNameless = number === KafkaError.unknownServerError && (retriable || code === 'timeout');
+  return isNameless || number === KafkaError.storageError ? KafkaError.coordinatorNotAvailable : number;
+};
+
+/** Whether a client sends its call to the coordinator again after this number. */
+export const isAskedAgain = (errorNumber: number): boolean =>
+  errorNumber === KafkaError.notCoordinator ||
+  errorNumber === KafkaError.coordinatorNotAvailable ||
+  errorNumber === KafkaError.concurrentTransactions;

@@ -83,6 +83,7 @@ export class KafkaConnection implements KafkaClient, Sender {
   constructor(
     private readonly server: KafkaServer,
     private readonly socket: Socket,
+    readonly number: number,
   ) {
     this.heldFetches = new HeldFetches(server.services);
     this.host = socket.remoteAddress ?? '';

@@ -13,6 +13,8 @@ import { EmptyRanges } from './empty-ranges.js';
 import { PageSource } from './page-source.js';
 import { SharedPages } from './shared-pages.js';
 import { TopicIds } from './topic-ids.js';
+import { ProducerTurns } from './producer-turns.js';
+import { TransactionalIds } from './transactional-ids.js';
 
 /** The state that all Kafka clients of this node share. */
 export class KafkaServer {
@@ -22,9 +24,12 @@ export class KafkaServer {
   readonly logStarts: LogStarts;
   readonly recordTimes: RecordTimes;
   readonly emptyRanges = new EmptyRanges();
+  readonly transactionalIds: TransactionalIds;
+  readonly producerTurns = new ProducerTurns();
   /** This gateway as clients know it. It is set once the port is open. */
   broker: Broker = { nodeId: NO_BROKER, host: '', port: 0, rack: null };
   private readonly connections = new Set<KafkaConnection>();
+  private connectionsAccepted = 0;
   private readonly warn: (line: string) => void;
 
   constructor(
@@ -37,6 +42,7 @@ export class KafkaServer {
     this.fetchWaiters = new FetchWaiters(this.pages, services.time.clock);
     this.logStarts = new LogStarts(services);
     this.recordTimes = new RecordTimes(services);
+    this.transactionalIds = new TransactionalIds(services);
   }
 
   brokersOf(cluster: ClusterDescription): Brokers {
@@ -49,7 +55,7 @@ export class KafkaServer {
   }
 
   accept(socket: Socket): void {
-    const connection = new KafkaConnection(this, socket);
+    const connection = new KafkaConnection(this, socket, ++this.connectionsAccepted);
     this.connections.add(connection);
     socket.once('close', () => this.connections.delete(connection));
   }

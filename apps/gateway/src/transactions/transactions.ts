@@ -64,15 +64,25 @@ export class Transactions {
     return (await (await this.coordinator()).abortTransaction({ transactionalId })).wasOpen;
   }
 
+  get isOffered(): boolean {
+    return this.parts.calls !== undefined && this.parts.level.has(LEVEL_OF.transactions);
+  }
+
+  /** @throws TidelineError `method-not-allowed` · as `ClusterLevel.assert` */
+  assertOffered(): void {
+    const { calls, level } = this.parts;
+    if (calls === undefined) throw new TidelineError('method-not-allowed', 'this log has no transactions');
+    level.assert(LEVEL_OF.transactions, 'transactions across partitions');
+  }
+
   close(): void {
     this.terms.close();
   }
 
   private async coordinator(): Promise<GroupCalls> {
-    const { calls, level, system } = this.parts;
-    if (calls === undefined) throw new TidelineError('method-not-allowed', 'this log has no transactions');
-    level.assert(LEVEL_OF.transactions, 'transactions across partitions');
-    if (await system.groups.exists()) return calls;
+    const { calls, system } = this.parts;
+    this.assertOffered();
+    if (await system.groups.exists()) return calls!;
     throw new TidelineError('unknown-transaction', 'the cluster has had no transactional producer');
   }
 }

@@ -5,13 +5,7 @@ import { notCoordinator, type CoordinatorTerm } from './coordinator-term.js';
 import type { CoordinatorTerms } from './coordinator-terms.js';
 import { memberCondition, pendingOffsets } from './pending-offsets.js';
 import { checkTimeout, checkTransactionalId } from './producer-limits.js';
-import {
-  epochOf,
-  isUnderWay,
-  type ProducerEpoch,
-  type ProducerRecord,
-  type TransactionState,
-} from './producer-record.js';
+import { epochOf, isUnderWay, PRODUCER_PREFIX, decodeProducer, type ProducerEpoch, type ProducerRecord, type TransactionState } from './producer-record.js';
 import * as steps from './producer-steps.js';
 import { ProducerTable, type ProducerTableParts } from './producer-table.js';
 import type { TermParticipant } from './sweep.js';
@@ -146,6 +140,13 @@ export class ProducerCoordinator implements TermParticipant {
   /** Returns the partitions whose offsets an open transaction may still change. Any gateway answers. Ask before reading the offsets. */
   pendingOffsets(group: string): Promise<readonly PartitionOfTopic[]> {
     return pendingOffsets(this.parts.store, group);
+  }
+
+  /** Whether the producer id is the id's present one, or the one that this has just replaced. Any gateway answers. */
+  async hasProducer(id: string, producerId: number): Promise<boolean> {
+    const [entry] = await this.parts.store.read([PRODUCER_PREFIX + id]);
+    const record = entry && decodeProducer(entry);
+    return record?.producerId === producerId || record?.previous?.producerId === producerId;
   }
 
   async describe(id: string): Promise<ProducerDescription> {

@@ -12,7 +12,14 @@ import { handler, type KafkaCall } from './handler.js';
 const SEVERAL_SINCE = 8;
 const NO_OFFSET = -1;
 
-type CommittedTopic = RequestOf<typeof offsetCommit>['topics'][number];
+interface CommittedTopic {
+  readonly name: string;
+  readonly partitions: readonly {
+    readonly partition: number;
+    readonly committedOffset: number;
+    readonly committedMetadata: string | null;
+  }[];
+}
 
 /** Returns the offset to store, or the error number that rejects it. */
 const commitOf = async (
@@ -31,36 +38,44 @@ const commitOf = async (
   }
 };
 
+/** Answers for each partition. `store` gets the offsets that are not rejected, and returns their error number. */
+export const commitTopics = async (
+  topics: readonly CommittedTopic[],
+  call: KafkaCall,
+  store: (commits: readonly CommittedOffset[]) => Promise<number>,
+) => {
+  const asked = await Promise.all(
+    topics.map(async ({ name, partitions }) => ({
+      name,
+      partitions: await Promise.all(
+        partitions.map(async (each) => ({ partition: each.partition, commit: await commitOf(name, each, call) })),
+      ),
+    })),
+  );
+  const errorCode = await store(
+    asked.flatMap(({ partitions }) => partitions.flatMap(({ commit }) => (typeof commit === 'number' ? [] : [commit]))),
+  );
+  return asked.map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(({ partition, commit }) => ({
+      partition,
+      errorCode: typeof commit === 'number' ? commit : errorCode,
+    })),
+  }));
+};
+
 export const offsetCommitHandler = handler({
   api: offsetCommit,
-  async answer({ groupId, generationId: generation, memberId, groupInstanceId: instanceId, topics }, call) {
-    const asked = await Promise.all(
-      topics.map(async ({ name, partitions }) => ({
-        name,
-        partitions: await Promise.all(
-          partitions.map(async (each) => ({ partition: each.partition, commit: await commitOf(name, each, call) })),
-        ),
-      })),
-    );
-    const commits = asked.flatMap(({ partitions }) =>
-      partitions.flatMap(({ commit }) => (typeof commit === 'number' ? [] : [commit])),
-    );
-    let errorCode: number = KafkaError.none;
-    try {
-      await coordinatorFor(groupId, call).commit(groupId, { memberId, instanceId, generation }, commits);
-    } catch (error) {
-      errorCode = groupErrorNumberOf(error);
-    }
-    return {
-      topics: asked.map(({ name, partitions }) => ({
-        name,
-        partitions: partitions.map(({ partition, commit }) => ({
-          partition,
-          errorCode: typeof commit === 'number' ? commit : errorCode,
-        })),
-      })),
-    };
-  },
+  answer: async ({ groupId, generationId: generation, memberId, groupInstanceId: instanceId, topics }, call) => ({
+    topics: await commitTopics(topics, call, async (commits) => {
+      try {
+        await coordinatorFor(groupId, call).commit(groupId, { memberId, instanceId, generation }, commits);
+        return KafkaError.none;
+      } catch (error) {
+        return groupErrorNumberOf(error);
+      }
+    }),
+  }),
 });
 
 type Asked = RequestOf<typeof offsetFetch>['topics'];
@@ -68,7 +83,6 @@ type Asked = RequestOf<typeof offsetFetch>['topics'];
 /** A null `asked` selects all offsets that the group has committed. */
 const committedOf = async (group: string, asked: Asked, { server, client }: KafkaCall) => {
   const { groups } = server.services;
-  groups.allow(client.user, group);
   if (asked === null) return (await groups.offsets.of(group)).filter(({ topic }) => client.user.may('read', topic));
   const places = asked.flatMap(({ name: topic, partitions }) => partitions.map((partition) => ({ topic, partition })));
   const found = await groups.offsets.at(group, places);
@@ -83,15 +97,27 @@ const shownOffsetOf = async ({ topic, partition, offset }: TopicOffset, { server
   return kafkaBoundOf(Math.min(offset, end));
 };
 
-const fetchOffsets = async (group: string, asked: Asked, call: KafkaCall) => {
+/** Returns the partitions, as `TOPIC/PARTITION`, whose offsets an open transaction may still change. */
+const unstableOf = async (group: string, { server }: KafkaCall): Promise<ReadonlySet<string>> => {
+  const { transactions, topics } = server.services;
+  const pending = await transactions.producers.pendingOffsets(group);
+  if (pending.some(({ topicId }) => topics.withId(topicId) === undefined)) await topics.describe(SYSTEM_USER);
+  return new Set(pending.map(({ topicId, partition }) => `${topics.withId(topicId)?.name ?? ''}/${partition}`));
+};
+
+const fetchOffsets = async (group: string, asked: Asked, requireStable: boolean, call: KafkaCall) => {
   const topics = new Map<string, (Omit<TopicOffset, 'topic' | 'offset'> & Committed)[]>();
   try {
+    call.server.services.groups.allow(call.client.user, group);
+    // A transaction that commits between the two reads is then seen by both, and not by neither.
+    const unstable = requireStable ? await unstableOf(group, call) : null;
     const committed = await committedOf(group, asked, call);
     const offsets = await Promise.all(committed.map((each) => shownOffsetOf(each, call)));
     for (const [i, { topic, partition, metadata }] of committed.entries()) {
       const offset = offsets[i];
-      const isRefused = !call.client.user.may('read', topic);
-      const errorCode = isRefused ? KafkaError.topicAuthorizationFailed : KafkaError.none;
+      const ofReader = unstable?.has(`${topic}/${partition}`) ? KafkaError.unstableOffsetCommit : KafkaError.none;
+      const errorCode = call.client.user.may('read', topic) ? ofReader : KafkaError.topicAuthorizationFailed;
+      const isRefused = errorCode !== KafkaError.none;
       const partitions = topics.get(topic) ?? [];
       topics.set(topic, partitions);
       const shown = isRefused ? { committedOffset: NO_OFFSET, metadata: '' } : { committedOffset: offset, metadata };
@@ -119,11 +145,11 @@ const listOf = <T>(topics: ReadonlyMap<string, readonly T[]>) =>
 
 export const offsetFetchHandler = handler({
   api: offsetFetch,
-  async answer({ groupId, topics, groups }, call) {
-    if (call.version < SEVERAL_SINCE) return fetchOffsets(groupId, topics, call);
+  async answer({ groupId, topics, groups, requireStable }, call) {
+    if (call.version < SEVERAL_SINCE) return fetchOffsets(groupId, topics, requireStable, call);
     const answers = groups.map(async (each) => ({
       groupId: each.groupId,
-      ...(await fetchOffsets(each.groupId, each.topics, call)),
+      ...(await fetchOffsets(each.groupId, each.topics, requireStable, call)),
     }));
     return { groups: await Promise.all(answers) };
   },

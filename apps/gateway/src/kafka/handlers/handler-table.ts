@@ -1,4 +1,5 @@
-import { apiVersions, type ResponseOf } from '#kafka';
+import { apiVersions, type WrittenResponseOf } from '#kafka';
+import { LEVEL_OF } from '#kernel';
 import { KafkaError } from '../errors.js';
 import { ADMINISTRATION_HANDLERS } from './administration.js';
 import { CLUSTER_HANDLERS } from './cluster.js';
@@ -17,12 +18,21 @@ import { metadataHandler } from './metadata.js';
 import { produceHandler } from './produce.js';
 import { producerIdHandler } from './producer-id.js';
 import { SASL_HANDLERS } from './sasl.js';
+import { describeTransactionsHandler, listTransactionsHandler } from './transaction-administration.js';
+import { TRANSACTION_HANDLERS } from './transactions.js';
+
+/** Clients use the second protocol of transactions (KIP-890) if a broker announces this feature. The highest epoch counts among brokers. */
+const TRANSACTION_FEATURES = {
+  supportedFeatures: [{ name: 'transaction.version', minVersion: 1, maxVersion: 2 }],
+  finalizedFeaturesEpoch: LEVEL_OF.transactions,
+  finalizedFeatures: [{ name: 'transaction.version', minVersion: 2, maxVersion: 2 }],
+};
 
 const versionsHandler = handler({
   api: apiVersions,
-  answer({ clientSoftwareName }, { client }) {
+  answer({ clientSoftwareName }, { server, client }) {
     client.software = clientSoftwareName;
-    return versionsAnswer(KafkaError.none);
+    return { ...versionsAnswer(KafkaError.none), ...(server.services.transactions.isOffered && TRANSACTION_FEATURES) };
   },
 });
 
@@ -53,11 +63,14 @@ export const HANDLER_TABLE: ReadonlyMap<number, AnyHandler> = new Map(
     describeGroupsHandler,
     listGroupsHandler,
     deleteGroupsHandler,
+    ...TRANSACTION_HANDLERS,
+    describeTransactionsHandler,
+    listTransactionsHandler,
   ].map((each: AnyHandler) => [each.api.key, each]),
 );
 
 /** Builds the ApiVersions response. A request of an unknown version gets it with an error in version 0, which every client reads. */
-export const versionsAnswer = (errorCode: number): ResponseOf<typeof apiVersions> => ({
+export const versionsAnswer = (errorCode: number): WrittenResponseOf<typeof apiVersions> => ({
   errorCode,
   apiKeys: [...HANDLER_TABLE.values()].map(({ api, offeredFrom }) => ({
     apiKey: api.key,

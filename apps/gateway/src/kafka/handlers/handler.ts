@@ -7,6 +7,8 @@ import type { KafkaServer } from '../kafka-server.js';
 /** The connection on which a request arrived. */
 export interface KafkaClient {
   readonly host: string;
+  /** A connection that was accepted later has a higher number. */
+  readonly number: number;
   /** The user in whose name requests are carried out. */
   readonly user: User;
   /** The client library's name from ApiVersions, or empty. */

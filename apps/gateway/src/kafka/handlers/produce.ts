@@ -1,20 +1,13 @@
-import { TidelineError, toTidelineError, type LogTime, type Offset } from '#kernel';
-import {
-  produce,
-  readBatches,
-  type KafkaBatch,
-  type RequestOf,
-  type SkimmedProduce,
-  type WrittenResponseOf,
-} from '#kafka';
+import { toTidelineError, type LogTime, type Offset } from '#kernel';
+import { produce, type KafkaBatch, type SkimmedProduce, type WrittenResponseOf } from '#kafka';
+import type { Target } from '#command-log';
 import { checkPartition } from '#view-reads';
 import { compresses, usesAppendTime } from '../config-table.js';
-import { KafkaError, KafkaRefusal, NO_TRANSACTIONS, errorNumberOf } from '../errors.js';
+import { KafkaError, KafkaRefusal, errorNumberOf } from '../errors.js';
 import { producedBatch } from '../produced-batch.js';
 import { unpackRecords } from '../unpacked-records.js';
 import { handler, type KafkaCall } from './handler.js';
-
-type PartitionRecords = RequestOf<typeof produce>['topics'][number]['partitions'][number];
+import { ADDS_PARTITIONS_SINCE, ProducedTransaction, batchesOf, type PartitionRecords } from './produced-transaction.js';
 
 interface PartitionAnswer {
   readonly index: number;
@@ -34,10 +27,11 @@ export const produceHandler = handler({
   // librdkafka 2.0 compresses records only if the broker advertises version 0.
   offeredFrom: 0,
   sharesConnection: 'with-all',
-  async answer({ acks, topics }, call) {
+  async answer({ transactionalId, acks, topics }, call) {
+    const transaction = transactionalId === null ? null : new ProducedTransaction(transactionalId, topics, call);
     const answered = topics.map(async ({ name, partitions }) => ({
       name,
-      partitions: await Promise.all(partitions.map((partition) => appendPartition(name, partition, acks, call))),
+      partitions: await Promise.all(partitions.map((partition) => appendPartition(name, partition, { acks, transaction }, call))),
     }));
     const answer = { topics: await Promise.all(answered) };
     return acks === NO_ACKS ? null : answer;
@@ -60,24 +54,36 @@ export const tooLargeAnswer = (
 
 const appendPartition = async (
   topic: string,
-  { index, records }: PartitionRecords,
-  acks: number,
+  records: PartitionRecords,
+  { acks, transaction }: { readonly acks: number; readonly transaction: ProducedTransaction | null },
   call: KafkaCall,
 ): Promise<PartitionAnswer> => {
+  const { index } = records;
+  const target = { topic, partition: index };
   try {
     if (!VALID_ACKS.includes(acks)) throw new KafkaRefusal(KafkaError.invalidRequiredAcks, 'acks is 0, 1 or all');
     // Appends begin in request order, so that pipelined records reach the log in the order in which they were sent.
-    const { appends, isAppendTime } = await call.client.inOrder(() => beginAppends(topic, index, records, call));
-    const start = call.server.logStarts.of({ topic, partition: index });
+    const { appends, isAppendTime } = await call.client.inOrder(() =>
+      transaction === null
+        ? beginAppends(target, batchesOf(records), call)
+        : transaction.batchesOf(records).then((batches) => beginAppends(target, batches, call)),
+    );
+    const start = call.server.logStarts.of(target);
     const [{ firstOffset: baseOffset, logTime }] = await Promise.all(appends);
     const logAppendTimeMs = isAppendTime ? logTime : -1;
     return { index, errorCode: KafkaError.none, baseOffset, logAppendTimeMs, logStartOffset: await start };
   } catch (thrown) {
     const error = toTidelineError(thrown);
-    const number = errorNumberOf(error);
-    const errorCode = number === KafkaError.invalidRequest ? KafkaError.invalidRecord : number;
-    return { index, errorCode, baseOffset: -1, errorMessage: error.message };
+    return { index, errorCode: produceErrorNumberOf(error, call), baseOffset: -1, errorMessage: error.message };
   }
+};
+
+const produceErrorNumberOf = (error: unknown, { version }: KafkaCall): number => {
+  const number = errorNumberOf(error);
+  if (number === KafkaError.invalidRequest) return KafkaError.invalidRecord;
+  // The first batch, which adds the partition, has failed. The producer sends it again, and then this one.
+  if (number === KafkaError.invalidTxnState && version >= ADDS_PARTITIONS_SINCE) return KafkaError.outOfOrderSequence;
+  return number;
 };
 
 interface BegunAppends {
@@ -87,20 +93,16 @@ interface BegunAppends {
 
 /** Resolves when the appends have begun, which fixes their order in the log. */
 const beginAppends = async (
-  name: string,
-  partition: number,
-  records: Buffer | null,
+  target: Target,
+  batches: readonly KafkaBatch[],
   { server, client, clientId }: KafkaCall,
 ): Promise<BegunAppends> => {
   const { topics, limits, memory, misplacedKeys, producers, schemas, time } = server.services;
-  const batches = [...readBatches(records ?? NO_BYTES)];
-  if (batches.length === 0) throw new TidelineError('bad-request', 'no whole batch of records');
+  const { topic: name, partition } = target;
   client.user.allowSome('write', name);
   const topic = topics.known(name) ?? (await topics.topic(name));
   checkPartition(topic, partition);
-  batches.forEach(assertPlain);
   const unpacked = await unpackRecords(batches, memory);
-  const target = { topic: name, partition };
   let appends: BegunAppends['appends'] = [];
   try {
     const decoded = batches.map((batch, i) => {
@@ -119,10 +121,4 @@ const beginAppends = async (
   } finally {
     void Promise.allSettled(appends).then(unpacked.release);
   }
-};
-
-const NO_BYTES = Buffer.alloc(0);
-
-const assertPlain = ({ isTransactional, isControl }: KafkaBatch): void => {
-  if (isTransactional || isControl) throw new TidelineError('bad-request', NO_TRANSACTIONS);
 };

@@ -1,16 +1,7 @@
 import { TidelineError, isHiddenKey } from '#kernel';
 import type { LogTopic } from '#command-log';
 import { discardIn, otherKeysOf } from '#views';
-import {
-  GUARD,
-  RULE_CHANGE,
-  conditionOpAt,
-  decodeGuard,
-  decodeOp,
-  type Op,
-  RecordCursor,
-  type RecordInput,
-} from '#wire';
+import { GUARD, RULE_CHANGE, conditionOpAt, decodeGuard, decodeOp, RecordCursor, batchHasBookmark, batchIsControl, batchProducerId, batchSessionHigh, isIdempotencyKey, type Op, type RecordInput } from '#wire';
 import type { User } from '../../access/user.js';
 
 export const mayWriteAnything = (user: User, topic: string): boolean =>
@@ -24,6 +15,15 @@ export const allowRecord = (user: User, topic: string, { key, op }: Pick<RecordI
     if (!key) user.allowAll(action, topic);
     else for (const each of [key, ...others]) user.allow(action, topic, each);
   }
+};
+
+/** A native client's batch has a session, an idempotency key or neither. @throws TidelineError `bad-request` */
+export const checkNativeSender = (batch: Buffer): void => {
+  if (batchIsControl(batch)) throw new TidelineError('bad-request', 'control batches are written by the log itself');
+  if (batchHasBookmark(batch)) throw new TidelineError('bad-request', 'a batch with an idempotency key has sequence 1');
+  const high = batchSessionHigh(batch);
+  if (!isIdempotencyKey(high) && (high > 0 || batchProducerId(batch) >= 0))
+    throw new TidelineError('bad-request', "producer ids belong to Kafka's clients and to transactions");
 };
 
 /** A guard can cancel the records after it in a batch, which other clients share. @throws TidelineError `bad-request` */

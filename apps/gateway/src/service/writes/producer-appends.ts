@@ -1,4 +1,4 @@
-import { LEVEL_OF, REQUEST_BYTES_MAX, TidelineError, isTidelineError, newCountIn } from '#kernel';
+import { LEVEL_OF, REQUEST_BYTES_MAX, TidelineError, isTidelineError, newCountIn, TRANSACTIONAL_ID_MIN } from '#kernel';
 import type { AppendResult, ClusterAdmin, Target } from '#command-log';
 import { encodeBatch, producerSession, type ProducerBatch, type RecordInput, type RecordLimits } from '#wire';
 import type { User } from '../../access/user.js';
@@ -16,6 +16,16 @@ const BATCH_LIMIT_ONLY: RecordLimits = {
 
 /** `packs` is true if the batch is to be stored compressed. */
 type PackingProducer = ProducerBatch & { readonly packs: boolean };
+
+const isTransactional = ({ producerId }: ProducerBatch): boolean => producerId >= TRANSACTIONAL_ID_MIN;
+
+/** Forwarded records would be outside their transaction. */
+const misplacedInTransaction = ({ topic, partition }: Target): TidelineError =>
+  new TidelineError(
+    'bad-request',
+    `topic ${topic} has grown, and the batch has keys that do not belong in partition ${partition}: ` +
+      'abort the transaction, and place keys by murmur2 and the present count of partitions',
+  );
 
 /** A producer's latest unanswered batch to one partition. */
 interface BatchInFlight {
@@ -97,7 +107,7 @@ export class ProducerAppends {
     // The log accepts any sequence number from an unknown producer, so the first batch must not be overtaken.
     if (before?.isFirst && !(await before.appended))
       throw new TidelineError('sequence-gap', 'the first batch of the producer did not get into the log');
-    if (this.stale.mayOvertake(target, producer)) await this.stale.admit(target, producer);
+    if (!isTransactional(producer) && this.stale.mayOvertake(target, producer)) await this.stale.admit(target, producer);
     try {
       return await this.appendOrForward(target, batch, producer);
     } catch (error) {
@@ -113,6 +123,7 @@ export class ProducerAppends {
       return await log.append(target, batch, options);
     } catch (error) {
       if (newCountIn(error) === null) throw error;
+      if (isTransactional(producer)) throw misplacedInTransaction(target);
       return this.stale.forward(target, batch, producer);
     }
   }

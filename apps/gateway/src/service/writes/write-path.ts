@@ -17,8 +17,6 @@ import {
   DEL_IF,
   IDEMPOTENCY_KEY_BYTES_MAX,
   PUT_IF,
-  batchHasBookmark,
-  batchIsControl,
   batchSessionHigh,
   checkBatch,
   checkBatchHeader,
@@ -42,16 +40,7 @@ import {
 } from '#command-log';
 import { KeyPlaces, isScattered, checkPartition, partitionOfKeys, partitionsOf } from '#view-reads';
 import { encodeDiscard, encodeReplay, type ApplyResult, type ViewQuery } from '#views';
-import {
-  allowRecords,
-  checkHasKeys,
-  checkHasView,
-  checkHiddenKeys,
-  checkNoDiscard,
-  checkNoRuleChange,
-  checkUnguarded,
-  mayWriteAnything,
-} from './allowed-records.js';
+import { allowRecords, checkHasKeys, checkHasView, checkHiddenKeys, checkNoDiscard, checkNoRuleChange, checkUnguarded, mayWriteAnything, checkNativeSender } from './allowed-records.js';
 import { AwaitedResults } from './awaited-results.js';
 import { checkCommand, recordsOfCommand, rejectionOf, type EntryCommand } from '../records/commands.js';
 import type { ClusterLevel } from '../cluster-level.js';
@@ -379,9 +368,7 @@ export class WritePath {
     checkRecords(batch, limits, user, target.topic);
     if (!level.supportsAllFeatures) level.assertKnowsAll(decodeRecords(batch));
     if (!mayWriteAnything(user, target.topic)) allowRecords(user, target.topic, decodeRecords(batch));
-    if (batchIsControl(batch)) throw new TidelineError('bad-request', 'control batches are written by the log itself');
-    if (batchHasBookmark(batch))
-      throw new TidelineError('bad-request', 'a batch with an idempotency key has sequence 1');
+    checkNativeSender(batch);
     if (isIdempotencyKey(batchSessionHigh(batch))) this.appends.assertRepeatable();
     this.parts.schemas.checkBatch(target, batch);
     const applied = options.acks === 'applied';
