@@ -2,6 +2,8 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
 import { ScriptedBroker } from '../../../libs/kafka-log/src/testing/index.js';
 import { RespClient } from '../../support/resp-client.js';
+import { KafkaError } from '#kafka';
+import { TransactionRequests, connectToCoordinator } from '../kafka/transaction-requests.js';
 
 let broker: ScriptedBroker;
 let node: TestNode;
@@ -35,4 +37,15 @@ test('a snapshot of a topic is written, though one of its partitions is empty', 
   const answer = await fetch(`${node.url}/v1/views/events/snapshots`, { method: 'POST' });
   expect(await answer.json()).toMatchObject({ snapshots: [{ partition: 0, entries: 1 }] });
   expect(answer.status).toBe(201);
+});
+
+test("a Kafka client's transaction is refused on such a topic, with the reason", async () => {
+  const kafka = await connectToCoordinator(node.kafkaPort);
+  const producer = await TransactionRequests.init(kafka, 'writer', { protocol: 2 });
+  expect(await producer.add('customers')).toBe(KafkaError.policyViolation);
+  expect(await producer.send('customers', 'x')).toMatchObject({
+    errorCode: KafkaError.policyViolation,
+    errorMessage: expect.stringContaining('topic customers is one of Kafka'),
+  });
+  kafka.close();
 });

@@ -14,6 +14,7 @@ afterAll(() => gateway.stop());
 const record = { offset: 0, timestamp: 1, key: null, value: Buffer.from('value'), headers: [] };
 const records = messages.writeBatch({ records: [record] });
 const topicId = Buffer.alloc(16);
+const producer = { transactionalId: 't', producerId: 2 ** 51, epoch: 0 };
 const partition = { partition: 0, fetchOffset: 1, partitionMaxBytes: 1000 };
 
 const SAMPLES: readonly (readonly [AnyApi, object])[] = [
@@ -30,6 +31,9 @@ const SAMPLES: readonly (readonly [AnyApi, object])[] = [
   ],
   [messages.describeConfigs, { resources: [{ resourceType: 2, resourceName: 'default', configurationKeys: null }] }],
   [messages.initProducerId, { transactionalId: null, transactionTimeoutMs: 1 }],
+  [messages.addPartitionsToTxn, { ...producer, topics: [{ name: 'default', partitions: [0] }] }],
+  [messages.endTxn, { ...producer, commits: true }],
+  [messages.listTransactions, { states: ['Ongoing'], producerIds: [1] }],
   [messages.findCoordinator, { key: 'g', coordinatorKeys: ['g'] }],
   [messages.saslHandshake, { mechanism: 'PLAIN' }],
 ];

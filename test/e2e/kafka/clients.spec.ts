@@ -4,7 +4,17 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from '@jest/globals';
 import { startRealCluster, type RealCluster } from '../../support/real-cluster.js';
 import { hasJava, javaArguments } from './java.js';
-import { BUILD_TIMEOUT_MS, TIMEOUT_MS, buildGo, clientFile, outputOf, python, run, succeeds, testIf } from './programs.js';
+import {
+  BUILD_TIMEOUT_MS,
+  TIMEOUT_MS,
+  buildGo,
+  clientFile,
+  outputOf,
+  python,
+  run,
+  succeeds,
+  testIf,
+} from './programs.js';
 
 /** What the same small program prints with every library: it sends three records, and reads them as a member of a group. */
 const PRINTED = ['key one', 'key two', 'key three'];

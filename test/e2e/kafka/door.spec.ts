@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { LEVEL_OF } from '#kernel';
 import { encodeBatch } from '#wire';
 import {
   EARLIEST,
@@ -42,7 +43,7 @@ const offsetAt = (topic: string, timestamp: number) => new TopicRequests(kafka, 
 test('ApiVersions in version 0 lists the supported versions', async () => {
   const answer = await kafka.ask({ ...apiVersions, versions: [0, 0], flexibleFrom: 99 }, {}, 0);
   expect(answer.errorCode).toBe(0);
-  expect(answer.apiKeys).toContainEqual({ apiKey: produce.key, minVersion: 0, maxVersion: 9 });
+  expect(answer.apiKeys).toContainEqual({ apiKey: produce.key, minVersion: 0, maxVersion: 12 });
 });
 
 test('Metadata creates a topic if auto-creation is allowed, and names the node as leader', async () => {
@@ -110,10 +111,11 @@ test('a fetch at the latest offset is empty, and one beyond it is out of range',
   expect(await read('default', end + 1000)).toMatchObject({ errorCode: 1 });
 });
 
-test('FindCoordinator names the groups’ leader, and no coordinator for transactions', async () => {
+test('FindCoordinator names the groups’ leader, for transactions too', async () => {
   const { coordinators } = await kafka.ask(findCoordinator, { coordinatorKeys: ['g'] });
   expect(coordinators).toMatchObject([{ key: 'g', nodeId: 1, port: gateway.kafkaPort, errorCode: 0 }]);
-  expect(await kafka.ask(findCoordinator, { key: 't', keyType: 1 }, 3)).toMatchObject({ errorCode: 35 });
+  expect(await kafka.ask(findCoordinator, { key: 't', keyType: 1 }, 3)).toMatchObject({ errorCode: 0, nodeId: 1 });
+  expect(await kafka.ask(findCoordinator, { key: 's', keyType: 2 }, 3)).toMatchObject({ errorCode: 42 });
   const { topics } = await kafka.ask(metadata, { topics: null });
   expect(topics.map(({ name }) => name)).not.toContain('__groups');
 });
@@ -220,16 +222,24 @@ test('only the first batch of an answer exceeds the limits, and the other partit
   }
 });
 
-test('each kind of transactional client gets the error at which it gives up', async () => {
-  const other = await RawKafka.connect(gateway.kafkaPort);
-  const ask = () => other.ask(findCoordinator, { key: 't', keyType: 1 }, 2);
-  expect(await ask()).toMatchObject({ errorCode: 0, port: gateway.kafkaPort });
-  expect(await other.ask(initProducerId, { transactionalId: 't', transactionTimeoutMs: 1 })).toMatchObject({
-    errorCode: 35,
-  });
-  await other.ask(apiVersions, { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2' });
-  expect(await ask()).toMatchObject({ errorCode: 53, errorMessage: expect.stringContaining('does not support') });
-  other.close();
+test('while a node is too old, each kind of transactional client gets the error at which it gives up', async () => {
+  const old = await startTestGateway({ program: { version: '0.3.0', level: LEVEL_OF.transactions - 1 } });
+  const other = await RawKafka.connect(old.kafkaPort);
+  const ask = (version: number) => other.ask(findCoordinator, { key: 't', keyType: 1 }, version);
+  const errorMessage = expect.stringContaining('upgrade node 1 (0.3.0) first');
+  try {
+    expect(await ask(3)).toMatchObject({ errorCode: 35, errorMessage });
+    expect(await ask(2)).toMatchObject({ errorCode: 0, port: old.kafkaPort });
+    expect(await other.ask(initProducerId, { transactionalId: 't', transactionTimeoutMs: 1 })).toMatchObject({
+      errorCode: 35,
+    });
+    const versions = await other.ask(apiVersions, { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2' });
+    expect(versions.finalizedFeatures).toBeNull();
+    expect(await ask(2)).toMatchObject({ errorCode: 53, errorMessage });
+  } finally {
+    other.close();
+    await old.stop();
+  }
 });
 
 test('a lookup by time finds the first record whose own timestamp is late enough, in any order of timestamps', async () => {

@@ -6,13 +6,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { KafkaError } from '#kafka';
 import { hasKafkaBroker, kafkaClassPath, runKafkaTool } from '../../support/kafka-brokers.js';
 import { startRealCluster, type RealCluster } from '../../support/real-cluster.js';
 import { hasJava, javaArguments } from './java.js';
 import { BUILD_TIMEOUT_MS, TIMEOUT_MS, buildGo, clientFile, outputOf, python, succeeds } from './programs.js';
-import { RawKafka } from './raw-kafka.js';
-import { TransactionRequests } from './transaction-requests.js';
-import { KafkaError } from '#kafka';
+import { TransactionRequests, connectToCoordinator } from './transaction-requests.js';
 
 const PRINTED = [
   'the group goes on after the committed offset',
@@ -73,7 +72,7 @@ testIf(hasKafkaBroker)(
     const classPath = kafkaClassPath(folder);
     const tool = (...args: readonly string[]): Promise<string> =>
       runKafkaTool(classPath, ['org.apache.kafka.tools.TransactionsCommand', '--bootstrap-server', address, ...args]);
-    const kafka = await RawKafka.connectToCoordinator(port);
+    const kafka = await connectToCoordinator(port);
     const producer = await TransactionRequests.init(kafka, 'shown');
     await producer.add('tool');
     const { baseOffset } = await producer.send('tool', 'open');

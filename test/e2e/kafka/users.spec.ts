@@ -1,29 +1,13 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import request from 'supertest';
-import {
-  createTopics,
-  deleteGroups,
-  deleteTopics,
-  describeGroups,
-  joinGroup,
-  readAssignment,
-  readSubscription,
-  syncGroup,
-  writeAssignment,
-  writeSubscription,
-  metadata,
-  offsetDelete,
-  produce,
-  saslAuthenticate,
-  saslHandshake,
-  writeBatch,
-} from '#kafka';
+import { createTopics, deleteGroups, deleteTopics, describeGroups, joinGroup, readAssignment, readSubscription, syncGroup, writeAssignment, writeSubscription, metadata, offsetDelete, produce, saslAuthenticate, saslHandshake, writeBatch, describeTransactions, findCoordinator, listTransactions } from '#kafka';
 import { systemClock, systemScheduler } from '#kernel';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';
 import { RawKafka } from './raw-kafka.js';
 import { TopicRequests, record } from './requests.js';
+import { TransactionRequests } from './transaction-requests.js';
 
 let gateway: TestGateway;
 let kafka: RawKafka;
@@ -164,6 +148,31 @@ test('the members of a group show only the topics that the user may know', async
   expect(readAssignment(memberAssignment)).toEqual([{ topic: 'orders', partitions: [0] }]);
   const { body } = await request(gateway.server).get(`/v1/groups/${groupId}`).auth('ada', 'secret').expect(200);
   expect(body.members[0].partitions).toEqual([{ topic: 'orders', partition: 0 }]);
+});
+
+test('a transaction needs the right to write its id and the whole of its topics, and to read its group', async () => {
+  const asRoot = (method: 'put' | 'post', path: string) => request(gateway.server)[method](path).auth('root', 'secret');
+  await asRoot('post', '/v1/topics').send({ name: 'orders-new' }).expect(200);
+  const allow = ['read,write orders*', 'write default/k'];
+  await asRoot('put', '/v1/users/tim').send({ password: 'secret', allow }).expect(204);
+  await plain('root', 'secret');
+  const foreign = await TransactionRequests.init(kafka, 'billing', { protocol: 2 });
+  await plain('tim', 'secret');
+  expect(await kafka.ask(findCoordinator, { key: 'billing', keyType: 1 }, 3)).toMatchObject({ errorCode: 53 });
+  await expect(TransactionRequests.init(kafka, 'billing')).rejects.toThrow('53');
+  expect(await foreign.send('orders-new', 'x')).toMatchObject({ errorCode: 53 });
+  const steps = [foreign.add('orders-new'), foreign.addGroup('orders'), foreign.sendOffset('orders', 'orders-new', 1)];
+  expect(await Promise.all([...steps, foreign.end('abort')])).toEqual([53, 53, 53, 53]);
+
+  const own = await TransactionRequests.init(kafka, 'orders-tim', { protocol: 2 });
+  expect(await own.send('default', 'x')).toMatchObject({ errorCode: 29 });
+  expect([await own.add('default'), await own.sendOffset('orders', 'default', 1)]).toEqual([29, 29]);
+  expect([await own.addGroup('billing'), await own.sendOffset('billing', 'orders-new', 1)]).toEqual([30, 30]);
+  expect(await own.send('orders-new', 'x')).toMatchObject({ errorCode: 0 });
+  expect(await own.end('commit')).toBe(0);
+  expect((await kafka.ask(listTransactions, {})).transactions).toMatchObject([{ transactionalId: 'orders-tim' }]);
+  const { transactions } = await kafka.ask(describeTransactions, { transactionalIds: ['billing'] });
+  expect(transactions).toMatchObject([{ errorCode: 53, producerId: -1 }]);
 });
 
 test('with SCRAM each side proves that it knows the password', async () => {

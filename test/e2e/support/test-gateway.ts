@@ -2,6 +2,7 @@ import type { AddressInfo } from 'node:net';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import type { FastifyInstance } from 'fastify';
 import { GatewayModule, Doors, type GatewayLimits, type GatewayTime } from '#apps/gateway';
+import type { Program } from '#kernel';
 import { createApp, httpEdgeOf, loadOptions, openPlatform } from '#platform';
 import type { ViewQuery } from '#views';
 import { MemoryCommandLog, type MemoryTopic } from '../../../libs/command-log/src/testing/index.js';
@@ -31,6 +32,8 @@ export const startTestGateway = async (
     readonly topics?: readonly MemoryTopic[];
     readonly limits?: Partial<GatewayLimits>;
     readonly time?: GatewayTime;
+    /** The program that the log's node runs, which decides the cluster's level. */
+    readonly program?: Program;
     readonly argv?: readonly string[];
     /** The views that take the place of those in `views`. */
     readonly viewQuery?: (log: MemoryCommandLog) => ViewQuery | Promise<ViewQuery>;
@@ -44,6 +47,7 @@ export const startTestGateway = async (
   });
   const log = new MemoryCommandLog({
     topics: settings.topics ?? [{ name: 'default' }, { name: 'wide', partitions: 4 }],
+    ...(settings.program && { program: settings.program }),
   });
   const views = new FoldingViews(log);
   const platform = openPlatform(options);

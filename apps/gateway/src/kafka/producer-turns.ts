@@ -3,6 +3,12 @@ import type { ProducerAt } from '#groups';
 /** The most producers whose connection is remembered. The one that has been silent for longest is forgotten first. */
 const PRODUCERS_MAX = 20_000;
 
+export interface Turn {
+  readonly lane: 'steps' | 'offsets';
+  /** The number of the connection on which the request has arrived. */
+  readonly connection: number;
+}
+
 interface LastTurn {
   /** The number of the newest connection on which the producer has asked. */
   readonly connection: number;
@@ -18,12 +24,13 @@ export class ProducerTurns {
   private readonly last = new Map<string, LastTurn>();
 
   /**
-   * The refusal closes the connection. An error number could block a client that uses two connections, as Flink does.
+   * The refusal closes the connection. An error number could block a client that uses two connections, as Flink does. Each `lane` has its
+   * own turns, because librdkafka sends a transaction's offsets on another connection than its other requests.
    * @throws Error if the producer has moved to a newer connection
    */
-  take<T>({ transactionalId, producerId, epoch }: ProducerAt, connection: number, task: () => Promise<T>): Promise<T> {
+  take<T>({ transactionalId, producerId, epoch }: ProducerAt, { lane, connection }: Turn, task: () => Promise<T>): Promise<T> {
     const { last } = this;
-    const name = `${producerId}/${epoch}/${transactionalId}`;
+    const name = `${lane}/${producerId}/${epoch}/${transactionalId}`;
     const before = last.get(name);
     if (before !== undefined && connection < before.connection)
       throw new Error(`the producer ${JSON.stringify(transactionalId)} has moved to a newer connection`);

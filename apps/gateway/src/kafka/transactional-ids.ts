@@ -37,7 +37,10 @@ export class TransactionalIds {
     const topic = topics.known(name) ?? (await topics.topic(name));
     checkPartition(topic, partition);
     if (topic.shared === undefined) return { topic: name, topicId: topic.id, partition };
-    throw new KafkaRefusal(KafkaError.policyViolation, `topic ${name} is one of Kafka: its transactions are made there`);
+    throw new KafkaRefusal(
+      KafkaError.policyViolation,
+      `topic ${name} is one of Kafka: its transactions are made there`,
+    );
   }
 
   /** A log knows a batch's producer id only, and rights belong to the transactional id. @throws (rejects) `unknown-transaction` … */

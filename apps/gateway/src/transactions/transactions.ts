@@ -1,4 +1,4 @@
-import type { GroupCalls, LogPorts } from '#command-log';
+import type { GroupCalls, LogPorts, PlacedTransaction } from '#command-log';
 import {
   CoordinatorTerms,
   PRODUCER_LIMITS,
@@ -62,6 +62,11 @@ export class Transactions {
   /** `producers.abort`, from any gateway. */
   async abort(transactionalId: string): Promise<boolean> {
     return (await (await this.coordinator()).abortTransaction({ transactionalId })).wasOpen;
+  }
+
+  /** Returns what the logs have open. Nodes that do not answer are left out. */
+  async openInLogs(): Promise<readonly PlacedTransaction[]> {
+    return (await this.parts.transactions?.openTransactions()) ?? [];
   }
 
   get isOffered(): boolean {

@@ -5,7 +5,15 @@ import { notCoordinator, type CoordinatorTerm } from './coordinator-term.js';
 import type { CoordinatorTerms } from './coordinator-terms.js';
 import { memberCondition, pendingOffsets } from './pending-offsets.js';
 import { checkTimeout, checkTransactionalId } from './producer-limits.js';
-import { epochOf, isUnderWay, PRODUCER_PREFIX, decodeProducer, type ProducerEpoch, type ProducerRecord, type TransactionState } from './producer-record.js';
+import {
+  epochOf,
+  isUnderWay,
+  PRODUCER_PREFIX,
+  decodeProducer,
+  type ProducerEpoch,
+  type ProducerRecord,
+  type TransactionState,
+} from './producer-record.js';
 import * as steps from './producer-steps.js';
 import { ProducerTable, type ProducerTableParts } from './producer-table.js';
 import type { TermParticipant } from './sweep.js';

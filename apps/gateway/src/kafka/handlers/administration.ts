@@ -1,4 +1,4 @@
-import { NO_NODE, isReservedName } from '#kernel';
+import { NO_NODE, isReservedName, TRANSACTIONAL_ID_MIN } from '#kernel';
 import {
   HIGH_WATERMARK,
   alterPartitionReassignments,
@@ -8,7 +8,7 @@ import {
   electLeaders,
   listPartitionReassignments,
 } from '#kafka';
-import type { Target } from '#command-log';
+import type { PlacedTransaction, Target } from '#command-log';
 import { checkPartition } from '#view-reads';
 import { KafkaError, errorNumberOf, rejectionOf, type Rejection } from '../errors.js';
 import { kafkaBoundOf } from '../log-starts.js';
@@ -149,16 +149,28 @@ const reassignmentsHandler = handler({
 
 const producersHandler = handler({
   api: describeProducers,
-  answer: async ({ topics }, { server, client }) => ({
-    topics: await byPartition(topics, async (topic, partition) => {
-      try {
-        const producers = await server.services.administration.producers(client.user, { topic, partition });
-        return { partition, ...SUCCESS, producers };
-      } catch (error) {
-        return { partition, ...rejectionOf(error), producers: [] };
-      }
-    }),
-  }),
+  async answer({ topics }, { server, client }) {
+    const { administration, transactions } = server.services;
+    let open: Promise<readonly PlacedTransaction[]> | undefined;
+    const describe = async (topic: string, partition: number) => {
+      const producers = await administration.producers(client.user, { topic, partition });
+      if (producers.every(({ producerId }) => producerId < TRANSACTIONAL_ID_MIN)) return producers;
+      const here = (await (open ??= transactions.openInLogs())).filter(
+        (each) => each.topic === topic && each.partition === partition && each.firstOffset > 0,
+      );
+      const firstOffsets = new Map(here.map(({ producerId, firstOffset }) => [producerId, firstOffset]));
+      return producers.map((each) => ({ ...each, transactionStartOffset: firstOffsets.get(each.producerId) }));
+    };
+    return {
+      topics: await byPartition(topics, async (topic, partition) => {
+        try {
+          return { partition, ...SUCCESS, producers: await describe(topic, partition) };
+        } catch (error) {
+          return { partition, ...rejectionOf(error), producers: [] };
+        }
+      }),
+    };
+  },
 });
 
 export const ADMINISTRATION_HANDLERS: readonly AnyHandler[] = [

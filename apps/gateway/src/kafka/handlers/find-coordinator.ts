@@ -52,8 +52,7 @@ const refuseTransactions = async (
   { server, client, version, clientId }: KafkaCall,
 ): Promise<Omit<Coordinator, 'key'>> => {
   server.noteRefusal(clientId, errorMessage);
-  if (version >= GIVES_UP_SINCE)
-    return { ...NOWHERE, errorCode: KafkaError.unsupportedVersion, errorMessage };
+  if (version >= GIVES_UP_SINCE) return { ...NOWHERE, errorCode: KafkaError.unsupportedVersion, errorMessage };
   // librdkafka retries after every other error until its timeout.
   if (client.software !== '')
     return { ...NOWHERE, errorCode: KafkaError.transactionalIdAuthorizationFailed, errorMessage };

@@ -7,7 +7,12 @@ import { KafkaError, KafkaRefusal, errorNumberOf } from '../errors.js';
 import { producedBatch } from '../produced-batch.js';
 import { unpackRecords } from '../unpacked-records.js';
 import { handler, type KafkaCall } from './handler.js';
-import { ADDS_PARTITIONS_SINCE, ProducedTransaction, batchesOf, type PartitionRecords } from './produced-transaction.js';
+import {
+  ADDS_PARTITIONS_SINCE,
+  ProducedTransaction,
+  batchesOf,
+  type PartitionRecords,
+} from './produced-transaction.js';
 
 interface PartitionAnswer {
   readonly index: number;
@@ -31,7 +36,9 @@ export const produceHandler = handler({
     const transaction = transactionalId === null ? null : new ProducedTransaction(transactionalId, topics, call);
     const answered = topics.map(async ({ name, partitions }) => ({
       name,
-      partitions: await Promise.all(partitions.map((partition) => appendPartition(name, partition, { acks, transaction }, call))),
+      partitions: await Promise.all(
+        partitions.map((partition) => appendPartition(name, partition, { acks, transaction }, call)),
+      ),
     }));
     const answer = { topics: await Promise.all(answered) };
     return acks === NO_ACKS ? null : answer;

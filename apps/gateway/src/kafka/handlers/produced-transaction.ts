@@ -47,7 +47,8 @@ export class ProducedTransaction {
     topics: Topics,
     private readonly call: KafkaCall,
   ) {
-    for (const { name, partitions } of topics) for (const each of partitions) this.parts.set(each, this.read(name, each));
+    for (const { name, partitions } of topics)
+      for (const each of partitions) this.parts.set(each, this.read(name, each));
     this.refusal = this.admit().then(() => null, producersErrorOf);
   }
 
@@ -88,5 +89,8 @@ export class ProducedTransaction {
 /** A producer expects no number of a coordinator in the answer to Produce. As in Kafka, it is told to retry by another number. */
 const producersErrorOf = (thrown: unknown): TidelineError => {
   const number = transactionErrorNumberOf(thrown);
-  return new KafkaRefusal(isAskedAgain(number) ? KafkaError.notEnoughReplicas : number, toTidelineError(thrown).message);
+  return new KafkaRefusal(
+    isAskedAgain(number) ? KafkaError.notEnoughReplicas : number,
+    toTidelineError(thrown).message,
+  );
 };

@@ -37,7 +37,10 @@ const describe = async (transactionalId: string, { server, client: { user } }: K
     if (isTidelineError(error, 'forbidden'))
       return { transactionalId, errorCode: KafkaError.transactionalIdAuthorizationFailed };
     const isUnknown = isTidelineError(error, 'unknown-transaction');
-    return { transactionalId, errorCode: isUnknown ? KafkaError.transactionalIdNotFound : transactionErrorNumberOf(error) };
+    return {
+      transactionalId,
+      errorCode: isUnknown ? KafkaError.transactionalIdNotFound : transactionErrorNumberOf(error),
+    };
   }
 };
 

@@ -1,7 +1,8 @@
-import type { ProducerAt } from '#groups';
+import type { CommittedOffset, ProducerAt, ProducerEpoch } from '#groups';
 import { addOffsetsToTxn, addPartitionsToTxn, endTxn, txnOffsetCommit } from '#kafka';
 import { TRANSACTIONAL_ID_BYTES_MAX, toTidelineError } from '#kernel';
 import { KafkaError, errorNumberOf, isAskedAgain, transactionErrorNumberOf } from '../errors.js';
+import type { Turn } from '../producer-turns.js';
 import { commitTopics } from './group-offsets.js';
 import { handler, type AnyHandler, type KafkaCall } from './handler.js';
 
@@ -11,7 +12,11 @@ const SECOND_PROTOCOL_SINCE = 5;
 const FENCED_SINCE = 2;
 
 /** Returns the error number of a call to the coordinator. These answers have no message, so the node logs what a number cannot say. */
-export const refusalOf = (error: unknown, { server, clientId, version }: KafkaCall, fencedSince = FENCED_SINCE): number => {
+export const refusalOf = (
+  error: unknown,
+  { server, clientId, version }: KafkaCall,
+  fencedSince = FENCED_SINCE,
+): number => {
   const number = transactionErrorNumberOf(error);
   if (number === KafkaError.invalidProducerEpoch) return version >= fencedSince ? KafkaError.producerFenced : number;
   const { code, message } = toTidelineError(error);
@@ -19,19 +24,23 @@ export const refusalOf = (error: unknown, { server, clientId, version }: KafkaCa
   return number;
 };
 
-/** Runs a producer's request in its turn, and returns the error number. @throws as `ProducerTurns.take` */
-const inTurn = (producer: ProducerAt, call: KafkaCall, task: () => Promise<unknown>): Promise<number> | number => {
+/** Runs a producer's request in its turn, and returns the error number. `lane` is null under the second protocol. @throws as `ProducerTurns.take` */
+const inTurn = (
+  producer: ProducerAt,
+  lane: Turn['lane'] | null,
+  call: KafkaCall,
+  task: () => Promise<unknown>,
+): Promise<number> | number => {
   const { server, client } = call;
+  const refused = (error: unknown): number => refusalOf(error, call);
   try {
     server.transactionalIds.allow(client.user, producer.transactionalId);
   } catch (error) {
-    return refusalOf(error, call);
+    return refused(error);
   }
   if (producer.transactionalId.length > TRANSACTIONAL_ID_BYTES_MAX) return KafkaError.invalidProducerIdMapping;
-  return server.producerTurns.take(producer, client.number, task).then(
-    () => KafkaError.none,
-    (error: unknown) => refusalOf(error, call),
-  );
+  const done = lane === null ? task() : server.producerTurns.take(producer, { lane, connection: client.number }, task);
+  return done.then(() => KafkaError.none, refused);
 };
 
 /** As in Kafka, no partition is added if one is refused. */
@@ -39,9 +48,11 @@ const addPartitionsHandler = handler({
   api: addPartitionsToTxn,
   async answer({ topics, ...producer }, call) {
     const { server, client } = call;
-    const asked = topics.flatMap(({ name: topic, partitions }) => partitions.map((partition) => ({ topic, partition })));
+    const asked = topics.flatMap(({ name: topic, partitions }) =>
+      partitions.map((partition) => ({ topic, partition })),
+    );
     const refusals = new Map<string, number>();
-    const errorCode = await inTurn(producer, call, async () => {
+    const errorCode = await inTurn(producer, 'steps', call, async () => {
       const found = await Promise.all(
         asked.map((each) =>
           server.transactionalIds.placeOf(client.user, each).catch((error: unknown) => {
@@ -72,7 +83,7 @@ const partitionRefusalOf = (error: unknown, call: KafkaCall): number =>
 const addOffsetsHandler = handler({
   api: addOffsetsToTxn,
   answer: async ({ groupId, ...producer }, call) => ({
-    errorCode: await inTurn(producer, call, async () => {
+    errorCode: await inTurn(producer, 'steps', call, async () => {
       const { groups, transactions } = call.server.services;
       groups.allow(call.client.user, groupId);
       await transactions.producers.addGroup(producer);
@@ -80,42 +91,38 @@ const addOffsetsHandler = handler({
   }),
 });
 
-/** It takes no turn, because librdkafka sends it on another connection than the producer's other requests. */
 const commitOffsetsHandler = handler({
   api: txnOffsetCommit,
-  async answer({ groupId: group, generationId: generation, memberId, groupInstanceId, topics, ...producer }, call) {
-    const { server, client, version } = call;
+  answer: async ({ groupId: group, generationId: generation, memberId, groupInstanceId, topics, ...producer }, call) => {
+    const { groups, transactions } = call.server.services;
     const member = { memberId, instanceId: groupInstanceId, generation };
-    const addsGroup = version >= SECOND_PROTOCOL_SINCE;
-    const answered = await commitTopics(topics, call, async (offsets) => {
-      try {
-        server.transactionalIds.allow(client.user, producer.transactionalId);
-        server.services.groups.allow(client.user, group);
-        await server.services.transactions.producers.commitOffsets({ ...producer, group, offsets, member, addsGroup });
-        return KafkaError.none;
-      } catch (error) {
-        const number = refusalOf(error, call, Infinity);
-        // Clients of the first protocol do not expect that number here.
-        return number === KafkaError.concurrentTransactions ? KafkaError.coordinatorLoadInProgress : number;
-      }
-    });
-    return { topics: answered };
+    const addsGroup = call.version >= SECOND_PROTOCOL_SINCE;
+    const commit = async (offsets: readonly CommittedOffset[]): Promise<number> => {
+      const number = await inTurn(producer, addsGroup ? null : 'offsets', call, async () => {
+        groups.allow(call.client.user, group);
+        await transactions.producers.commitOffsets({ ...producer, group, offsets, member, addsGroup });
+      });
+      return OF_OFFSETS.get(number) ?? number;
+    };
+    return { topics: await commitTopics(topics, call, commit) };
   },
 });
+
+/** Older clients do not expect these numbers in the answer to TxnOffsetCommit, and Kafka sends the others instead. */
+const OF_OFFSETS: ReadonlyMap<number, number> = new Map([
+  [KafkaError.concurrentTransactions, KafkaError.coordinatorLoadInProgress],
+  [KafkaError.producerFenced, KafkaError.invalidProducerEpoch],
+]);
 
 const endHandler = handler({
   api: endTxn,
   async answer({ commits, ...producer }, call) {
-    const { server, client, version } = call;
-    const end = (raisesEpoch: boolean) =>
-      server.services.transactions.producers.end({ ...producer, commits, raisesEpoch });
-    if (version < SECOND_PROTOCOL_SINCE) return { errorCode: await inTurn(producer, call, () => end(false)) };
-    try {
-      server.transactionalIds.allow(client.user, producer.transactionalId);
-      return { errorCode: KafkaError.none, ...(await end(true)) };
-    } catch (error) {
-      return { errorCode: refusalOf(error, call) };
-    }
+    const raisesEpoch = call.version >= SECOND_PROTOCOL_SINCE;
+    let next: Partial<ProducerEpoch> = {};
+    const errorCode = await inTurn(producer, raisesEpoch ? null : 'steps', call, async () => {
+      next = await call.server.services.transactions.producers.end({ ...producer, commits, raisesEpoch });
+    });
+    return { errorCode, ...next };
   },
 });
 

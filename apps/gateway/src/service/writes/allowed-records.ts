@@ -1,7 +1,21 @@
 import { TidelineError, isHiddenKey } from '#kernel';
 import type { LogTopic } from '#command-log';
 import { discardIn, otherKeysOf } from '#views';
-import { GUARD, RULE_CHANGE, conditionOpAt, decodeGuard, decodeOp, RecordCursor, batchHasBookmark, batchIsControl, batchProducerId, batchSessionHigh, isIdempotencyKey, type Op, type RecordInput } from '#wire';
+import {
+  GUARD,
+  RULE_CHANGE,
+  conditionOpAt,
+  decodeGuard,
+  decodeOp,
+  RecordCursor,
+  batchHasBookmark,
+  batchIsControl,
+  batchProducerId,
+  batchSessionHigh,
+  isIdempotencyKey,
+  type Op,
+  type RecordInput,
+} from '#wire';
 import type { User } from '../../access/user.js';
 
 export const mayWriteAnything = (user: User, topic: string): boolean =>

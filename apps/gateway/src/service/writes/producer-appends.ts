@@ -107,7 +107,8 @@ export class ProducerAppends {
     // The log accepts any sequence number from an unknown producer, so the first batch must not be overtaken.
     if (before?.isFirst && !(await before.appended))
       throw new TidelineError('sequence-gap', 'the first batch of the producer did not get into the log');
-    if (!isTransactional(producer) && this.stale.mayOvertake(target, producer)) await this.stale.admit(target, producer);
+    if (!isTransactional(producer) && this.stale.mayOvertake(target, producer))
+      await this.stale.admit(target, producer);
     try {
       return await this.appendOrForward(target, batch, producer);
     } catch (error) {

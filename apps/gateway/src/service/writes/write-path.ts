@@ -40,7 +40,17 @@ import {
 } from '#command-log';
 import { KeyPlaces, isScattered, checkPartition, partitionOfKeys, partitionsOf } from '#view-reads';
 import { encodeDiscard, encodeReplay, type ApplyResult, type ViewQuery } from '#views';
-import { allowRecords, checkHasKeys, checkHasView, checkHiddenKeys, checkNoDiscard, checkNoRuleChange, checkUnguarded, mayWriteAnything, checkNativeSender } from './allowed-records.js';
+import {
+  allowRecords,
+  checkHasKeys,
+  checkHasView,
+  checkHiddenKeys,
+  checkNoDiscard,
+  checkNoRuleChange,
+  checkUnguarded,
+  mayWriteAnything,
+  checkNativeSender,
+} from './allowed-records.js';
 import { AwaitedResults } from './awaited-results.js';
 import { checkCommand, recordsOfCommand, rejectionOf, type EntryCommand } from '../records/commands.js';
 import type { ClusterLevel } from '../cluster-level.js';
