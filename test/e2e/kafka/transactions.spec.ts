@@ -9,6 +9,7 @@ import {
   listTransactions,
   offsetFetch,
   produce,
+  recordsOf,
 } from '#kafka';
 import { TRANSACTIONAL_ID_BYTES_MAX, partitionOf } from '#kernel';
 import { startTestNode, type TestNode } from '../../../apps/package/src/testing.js';
@@ -37,6 +38,12 @@ const start = async (name: string, options: Parameters<typeof TransactionRequest
   return { topic, producer: await TransactionRequests.init(kafka, name, options) };
 };
 
+/** Returns the values that a consumer gets. It skips markers. */
+const valuesOf = async (topic: TopicRequests): Promise<string[]> => {
+  const batches = (await topic.read(0)).batches.filter(({ isControl }) => !isControl);
+  return (await Promise.all(batches.map((batch) => recordsOf(batch)))).flat().map(({ value }) => String(value));
+};
+
 const offsetOf = async (groupId: string, name: string, requireStable: boolean) => {
   const answer = await kafka.ask(offsetFetch, { groupId, topics: [{ name, partitions: [0] }], requireStable }, 7);
   const [{ committedOffset, errorCode }] = answer.topics[0].partitions;
@@ -57,11 +64,11 @@ describe.each([1, 2] as const)('under protocol %i', (protocol) => {
   test('readers get the records of both topics at the commit, and none of an abort', async () => {
     const { topic, producer } = await start(`both-${protocol}`, { protocol });
     const topics = [topic, await TopicRequests.create(kafka, `other-${protocol}`)];
-    const read = () => Promise.all(topics.map(async (each) => (await each.read(0)).values));
+    const read = () => Promise.all(topics.map(valuesOf));
     for (const { name } of topics) await write(producer, name, 'aborted');
     expect(await producer.end('abort')).toBe(none);
     for (const { name } of topics) await write(producer, name, 'committed');
-    expect((await read()).flat()).not.toContain('committed');
+    expect(await read()).toEqual([[], []]);
     expect(await producer.end('commit')).toBe(none);
     expect(await read()).toEqual([['committed'], ['committed']]);
   });
@@ -81,7 +88,9 @@ describe.each([1, 2] as const)('under protocol %i', (protocol) => {
       expect(await offsetOf(name, name, true)).toEqual([7, none]);
     }
     if (protocol === 1) await producer.addGroup(name);
-    expect(await producer.sendOffset(name, name, 1, { memberId: 'gone', generationId: 1 })).toBe(KafkaError.unknownMemberId);
+    expect(await producer.sendOffset(name, name, 1, { memberId: 'gone', generationId: 1 })).toBe(
+      KafkaError.unknownMemberId,
+    );
   });
 
   test('a fenced producer gets the number that each request has for that', async () => {
@@ -102,9 +111,11 @@ describe.each([1, 2] as const)('under protocol %i', (protocol) => {
     await write(producer, topic.name, 'own');
     const { transactionalId } = await TransactionRequests.init(kafka, `stranger-${protocol}`);
     const stranger = new TransactionRequests(kafka, transactionalId, producer.producerId, producer.epoch, protocol);
-    expect(await stranger.send(topic.name, 'foreign')).toMatchObject({ errorCode: KafkaError.invalidProducerIdMapping });
+    expect(await stranger.send(topic.name, 'foreign')).toMatchObject({
+      errorCode: KafkaError.invalidProducerIdMapping,
+    });
     await producer.end('commit');
-    expect((await topic.read(0)).values).toEqual(['own']);
+    expect(await valuesOf(topic)).toEqual(['own']);
   });
 });
 
@@ -114,7 +125,7 @@ test('batches that are sent behind the one that adds their partition keep their 
   const answers = await Promise.all(values.map((value) => producer.send(topic.name, value)));
   expect(answers.map(({ errorCode }) => errorCode)).toEqual(values.map(() => none));
   await producer.end('commit');
-  expect((await topic.read(0)).values).toEqual(values);
+  expect(await valuesOf(topic)).toEqual(values);
 });
 
 test('a delayed EndTxn on an older connection closes it, and does not end the next transaction', async () => {
@@ -129,7 +140,7 @@ test('a delayed EndTxn on an older connection closes it, and does not end the ne
   void older.ask(endTxn, { ...producer.names, commits: true }, 3);
   await older.closed;
   expect(await producer.end('abort')).toBe(none);
-  expect((await topic.read(0)).batches.filter(({ isControl }) => !isControl)).toHaveLength(1);
+  expect(await valuesOf(topic)).toEqual(['first']);
   producer.kafka.close();
 });
 
@@ -147,10 +158,16 @@ test('markers, and batches that belong to no transaction of their producer, are 
   const { name } = topic;
   expect(await producer.send(name, 'not added')).toMatchObject({ errorCode: KafkaError.invalidTxnState });
   await producer.add(name);
-  const own = { producerId: producer.producerId, producerEpoch: producer.epoch, baseSequence: 0, isTransactional: true };
+  const own = {
+    producerId: producer.producerId,
+    producerEpoch: producer.epoch,
+    baseSequence: 0,
+    isTransactional: true,
+  };
   const errorOf = async (header: object, transactionalId: string | null = name): Promise<number> => {
     const topics = [{ name, partitions: [{ index: 0, records: batchOf([record('x')], { ...own, ...header }) }] }];
-    return (await kafka.ask(produce, { transactionalId, acks: -1, timeoutMs: 1000, topics })).topics[0].partitions[0].errorCode;
+    return (await kafka.ask(produce, { transactionalId, acks: -1, timeoutMs: 1000, topics })).topics[0].partitions[0]
+      .errorCode;
   };
   for (const header of [{ isControl: true }, { isTransactional: false }, { producerId: 5 }, { producerEpoch: -3 }])
     expect(await errorOf(header)).toBe(KafkaError.invalidRecord);
@@ -193,9 +210,12 @@ test('after a split, a batch with a key of the child is refused and not forwarde
   expect(await producer.end('abort')).toBe(none);
   expect(await node.client.get('growing', keyIn(1))).toBeNull();
   for (const partition of [0, 1])
-    expect(await producer.send('growing', record('placed', { key: keyIn(partition) }), partition)).toMatchObject({ errorCode: none });
+    expect(await producer.send('growing', record('placed', { key: keyIn(partition) }), partition)).toMatchObject({
+      errorCode: none,
+    });
   expect(await producer.end('commit')).toBe(none);
-  for (const partition of [0, 1]) expect(String((await node.client.get('growing', keyIn(partition)))?.value)).toBe('placed');
+  for (const partition of [0, 1])
+    expect(String((await node.client.get('growing', keyIn(partition)))?.value)).toBe('placed');
 });
 
 test('transactions are listed by state, producer and age, and described until they time out', async () => {

@@ -1,7 +1,27 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import request from 'supertest';
-import { createTopics, deleteGroups, deleteTopics, describeGroups, joinGroup, readAssignment, readSubscription, syncGroup, writeAssignment, writeSubscription, metadata, offsetDelete, produce, saslAuthenticate, saslHandshake, writeBatch, describeTransactions, findCoordinator, listTransactions } from '#kafka';
+import {
+  createTopics,
+  deleteGroups,
+  deleteTopics,
+  describeGroups,
+  joinGroup,
+  readAssignment,
+  readSubscription,
+  syncGroup,
+  writeAssignment,
+  writeSubscription,
+  metadata,
+  offsetDelete,
+  produce,
+  saslAuthenticate,
+  saslHandshake,
+  writeBatch,
+  describeTransactions,
+  findCoordinator,
+  listTransactions,
+} from '#kafka';
 import { systemClock, systemScheduler } from '#kernel';
 import { ViewHost } from '../../../apps/materializer/src/view-host.js';
 import { startTestGateway, type TestGateway } from '../support/test-gateway.js';

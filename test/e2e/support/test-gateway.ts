@@ -47,8 +47,8 @@ export const startTestGateway = async (
   });
   const log = new MemoryCommandLog({
     topics: settings.topics ?? [{ name: 'default' }, { name: 'wide', partitions: 4 }],
-    ...(settings.program && { program: settings.program }),
   });
+  if (settings.program) log.cluster.program = settings.program;
   const views = new FoldingViews(log);
   const platform = openPlatform(options);
   const edge = httpEdgeOf(platform);

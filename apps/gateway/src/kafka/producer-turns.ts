@@ -28,7 +28,11 @@ export class ProducerTurns {
    * own turns, because librdkafka sends a transaction's offsets on another connection than its other requests.
    * @throws Error if the producer has moved to a newer connection
    */
-  take<T>({ transactionalId, producerId, epoch }: ProducerAt, { lane, connection }: Turn, task: () => Promise<T>): Promise<T> {
+  take<T>(
+    { transactionalId, producerId, epoch }: ProducerAt,
+    { lane, connection }: Turn,
+    task: () => Promise<T>,
+  ): Promise<T> {
     const { last } = this;
     const name = `${lane}/${producerId}/${epoch}/${transactionalId}`;
     const before = last.get(name);

@@ -64,6 +64,8 @@ export class MemoryLogCluster {
   topics: (Omit<TopicSettings, 'partitions'> &
     WithConfigs & { readonly name: string; readonly groups: readonly GroupId[] })[] = [];
   nextGroup = 1;
+  /** The program that every node runs, which decides the cluster's level. */
+  program = THIS_PROGRAM;
 
   constructor(
     options: {
@@ -362,11 +364,11 @@ export class MemoryLogNode implements LogNode, LocalNode {
   async describe(): Promise<ClusterDescription> {
     this.calls.describe++;
     if (this.down) throw connectionLost();
-    const { nodes, topics, logs } = this.cluster;
+    const { nodes, topics, logs, program } = this.cluster;
     const replicas = nodes.map((node) => node.id);
     return {
       clusterId: 'memory',
-      level: THIS_PROGRAM.level,
+      level: program.level,
       node: this.id,
       metadataOffset: asOffset(this.cluster.metadata.offset),
       nextGroup: asGroupId(this.cluster.nextGroup),
@@ -375,7 +377,7 @@ export class MemoryLogNode implements LogNode, LocalNode {
         addresses: { ...node.addresses },
         region: '',
         alive: !node.down,
-        program: THIS_PROGRAM,
+        program,
       })),
       topics: topics.map(({ groups, ...settings }): TopicDescription => ({
         ...settings,

@@ -93,7 +93,10 @@ const addOffsetsHandler = handler({
 
 const commitOffsetsHandler = handler({
   api: txnOffsetCommit,
-  answer: async ({ groupId: group, generationId: generation, memberId, groupInstanceId, topics, ...producer }, call) => {
+  answer: async (
+    { groupId: group, generationId: generation, memberId, groupInstanceId, topics, ...producer },
+    call,
+  ) => {
     const { groups, transactions } = call.server.services;
     const member = { memberId, instanceId: groupInstanceId, generation };
     const addsGroup = call.version >= SECOND_PROTOCOL_SINCE;

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
-import { LEVEL_OF, TidelineError, asOffset, partitionOf } from '#kernel';
-import { encodeBatch } from '#wire';
+import { LEVEL_OF, TidelineError, asOffset, partitionOf, TRANSACTIONAL_ID_MIN } from '#kernel';
+import { encodeBatch, encodeMarker, encodeRound, producerSession } from '#wire';
 import type { ViewQuery } from '#views';
 import { MemoryCommandLog } from '../../../../../libs/command-log/src/testing/index.js';
 import { GatewayServices } from '../gateway-services.js';
@@ -119,6 +119,23 @@ test("a native client's batch is validated before it is appended", async () => {
   ).rejects.toMatchObject({
     code: 'key-too-large',
   });
+  expect(log.node.calls.append).toBe(0);
+  await log.close();
+});
+
+test('a native client can write no marker, and no batch in the name of a producer or a round', async () => {
+  const { log, services } = gatewayOver({});
+  const producer = { producerId: TRANSACTIONAL_ID_MIN + 7, epoch: 0, number: 1 };
+  const session = producerSession({ ...producer, firstNumber: 0 });
+  const batches = [
+    encodeMarker({ ...producer, step: 'begin', decision: 0, transactionalId: 'mine' }, 1),
+    ...[session.high, 0].map((high) => encodeBatch(records, { createTime: 1, session: { ...session, high } })),
+    encodeRound(records, producer, { createTime: 1, batchBytesMax: 1_000_000 }),
+  ];
+  for (const batch of batches)
+    await expect(
+      services.writes.appendBatch(SYSTEM_USER, { topic: 't', partition: 0 }, batch, { acks: 'quorum', timeoutMs: 0 }),
+    ).rejects.toMatchObject({ outcome: 'rejected' });
   expect(log.node.calls.append).toBe(0);
   await log.close();
 });
