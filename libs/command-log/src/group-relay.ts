@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { THIS_PROGRAM, TidelineError, toTidelineError, type Scheduler } from '#kernel';
+import { THIS_PROGRAM, TidelineError, toTidelineError, REQUEST_BYTES_MAX, type Scheduler } from '#kernel';
 import { serviceClient } from '#net';
 import { decodeError, encodeError, groupServiceV1, type Pieces, type RelayedCall, type RequestCall } from '#wire';
 import type { GroupCalls } from './groups.js';
@@ -65,10 +65,14 @@ export class GroupRelay implements Pick<RosterCalls, 'take' | 'answer'> {
 
   private takeWaiting(level: number): RelayedCall[] {
     const calls: RelayedCall[] = [];
+    let bytes = 0;
     for (const [id, open] of this.open) {
       if (open.level !== null) continue;
+      const request = joined(open.call.encodeRequest(open.request, level));
+      bytes += request.length;
+      if (bytes > REQUEST_BYTES_MAX && calls.length > 0) break;
       open.level = level;
-      calls.push({ id, method: open.call.method, request: joined(open.call.encodeRequest(open.request, level)) });
+      calls.push({ id, method: open.call.method, request });
     }
     return calls;
   }

@@ -128,8 +128,8 @@ export class LeaderCalls {
 
   private mayRepeat(error: TidelineError, { repeatable, retriesSequenceGaps = true }: Call<unknown>): boolean {
     if (error.code === 'sequence-gap' && !retriesSequenceGaps) return false;
-    // An unreachable region or a full disk is unlikely to clear within the timeout, so the call fails at once.
-    if (isRegionUnreachable(error)) return false;
+    // An unreachable region, an open transaction or a full disk is unlikely to clear within the timeout, so the call fails at once.
+    if (isRegionUnreachable(error) || error.code === 'transaction-open') return false;
     return error.retriable && error.code !== 'storage-full' && (repeatable || error.outcome === 'rejected');
   }
 

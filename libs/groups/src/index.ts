@@ -13,6 +13,7 @@ export {
 } from './transactions/producer-coordinator.js';
 export { PRODUCER_LIMITS, type ProducerLimits } from './transactions/producer-limits.js';
 export type { ProducerEpoch, TransactionState } from './transactions/producer-record.js';
+export { placeName } from './transactions/transaction-ports.js';
 export type { TermParticipant } from './transactions/sweep.js';
 export type {
   GroupCommits,

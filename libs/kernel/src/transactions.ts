@@ -1,4 +1,5 @@
 import type { LogTime, Offset } from './brand.js';
+import { TidelineError } from './errors.js';
 
 /** The id of a transactional producer is this plus an offset of the groups topic, so no id is issued twice. */
 export const TRANSACTIONAL_ID_MIN = 2 ** 51;
@@ -41,4 +42,14 @@ export const abortCommand = (transactionalId: string): string => {
     ? transactionalId
     : `'${transactionalId.replaceAll("'", String.raw`'\''`)}'`;
   return `tideline transaction abort ${transactionalId.startsWith('-') ? '-- ' : ''}${word}`;
+};
+
+/** Returns the error for a request that a Kafka transaction holds up in a partition. */
+export const waitsFor = (
+  { topic, partition }: { readonly topic: string; readonly partition: number },
+  { transactionalId, since }: OpenTransaction,
+): TidelineError => {
+  const command = abortCommand(transactionalId);
+  const message = `${topic}/${partition} waits for the transaction of ${JSON.stringify(transactionalId)}, which has been open since ${new Date(since).toISOString()}. To end it now: ${command}`;
+  return new TidelineError('transaction-open', message, { details: { topic, partition, transactionalId, command } });
 };

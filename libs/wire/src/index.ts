@@ -34,6 +34,7 @@ export {
   isEarlierMember,
   type GroupAssignment,
   type GroupJoinRequest,
+  encodeTransactionRequest,
 } from './messages/group-service-v1.js';
 export {
   logServiceV1,

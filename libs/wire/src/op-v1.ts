@@ -121,6 +121,8 @@ export const limitedOp = (op: Uint8Array, valueBytesMax: number): Buffer =>
 
 export const PUT_IF = 'put-if';
 export const DEL_IF = 'del-if';
+/** `check-if key condition` only reads. It answers −1 if the condition holds, and otherwise the entry's offset, or 0 if there is none. */
+export const CHECK_IF = 'check-if';
 export const GUARD = 'guard';
 export const CLEAR = 'clear';
 export const RULE_CHANGE = 'rule-change';
@@ -136,7 +138,7 @@ export const COPY_ENTRY = 'copy-entry';
 /** Commands that only remove an entry. They accept an empty key, because an earlier version stored entries under it. */
 export const REMOVING_COMMANDS: ReadonlySet<string> = new Set(['del', 'getdel', DEL_IF]);
 
-const encodeCondition = (condition: EntryCondition): Buffer => {
+export const encodeCondition = (condition: EntryCondition): Buffer => {
   const arg = new ByteWriter(9);
   if (condition.kind === 'absent') arg.u8(1);
   else if (condition.kind === 'present') arg.u8(2);

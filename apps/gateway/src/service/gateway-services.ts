@@ -35,6 +35,7 @@ import { TailStream, type TailRequest } from './streams/tail-stream.js';
 import { TopicDirectory } from './topic-directory.js';
 import { TopicSearch } from './history/topic-search.js';
 import { Transactions } from '../transactions/transactions.js';
+import { Transactor } from '../transactions/transactor.js';
 import type { User } from '../access/user.js';
 import { WatchStream, type WatchRequest } from './streams/watch-stream.js';
 import { WritePath, type EntryWrite, type RecordProducer } from './writes/write-path.js';
@@ -118,6 +119,7 @@ export class GatewayServices {
   readonly peers: GatewayPeers;
   readonly groups: Groups;
   readonly transactions: Transactions;
+  readonly transactor: Transactor;
   /** The coordinator's side of the calls that log nodes offer. Null if the log is not a Tideline cluster. */
   readonly coordinatorCalls: GroupCalls | null;
   private readonly producer: RecordProducer;
@@ -205,7 +207,9 @@ export class GatewayServices {
     const groupParts = { system, topics, records, recordsEnd, peers: this.peers, time: this.time };
     this.groups = new Groups({ ...ports, ...groupParts, calls: ports.groups });
     const { leadership, consumers } = this.groups;
-    this.transactions = new Transactions({ ...ports, ...parts, system, leadership, calls: ports.groups });
+    const coordinated = { ...ports, ...parts, system, calls: ports.groups };
+    this.transactions = new Transactions({ ...coordinated, leadership, groups: this.groups.store });
+    this.transactor = new Transactor({ ...coordinated, writes: this.writes, groups: this.groups });
     const { served } = this.transactions;
     this.coordinatorCalls =
       consumers &&

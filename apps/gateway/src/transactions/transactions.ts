@@ -12,9 +12,10 @@ import type { ClusterLevel } from '../service/cluster-level.js';
 import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
 import type { SystemServices } from '../service/gateway-services.js';
 import { LogPartitions } from './log-partitions.js';
+import { Rounds, type RoundsParts } from './rounds.js';
 import { ViewTransactionStore } from './view-transaction-store.js';
 
-export interface TransactionsParts extends Pick<LogPorts, 'log' | 'cluster' | 'transactions'> {
+export interface TransactionsParts extends Pick<LogPorts, 'cluster' | 'transactions'>, Omit<RoundsParts, 'terms'> {
   readonly system: SystemServices;
   readonly level: ClusterLevel;
   readonly leadership: TermLeadership;
@@ -29,10 +30,12 @@ export class Transactions {
   readonly terms: CoordinatorTerms;
   /** Kafka's transactions. Only the coordinator answers, except for `pendingOffsets`. */
   readonly producers: ProducerCoordinator;
+  private readonly rounds: Rounds;
   /** The coordinator's side of the calls that other gateways send it. */
   readonly served = {
     addPartitions: (request) => this.producers.addPartitions(request),
     abortTransaction: async ({ transactionalId }) => ({ wasOpen: await this.producers.abort(transactionalId) }),
+    runInRound: ({ request, digest }) => this.rounds.run(request, digest),
   } satisfies Partial<GroupCalls>;
 
   constructor(private readonly parts: TransactionsParts) {
@@ -51,6 +54,8 @@ export class Transactions {
       },
     });
     this.terms.register(this.producers);
+    this.rounds = new Rounds({ ...parts, terms: this.terms });
+    this.terms.register(this.rounds);
     if (parts.calls !== undefined) this.terms.start();
   }
 

@@ -1,5 +1,5 @@
 import type { CommandLog, Target } from '#command-log';
-import { TidelineError, abortCommand, type Clock, type Offset, type OpenTransaction } from '#kernel';
+import { type TidelineError, waitsFor, type Clock, type Offset, type OpenTransaction } from '#kernel';
 
 /** The least time between two barriers. */
 const LOOK_EVERY_MS = 250;
@@ -36,10 +36,6 @@ export class TransactionWatch {
   errorFor({ reached, awaited }: { readonly reached: Offset; readonly awaited: Offset }): TidelineError | null {
     const { oldest, target } = this;
     if (oldest?.firstOffset !== reached + 1 || awaited <= reached) return null;
-    const { topic, partition } = target;
-    const { transactionalId, since } = oldest;
-    const command = abortCommand(transactionalId);
-    const message = `${topic}/${partition} waits for the transaction of ${JSON.stringify(transactionalId)}, which has been open since ${new Date(since).toISOString()}. To end it now: ${command}`;
-    return new TidelineError('transaction-open', message, { details: { topic, partition, transactionalId, command } });
+    return waitsFor(target, oldest);
   }
 }

@@ -34,6 +34,8 @@ export interface StoreWrite {
  *     c                   the coordinator's term (coordinator-term.ts)
  *     t/ID                a transactional id (producer-record.ts)
  *     p/LENGTH/GROUP/ID   the partitions in which the id's open transaction has offsets of the group (pending-offsets.ts)
+ *     r/TERM/NUMBER       a round that has committed, until its partitions have their markers (the gateway's round-decisions.ts)
+ *     k/KEY               the answer to a request of a round, by its idempotency key
  */
 export interface TransactionStore {
   /** Prepares the store for writes. @throws (rejects) `unsupported-version` while a node does not know transactions */

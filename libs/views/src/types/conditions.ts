@@ -1,5 +1,5 @@
 import { isTidelineError } from '#kernel';
-import { DEL_IF, PUT_IF, decodeCondition, result, type EntryCondition } from '#wire';
+import { DEL_IF, PUT_IF, decodeCondition, result, CHECK_IF, type EntryCondition } from '#wire';
 import type { CommandState, DataType, Read, Write } from './data-type.js';
 
 export const conditionHolds = (
@@ -43,6 +43,13 @@ const delIf: Write = {
     conditionHolds(state, decodeCondition(condition)) ? { effect: 'delete' } : failed(state),
 };
 
+const checkIf: Read = {
+  usage: 'key condition',
+  validate: ([condition]) => conditionProblem(condition),
+  read: (state, [condition]) =>
+    result.integer(conditionHolds(state, decodeCondition(condition)) ? -1 : (state?.offset ?? 0)),
+};
+
 /** Offset of the last write or touch; 0: there is no entry. */
 const version: Read = {
   usage: 'key',
@@ -54,5 +61,5 @@ export const conditions: DataType = {
   name: '',
   readsInPlace: true,
   isInRedis: false,
-  commands: { [PUT_IF]: putIf, [DEL_IF]: delIf, version },
+  commands: { [PUT_IF]: putIf, [DEL_IF]: delIf, [CHECK_IF]: checkIf, version },
 };

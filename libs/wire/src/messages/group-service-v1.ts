@@ -10,10 +10,12 @@ import {
   u32,
   u64,
   varint,
+  encode,
   type Decoded,
   type FieldValues,
 } from '../codec.js';
 import { requestCall } from '../service-call.js';
+import { transactionOutcome, transactionRequest } from './transaction-request-v1.js';
 
 /**
  * Consumer groups for native clients, version 1. The leader of the groups topic serves it on the port of the log service; other nodes
@@ -80,7 +82,13 @@ export const groupServiceV1 = {
   heartbeat: requestCall(0x0702, message(generation), nothing),
   commit: requestCall(0x0703, message({ ...generation, offsets: list(committed) }), nothing),
   leave: requestCall(0x0704, message(member), nothing),
+  /** Runs a transaction that a gateway has checked. The digest tells a repeat from another request under the same key. Level 6. */
+  runInRound: requestCall(0x0705, message({ request: transactionRequest, digest: text }), transactionOutcome),
   /** Adds partitions to the transaction of a Kafka producer, which sends its batches to any gateway. */
   addPartitions: requestCall(0x0710, addedPartitions, nothing),
   abortTransaction: requestCall(0x0711, message({ transactionalId: text }), message({ wasOpen: bool })),
 } as const;
+
+/** Returns bytes that are equal for equal requests. */
+export const encodeTransactionRequest = (request: Parameters<typeof transactionRequest.write>[1]): Uint8Array =>
+  encode(transactionRequest, request) as Uint8Array;

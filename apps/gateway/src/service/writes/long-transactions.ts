@@ -56,7 +56,7 @@ export class LongTransactions {
 }
 
 /** Returns 128 random bits. The batches of a transaction are tied together by their idempotency key. */
-const randomIdempotencyKey = (rng: Rng): string =>
+export const randomIdempotencyKey = (rng: Rng): string =>
   Array.from({ length: 4 }, () => rng.nextU32().toString(16)).join('-');
 
 const bytesOf = (records: readonly RecordInput[]): number => {

@@ -1,0 +1,108 @@
+import { viewOffsetOf, type AppendResult, type CommandLog, type Target } from '#command-log';
+import type { TransactionPlace } from '#groups';
+import { COMMANDS_MAX, TidelineError, waitsFor, asOffset, newCountIn, pause, type TransactionMarker } from '#kernel';
+import type { ReadPoint, ViewQuery } from '#views';
+import { CHECK_IF, encodeCondition, encodeRound } from '#wire';
+import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
+import { rejectionOf } from '../service/records/commands.js';
+import type { PlannedPart } from './round-plan.js';
+import type { TopicCondition } from './transaction-request.js';
+
+export interface RoundPartitionsParts {
+  readonly log: CommandLog;
+  readonly views: Pick<ViewQuery, 'readCommands' | 'readCommandsNow'>;
+  readonly limits: GatewayLimits;
+  readonly time: GatewayTime;
+}
+
+/** The pause before a partition that has failed gets another round. */
+const FAILED_PAUSE_MS = 20;
+
+const targetOf = ({ topic, topicId: id, partition }: TransactionPlace): Target => ({ topic, id, partition });
+
+const conditionFailed = ({ topic, key }: TopicCondition, entryOffset: number): TidelineError =>
+  new TidelineError(
+    'condition-failed',
+    `the condition for key ${JSON.stringify(key.toString().slice(0, 64))} of topic ${topic} does not hold`,
+    { details: { topic, key: key.toString(), entryOffset } },
+  );
+
+/** What rounds do in the log and the view of one partition. */
+export class RoundPartitions {
+  constructor(private readonly parts: RoundPartitionsParts) {}
+
+  /** Returns the point of a linearizable read. @throws (rejects) `transaction-open` while a Kafka transaction has records there … */
+  async present(place: TransactionPlace, timeoutMs: number): Promise<ReadPoint> {
+    const barrier = await this.parts.log.barrier(targetOf(place), { timeoutMs });
+    const open = barrier.held?.transaction;
+    if (open === undefined || open.isRound) return { offset: viewOffsetOf(barrier), time: barrier.time };
+    throw waitsFor(place, open);
+  }
+
+  /** Returns the point at which the view stops while the appended records are open. */
+  before({ firstOffset, logTime }: AppendResult): ReadPoint {
+    return { offset: asOffset(firstOffset - 1), time: logTime };
+  }
+
+  /** Returns for each part the error of its first condition that does not hold, or null. A part is checked at one position of the view. */
+  async check(parts: readonly PlannedPart[], at: ReadPoint, timeoutMs: number): Promise<(TidelineError | null)[]> {
+    const pages: PlannedPart[][] = [];
+    let room = 0;
+    for (const part of parts) {
+      if (part.conditions.length > room) {
+        pages.push([]);
+        room = COMMANDS_MAX;
+      }
+      room -= part.conditions.length;
+      pages.at(-1)!.push(part);
+    }
+    return (await Promise.all(pages.map((page) => this.checkPage(page, at, timeoutMs)))).flat();
+  }
+
+  append(
+    parts: readonly PlannedPart[],
+    round: Pick<TransactionMarker, 'producerId' | 'number'>,
+    timeoutMs: number,
+  ): Promise<AppendResult> {
+    const { log, limits, time } = this.parts;
+    const records = parts.flatMap((part) => part.records);
+    const batches = encodeRound(records, round, {
+      createTime: time.clock.wallMs(),
+      batchBytesMax: limits.batchBytesMax,
+    });
+    return log.append(targetOf(parts[0].place), batches, { timeoutMs, partitions: parts[0].partitions });
+  }
+
+  /** Resolves when a partition that has failed is worth another round, or at the time limit of a read. It never rejects. */
+  async recovery(place: TransactionPlace, error: TidelineError, isRead: boolean): Promise<void> {
+    const { log, views, limits, time } = this.parts;
+    const { topic: view, partition } = place;
+    const timeoutMs = limits.readTimeoutMs;
+    const probe = async (): Promise<void> => {
+      const count = newCountIn(error);
+      if (count !== null) await log.untilPartitions?.(view, count, timeoutMs);
+      const at = await this.present(place, timeoutMs);
+      if (isRead) await views.readCommands({ view, partition, at, commands: [], timeoutMs });
+    };
+    await Promise.allSettled([probe(), pause(time.scheduler, FAILED_PAUSE_MS)]);
+  }
+
+  private async checkPage(parts: PlannedPart[], at: ReadPoint, timeoutMs: number): Promise<(TidelineError | null)[]> {
+    const { views } = this.parts;
+    const commands = parts.flatMap(({ conditions }) =>
+      conditions.map(({ key, condition }) => ({ key, name: CHECK_IF, args: [encodeCondition(condition)] })),
+    );
+    const asked = { view: parts[0].place.topic, partition: parts[0].place.partition, commands, at };
+    const { results } = views.readCommandsNow?.(asked) ?? (await views.readCommands({ ...asked, timeoutMs }));
+    let next = 0;
+    return parts.map(({ conditions }) => {
+      let failure: TidelineError | null = null;
+      for (const condition of conditions) {
+        const found = results[next++];
+        if (found.value?.tag !== 'integer') throw rejectionOf(found);
+        if (found.value.value >= 0) failure ??= conditionFailed(condition, Number(found.value.value));
+      }
+      return failure;
+    });
+  }
+}

@@ -1,0 +1,96 @@
+import { recordBytes } from '#client';
+import type { LogTopic } from '#command-log';
+import { placeName, type PartitionOfTopic, type TransactionPlace } from '#groups';
+import { TRANSACTION_PARTITIONS_MAX, TidelineError, partitionOf } from '#kernel';
+import { otherKeysOf } from '#views';
+import { decodeOp, partitionOfIdempotencyKey, type RecordInput } from '#wire';
+import type { TopicCondition, TransactionRequest } from './transaction-request.js';
+
+/** What a request reads and writes in one partition. */
+export interface PlannedPart {
+  readonly place: TransactionPlace;
+  /** The topic's count of partitions by which the keys were placed. */
+  readonly partitions: number;
+  readonly conditions: TopicCondition[];
+  readonly records: RecordInput[];
+  /** The index of each record among the request's writes. */
+  readonly indexes: number[];
+}
+
+export interface RoundPlan {
+  /** By `placeName`. */
+  readonly parts: ReadonlyMap<string, PlannedPart>;
+  /** The names of the partitions and of the group's offset, which no other round may have meanwhile. */
+  readonly locks: readonly string[];
+  /** The names of the entries, and of the group's offset, on which the request depends. */
+  readonly reads: readonly string[];
+  readonly writes: readonly string[];
+  /** The partition of the consumed record, or null. */
+  readonly source: PartitionOfTopic | null;
+  readonly bytes: number;
+}
+
+/** Returns the names of all topics of a request. */
+export const topicNamesOf = ({ conditions, writes, consumed }: TransactionRequest): string[] => [
+  ...new Set([...conditions, ...writes, ...(consumed ? [consumed] : [])].map(({ topic }) => topic)),
+];
+
+export const bytesOf = ({ conditions, writes }: TransactionRequest): number =>
+  writes.reduce((sum, { record }) => sum + recordBytes(record), 0) +
+  conditions.reduce((sum, { key }) => sum + key.length, 0);
+
+const entryName = (topic: string, key: Uint8Array): string =>
+  `${topic}/${Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')}`;
+
+/** @throws TidelineError `cross-partition` */
+const partitionOfRecord = ({ key, op }: RecordInput, partitions: number, idempotencyKey: string | null): number => {
+  if (!key) return partitionOfIdempotencyKey(idempotencyKey ?? '', partitions);
+  const partition = partitionOf(key, partitions);
+  if (op === undefined) return partition;
+  const { name, args } = decodeOp(op);
+  if (otherKeysOf(name, args).every((other) => partitionOf(other, partitions) === partition)) return partition;
+  throw new TidelineError('cross-partition', `the keys of one ${name} are in different partitions`);
+};
+
+/** Divides a request among partitions. @throws TidelineError `request-too-large` · `cross-partition` · `unknown-partition` */
+export const planOf = (request: TransactionRequest, topicOf: (name: string) => LogTopic): RoundPlan => {
+  const { conditions, writes, consumed, idempotencyKey } = request;
+  const parts = new Map<string, PlannedPart>();
+  const partAt = ({ name: topic, id: topicId, partitions }: LogTopic, partition: number): PlannedPart => {
+    const place = { topic, topicId, partition };
+    let part = parts.get(placeName(place));
+    if (!part) parts.set(placeName(place), (part = { place, partitions, conditions: [], records: [], indexes: [] }));
+    return part;
+  };
+  for (const condition of conditions) {
+    const topic = topicOf(condition.topic);
+    partAt(topic, partitionOf(condition.key, topic.partitions)).conditions.push(condition);
+  }
+  for (const [index, { topic: name, record }] of writes.entries()) {
+    const topic = topicOf(name);
+    const part = partAt(topic, partitionOfRecord(record, topic.partitions, idempotencyKey));
+    part.records.push(record);
+    part.indexes.push(index);
+  }
+  if (parts.size > TRANSACTION_PARTITIONS_MAX) {
+    const limit = TRANSACTION_PARTITIONS_MAX;
+    const message = `a transaction reads and writes at most ${limit} partitions, and this one has ${parts.size}`;
+    throw new TidelineError('request-too-large', message, { details: { limit } });
+  }
+  const source = consumed && sourceOf(topicOf(consumed.topic), consumed.partition);
+  // A topic's name has no space, so this is the name of no entry.
+  const offset = source === null ? [] : [` ${placeName(source)}/${consumed!.group}`];
+  return {
+    parts,
+    locks: [...parts.keys(), ...offset],
+    reads: [...conditions.map(({ topic, key }) => entryName(topic, key)), ...offset],
+    writes: [...writes.flatMap(({ topic, record: { key } }) => (key ? [entryName(topic, key)] : [])), ...offset],
+    source,
+    bytes: bytesOf(request),
+  };
+};
+
+const sourceOf = ({ name, id: topicId, partitions }: LogTopic, partition: number): PartitionOfTopic => {
+  if (partition < partitions) return { topicId, partition };
+  throw new TidelineError('unknown-partition', `topic ${name} has partitions 0 to ${partitions - 1}`);
+};

@@ -1,0 +1,45 @@
+import { COMMANDS_MAX, REQUEST_BYTES_MAX, TidelineError } from '#kernel';
+import { isReadCommand } from '#views';
+import { decodeOp } from '#wire';
+import type { User } from '../access/user.js';
+import type { GatewayLimits } from '../service/gateway-options.js';
+import { checkCommand } from '../service/records/commands.js';
+import { checkKey } from '../service/records/record-json.js';
+import { allowRecords, checkUnguarded } from '../service/writes/allowed-records.js';
+import { bytesOf } from './round-plan.js';
+import type { TransactionRequest } from './transaction-request.js';
+
+const tooLarge = (what: string, limit: number): TidelineError =>
+  new TidelineError('request-too-large', `a transaction has at most ${limit} ${what}`, { details: { limit } });
+
+const isCount = (number: number): boolean => Number.isSafeInteger(number + 1) && number >= 0;
+
+/** Checks what needs no knowledge of the topics: limits, commands and rights. @throws TidelineError `forbidden` · `bad-request` … */
+export const checkTransaction = (user: User, request: TransactionRequest, limits: GatewayLimits): void => {
+  const { conditions, writes, consumed } = request;
+  if (conditions.length + writes.length === 0 && consumed === null)
+    throw new TidelineError('bad-request', 'a transaction needs a condition, a write or a consumed record');
+  if (conditions.length > COMMANDS_MAX) throw tooLarge('conditions', COMMANDS_MAX);
+  if (writes.length > COMMANDS_MAX) throw tooLarge('writes', COMMANDS_MAX);
+  if (bytesOf(request) > REQUEST_BYTES_MAX) throw tooLarge('bytes', REQUEST_BYTES_MAX);
+  for (const { topic, key } of conditions) {
+    checkKey(key, limits);
+    user.allow('read', topic, key);
+  }
+  for (const { topic, record } of writes) {
+    const { key, op, value } = record;
+    if (op !== undefined) {
+      checkUnguarded(op);
+      const { name } = decodeOp(op);
+      if (!key) throw new TidelineError('bad-request', `${name} needs a key in a transaction`);
+      if (isReadCommand(name))
+        throw new TidelineError('bad-request', `${name} only reads: a transaction has conditions for that`);
+      checkCommand({ key: Buffer.from(key), op: Buffer.from(op), value: value ? Buffer.from(value) : null }, limits);
+    }
+    allowRecords(user, topic, [record]);
+  }
+  if (consumed === null) return;
+  user.allowAll('read', consumed.topic);
+  if (!isCount(consumed.partition) || !isCount(consumed.offset))
+    throw new TidelineError('bad-request', "the consumed record's partition and offset are whole numbers from 0");
+};

@@ -1,0 +1,195 @@
+import { createHash } from 'node:crypto';
+import type { CommandLog, GroupCalls, LogTopic } from '#command-log';
+import { LEVEL_OF, TidelineError, asOffset, isTidelineError, partitionOf, toTidelineError, type Rng } from '#kernel';
+import type { ViewQuery } from '#views';
+import { decodeOp, encodeTransactionRequest } from '#wire';
+import type { User } from '../access/user.js';
+import type { Groups } from '../groups/groups.js';
+import type { ClusterLevel } from '../service/cluster-level.js';
+import type { GatewayLimits, GatewayTime } from '../service/gateway-options.js';
+import type { SystemServices } from '../service/gateway-services.js';
+import { recordsOfOtherKeys, type EntryCommand } from '../service/records/commands.js';
+import type { TopicDirectory } from '../service/topic-directory.js';
+import { checkHasKeys, mayWriteAnything } from '../service/writes/allowed-records.js';
+import { AwaitedResults } from '../service/writes/awaited-results.js';
+import type { DeclaredWrites } from '../service/writes/declared-writes.js';
+import type { GrowthLimit } from '../service/writes/growth-limit.js';
+import { randomIdempotencyKey } from '../service/writes/long-transactions.js';
+import type { WritePath } from '../service/writes/write-path.js';
+import { planOf, topicNamesOf } from './round-plan.js';
+import { checkTransaction } from './transaction-checks.js';
+import type { TopicWrite, TransactionOutcome, TransactionRequest, WriteOutcome } from './transaction-request.js';
+
+export interface TransactorParts {
+  readonly log: CommandLog;
+  readonly views: ViewQuery;
+  readonly topics: TopicDirectory;
+  readonly system: SystemServices;
+  readonly writes: WritePath;
+  readonly groups: Pick<Groups, 'allow'>;
+  readonly schemas: DeclaredWrites;
+  readonly growth: GrowthLimit;
+  readonly level: ClusterLevel;
+  readonly limits: GatewayLimits;
+  readonly time: GatewayTime;
+  readonly rng: Rng;
+  /** The way to the coordinator. Undefined if the log is not a Tideline cluster. */
+  readonly calls: GroupCalls | undefined;
+}
+
+const digestOf = (content: string | Uint8Array): string =>
+  createHash('sha256').update(content).digest('base64url').slice(0, 22);
+
+/** Runs the transactions of all doors: in one batch if one partition has all their keys, and otherwise in a round of the coordinator. */
+export class Transactor {
+  private readonly awaited: AwaitedResults;
+
+  constructor(private readonly parts: TransactorParts) {
+    this.awaited = new AwaitedResults(parts);
+  }
+
+  /** @throws (rejects) `condition-failed`, then nothing is written · `transaction-open` · `request-too-large` · `forbidden` … */
+  async run(user: User, request: TransactionRequest): Promise<TransactionOutcome> {
+    const { limits, groups, schemas, level, calls } = this.parts;
+    if (calls === undefined)
+      throw new TidelineError(
+        'method-not-allowed',
+        "transactions across partitions need Tideline's own log, not a Kafka's",
+      );
+    level.assert(LEVEL_OF.transactions, 'transactions across partitions');
+    checkTransaction(user, request, limits);
+    if (request.consumed !== null) groups.allow(user, request.consumed.group);
+    for (const { topic, record } of request.writes) schemas.check(topic, [record]);
+    const topics = await this.topicsOf(request);
+    if (mayTakeOneBatch(user, request, topics))
+      try {
+        return await this.inOneBatch(user, request);
+      } catch (error) {
+        if (!isTidelineError(error, 'cross-partition') || error.outcome !== 'rejected') throw error;
+      }
+    return this.inRound(user, request, topics, calls);
+  }
+
+  /** @throws (rejects) TidelineError `unknown-topic` · `unknown-view` · `bad-request` */
+  private async topicsOf(request: TransactionRequest): Promise<ReadonlyMap<string, LogTopic>> {
+    const { topics } = this.parts;
+    const found = new Map<string, LogTopic>();
+    for (const name of topicNamesOf(request)) {
+      const records = request.writes.flatMap(({ topic, record }) => (topic === name ? [record] : []));
+      const needsView = records.some(({ op }) => op) || request.conditions.some(({ topic }) => topic === name);
+      // A projection or a derived view is refused with its reason.
+      const topic = await (needsView || (topics.known(name) === null && topics.knownView(name) !== null)
+        ? topics.view(name)
+        : topics.topic(name));
+      checkHasKeys(topic, () => records);
+      found.set(name, topic);
+    }
+    return found;
+  }
+
+  private async inOneBatch(user: User, request: TransactionRequest): Promise<TransactionOutcome> {
+    const { conditions, writes, idempotencyKey } = request;
+    const [{ topic }] = writes;
+    const commands = writes.map(({ record }) => record as EntryCommand);
+    const answer = await this.parts.writes.transaction(user, topic, { conditions, commands }, idempotencyKey);
+    let offset = answer.firstOffset - 1;
+    const outcomes = commands.map(({ op }, i): WriteOutcome => {
+      offset += 1 + (op ? recordsOfOtherKeys(decodeOp(op)).length : 0);
+      return { topic, partition: answer.partition, offset: asOffset(offset), result: op ? answer.results[i] : null };
+    });
+    return { isSkipped: false, writes: outcomes };
+  }
+
+  private async inRound(
+    user: User,
+    given: TransactionRequest,
+    topics: ReadonlyMap<string, LogTopic>,
+    calls: GroupCalls,
+  ): Promise<TransactionOutcome> {
+    const { level, growth, system } = this.parts;
+    const writes: TopicWrite[] = [];
+    const places = given.writes.map(({ topic, record }) => {
+      for (const each of [...(record.op ? recordsOfOtherKeys(decodeOp(record.op)) : []), record])
+        writes.push({ topic, record: level.withLevelFlags(user.sign(each)) });
+      return writes.length - 1;
+    });
+    const { digest, ...retries } = this.retriesOf(user, given);
+    const request = { ...given, writes, ...retries };
+    const { parts } = planOf(request, (name) => topics.get(name)!);
+    const targets = [...parts.values()].map(({ place: { topic, partition }, records }) => ({
+      topic,
+      partition,
+      records,
+    }));
+    for (const target of targets) growth.allow(target, target.records);
+    await system.groups.open();
+    return this.awaited.withRoom(targets, async () => {
+      const outcome = await calls.runInRound({ request, digest });
+      if (outcome.isSkipped) return outcome;
+      const results = await this.resultsOf(writes, outcome.writes);
+      return {
+        isSkipped: false,
+        writes: places.map((place) => ({ ...outcome.writes[place], result: results.get(place) ?? null })),
+      };
+    });
+  }
+
+  /** The way to the coordinator repeats a call whose outcome is unknown, so every request that writes gets a key. Each user has own keys. */
+  private retriesOf(
+    user: User,
+    request: TransactionRequest,
+  ): Pick<TransactionRequest, 'idempotencyKey' | 'retryForMs'> & { readonly digest: string } {
+    const { rng, limits } = this.parts;
+    const { idempotencyKey: key, retryForMs, writes, consumed } = request;
+    if (writes.length === 0 && consumed === null) return { idempotencyKey: null, retryForMs: null, digest: '' };
+    if (key === null)
+      return { idempotencyKey: randomIdempotencyKey(rng), retryForMs: limits.writeTimeoutMs, digest: '' };
+    const digest = digestOf(encodeTransactionRequest({ ...request, retryForMs: null }));
+    return { idempotencyKey: digestOf(`${user.name}\0${key}`), retryForMs, digest };
+  }
+
+  /** Returns the results of the commands by their index among the writes. A request's records are adjacent in each partition. */
+  private async resultsOf(
+    writes: readonly TopicWrite[],
+    outcomes: readonly WriteOutcome[],
+  ): Promise<ReadonlyMap<number, WriteOutcome['result']>> {
+    const commands = new Map<string, number[]>();
+    for (const [index, { topic, partition }] of outcomes.entries()) {
+      if (writes[index].record.op === undefined) continue;
+      const name = `${topic}/${partition}`;
+      if (!commands.get(name)?.push(index)) commands.set(name, [index]);
+    }
+    const results = new Map<number, WriteOutcome['result']>();
+    const fetchResults = async (indexes: readonly number[]): Promise<void> => {
+      const { topic: view, partition, offset: firstOffset } = outcomes[indexes[0]];
+      const range = { view, partition, firstOffset, lastOffset: outcomes[indexes.at(-1)!].offset };
+      const found = await this.awaited.results(range, () => this.parts.limits.writeTimeoutMs);
+      for (const index of indexes) results.set(index, found[outcomes[index].offset - firstOffset]);
+    };
+    await Promise.all([...commands.values()].map(fetchResults)).catch((thrown: unknown) => {
+      const { code, message, details } = toTidelineError(thrown);
+      throw new TidelineError(code, `the transaction is committed, its results are not known: ${message}`, {
+        outcome: 'unknown',
+        cause: thrown,
+        details: { ...details, committed: true },
+      });
+    });
+    return results;
+  }
+}
+
+/**
+ * A batch needs the rights to read and write each of its keys. A topic's keys only ever move apart, so a repeat of a request first asks the
+ * partition that an earlier attempt may have taken, and never misses that attempt's answer.
+ */
+const mayTakeOneBatch = (user: User, request: TransactionRequest, topics: ReadonlyMap<string, LogTopic>): boolean => {
+  const { conditions, writes, consumed, idempotencyKey } = request;
+  if (topics.size > 1 || writes.length === 0 || consumed !== null) return false;
+  const [{ name, view, partitions, splits }] = topics.values();
+  const keys = [...conditions.map(({ key }) => key), ...writes.map(({ record }) => record.key)];
+  if (view.kind === 'none' || !keys.every((key) => key) || !mayWriteAnything(user, name)) return false;
+  const first = partitionOf(keys[0]!, partitions);
+  return (
+    (idempotencyKey !== null && splits !== undefined) || keys.every((key) => partitionOf(key!, partitions) === first)
+  );
+};

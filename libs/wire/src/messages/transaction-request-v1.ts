@@ -1,0 +1,56 @@
+import { bool, bytes, list, message, offset, optional, text, u32, u64, varint, type Codec } from '../codec.js';
+import { decodeCondition, encodeCondition, type EntryCondition } from '../op-v1.js';
+import type { RecordInput } from '../record-batch-v1.js';
+import { result } from './entry-v1.js';
+
+/** A transaction across topics and its outcome, version 1. The fields are described in apps/gateway/src/transactions/transaction-request.ts. */
+
+const anyBytes = bytes as Codec<Buffer, Uint8Array>;
+
+const condition: Codec<EntryCondition> = {
+  bytesMin: 2,
+  write: (writer, value) => bytes.write(writer, encodeCondition(value)),
+  read: (reader) => decodeCondition(bytes.read(reader)),
+};
+
+const recordFields = message({
+  key: optional(anyBytes),
+  value: optional(anyBytes),
+  headers: list(message({ name: text, value: anyBytes })),
+  ttlMs: optional(u64),
+  type: optional(text),
+  op: optional(anyBytes),
+  timestamp: optional(u64),
+});
+
+/** Unlike a batch, it keeps an absent timestamp absent, so that a repeated request has the same records. */
+const record: Codec<RecordInput> = {
+  bytesMin: recordFields.bytesMin,
+  write: (writer, { key = null, value = null, headers = [], ttlMs = null, type = null, op = null, timestamp = null }) =>
+    recordFields.write(writer, { key, value, headers, ttlMs, type, op, timestamp }),
+  read(reader) {
+    const { ttlMs, type, op, timestamp, ...always } = recordFields.read(reader);
+    return {
+      ...always,
+      ...(ttlMs !== null && { ttlMs }),
+      ...(type !== null && { type }),
+      ...(op !== null && { op }),
+      ...(timestamp !== null && { timestamp }),
+    };
+  },
+};
+
+export const groupPartition = { group: text, topic: text, partition: varint };
+
+export const transactionRequest = message({
+  conditions: list(message({ topic: text, key: bytes, condition })),
+  writes: list(message({ topic: text, record })),
+  consumed: optional(message({ ...groupPartition, offset: u64 })),
+  idempotencyKey: optional(text),
+  retryForMs: optional(u32),
+});
+
+export const transactionOutcome = message({
+  isSkipped: bool,
+  writes: list(message({ topic: text, partition: varint, offset, result: optional(result) })),
+});
