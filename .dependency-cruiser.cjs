@@ -49,7 +49,7 @@ const layers = {
     'access',
   ],
   'libs/backup': ['taking', 'founding', 'format'],
-  'libs/client': ['rounds', 'producer', 'routing'],
+  'libs/client': ['transactions', 'rounds', 'producer', 'routing'],
   'libs/replica': ['group', 'log-state', 'peers'],
   'libs/storage': ['directory', 'log', 'segment', 'disk'],
   'libs/views': ['derived', 'projection', 'topics', 'map', 'types', 'removal', 'snapshots', 'state', 'memory'],

@@ -272,7 +272,7 @@ await served.stop();
     const { stdout } = await run('node', ['page.js'], { cwd: project });
     const lines = stdout.trim().split('\n');
     expect(lines[0]).toMatch(/^Ada \d+$/);
-    expect(lines).toEqual(expect.arrayContaining(['order-3 570', 'o1 7', '5', 'ada 42']));
+    expect(lines).toEqual(expect.arrayContaining(['order-3 570', 'o1 7', '5', 'left 70', 'ada 42']));
     expect(lines.find((line) => line.startsWith('rejected'))).toMatch(/^rejected \d+$/);
   }, 300_000);
 

@@ -22,6 +22,8 @@ export const startRealCluster = async (
     /** The number of gateways of a split cluster. */
     readonly gateways?: number;
     readonly topics?: string;
+    /** The servers of a release, which the last process runs. */
+    readonly releaseOfLast?: string;
     /** Further options of every process. */
     readonly given?: Readonly<Record<string, string>>;
   } = {},
@@ -39,6 +41,7 @@ export const startRealCluster = async (
     gateways,
     options: { 'log-level': 'warn', ...(options.topics ? { topics: options.topics } : {}), ...options.given },
   });
+  if (options.releaseOfLast !== undefined) launcher.processes.at(-1)!.dist = options.releaseOfLast;
   const stop = async (): Promise<void> => {
     await launcher.stop();
     ports.release();

@@ -46,3 +46,23 @@ export interface HistoryPage extends SearchProgress {
   readonly versions: readonly Version[];
   readonly logStartOffset: number;
 }
+
+/** What a record did in its view. A command that has failed on its entry has `code` and `message` in place of `result`. */
+export interface RecordResult {
+  readonly ok: boolean;
+  readonly result?: unknown;
+  readonly code?: string;
+  readonly message?: string;
+}
+
+/** The answer to a transaction across topics. */
+export interface Transacted {
+  /** True if the group was past the consumed record, so that nothing was written. */
+  readonly skipped: boolean;
+  /** In the order of the commands. */
+  readonly results: readonly (RecordResult & {
+    readonly topic: string;
+    readonly partition: number;
+    readonly offset: number;
+  })[];
+}

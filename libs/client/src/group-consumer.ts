@@ -9,6 +9,8 @@ import { HandlerFailures, pauseUnlessAborted, type FailureOptions } from './hand
 import type { TailRecord } from './record-tail.js';
 import type { GatewayRouter } from './routing/gateway-router.js';
 import type { TidelineClient } from './tideline-client.js';
+import { RecordAttempt, type ConsumingTransaction } from './transactions/record-attempt.js';
+import type { Transactions } from './transactions/transactions.js';
 
 export interface ConsumeOptions extends FailureOptions {
   /** Consumers that name the same group share the partitions of the topic. */
@@ -29,8 +31,11 @@ export interface ConsumedRecord {
   readonly topic: string;
   /** Aborts on a rebalance or when the consumer stops. A handler may then throw, and the record is delivered again. */
   readonly signal: AbortSignal;
-  /** Applies a change exactly once, however often the record is delivered. See {@link RecordTransaction}. */
-  readonly transaction: RecordTransaction;
+  /**
+   * Applies changes exactly once, however often the record is delivered: those of a function to any topics ({@link ConsumingTransaction}),
+   * or commands to one partition ({@link RecordTransaction}).
+   */
+  readonly transaction: ConsumingTransaction & RecordTransaction;
 }
 
 /**
@@ -42,6 +47,7 @@ export type RecordHandler = (record: TailRecord, context: ConsumedRecord) => unk
 export interface ConsumerParts {
   readonly client: Pick<TidelineClient, 'tail' | 'get' | 'transaction' | 'endOffset' | 'append'>;
   readonly router: GatewayRouter;
+  readonly transactions: Transactions;
   readonly clock: Clock;
   /** The client id that the group shows for this member. */
   readonly name: string;
@@ -161,7 +167,7 @@ export class GroupConsumer {
 
   private async read({ partition, offset }: Partition, signal: AbortSignal, done: Map<number, number>): Promise<void> {
     const { client } = this.parts;
-    const { topic, handle } = this;
+    const { topic } = this;
     let from: number | 'earliest' = offset ?? 'earliest';
     if (offset === null && this.options.from === 'latest') {
       // The start is committed. Otherwise the partition's next owner would start at a later end and skip records.
@@ -171,15 +177,7 @@ export class GroupConsumer {
       try {
         for await (const record of client.tail(topic, { partition, from, signal, effects: this.options.effects })) {
           const event = asEvent(record);
-          const attempt = async (): Promise<void> => {
-            const result = await handle(event, {
-              topic,
-              signal,
-              transaction: this.positions.transactionOf(record, topic),
-            });
-            if (isObservable(result)) await lastValueFrom(result, { defaultValue: undefined });
-          };
-          if (!(await this.failures.settle(event, signal, attempt))) return;
+          if (!(await this.failures.settle(event, signal, () => this.attempt(event, signal)))) return;
           done.set(partition, (from = record.offset + 1));
           if (signal.aborted) return;
         }
@@ -195,6 +193,22 @@ export class GroupConsumer {
         from = start;
       }
     }
+  }
+
+  /** Calls the handler, and waits for its transaction even if the handler has not. */
+  private async attempt(record: TailRecord, signal: AbortSignal): Promise<void> {
+    const { topic, handle } = this;
+    const consumed = { group: this.options.group, topic, partition: record.partition, offset: record.offset };
+    const attempt = new RecordAttempt(this.parts.transactions, consumed, this.positions.transactionOf(record, topic));
+    try {
+      const result = await handle(record, { topic, signal, transaction: attempt.transaction });
+      if (isObservable(result)) await lastValueFrom(result, { defaultValue: undefined });
+    } catch (error) {
+      await attempt.end()?.catch(() => undefined);
+      throw error;
+    }
+    const running = attempt.end();
+    if (running !== null) await running;
   }
 
   /** Commits and sends heartbeats until the round has ended. Resolves with whether this consumer still owns its partitions. */

@@ -47,6 +47,8 @@ export { FoldedStates, type Decision } from './rounds/decide.js';
 export type { RoundOptions, RoundResult } from './rounds/key-rounds.js';
 export type { UpdateOptions, Updated } from './rounds/update.js';
 export type { EventOf, RecordOf, TopicTransaction } from './topic-records.js';
+export type { ConsumingTransaction } from './transactions/record-attempt.js';
+export type * from './transactions/transaction-scope.js';
 export { TypedEvents, TypedValues } from './typed-topic.js';
 export * from './typed-view.js';
 export * from './values.js';

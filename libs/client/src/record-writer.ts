@@ -450,7 +450,7 @@ export const asCommandResult = <Answer>(written: Written, result: Result | null)
   result: resultValue(result) as Answer,
 });
 
-const resultValue = (result: Result | null): unknown =>
+export const resultValue = (result: Result | null): unknown =>
   result === null ? null : (JSON.parse(resultToJson(result)) as unknown);
 
 export const commandError = ({ code, message, entryOffset }: ApplyResultMessage): TidelineError =>

@@ -21,7 +21,7 @@ import {
   type GivenTopicSettings,
   type Scheduler,
 } from '#kernel';
-import { tcpTransport, tcpTransportWith, type ItemStream, type Transport } from '#net';
+import type { ItemStream } from '#net';
 import { isDeclaredTopic, isDerivedView, isReadCommand, isView, nameOfView } from '#views';
 import type { DeclaredTopic, DerivedView, EventSchemas, EventTopic, Fold, ValueTopic, ViewType } from '#views';
 import {
@@ -59,11 +59,12 @@ import type {
   ViewDescription,
   Written,
 } from './client-requests.js';
+import { credentialsOf, transportOf } from './connection-options.js';
 import { RecordWriter, asCommandResult } from './record-writer.js';
 import { NO_READ_OPTIONS, ViewReader } from './view-reader.js';
 import { GroupConsumer, type ConsumeOptions, type RecordHandler } from './group-consumer.js';
 import { checkFailureOptions } from './handler-failures.js';
-import { GatewayPool, type ClientCredentials } from './routing/gateway-pool.js';
+import { GatewayPool } from './routing/gateway-pool.js';
 import { GatewayRouter } from './routing/gateway-router.js';
 import { unreachable } from './routing/unreachable.js';
 import {
@@ -78,6 +79,8 @@ import {
 import { RecordTail, tailBatches, type TailBatches, type TailOptions, type TailRecord } from './record-tail.js';
 import { FoldedStates } from './rounds/decide.js';
 import { KeyRounds } from './rounds/key-rounds.js';
+import type { TransactionFunction, TransactionOptions } from './transactions/transaction-scope.js';
+import { Transactions } from './transactions/transactions.js';
 import { TypedEvents, TypedValues } from './typed-topic.js';
 import { TypedView } from './typed-view.js';
 import { ArchivedViewEntry, ViewEntry, keyBytes, type KeyInput, type ValueInput } from './values.js';
@@ -107,6 +110,7 @@ export class TidelineClient {
   private readonly writer: RecordWriter;
   private readonly reader: ViewReader;
   private readonly rounds: KeyRounds;
+  private readonly transactions: Transactions;
   private readonly clock: Clock;
   private readonly scheduler: Scheduler;
   private readonly rng: Rng;
@@ -149,7 +153,9 @@ export class TidelineClient {
     this.reader = new ViewReader(this.router, this.writer, { clock, scheduler, timeoutMs });
     const needLevel = async (level: number, what: string): Promise<void> =>
       this.cluster.level >= level ? undefined : this.untilLevel(level, what);
-    this.rounds = new KeyRounds({ client: this, router: this.router, clock, rng, timeoutMs, needLevel });
+    const parts = { client: this, router: this.router, clock, rng, timeoutMs, needLevel };
+    this.rounds = new KeyRounds(parts);
+    this.transactions = new Transactions({ ...parts, writer: this.writer, scheduler });
   }
 
   /**
@@ -286,11 +292,20 @@ export class TidelineClient {
   }
 
   /**
-   * Applies several commands atomically, if all conditions hold.
+   * Runs a function whose reads and writes, in any topics, take effect at one moment, and resolves with its result. The function runs again
+   * if what it has read has changed. If it throws, nothing is written, and the call rejects with that error.
+   * Errors: as `append` · `timeout` (outcome `rejected`: other writers have kept changing its reads) · `transaction-open`
+   */
+  transaction<Result>(work: TransactionFunction<Result>, options?: TransactionOptions): Promise<Result>;
+  /**
+   * Applies several commands in one partition atomically, if all conditions hold.
    * Errors: as `append` · `condition-failed` (nothing has taken effect) · `cross-partition` (the keys are in different partitions)
    */
-  transaction(view: string, transaction: Transaction): Promise<TransactionResult> {
-    return this.writer.transaction(view, transaction).catch(atCallerWith(transaction?.idempotencyKey));
+  transaction(view: string, transaction: Transaction): Promise<TransactionResult>;
+  transaction(first: string | TransactionFunction<unknown>, second?: object): Promise<unknown> {
+    if (typeof first === 'function') return this.transactions.run(first, second);
+    const transaction = second as Transaction;
+    return this.writer.transaction(first, transaction).catch(atCallerWith(transaction?.idempotencyKey));
   }
 
   /* ---- reading ---- */
@@ -461,8 +476,8 @@ export class TidelineClient {
       await this.router.topic(options.deadLetterTopic).catch(({ code, message, details }: TidelineError) => {
         throw new TidelineError(code, `deadLetterTopic: ${message}`, { details });
       });
-    const { router, clock, name } = this;
-    await new GroupConsumer({ client: this, router, clock, name }, topic, options, handler).run();
+    const { router, transactions, clock, name } = this;
+    await new GroupConsumer({ client: this, router, transactions, clock, name }, topic, options, handler).run();
   }
 
   /** Like `tail`, but emits encoded batches, for callers that forward or decode the bytes themselves. Each item must be released. */
@@ -585,20 +600,10 @@ export class TidelineClient {
   /** Rejects new writes, waits for pending ones (for about `timeoutMs` at most), ends tails and watches, and disconnects. */
   close(): Promise<void> {
     const close = (): Promise<void> => this.producer.close().then(() => this.router.close());
-    this.closing ??= this.rounds.close()?.then(close) ?? close();
+    const running = [this.rounds.close(), this.transactions.close()].filter((each) => each !== null);
+    this.closing ??= running.length === 0 ? close() : Promise.all(running).then(close);
     return this.closing;
   }
 }
-
-/** @throws TidelineError `bad-option` */
-const credentialsOf = ({ user, password, token }: TidelineClientOptions): ClientCredentials | null => {
-  if (token !== undefined) return { name: user ?? null, secret: token };
-  if (user === undefined && password === undefined) return null;
-  if (password !== undefined) return { name: user ?? null, secret: password };
-  throw new TidelineError('bad-option', `user ${user}: its password, or a token, is needed`);
-};
-
-const transportOf = ({ tls = false }: TidelineClientOptions): Transport =>
-  tls === false ? tcpTransport : tcpTransportWith({ client: tls === true ? {} : tls });
 
 const asWritten = (written: Written): Written => written;

@@ -12,6 +12,11 @@ export interface CommittedOffset extends PartitionOfTopic {
   readonly offset: number;
   /** Free text from the committing client. */
   readonly metadata: string;
+  /**
+   * Set when a transaction commits it with a record's effects. A member's commit of an earlier offset then has no effect, because it would
+   * let the effects happen again. Such a commit may be under way, or be the next owner's. Only a commit to the empty group goes below it.
+   */
+  readonly isFloor?: boolean;
 }
 
 export interface StoredGroup {

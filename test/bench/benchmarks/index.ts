@@ -30,6 +30,7 @@ import { snapshot } from './snapshot.js';
 import { split } from './split.js';
 import { streams } from './streams.js';
 import { tail } from './tail.js';
+import { transfers } from './transfers.js';
 import { validation } from './validation.js';
 import { viewMap } from './view-map.js';
 
@@ -49,6 +50,7 @@ export const benchmarks: readonly Benchmark[] = [
   tail,
   conditions,
   quota,
+  transfers,
   derived,
   derivedReads,
   derivedRebuild,

@@ -8,6 +8,7 @@ import type { Journal } from './journal.js';
 import type { Event, Model } from './model.js';
 import type { LifeNode } from './nodes.js';
 import type { Part } from './part.js';
+import { bank } from './parts/bank.js';
 import { billing } from './parts/billing.js';
 import { carts } from './parts/carts.js';
 import { jobs } from './parts/jobs.js';
@@ -18,7 +19,7 @@ import { payments } from './parts/payments.js';
 import { visits } from './parts/visits.js';
 import { Reading } from './reading.js';
 
-export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer, meter, jobs, visits];
+export const PARTS: readonly Part[] = [orders, payments, billing, carts, mailer, meter, jobs, visits, bank];
 
 /** The pause of each writer between two writes. */
 const TURN_MS = 100;

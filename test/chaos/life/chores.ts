@@ -11,9 +11,10 @@ export type Chore = (operator: Operator) => Promise<void>;
 
 const VERSIONED_VIEWS = ['order-totals', 'revenue', 'items-sold', 'usage-totals', 'stream.by-user', 'stream.visits'];
 /** A new version needs the whole log, so `orders` keeps it. */
-export const TRIMMED_TOPICS = ['payments', 'ledger', 'clicks'];
+export const TRIMMED_TOPICS = ['payments', 'ledger', 'clicks', 'accounts'];
 const SPLIT_TOPICS = ['orders', 'payments', 'ledger', 'carts', 'abandoned-carts'];
 const STREAM_TOPICS = ['clicks', 'clicks-by-user', 'visits'];
+const BANK_TOPICS = ['accounts', 'transfers', 'turnover'];
 const BETWEEN_SPLITS_MS = 10 * 60_000;
 const PARTITIONS_MAX = 8;
 const BAD_EVENTS = 1_200;
@@ -82,7 +83,9 @@ const splitOneOf = async (operator: Operator, candidates: readonly string[]): Pr
 };
 
 const split: Chore = async (operator) => {
-  await Promise.all([SPLIT_TOPICS, STREAM_TOPICS].map((topics) => splitOneOf(operator, operator.shuffled(topics))));
+  await Promise.all(
+    [SPLIT_TOPICS, STREAM_TOPICS, BANK_TOPICS].map((topics) => splitOneOf(operator, operator.shuffled(topics))),
+  );
 };
 
 /** Follows docs/projections.md#events-that-cannot-be-applied: fixed code on every node, and a replay. */

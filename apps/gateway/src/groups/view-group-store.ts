@@ -19,6 +19,7 @@ import type { SystemServices } from '../service/gateway-services.js';
 /** How long an empty group and its offsets are kept. */
 export const EMPTY_GROUP_TTL_MS = 7 * 24 * 3_600_000;
 const RECORD_PREFIX = groupKey('');
+const FLOOR_PREFIX = '^';
 const LINEARIZABLE: Consistency = { kind: 'linearizable' };
 
 const recordKey = (group: string): Buffer => Buffer.from(groupKey(group));
@@ -36,7 +37,7 @@ export const commandsOf = (group: string, { record, commits = [], forgotten = []
   const commands: EntryCommand[] = [];
   const offsets = offsetsKey(group);
   if (commits.length > 0) commands.push(command(offsets, 'hset', ...commits.flatMap(fieldOf)));
-  if (forgotten.length > 0) commands.push(command(offsets, 'hdel', ...forgotten.map(partitionName)));
+  if (forgotten.length > 0) commands.push(command(offsets, 'hdel', ...forgotten.map(partitionName), ...forgotten.map(floorName)));
   if (record) {
     const isEmpty = record.members.length === 0;
     commands.unshift({
@@ -56,7 +57,7 @@ export const expiryOfOffsets = (group: string): EntryCommand =>
  * The groups as entries of the view of a topic that no user reaches:
  *
  *     g/GROUP   the record (libs/groups/src/group-record.ts)
- *     o/GROUP   a hash: `TOPIC ID/PARTITION` → {"offset":12,"metadata":""}
+ *     o/GROUP   a hash: `TOPIC ID/PARTITION` → {"offset":12,"metadata":""}, and `^TOPIC ID/PARTITION` → the same for its floor. The higher counts
  */
 export class ViewGroupStore implements GroupStore {
   constructor(private readonly system: SystemServices) {}
@@ -72,6 +73,9 @@ export class ViewGroupStore implements GroupStore {
   async change(group: string, version: Offset, change: GroupChange): Promise<Offset> {
     await this.system.groups.open();
     const commands = commandsOf(group, change);
+    const { record, commits = [] } = change;
+    if (record?.members.length === 0 && commits.length > 0)
+      commands.push(command(offsetsKey(group), 'hdel', ...commits.map(floorName)));
     const { firstOffset } = await this.transact(group, version, commands);
     return change.record ? firstOffset : version;
   }
@@ -82,7 +86,13 @@ export class ViewGroupStore implements GroupStore {
     const { results } = await this.system.reads.commands(SYSTEM_USER, GROUPS_TOPIC, asked, LINEARIZABLE);
     const [{ ok, value, code, message }] = results;
     if (!ok || value?.tag !== 'map') throw new TidelineError('internal', `the offsets of a group: ${code} ${message}`);
-    return value.value.map(([name, committed]) => committedOf(textOf(name), textOf(committed)));
+    const highest = new Map<string, CommittedOffset>();
+    for (const [field, text] of value.value) {
+      const name = textOf(field).replace(FLOOR_PREFIX, '');
+      const committed = committedOf(name, textOf(text));
+      if (committed.offset > (highest.get(name)?.offset ?? -Infinity)) highest.set(name, committed);
+    }
+    return [...highest.values()];
   }
 
   async remove(group: string, version: Offset): Promise<void> {
@@ -108,8 +118,9 @@ export class ViewGroupStore implements GroupStore {
 }
 
 export const partitionName = ({ topicId, partition }: PartitionOfTopic): string => `${topicId}/${partition}`;
-const fieldOf = ({ offset, metadata, ...place }: CommittedOffset): [string, string] => [
-  partitionName(place),
+const floorName = (place: PartitionOfTopic): string => FLOOR_PREFIX + partitionName(place);
+const fieldOf = ({ offset, metadata, isFloor, ...place }: CommittedOffset): [string, string] => [
+  isFloor ? floorName(place) : partitionName(place),
   JSON.stringify({ offset, metadata }),
 ];
 

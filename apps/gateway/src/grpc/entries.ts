@@ -2,11 +2,13 @@ import { Type } from 'typebox';
 import { TidelineError } from '#kernel';
 import { cursorOf } from '#view-reads';
 import type { Entry } from '#views';
+import type { KeyCondition } from '#wire';
 import { reject, text, wholeNumber } from '../json/request-schema.js';
 import { acks, consistencyAsked, consistencyParameters, scanOf, scanParameters, tagOf } from '../json/requests.js';
 import { recordsOf } from '../json/records-body.js';
 import type { EntryCommand } from '../service/records/commands.js';
 import { writeCondition } from '../service/records/entry-precondition.js';
+import type { GatewayLimits } from '../service/gateway-options.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { checkTtlMs, opOfJson } from '../service/records/record-json.js';
 import { checkIdempotencyKey, type WriteAcks, type WriteOptions } from '../service/writes/write-path.js';
@@ -55,13 +57,19 @@ export const writeOptionsOf = (given: {
 });
 
 /** `Condition` of tideline.proto. */
-interface GivenCondition extends GivenKey {
+export interface GivenCondition extends GivenKey {
   readonly ifMatch?: string;
   readonly ifNoneMatch?: string;
 }
 
 const conditionOf = ({ ifMatch, ifNoneMatch }: GivenCondition): ReturnType<typeof writeCondition> =>
   writeCondition(tagOf(ifMatch || undefined), tagOf(ifNoneMatch || undefined));
+
+/** @throws TidelineError `bad-request` · `key-too-large` */
+export const keyConditionOf = (given: GivenCondition, limits: GatewayLimits): KeyCondition => ({
+  key: keyOf(given, limits),
+  condition: conditionOf(given) ?? reject('conditions', 'have ifMatch or ifNoneMatch'),
+});
 
 export const entryMethods = (services: GatewayServices): Methods => {
   const { reads, writes, limits } = services;
@@ -140,10 +148,7 @@ export const entryMethods = (services: GatewayServices): Methods => {
     }),
     Transaction: writing(async ({ user }, message) => {
       const given = checkTransaction(message);
-      const conditions = given.conditions.map((each) => ({
-        key: keyOf(each, limits),
-        condition: conditionOf(each) ?? reject('conditions', 'have ifMatch or ifNoneMatch'),
-      }));
+      const conditions = given.conditions.map((each) => keyConditionOf(each, limits));
       const commands = (await recordsOf(given.commands, recordOf, limits)).map((record) => ({
         ...(record as EntryCommand),
         key: (record.key as Buffer | null) ?? reject('commands', 'have a key each'),

@@ -29,6 +29,7 @@ import type { Method } from './method.js';
 import { recordMethods } from './records.js';
 import { codedErrors, errorAnswer } from './status.js';
 import { send, streamMethods, type Streams } from './streams.js';
+import { transactionMethods } from './transactions.js';
 
 const SERVICE = 'tideline.v1.Tideline';
 const HEALTH = 'grpc.health.v1.Health';
@@ -65,7 +66,12 @@ export class GrpcServer {
   constructor({ services, access, health, metrics }: Gateway) {
     this.services = services;
     this.access = access;
-    const methods = { ...entryMethods(services), ...recordMethods(services), ...administrationMethods(services) };
+    const methods = {
+      ...entryMethods(services),
+      ...transactionMethods(services),
+      ...recordMethods(services),
+      ...administrationMethods(services),
+    };
     const writes = Object.keys(methods).filter((name) => methods[name].isWrite);
     this.server = new Server({
       interceptors: [countedCalls(services), codedErrors(new Set(writes.map((name) => `/${SERVICE}/${name}`)))],

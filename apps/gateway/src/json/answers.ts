@@ -1,3 +1,4 @@
+import type { RecordResult, Transacted } from '#api';
 import { cursorOf } from '#view-reads';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ApplyResult, ArchivePage } from '#views';
@@ -19,6 +20,7 @@ import type { SearchPage } from '../service/history/topic-search.js';
 import type { WatchChange } from '../service/streams/watch-stream.js';
 import type { TransactionAnswer } from '../service/writes/transaction.js';
 import type { AppendAnswer, EntryWrite } from '../service/writes/write-path.js';
+import type { TransactionOutcome } from '../transactions/transaction-request.js';
 
 /** A write with acks `none` may be answered before its offsets are known. */
 export const isUnacknowledged = ({ partitions }: AppendAnswer): boolean => partitions[0].lastOffset === 0;
@@ -39,7 +41,7 @@ export const appendedOf = (answer: AppendAnswer): object => {
   };
 };
 
-const resultOf = ({ ok, code, message, value }: ApplyResult): object =>
+const resultOf = ({ ok, code, message, value }: ApplyResult): RecordResult =>
   ok ? { ok, result: value === null ? null : (JSON.parse(resultToJson(value)) as unknown) } : { ok, code, message };
 
 export const transactionToJson = ({ partition, firstOffset, lastOffset, results }: TransactionAnswer): object => ({
@@ -47,6 +49,16 @@ export const transactionToJson = ({ partition, firstOffset, lastOffset, results 
   firstOffset,
   lastOffset,
   results: results.map(resultOf),
+});
+
+export const outcomeToJson = ({ isSkipped, writes }: TransactionOutcome): Transacted => ({
+  skipped: isSkipped,
+  results: writes.map(({ topic, partition, offset, result }) => ({
+    topic,
+    partition,
+    offset,
+    ...(result === null ? { ok: true } : resultOf(result)),
+  })),
 });
 
 export const writtenToJson = ({ partition, offset }: EntryWrite): string =>

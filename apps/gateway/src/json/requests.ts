@@ -11,6 +11,7 @@ import {
   type LogTime,
 } from '#kernel';
 import { consistencyOf, type Consistency, type ScanRequest } from '#view-reads';
+import type { KeyCondition } from '#wire';
 import type { Moment } from '../service/history/entry-history.js';
 import type { EntryCommand } from '../service/records/commands.js';
 import { entityTag, writeCondition } from '../service/records/entry-precondition.js';
@@ -271,23 +272,29 @@ export const tagOf = (given: string | undefined): string | undefined =>
   given !== undefined && /^\d+$/.test(given) ? entityTag(Number(given)) : given;
 
 const anything = Type.Optional(Type.Unknown());
+export const conditionMembers = { key: anything, keyBase64: anything, ifMatch: tag, ifNoneMatch: tag };
 export const conditionsSchema = Type.Optional(
-  Type.Array(parameters({ key: anything, keyBase64: anything, ifMatch: tag, ifNoneMatch: tag }), {
+  Type.Array(parameters(conditionMembers), {
     description:
       'Conditions on one entry each; ifMatch and ifNoneMatch work like the If-Match and If-None-Match headers',
   }),
 );
+
+/** @throws TidelineError `bad-request` · `key-too-large` */
+export const keyConditionOf = (
+  { key, keyBase64, ifMatch, ifNoneMatch }: GivenCondition,
+  limits: GatewayLimits,
+): KeyCondition => ({
+  key: (recordOfJson({ key, keyBase64, value: null }, limits).key as Buffer | null) ?? reject('key', 'is needed'),
+  condition: writeCondition(tagOf(ifMatch), tagOf(ifNoneMatch)) ?? reject('conditions', 'have ifMatch or ifNoneMatch'),
+});
 
 /** Parses the body of a transaction. @throws (rejects) TidelineError `bad-request` */
 export const transactionOf = async (
   { conditions = [], commands }: { readonly conditions?: readonly GivenCondition[]; readonly commands: unknown },
   limits: GatewayLimits,
 ): Promise<Transaction> => ({
-  conditions: conditions.map(({ key, keyBase64, ifMatch, ifNoneMatch }) => ({
-    key: (recordOfJson({ key, keyBase64, value: null }, limits).key as Buffer | null) ?? reject('key', 'is needed'),
-    condition:
-      writeCondition(tagOf(ifMatch), tagOf(ifNoneMatch)) ?? reject('conditions', 'have ifMatch or ifNoneMatch'),
-  })),
+  conditions: conditions.map((given) => keyConditionOf(given, limits)),
   commands: (await recordsOfJson({ records: commands }, limits)).map((record) => ({
     ...(record as EntryCommand),
     key: (record.key as Buffer | null) ?? reject('commands', 'have a key each'),

@@ -20,8 +20,11 @@ import {
 } from '#wire';
 import { Observable, takeUntil } from 'rxjs';
 import type { Access } from '../access/access.js';
+import { positionOf } from '../groups/group-offsets.js';
 import { backupSourceFor } from '../service/backup-source.js';
 import type { GatewayServices } from '../service/gateway-services.js';
+import { checkRecord } from '../service/records/record-json.js';
+import { checkIdempotencyKey } from '../service/writes/write-path.js';
 import type { User } from '../access/user.js';
 import { ReleasedClients, wholeBatchRefusal } from './released-clients.js';
 
@@ -89,6 +92,11 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
         });
       },
       validate: async ({ topic, batch }) => writes.checkSchemas(user, topic, batch),
+      transact: async (request) => {
+        checkIdempotencyKey(request.idempotencyKey, 'idempotencyKey');
+        for (const { record } of request.writes) checkRecord(record as Parameters<typeof checkRecord>[0], limits);
+        return services.transactor.run(user, request);
+      },
       get: (request) => reads.get(user, request.view, request.key, readOf(request), request.timeoutMs || undefined),
       getMany: (request) => {
         const bytesMax = Math.min(request.bytesMax, limits.scanBytesMax);
@@ -134,6 +142,11 @@ const serveUser = (services: GatewayServices, user: User, level: number, older: 
         return (await groups.membersOf(user, request.group)).commit(request);
       },
       leaveGroup: async (request) => (await groups.membersOf(user, request.group)).leave(request),
+      committedOffset: async ({ group, ...place }) => {
+        groups.allow(user, group);
+        user.allowAll('read', place.topic);
+        return positionOf((await groups.offsets.at(group, [place]))[0]);
+      },
       tail: ({ topic, partition, topicGroup, from, raw, effects }, producer) => {
         const id = topicGroup > 0 ? topics.idOf(topicGroup) : undefined;
         const target = { topic, partition, ...(id !== undefined && { id }) };

@@ -1,12 +1,39 @@
 import { Type } from 'typebox';
-import { array, boolean, dataHeaders, integer, json, object } from '../json/answer-schemas.js';
-import { transactionToJson } from '../json/answers.js';
+import { array, boolean, dataHeaders, integer, json, object, string } from '../json/answer-schemas.js';
+import { transactionToJson, outcomeToJson } from '../json/answers.js';
 import { parameters } from '../json/request-schema.js';
 import { conditionsSchema, transactionOf } from '../json/requests.js';
+import { transactionMembers, transactionRequestOf } from '../json/transaction-body.js';
 import type { GatewayServices } from '../service/gateway-services.js';
 import { operation } from './operation.js';
 
-export const transactionOperations = ({ writes, limits }: GatewayServices) => [
+export const transactionOperations = ({ writes, transactor, limits }: GatewayServices) => [
+  operation({
+    id: 'transactAcrossTopics',
+    route: 'POST /v1/transactions',
+    pattern: 'transact',
+    summary:
+      'Writes to any keys and topics atomically if all conditions hold; without commands it checks that they hold at one moment',
+    body: parameters(transactionMembers),
+    takes: ['idempotencyKey'],
+    answers: {
+      200: json(
+        'The place and result of each command; none if the transaction was skipped',
+        object({
+          skipped: boolean,
+          results: array(
+            object(
+              { topic: string, partition: integer, offset: integer, ok: boolean },
+              { result: Type.Unknown(), code: string, message: string },
+            ),
+          ),
+        }),
+      ),
+    },
+    run: async ({ idempotencyKey, ...body }, { user }) => ({
+      json: outcomeToJson(await transactor.run(user, await transactionRequestOf(body, idempotencyKey, limits))),
+    }),
+  }),
   operation({
     id: 'transact',
     route: 'POST /v1/views/:view/transactions',

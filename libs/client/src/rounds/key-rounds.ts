@@ -108,7 +108,7 @@ const receiptRecord = (key: Buffer): RecordToAppend & { readonly key: Buffer } =
 });
 
 /** Returns the error for a call that has certainly written nothing. */
-const rejected = (thrown: unknown): TidelineError => {
+export const rejected = (thrown: unknown): TidelineError => {
   const { code, message, details, cause } = toTidelineError(thrown);
   return new TidelineError(code, message, { outcome: 'rejected', details, cause });
 };

@@ -37,6 +37,7 @@ import { entry, position, result, watchEvents } from './entry-v1.js';
 import { appended, barrier, extent, fetched, tailed } from './log-service-v1.js';
 import { groupServiceV1 } from './group-service-v1.js';
 import { placedEntry, projections, sortedRange } from './projection-service-v1.js';
+import { groupPartition, transactionOutcome, transactionRequest } from './transaction-request-v1.js';
 import { commandResults, foundTogether, keyCommands, pageRange, viewServiceV1 } from './view-service-v1.js';
 
 /** The service that a gateway offers native clients, version 1: topics and views by name, any partition, any leader. */
@@ -132,6 +133,8 @@ export const gatewayServiceV1 = {
   ),
   /** Fails as `append` would for a topic's schemas, and appends nothing. False: the topic is not checked. Gateways before 0.4.0 do not have this call. */
   validate: requestCall(0x0424, message({ topic: text, batch: rest }), bool),
+  /** Writes to any topics atomically. Gateways before 0.4.0 have neither this call nor `committedOffset`. */
+  transact: requestCall(0x0425, transactionRequest, transactionOutcome),
   fetch: requestCall(
     0x0403,
     joined(message({ ...target, from: offset, maxBytes: u32, maxWaitMs: u32, raw }), effects),
@@ -178,6 +181,8 @@ export const gatewayServiceV1 = {
   groupHeartbeat: { ...groupServiceV1.heartbeat, method: 0x0431 },
   commitOffsets: { ...groupServiceV1.commit, method: 0x0432 },
   leaveGroup: { ...groupServiceV1.leave, method: 0x0433 },
+  /** The offset at which a group continues in a partition; null if it has none. */
+  committedOffset: requestCall(0x0434, message(groupPartition), optional(u64)),
   /** `topicGroup` is the group of the first partition, or 0 for any. A resumed tail uses it to detect a recreated topic. */
   tail: streamCall(0x0410, joined(message({ ...target, topicGroup: groupId, from: offset, raw }), effects), tailed),
   watch: streamCall(0x0411, watchRequest, watchEvents),

@@ -4,7 +4,7 @@ import { rowsOf, type Part } from '../part.js';
 import type { Reading } from '../reading.js';
 
 /** A failed handler is retried, as docs/client.md describes. `app.report` judges its error. */
-const FAILURES = { retries: Infinity, backoffMsMax: 1_000, logger: { error: (): void => undefined } };
+export const FAILURES = { retries: Infinity, backoffMsMax: 1_000, logger: { error: (): void => undefined } };
 
 const bill = (app: Application, reading: Reading): Promise<void> =>
   app.client.consume('orders', { group: 'billing', signal: app.signal, ...FAILURES }, (record, { transaction }) => {

@@ -1,0 +1,201 @@
+import { CONTENT_TYPE_HEADER, REQUEST_BYTES_MAX, TidelineError, asLogTime, asOffset } from '#kernel';
+import { isDeclaredTopic, isReadCommand, otherKeysOf, parsedValue, type DeclaredTopic } from '#views';
+import { decodeOp, type ApplyResultMessage, type EntryCondition, type RecordInput } from '#wire';
+import { CONDITIONS, wrongKind } from '../argument-checks.js';
+import type { ArgumentInput, RecordToAppend } from '../client-requests.js';
+import { recordBytes } from '../producer/record-limits.js';
+import { recordInput, setRecord, toBuffer } from '../record-inputs.js';
+import { commandError, resultValue } from '../record-writer.js';
+import { encodeRecord, encodeValue } from '../topic-records.js';
+import { ViewEntry, keyBytes, type KeyInput, type ValueInput } from '../values.js';
+import type { PendingCommand, TransactionScope, TransactionSetOptions } from './transaction-scope.js';
+
+type GivenTopic = string | DeclaredTopic;
+
+/** An entry that a run has read, and the condition that it is unchanged. */
+export interface Read {
+  readonly topic: string;
+  readonly key: Buffer;
+  readonly condition: EntryCondition;
+}
+
+export interface EntryReader {
+  /** Reads an entry linearizably. */
+  read(topic: string, key: Buffer): Promise<ViewEntry | null>;
+}
+
+const refused = (message: string): TidelineError => new TidelineError('bad-request', message);
+
+/** Names an entry among those of all topics. A topic's name has no slash. */
+const entryName = (topic: string, key: Uint8Array): string => `${topic}/${toBuffer(key).toString('latin1')}`;
+
+export const describeEntry = (topic: string, key: Uint8Array): string =>
+  `key ${JSON.stringify(toBuffer(key).toString())} of topic ${topic}`;
+
+/** @throws TidelineError `bad-request` */
+const nameOf = (topic: GivenTopic, method: string, kind: DeclaredTopic['kind'] | null): string => {
+  if (typeof topic === 'string') return topic;
+  if (!isDeclaredTopic(topic))
+    throw wrongKind(
+      'the topic',
+      topic,
+      "pass a topic's name or declaration; a transaction has no projections or derived views",
+    );
+  if (topic.kind !== kind)
+    throw refused(`tx.${method} does not take topic ${topic.name}, which is declared with ${topic.kind}`);
+  return topic.name;
+};
+
+const copyOf = (bytes: Uint8Array | null | undefined): Buffer | null => (bytes ? Buffer.from(bytes) : null);
+
+const entryOf = ({ key, value, headers }: RecordInput): ViewEntry | null => {
+  if (!value) return null;
+  const type = headers?.findLast(({ name }) => name === CONTENT_TYPE_HEADER)?.value;
+  const contentType = type === undefined ? null : toBuffer(type).toString();
+  const unwritten = { offset: asOffset(0), logTime: asLogTime(0), expiresAt: null };
+  return new ViewEntry({ value: Buffer.from(value), contentType, ...unwritten }, Buffer.from(key!));
+};
+
+/** One run of a transaction's function: what it has read, and what it wants to write. */
+export class TransactionRun implements TransactionScope {
+  /** By entry name. */
+  readonly reads = new Map<string, Read>();
+  readonly writes: { readonly topic: string; readonly record: RecordInput }[] = [];
+  /** The last record for each entry, by its name. */
+  readonly written = new Map<string, RecordInput>();
+  /** The errors with which reads have failed. */
+  readonly readErrors = new Set<unknown>();
+  private readonly entries = new Map<string, Promise<ViewEntry | null>>();
+  private results: readonly (ApplyResultMessage | null)[] | null = null;
+  private bytes = 0;
+  private pendingGets = 0;
+  private isEnded = false;
+
+  constructor(private readonly reader: EntryReader) {}
+
+  async get(topic: GivenTopic, key: KeyInput): Promise<never> {
+    this.checkOpen('get');
+    const bytes = Buffer.from(keyBytes(key));
+    const found = this.entry(nameOf(topic, 'get', 'values'), bytes);
+    this.pendingGets++;
+    try {
+      const entry = await found;
+      const isRaw = typeof topic === 'string' || entry === null;
+      return (isRaw ? entry : parsedValue(topic, { key: bytes, type: null }, entry.value)) as never;
+    } finally {
+      this.pendingGets--;
+    }
+  }
+
+  set(topic: GivenTopic, key: KeyInput, value: unknown, options: TransactionSetOptions = {}): void {
+    const name = nameOf(topic, 'set', 'values');
+    if (CONDITIONS.some((condition) => condition in options))
+      throw refused('tx.set takes no condition: tx.get makes one of each entry that it reads');
+    const bytes = key === '' ? key : toBuffer(keyBytes(key));
+    const stored =
+      typeof topic === 'string' ? (value as ValueInput) : encodeValue(topic, { key: bytes, type: null }, value).stored;
+    this.add('set', name, [setRecord(bytes, stored, options)]);
+  }
+
+  delete(topic: GivenTopic, key: KeyInput): void {
+    this.add('delete', nameOf(topic, 'delete', 'values'), [{ key: keyBytes(key), value: null }]);
+  }
+
+  append(topic: GivenTopic, given: object): void {
+    const name = nameOf(topic, 'append', 'events');
+    const records = [given]
+      .flat()
+      .map((each: RecordToAppend) => (typeof topic === 'string' ? each : encodeRecord(topic, each)));
+    this.add('append', name, records.map(recordInput));
+  }
+
+  command<Result>(
+    topic: string,
+    key: KeyInput,
+    name: string,
+    args: readonly ArgumentInput[] = [],
+  ): PendingCommand<Result> {
+    if (isReadCommand(name)) throw refused(`${name} only reads: a transaction reads with tx.get`);
+    const index = this.writes.length;
+    this.add('command', nameOf(topic, 'command', null), [recordInput({ key: keyBytes(key), op: { name, args } })]);
+    const resultOf = (): Result => {
+      if (this.results === null) throw refused(`the result of ${name} is known once the transaction has committed`);
+      return resultValue(this.results[index]?.value ?? null) as Result;
+    };
+    return {
+      get result() {
+        return resultOf();
+      },
+    };
+  }
+
+  /** Refuses further calls. Returns false if a get is still under way. */
+  end(): boolean {
+    this.isEnded = true;
+    return this.pendingGets === 0;
+  }
+
+  /** Takes the results of the committed writes. @throws TidelineError of the first command that had no effect */
+  committed(results: readonly (ApplyResultMessage | null)[]): void {
+    this.results = results;
+    const index = results.findIndex((result) => result?.ok === false);
+    if (index < 0) return;
+    const { topic, record } = this.writes[index];
+    const { code, message } = commandError(results[index]!);
+    const what = `its write to ${describeEntry(topic, record.key!)} had no effect`;
+    // The outcome `rejected` would tell the caller that nothing was written.
+    throw new TidelineError(code, `the transaction is committed, but ${what}: ${message}`, {
+      outcome: 'unknown',
+      details: { committed: true, topic, key: toBuffer(record.key!).toString() },
+    });
+  }
+
+  private entry(topic: string, key: Buffer): Promise<ViewEntry | null> {
+    const name = entryName(topic, key);
+    const own = this.written.get(name);
+    if (own?.op)
+      throw refused(`tx.get cannot follow a command on ${describeEntry(topic, key)}, which runs at the commit`);
+    if (own !== undefined) return Promise.resolve(entryOf(own));
+    const found =
+      this.entries.get(name) ??
+      this.reader.read(topic, key).then(
+        (entry) => {
+          const condition: EntryCondition =
+            entry === null ? { kind: 'absent' } : { kind: 'offset', offset: entry.offset };
+          if (!this.isEnded) this.reads.set(name, { topic, key, condition });
+          return entry;
+        },
+        (error: unknown) => {
+          this.entries.delete(name);
+          this.readErrors.add(error);
+          throw error;
+        },
+      );
+    this.entries.set(name, found);
+    return found;
+  }
+
+  /** Adds all records or none. They are copied, because they are sent after the call. */
+  private add(method: string, topic: string, records: readonly RecordInput[]): void {
+    this.checkOpen(method);
+    const bytes = records.reduce((sum, record) => sum + recordBytes(record), this.bytes);
+    if (bytes > REQUEST_BYTES_MAX)
+      throw new TidelineError('request-too-large', `a transaction writes at most ${REQUEST_BYTES_MAX} bytes`, {
+        details: { limit: REQUEST_BYTES_MAX },
+      });
+    this.bytes = bytes;
+    for (const given of records) {
+      const record = { ...given, key: copyOf(given.key), value: copyOf(given.value) };
+      this.writes.push({ topic, record });
+      if (!record.key) continue;
+      const op = record.op && decodeOp(record.op);
+      for (const key of [record.key, ...(op ? otherKeysOf(op.name, op.args) : [])])
+        this.written.set(entryName(topic, key), record);
+    }
+  }
+
+  private checkOpen(method: string): void {
+    if (this.isEnded)
+      throw refused(`tx.${method} is called after the transaction's function has ended: await all its work in it`);
+  }
+}

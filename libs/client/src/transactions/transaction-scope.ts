@@ -1,0 +1,60 @@
+import type { EventTopic, InputOf, OutputOf, ValueTopic } from '#views';
+import type { ArgumentInput, RecordToAppend, SetOptions } from '../client-requests.js';
+import type { EventOf } from '../topic-records.js';
+import type { KeyInput, ValueInput, ViewEntry } from '../values.js';
+
+/** An entry as a transaction sees it. It has no offset and no times, because it may be the transaction's own write. */
+export type TransactionEntry = Omit<ViewEntry, 'offset' | 'logTime' | 'expiresAt'>;
+
+export type TransactionSetOptions = Pick<SetOptions, 'ttlMs' | 'contentType'>;
+
+export interface PendingCommand<Result = unknown> {
+  /** The command's result. Reading it before the transaction has committed throws `bad-request`. */
+  readonly result: Result;
+}
+
+/**
+ * The reads and writes of one run of a transaction's function. Writes are collected, and sent together when the function has returned.
+ * Arguments are checked as by the methods of the same names of the client and of declared topics.
+ */
+export interface TransactionScope {
+  /**
+   * Reads an entry, or null if there is none. The transaction commits only if the entry is unchanged then. A key that the transaction has
+   * set or deleted gives that write, and a key that it has read gives the same entry again.
+   */
+  get<Topic extends ValueTopic>(topic: Topic, key: string): Promise<OutputOf<Topic['value']> | null>;
+  get(topic: string, key: KeyInput): Promise<TransactionEntry | null>;
+
+  set<Topic extends ValueTopic>(
+    topic: Topic,
+    key: string,
+    value: InputOf<Topic['value']>,
+    options?: Pick<SetOptions, 'ttlMs'>,
+  ): void;
+  set(topic: string, key: KeyInput, value: ValueInput, options?: TransactionSetOptions): void;
+
+  delete(topic: string | ValueTopic, key: KeyInput): void;
+
+  /** Appends records, with or without keys, also to a topic without a view. */
+  append<Topic extends EventTopic>(topic: Topic, events: EventOf<Topic> | readonly EventOf<Topic>[]): void;
+  append(topic: string, records: RecordToAppend | readonly RecordToAppend[]): void;
+
+  /**
+   * Runs a writing command of a data type at the commit. It reads nothing beforehand, so concurrent commands on one key do not conflict. A
+   * command that fails on its entry does not undo the other writes: the call then rejects with its code and `details.committed`.
+   */
+  command<Result = unknown>(
+    topic: string,
+    key: KeyInput,
+    name: string,
+    args?: readonly ArgumentInput[],
+  ): PendingCommand<Result>;
+}
+
+/** It may run more than once, so it should have no effects besides those on `tx`. */
+export type TransactionFunction<Result> = (tx: TransactionScope) => Result | Promise<Result>;
+
+export interface TransactionOptions {
+  /** Time after which a transaction whose reads have changed is not run again, ms. Default: the client's `timeoutMs`. */
+  readonly timeoutMs?: number;
+}

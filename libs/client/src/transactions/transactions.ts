@@ -1,0 +1,235 @@
+import { randomUUID } from 'node:crypto';
+import { LEVEL_OF, TidelineError, isTidelineError, randomBelow, toTidelineError, type Scheduler } from '#kernel';
+import { gatewayServiceV1 } from '#wire';
+import { OwnError, atCaller } from '../caller-errors.js';
+import type { RecordWriter } from '../record-writer.js';
+import { LATEST, rejected, type RoundParts } from '../rounds/key-rounds.js';
+import type { GatewayRouter } from '../routing/gateway-router.js';
+import type { ViewEntry } from '../values.js';
+import { KeyTurns, type Turn } from './key-turns.js';
+import { TransactionRun, describeEntry, type Read } from './transaction-run.js';
+import type { TransactionFunction, TransactionOptions } from './transaction-scope.js';
+
+export interface TransactionParts extends RoundParts {
+  readonly router: GatewayRouter;
+  readonly writer: RecordWriter;
+  readonly scheduler: Scheduler;
+}
+
+/** A record whose offset a transaction commits for a group. */
+export interface Consumed {
+  readonly group: string;
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+/** Reads of a run, by their entries' names. */
+type Reads = readonly (readonly [name: string, read: Read])[];
+
+/** The end of one run. `isChanged` is false if the run was not sent, because it is another transaction's turn at the entries. */
+type Ending<Result> = { readonly result: Result | null } | { readonly contested: Reads; readonly isChanged: boolean };
+
+const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+
+/** @throws TidelineError `bad-option` */
+const checkOptions = ({ timeoutMs = 0, ...others }: TransactionOptions): void => {
+  if (!(timeoutMs >= 0 && timeoutMs <= TIMEOUT_MS_MAX))
+    throw new TidelineError('bad-option', `timeoutMs is ${timeoutMs}; 0 to 2^31 − 1 is allowed`);
+  if ('idempotencyKey' in others)
+    throw new TidelineError(
+      'bad-option',
+      "a transaction's function takes no idempotencyKey: let it get an entry under that key, and set it if it is missing",
+    );
+};
+
+/** Returns the reads that a `condition-failed` may be about. */
+const blamedBy = ({ details }: TidelineError, { reads }: TransactionRun): Reads => {
+  const named = [...reads].filter(
+    ([, { topic, key }]) => topic === details['topic'] && key.toString() === details['key'],
+  );
+  return named.length > 0 ? named : [...reads];
+};
+
+/**
+ * The transactions of one client. Each is optimistic:
+ *
+ *     run the function ──► one request: its reads as conditions, and its writes ──► the function's result
+ *            ▲                              │ a read has changed
+ *            └── its turn, a random pause ◄─┘
+ */
+export class Transactions {
+  private readonly turns: KeyTurns;
+  private readonly running = new Set<Promise<unknown>>();
+  private isClosed = false;
+
+  constructor(private readonly parts: TransactionParts) {
+    this.turns = new KeyTurns(parts.scheduler);
+  }
+
+  /** Resolves with the result of the run that has committed, or with null if the group is past the consumed record. */
+  async run<Result>(
+    work: TransactionFunction<Result>,
+    options: TransactionOptions = {},
+    consumed: Consumed | null = null,
+  ): Promise<Result | null> {
+    checkOptions(options);
+    if (this.isClosed) throw new TidelineError('shutting-down', 'the client is closed');
+    const running = this.untilDecided(work, options.timeoutMs ?? this.parts.timeoutMs, consumed);
+    this.running.add(running);
+    try {
+      return await running.catch(atCaller);
+    } finally {
+      this.running.delete(running);
+    }
+  }
+
+  /** Refuses further transactions. Returns a promise of the end of those that run, or null if none does. It waits `timeoutMs` at most. */
+  close(): Promise<unknown> | null {
+    const { router, timeoutMs } = this.parts;
+    this.isClosed = true;
+    if (this.running.size === 0) return null;
+    return router.within(timeoutMs, Promise.allSettled(this.running), 'unknown').catch(() => undefined);
+  }
+
+  async read(topic: string, key: Buffer): Promise<ViewEntry | null> {
+    const { client, router } = this.parts;
+    try {
+      if (router.topicIfKnown(topic) === undefined) await this.lookUp(topic);
+      return await client.get(topic, key, LATEST);
+    } catch (thrown) {
+      throw rejected(thrown);
+    }
+  }
+
+  /** Only a topic's own view can decide a condition. @throws (rejects) TidelineError `unknown-topic` · `bad-request` */
+  private async lookUp(name: string): Promise<void> {
+    const { router } = this.parts;
+    try {
+      await router.topic(name);
+    } catch (error) {
+      if (!isTidelineError(error, 'unknown-topic')) throw error;
+      const computed = await router.ask(gatewayServiceV1.projections, () => undefined, null);
+      const source = computed.find(({ view }) => view === name)?.topic;
+      if (source === undefined) throw error;
+      throw new TidelineError(
+        'bad-request',
+        `a transaction reads only topics, and view ${name} is computed from topic ${source}`,
+      );
+    }
+  }
+
+  private async untilDecided<Result>(
+    work: TransactionFunction<Result>,
+    timeoutMs: number,
+    consumed: Consumed | null,
+  ): Promise<Result | null> {
+    const { router, clock, rng } = this.parts;
+    await this.parts.needLevel(LEVEL_OF.transactions, 'transactions across partitions');
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    const wanted = new Set<string>();
+    let turn: Turn | null = null;
+    try {
+      for (let runs = 1; ; runs++) {
+        const startMs = clock.monotonicMs();
+        const ending = await this.runOnce(work, consumed, turn);
+        if ('result' in ending) return ending.result;
+        const { contested, isChanged } = ending;
+        const leftMs = (): number => deadlineMs - clock.monotonicMs();
+        const pauseMs = Math.min(randomBelow(rng, clock.monotonicMs() - startMs + 1), leftMs());
+        if (contested.some(([name]) => !turn?.has(name))) {
+          for (const [name] of contested) wanted.add(name);
+          turn?.end();
+          turn = this.turns.take(wanted);
+        }
+        if (isChanged) await router.sleep(Math.max(0, pauseMs));
+        if (
+          leftMs() > 0 &&
+          (await router.within(leftMs(), turn!.begun, 'rejected').then(
+            () => true,
+            () => false,
+          ))
+        )
+          continue;
+        const [[, { topic, key }]] = contested;
+        const what = `${describeEntry(topic, key)}${contested.length > 1 ? ', or others that the transaction reads,' : ''}`;
+        throw new TidelineError('timeout', `other writers have kept changing ${what} for ${timeoutMs} ms (timeoutMs)`, {
+          outcome: 'rejected',
+          details: { topic, key: key.toString(), runs, limit: timeoutMs },
+        });
+      }
+    } finally {
+      turn?.end();
+    }
+  }
+
+  private async runOnce<Result>(
+    work: TransactionFunction<Result>,
+    consumed: Consumed | null,
+    turn: Turn | null,
+  ): Promise<Ending<Result>> {
+    const run = new TransactionRun(this);
+    let result: Result;
+    try {
+      result = await work(run);
+    } catch (thrown) {
+      run.end();
+      return await this.afterThrow(run, thrown, consumed);
+    }
+    if (!run.end())
+      throw new TidelineError(
+        'bad-request',
+        "the transaction's function has returned before a tx.get has resolved: await each",
+      );
+    const awaited = [...run.reads].filter(
+      ([name]) => run.written.has(name) && this.turns.isTaken(name) && !turn?.has(name),
+    );
+    if (awaited.length > 0) return { contested: awaited, isChanged: false };
+    if (run.reads.size === 0 && run.writes.length === 0 && consumed === null) return { result };
+    let outcome;
+    try {
+      outcome = await this.send(run, run.writes, consumed);
+    } catch (thrown) {
+      const error = toTidelineError(thrown);
+      const writesNothing = run.writes.length === 0 && consumed === null;
+      if (error.code !== 'condition-failed') throw writesNothing ? rejected(error) : error;
+      const blamed = blamedBy(error, run);
+      // An unanswered copy of the request may still arrive. An entry never gets an old offset back, but it may be missing again.
+      const mayStillCommit =
+        error.outcome === 'unknown' && blamed.some(([, { condition }]) => condition.kind === 'absent');
+      if (mayStillCommit && !writesNothing && consumed === null) throw error;
+      return { contested: run.writes.length === 0 ? [...run.reads] : blamed, isChanged: true };
+    }
+    if (outcome.isSkipped) return { result: null };
+    for (const write of outcome.writes) this.parts.writer.seen.note(write, write.offset);
+    run.committed(outcome.writes.map((write) => write.result));
+    return { result };
+  }
+
+  /** The function's error counts only if it has seen a state that existed, and one without the consumed record's own effects. */
+  private async afterThrow(run: TransactionRun, thrown: unknown, consumed: Consumed | null): Promise<Ending<never>> {
+    if (run.readErrors.has(thrown)) throw new OwnError(thrown);
+    try {
+      if (run.reads.size > 1) await this.send(run, [], null);
+      const position = consumed && (await this.parts.router.ask(gatewayServiceV1.committedOffset, consumed, null));
+      if (position !== null && position > consumed!.offset) return { result: null };
+    } catch (error) {
+      if (isTidelineError(error, 'condition-failed')) return { contested: [...run.reads], isChanged: true };
+      throw rejected(error);
+    }
+    throw new OwnError(thrown);
+  }
+
+  /** The router repeats the request while its outcome is unknown, and the idempotency key makes it take effect once. */
+  private send({ reads }: TransactionRun, writes: TransactionRun['writes'], consumed: Consumed | null) {
+    const { router, writer, timeoutMs } = this.parts;
+    const conditions = [...reads.values()];
+    const idempotencyKey = writes.length === 0 && consumed === null ? null : randomUUID();
+    const retryForMs = idempotencyKey === null ? null : Math.min(Math.ceil(timeoutMs), TIMEOUT_MS_MAX);
+    const first =
+      conditions.at(0) ?? (writes.length === 0 ? null : { topic: writes[0].topic, key: writes[0].record.key });
+    const near = first?.key ? writer.targetIfKnown(first.topic, first.key) : null;
+    const request = { conditions, writes, consumed, idempotencyKey, retryForMs };
+    return router.ask(gatewayServiceV1.transact, request, near, { finalCode: 'transaction-open' });
+  }
+}
