@@ -37,7 +37,8 @@ export const commandsOf = (group: string, { record, commits = [], forgotten = []
   const commands: EntryCommand[] = [];
   const offsets = offsetsKey(group);
   if (commits.length > 0) commands.push(command(offsets, 'hset', ...commits.flatMap(fieldOf)));
-  if (forgotten.length > 0) commands.push(command(offsets, 'hdel', ...forgotten.map(partitionName), ...forgotten.map(floorName)));
+  if (forgotten.length > 0)
+    commands.push(command(offsets, 'hdel', ...forgotten.map(partitionName), ...forgotten.map(floorName)));
   if (record) {
     const isEmpty = record.members.length === 0;
     commands.unshift({

@@ -127,7 +127,10 @@ const commitsOf = (entrants: Iterable<Entrant>): GroupCommits[] => {
   for (const { request, plan } of entrants) {
     if (request.consumed === null) continue;
     const { group, offset } = request.consumed;
-    byGroup.set(group, [...(byGroup.get(group) ?? []), { ...plan.source!, offset: offset + 1, metadata: '' }]);
+    byGroup.set(group, [
+      ...(byGroup.get(group) ?? []),
+      { ...plan.source!, offset: offset + 1, metadata: '', isFloor: true },
+    ]);
   }
   return [...byGroup].map(([group, offsets]) => ({ group, offsets }));
 };
