@@ -107,6 +107,12 @@ export class Transactor {
     calls: GroupCalls,
   ): Promise<TransactionOutcome> {
     const { level, growth, system } = this.parts;
+    const foreign = [...given.conditions, ...given.writes].find(({ topic }) => topics.get(topic)!.shared !== undefined);
+    if (foreign !== undefined)
+      throw new TidelineError(
+        'cross-partition',
+        `topic ${foreign.topic} is of another Kafka, and a transaction across partitions has only topics of this cluster`,
+      );
     const writes: TopicWrite[] = [];
     const places = given.writes.map(({ topic, record }) => {
       for (const each of [...(record.op ? recordsOfOtherKeys(decodeOp(record.op)) : []), record])
