@@ -8,16 +8,18 @@ interface Asker {
   readonly owner: number;
   readonly rng: Rng;
   readonly patienceMs: number;
+  /** The machine to ask in place of a random one. */
+  readonly machine?: Machine;
 }
 
 /** Sends one request to a random machine; `done` gets the answer or an error. `run` returns null if the process is down. */
 export const ask = <T>(
-  { world, owner, rng, patienceMs }: Asker,
+  { world, owner, rng, patienceMs, machine: given }: Asker,
   run: (machine: Machine) => Promise<T> | null,
   done: (answer: T | TidelineError) => void,
 ): void => {
   const { network, queue, machines } = world;
-  const machine = machines[randomBelow(rng, machines.length)];
+  const machine = given ?? machines[randomBelow(rng, machines.length)];
   let isOver = false;
   const end = (answer: T | TidelineError): void => {
     if (isOver) return;

@@ -159,11 +159,13 @@ export const runSeed = (
     if (swarm.hasSplits) growing = new GrowingTopic(world, root.fork());
     if (swarm.changesRetention && script === undefined) retaining = new RetainingClient(world, root.fork());
     if (script === undefined) world.streams?.operator.actAtRandom();
+    if (script === undefined) world.transactions?.actAtRandom(swarm.safetyMs);
     if (script === undefined) world.run(swarm.safetyMs);
     else script.play(world, growing);
     nemesis.stop();
     compacting?.stop();
     retaining?.stop();
+    world.transactions?.stop();
     growing?.end();
     world.streams?.stop();
     new LivenessChecker(world).check(clients);
@@ -214,6 +216,7 @@ export const runSeed = (
       derivedViews: world?.derivedViews?.compared ?? 0,
       publishedRows: world?.publishedRows.records ?? 0,
       ...world?.streams?.seen,
+      ...world?.transactions?.seen,
       splits: growing?.checker.splits ?? 0,
       projections: world?.sameOutcomes.projections ?? 0,
       scripts: world?.scripts.taken ?? 0,

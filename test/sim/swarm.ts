@@ -45,6 +45,8 @@ export interface Swarm {
   readonly changesRetention: boolean;
   /** Whether the hosts run streams. They need the same. */
   readonly hasStreams: boolean;
+  /** Whether clients use transactions across partitions. They need the same, and logs that forget no producer. */
+  readonly hasTransactions: boolean;
   readonly valueBytesMax: number;
 
   readonly network: {
@@ -175,6 +177,7 @@ export const drawSwarm = (rng: Rng, mutant: MutantName | null, size: number | nu
     hasCompaction: false,
     changesRetention: false,
     hasStreams: false,
+    hasTransactions: false,
     valueBytesMax: oneOf(rng, [16, 64, 400, 3000]),
     network: {
       lossRate: randomChance(rng, 0.5) ? 0 : between(rng, 0, randomChance(rng, 0.2) ? 0.3 : 0.05),
@@ -289,6 +292,7 @@ const withSplits = (swarm: Swarm, rng: Rng): Swarm => {
     isUpgraded: randomChance(rng, 0.25),
     changesRetention: swarm.hasCompaction && randomChance(rng, 0.5),
     hasStreams: maySplit && randomChance(rng, 0.4),
+    hasTransactions: maySplit && swarm.sessionsMax >= 10_000,
   };
 };
 

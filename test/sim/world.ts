@@ -64,6 +64,7 @@ import { ArchiveDatabase } from './simulated-archive.js';
 import { Streams } from './streams/streams.js';
 import type { Swarm } from './swarm.js';
 import { Trace } from './trace.js';
+import { Transactions } from './transactions/transactions.js';
 import { Violation, rethrowViolation } from './violation.js';
 import { SYSTEM_USER } from '../../apps/gateway/src/access/user.js';
 import { WriteLedger } from './write-ledger.js';
@@ -117,6 +118,7 @@ export class World {
   derivedViews: DerivedViewsChecker | null = null;
   readonly publishedRows = new PublishedRowsChecker(this);
   readonly streams: Streams | null;
+  readonly transactions: Transactions | null;
   readonly sameOutcomes = new SameOutcomesChecker();
   readonly foundingLevel = new FoundingLevelChecker();
   readonly durableReads = new DurableReadsChecker();
@@ -184,6 +186,7 @@ export class World {
     this.scripts = new ScriptsChecker(swarm.partitions);
     this.bounds = new BoundsChecker({ sessionsMax: swarm.sessionsMax, pendingAppendsMax: 1000 });
     this.streams = swarm.hasStreams ? new Streams(this, rng.fork()) : null;
+    this.transactions = swarm.hasTransactions ? new Transactions(this, rng.fork()) : null;
     this.observer = new Observer([
       new OneLeaderChecker(),
       new LeaderAppendOnlyChecker((group, node) => this.replica(group, node)),
@@ -454,6 +457,7 @@ export class World {
     this.forwardedExpiries.end();
     this.publishedRows.end();
     this.streams?.check();
+    this.transactions?.check();
     for (const machine of this.machines) {
       if (machine.hasLostFirstDisk) for (const replica of machine.replicas) this.keptAcknowledgements.outcast(replica);
       if (machine.unusable !== null) continue;

@@ -33,6 +33,7 @@ import {
   withGoodClocks,
   setClocks,
 } from './stage.js';
+import { TRANSACTIONS_UNDER_FAULTS, TRANSACTION_STEPS } from './transactions.js';
 
 /**
  * Runs with scripted faults. The roles of the nodes, the clients' operations and all timing still come from the seed.
@@ -49,6 +50,8 @@ export const SCENARIOS = {
   'stream-changes': STREAM_CHANGES,
   'stream-stalls': STREAM_STALLS,
   'stream-faults': STREAMS_UNDER_FAULTS,
+  'transaction-steps': TRANSACTION_STEPS,
+  'transaction-faults': TRANSACTIONS_UNDER_FAULTS,
   'slow-leader': SLOW_LEADER,
   'split-crashes': CRASH_AFTER_EACH_STEP,
   'split-readers': CRASH_BESIDE_READERS,

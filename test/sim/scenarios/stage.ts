@@ -15,6 +15,7 @@ export const quiet = (swarm: Swarm): Swarm => ({
   regions: 1,
   hasSplits: false,
   hasStreams: false,
+  hasTransactions: false,
   partitions: 1,
   clients: 4,
   thinkMs: 60,

@@ -13,6 +13,7 @@ import { holdBack, joined, requestNodeChange, settled, withAutomaticPlacement } 
 const withStreams = (swarm: Swarm): Swarm => ({
   ...swarm,
   hasStreams: true,
+  hasTransactions: false,
   snapshotEveryMs: 1500,
   partitions: 1,
   clients: 1,

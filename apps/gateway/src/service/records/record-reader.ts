@@ -225,7 +225,7 @@ export class RecordReader {
     const fromStart = start.kind === 'earliest' || (start.kind === 'offset' && start.offset === 0);
     const { committedBelow = 0 } = options;
     for (;;) {
-      const maxWaitMs = Math.max(0, Math.round(deadline - clock.monotonicMs()));
+      const maxWaitMs = Math.max(0, Math.ceil(deadline - clock.monotonicMs()));
       let fetched: FetchResult;
       try {
         fetched = await this.fetch(user, target, from, {

@@ -1,0 +1,63 @@
+import { randomBelow, randomChance, type Rng } from '#kernel';
+import type { Machine } from '../machine.js';
+import type { World } from '../world.js';
+
+const SLOW_MS_MAX = 2500;
+const PAUSE_MS_MAX = 3000;
+const DOWN_MS_MAX = 1500;
+
+/** Strikes a coordinator before or after one of its steps: a read or a write of its state, a marker, or a listing. */
+export class CoordinatorFaults {
+  /** The chance of a fault at each step. */
+  rate = 0;
+  struck = 0;
+
+  constructor(
+    private readonly world: World,
+    private readonly rng: Rng,
+  ) {}
+
+  /** Takes a process that has just started. */
+  watch(machine: Machine): void {
+    const { store, partitions } = machine.gateway!.transactions.terms['parts'];
+    const { life } = machine;
+    const struckAround =
+      <Args extends unknown[], T>(name: string, step: (...args: Args) => Promise<T>) =>
+      async (...args: Args): Promise<T> => {
+        await this.strike(machine, life, `before ${name}`);
+        const answer = await step(...args);
+        await this.strike(machine, life, `after ${name}`);
+        return answer;
+      };
+    store.read = struckAround('a read', store.read.bind(store));
+    store.write = struckAround('a write', store.write.bind(store));
+    partitions.mark = struckAround('a marker', partitions.mark.bind(partitions));
+    partitions.open = struckAround('a listing', partitions.open.bind(partitions));
+  }
+
+  /** Keeps a coordinator from learning that another has taken over, unless it asks. Returns the function that ends this. */
+  deafen(machine: Machine): () => void {
+    const parts = machine.gateway!.transactions.terms['parts'];
+    const { leadership } = parts;
+    const { election } = leadership;
+    Object.assign(parts, { leadership: { isHere: true, election, confirm: () => leadership.confirm() } });
+    return () => void Object.assign(parts, { leadership });
+  }
+
+  /** The step is slow while all else goes on, or the process stands still, or it is killed. */
+  private strike(machine: Machine, life: number, when: string): Promise<void> | null {
+    const { world, rng } = this;
+    const { queue } = world;
+    if (machine.life !== life || !randomChance(rng, this.rate)) return null;
+    const fault = (['is slow', 'is slow', 'is slow', 'stands still', 'is killed'] as const)[randomBelow(rng, 5)];
+    world.trace.note(`the coordinator on node ${machine.id} ${fault} ${when}`);
+    this.struck++;
+    if (fault === 'stands still') queue.pause(machine.id, randomBelow(rng, PAUSE_MS_MAX));
+    if (fault === 'is killed') {
+      queue.after(0, 0, () => machine.life === life && machine.kill());
+      queue.after(1 + randomBelow(rng, DOWN_MS_MAX), 0, () => machine.isUp || machine.start());
+    }
+    const slowMs = fault === 'is slow' ? randomBelow(rng, SLOW_MS_MAX) : 0;
+    return new Promise((resolve) => queue.after(slowMs, machine.id, () => machine.life === life && resolve()));
+  }
+}
