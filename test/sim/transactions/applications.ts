@@ -122,7 +122,7 @@ const takeOver = async (
     return groups.store.offsets(COPIERS);
   });
   const end = await caller.retried(({ records }) =>
-    records.barrier(SYSTEM_USER, { topic: COPIES, partition: 0 }).then(({ offset }) => offset + 1),
+    records.latestMarked(SYSTEM_USER, { topic: COPIES, partition: 0 }, { hasOpen: true }),
   );
   run.copies.tookOver(committed, end);
   return partitions.map(
