@@ -3,6 +3,7 @@ import java.io.InputStreamReader;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.*;
+import java.util.concurrent.Executors;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
@@ -18,12 +19,15 @@ import org.apache.kafka.common.serialization.*;
  */
 public class KafkaLoad {
   static final int VALUE_BYTES = 100;
+  static final int BACKLOG_WORDS = 50_000;
   static final Duration POLL = Duration.ofMillis(100);
   static String brokers;
   static String topic;
   static int partitions;
   static KafkaProducer<byte[], byte[]> producer;
   static final List<Follower> followers = new ArrayList<>();
+  static final List<KafkaProducer<byte[], byte[]>> transactional = new ArrayList<>();
+  static final Map<String, KafkaConsumer<byte[], byte[]>> readersOfCounts = new HashMap<>();
   static final AtomicLong acknowledged = new AtomicLong();
 
   public static void main(String[] args) throws Exception {
@@ -43,6 +47,8 @@ public class KafkaLoad {
           case "read" -> read(number);
           case "join" -> join((int) number);
           case "follow" -> follow(number, Integer.parseInt(words[2]));
+          case "commit" -> commit(number, Integer.parseInt(words[2]), Integer.parseInt(words[3]));
+          case "count" -> count(number, words[2]);
           default -> throw new IllegalArgumentException(line);
         });
       }
@@ -80,6 +86,10 @@ public class KafkaLoad {
 
   /** Sends a record whose value begins with the time. A topic of several partitions gets random keys. */
   static void send() {
+    send(producer);
+  }
+
+  static void send(KafkaProducer<byte[], byte[]> producer) {
     byte[] key = partitions == 1 ? null : ("key-" + ThreadLocalRandom.current().nextInt(1_000_000)).getBytes();
     byte[] value = ByteBuffer.allocate(VALUE_BYTES).putLong(System.nanoTime()).array();
     producer.send(new ProducerRecord<>(topic, key, value), (sent, error) -> {
@@ -102,6 +112,50 @@ public class KafkaLoad {
     while (secondsSince(began) < seconds) for (int i = 0; i < 100; i++) send();
     producer.flush();
     return (acknowledged.get() - before) + " " + secondsSince(began);
+  }
+
+  /** Each of so many producers commits one transaction of so many records after the other. */
+  static String commit(double seconds, int producers, int records) throws Exception {
+    while (transactional.size() < producers) {
+      Map<String, Object> settings = Map.of("bootstrap.servers", brokers, "transactional.id", "bench-" + transactional.size());
+      var added = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
+      added.initTransactions();
+      transactional.add(added);
+    }
+    long began = System.nanoTime();
+    long before = acknowledged.get();
+    var threads = Executors.newFixedThreadPool(producers);
+    var loops = transactional.stream().map(each -> threads.submit(() -> {
+      while (secondsSince(began) < seconds) {
+        each.beginTransaction();
+        for (int i = 0; i < records; i++) send(each);
+        each.commitTransaction();
+      }
+    })).toList();
+    for (var loop : loops) loop.get();
+    threads.shutdown();
+    return (acknowledged.get() - before) + " " + secondsSince(began);
+  }
+
+  /** Keeps the WordCount.java of this name busy with lines of ten words. The time includes the wait for the last committed count. */
+  static String count(double seconds, String name) {
+    var counts = readersOfCounts.computeIfAbsent(name, unused -> {
+      var reader = consumer(Map.of("isolation.level", "read_committed", "auto.offset.reset", "earliest"));
+      reader.assign(reader.partitionsFor(name + "-counts").stream().map(each -> new TopicPartition(each.topic(), each.partition())).toList());
+      return reader;
+    });
+    long began = System.nanoTime();
+    long written = 0;
+    long counted = 0;
+    do {
+      for (; (written == 0 || secondsSince(began) < seconds) && written - counted < BACKLOG_WORDS; written += 10) {
+        var line = new StringJoiner(" ");
+        for (int i = 0; i < 10; i++) line.add("word-" + ThreadLocalRandom.current().nextInt(10_000));
+        producer.send(new ProducerRecord<>(name + "-lines", line.toString().getBytes()));
+      }
+      counted += counts.poll(POLL).count();
+    } while (counted < written || secondsSince(began) < seconds);
+    return counted + " " + secondsSince(began);
   }
 
   static KafkaConsumer<byte[], byte[]> consumer(Map<String, Object> settings) {

@@ -13,6 +13,7 @@ import { growth } from './growth.js';
 import { idle } from './idle.js';
 import { kafkaConsume, kafkaLatency } from './kafka-consume.js';
 import { kafkaProduce } from './kafka-produce.js';
+import { kafkaCommits, kafkaExactlyOnce } from './kafka-transactions.js';
 import { kafkaGet, kafkaLoad } from './kafka-views.js';
 import { latency } from './latency.js';
 import { leaderKill } from './leader-kill.js';
@@ -45,6 +46,8 @@ export const benchmarks: readonly Benchmark[] = [
   kafkaProduce,
   kafkaConsume,
   kafkaLatency,
+  kafkaCommits,
+  kafkaExactlyOnce,
   redis,
   bullMq,
   tail,
