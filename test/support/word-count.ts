@@ -2,6 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { hasKafkaBroker, kafkaClassPath } from './kafka-brokers.js';
 
 export const hasKafkaStreams =
@@ -32,7 +33,11 @@ export const startWordCount = ({
 }: WordCount): ChildProcess => {
   const program = [join('test', 'e2e', 'kafka', 'clients', 'WordCount.java'), brokers, stateFolder, name];
   const pairs = Object.entries(settings).map(([setting, value]) => `${setting}=${value}`);
-  return spawn('java', ['-Xmx512m', ...options, '-cp', classPath, ...program, ...pairs], {
-    stdio: ['pipe', 'ignore', 'inherit'],
+  const args = ['-Xmx512m', ...options, '-cp', classPath, ...program, ...pairs];
+  const java = spawn('java', args, { stdio: ['pipe', 'ignore', 'pipe'] });
+  // SLF4J announces at every start that nothing is logged.
+  createInterface(java.stderr).on('line', (line) => {
+    if (!line.startsWith('SLF4J')) process.stderr.write(`${line}\n`);
   });
+  return java;
 };

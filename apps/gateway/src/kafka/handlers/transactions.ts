@@ -1,7 +1,7 @@
 import type { CommittedOffset, ProducerAt, ProducerEpoch } from '#groups';
 import { addOffsetsToTxn, addPartitionsToTxn, endTxn, txnOffsetCommit } from '#kafka';
 import { TRANSACTIONAL_ID_BYTES_MAX, toTidelineError } from '#kernel';
-import { KafkaError, errorNumberOf, isAskedAgain, transactionErrorNumberOf } from '../errors.js';
+import { KafkaError, errorNumberOf, transactionErrorNumberOf } from '../errors.js';
 import type { Turn } from '../producer-turns.js';
 import { commitTopics } from './group-offsets.js';
 import { handler, type AnyHandler, type KafkaCall } from './handler.js';
@@ -10,6 +10,15 @@ import { handler, type AnyHandler, type KafkaCall } from './handler.js';
 const SECOND_PROTOCOL_SINCE = 5;
 /** From this version on, AddPartitionsToTxn, AddOffsetsToTxn and EndTxn have an error number for a fenced producer. */
 const FENCED_SINCE = 2;
+
+/** The error numbers that do not tell a client the reason. */
+const UNEXPLAINED: ReadonlySet<number> = new Set([
+  KafkaError.policyViolation,
+  KafkaError.invalidRequest,
+  KafkaError.invalidTransactionTimeout,
+  KafkaError.unsupportedVersion,
+  KafkaError.unknownServerError,
+]);
 
 /** Returns the error number of a call to the coordinator. These answers have no message, so the node logs what a number cannot say. */
 export const refusalOf = (
@@ -20,7 +29,7 @@ export const refusalOf = (
   const number = transactionErrorNumberOf(error);
   if (number === KafkaError.invalidProducerEpoch) return version >= fencedSince ? KafkaError.producerFenced : number;
   const { code, message } = toTidelineError(error);
-  if (!isAskedAgain(number) || code === 'storage-full') server.noteRefusal(clientId, message);
+  if (UNEXPLAINED.has(number) || code === 'storage-full') server.noteRefusal(clientId, message);
   return number;
 };
 
