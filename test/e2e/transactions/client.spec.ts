@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Injectable } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
@@ -189,6 +190,21 @@ test('competing transfers of one client all succeed, and closing waits for them'
   await Promise.all([bank.transfer(), own.close()]);
   await expect(bank.transfer()).rejects.toMatchObject({ code: 'shutting-down' });
 });
+
+test('a slow transaction gets its turn among quick ones of the same client', async () => {
+  const [key] = keysApart(2);
+  const add = (amount: number, thinkMs: number) =>
+    client.transaction(async (tx) => {
+      const before = Number(await textIn(tx, key));
+      await setTimeout(thinkMs);
+      tx.set('accounts', key, String(before + amount));
+    });
+  const [quick] = await during(
+    () => add(1_000_000, 1_100),
+    () => add(1, 0),
+  );
+  expect(await stored(key)).toEqual([String(1_000_000 + quick)]);
+}, 30_000);
 
 test('transfers go on while their topics are split', async () => {
   const bank = await openBank('split');

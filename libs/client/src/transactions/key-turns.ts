@@ -1,8 +1,5 @@
 import type { Scheduler } from '#kernel';
 
-/** The longest time for which one transaction keeps the others of its client waiting. Its function may be slow, or wait for one of them. */
-export const TURN_MS_MAX = 1_000;
-
 export interface Turn {
   /** Resolves when all earlier turns at its entries have ended. */
   readonly begun: Promise<void>;
@@ -26,7 +23,8 @@ export class KeyTurns {
     return this.last.has(name);
   }
 
-  take(given: Iterable<string>): Turn {
+  /** The turn ends `limitMs` after its beginning at the latest, because its transaction may be slow, or wait for a later one. */
+  take(given: Iterable<string>, limitMs: number): Turn {
     const names = new Set(given);
     const earlier = [...names].flatMap((name) => this.last.get(name) ?? []);
     let cancel = (): void => undefined;
@@ -41,7 +39,7 @@ export class KeyTurns {
       resolve();
     };
     const begun = Promise.all(earlier).then(() => {
-      if (!isEnded) cancel = this.scheduler.after(TURN_MS_MAX, end);
+      if (!isEnded) cancel = this.scheduler.after(limitMs, end);
     });
     return { begun, has: (name) => !isEnded && names.has(name), end };
   }

@@ -31,6 +31,9 @@ type Reads = readonly (readonly [name: string, read: Read])[];
 type Ending<Result> = { readonly result: Result | null } | { readonly contested: Reads; readonly isChanged: boolean };
 
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+/** A turn may last this long, or as long as so many of its transaction's runs, but leaves the others half of their time. */
+const TURN_MS = 1_000;
+const TURN_RUNS = 4;
 
 /** @throws TidelineError `bad-option` */
 const checkOptions = ({ timeoutMs = 0, ...others }: TransactionOptions): void => {
@@ -136,11 +139,12 @@ export class Transactions {
         if ('result' in ending) return ending.result;
         const { contested, isChanged } = ending;
         const leftMs = (): number => deadlineMs - clock.monotonicMs();
-        const pauseMs = Math.min(randomBelow(rng, clock.monotonicMs() - startMs + 1), leftMs());
+        const runMs = clock.monotonicMs() - startMs;
+        const pauseMs = Math.min(randomBelow(rng, runMs + 1), leftMs());
         if (contested.some(([name]) => !turn?.has(name))) {
           for (const [name] of contested) wanted.add(name);
           turn?.end();
-          turn = this.turns.take(wanted);
+          turn = this.turns.take(wanted, Math.min(Math.max(TURN_MS, TURN_RUNS * runMs), this.parts.timeoutMs / 2));
         }
         if (isChanged) await router.sleep(Math.max(0, pauseMs));
         if (
@@ -181,11 +185,15 @@ export class Transactions {
         'bad-request',
         "the transaction's function has returned before a tx.get has resolved: await each",
       );
-    const awaited = [...run.reads].filter(
-      ([name]) => run.written.has(name) && this.turns.isTaken(name) && !turn?.has(name),
-    );
+    const changed = [...run.reads].filter(([name]) => run.written.has(name) && !turn?.has(name));
+    const awaited = changed.filter(([name]) => this.turns.isTaken(name));
     if (awaited.length > 0) return { contested: awaited, isChanged: false };
     if (run.reads.size === 0 && run.writes.length === 0 && consumed === null) return { result };
+    // Another run that has read these entries would be sent in vain.
+    const sending = this.turns.take(
+      changed.map(([name]) => name),
+      this.parts.timeoutMs / 2,
+    );
     let outcome;
     try {
       outcome = await this.send(run, run.writes, consumed);
@@ -199,6 +207,8 @@ export class Transactions {
         error.outcome === 'unknown' && blamed.some(([, { condition }]) => condition.kind === 'absent');
       if (mayStillCommit && !writesNothing && consumed === null) throw error;
       return { contested: run.writes.length === 0 ? [...run.reads] : blamed, isChanged: true };
+    } finally {
+      sending.end();
     }
     if (outcome.isSkipped) return { result: null };
     for (const write of outcome.writes) this.parts.writer.seen.note(write, write.offset);
