@@ -1,0 +1,96 @@
+import { expect, test } from '@jest/globals';
+import { REQUEST_BYTES_MAX, TidelineError } from '#kernel';
+import { VirtualTime } from '../../../../libs/kernel/src/testing/index.js';
+import { RoundQueue, type Entrant } from './round-queue.js';
+
+const start = () => {
+  const time = new VirtualTime();
+  const names = new Map<Entrant, string>();
+  const rounds: string[] = [];
+  const refusals = new Map<string, TidelineError>();
+  const queue = new RoundQueue({
+    time: { clock: time, scheduler: time },
+    replan: ({ plan }) => plan,
+    begin: (entrants) => rounds.push(entrants.map((entrant) => names.get(entrant)).join(' ')),
+  });
+  /** Each letter is a partition, or an entry. */
+  const add = (name: string, locks: string, { reads = '', writes = '', bytes = 1 } = {}): Entrant => {
+    const plan = { locks: locks.split(''), reads: reads.split(''), writes: writes.split(''), bytes };
+    const entrant = {
+      plan,
+      arrivedMs: time.monotonicMs(),
+      reject: (error) => void refusals.set(name, error),
+    } as Entrant;
+    names.set(entrant, name);
+    queue.add(entrant);
+    return entrant;
+  };
+  /** Releases the partitions, and returns the rounds that begin within the time. */
+  const next = (released = '', ms = 0): string[] => {
+    for (const lock of released) queue.release(lock);
+    time.pass(ms);
+    return rounds.splice(0);
+  };
+  return { queue, add, next, refusals };
+};
+
+test('a round takes all requests but those that read what an earlier one of them writes', () => {
+  const { add, next } = start();
+  add('first', 'PQ', { reads: 'x', writes: 'y' });
+  add('dependent', 'Q', { reads: 'y' });
+  add('overwriting', 'PQ', { writes: 'xy' });
+  expect(next()).toEqual(['first overwriting']);
+  expect(next('P')).toEqual([]);
+  expect(next('Q')).toEqual(['dependent']);
+});
+
+test('rounds in other partitions run side by side', () => {
+  const { add, next } = start();
+  add('first', 'PQ');
+  expect(next()).toEqual(['first']);
+  add('waiting', 'QR');
+  add('elsewhere', 'ST');
+  expect(next()).toEqual(['elsewhere']);
+});
+
+test('later requests do not keep taking the partitions of one that waits', () => {
+  const { add, next } = start();
+  add('first', 'P');
+  next();
+  add('wide', 'PQ');
+  add('narrow', 'Q');
+  expect(next()).toEqual([]);
+  expect(next('P')).toEqual(['wide narrow']);
+});
+
+test('a request that waits for a failed partition holds up no other, and is refused with that failure', () => {
+  const { queue, add, next, refusals } = start();
+  add('first', 'P');
+  next();
+  queue.blame('P', new TidelineError('timeout', 'P does not answer'));
+  add('wide', 'PQ');
+  add('narrow', 'Q');
+  expect(next()).toEqual(['narrow']);
+  expect(next('Q', 2_500)).toEqual([]);
+  expect(refusals.get('wide')).toMatchObject({ message: 'P does not answer', outcome: 'rejected' });
+});
+
+test('the requests of an aborted round come first, unless their time is over', () => {
+  const { queue, add, next, refusals } = start();
+  const old = add('old', 'Q');
+  next('', 1_500);
+  const aborted = add('aborted', 'P');
+  next('', 600);
+  add('later', 'P');
+  queue.again([old, aborted], null);
+  expect(next('PQ')).toEqual(['aborted later']);
+  expect([...refusals.keys()]).toEqual(['old']);
+});
+
+test('a round and the queue are limited in size', () => {
+  const { add, next } = start();
+  for (const name of ['a', 'b', 'c', 'd']) add(name, 'P', { bytes: REQUEST_BYTES_MAX });
+  expect(() => add('e', 'P')).toThrow(/at most 10000 transactions, with 67108864 bytes/);
+  expect(next()).toEqual(['a']);
+  expect(() => add('e', 'P')).not.toThrow();
+});
