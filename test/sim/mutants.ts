@@ -2,6 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { STREAM_MUTANTS, STREAM_SCENARIO_OF } from './streams/mutants.js';
+import { ROUND_MUTANTS, ROUND_SCENARIO_OF } from './transactions/round-mutants.js';
 
 /** The replacement of a text in a compiled file. */
 export interface Replacement {
@@ -17,6 +18,7 @@ const TOPIC_BOOKMARKS = 'apps/materializer/src/partition/topic-bookmarks.js';
 
 /** Defects that prove that the simulator would find them: replacements of text, made in a copy of the compiled program. */
 export const MUTANTS = {
+  ...ROUND_MUTANTS,
   ...STREAM_MUTANTS,
   'ack-before-sync': [
     {
@@ -639,6 +641,7 @@ export const MUTANTS = {
 
 /** The scenarios that reveal the mutants which random faults seldom reach. */
 export const SCENARIO_OF: Readonly<Record<string, string>> = {
+  ...ROUND_SCENARIO_OF,
   ...STREAM_SCENARIO_OF,
   'births-skip-no-time': 'split-late-snapshots',
   'parents-snapshotted-first': 'split-late-snapshots',

@@ -1,4 +1,4 @@
-import { batchIsControl, batchSequence, batchSessionHigh, batchSessionLow } from '#wire';
+import { batchIsControl, batchSequence, batchSessionHigh, batchSessionLow, batchIsContinued } from '#wire';
 import type { Checker, GroupRecord } from '../observer.js';
 import type { ShadowEntry } from '../shadow-log.js';
 import { must } from '../violation.js';
@@ -12,7 +12,7 @@ export class ExactlyOnceChecker implements Checker {
 
   committed = (record: GroupRecord, entry: ShadowEntry): void => {
     const bytes = Buffer.from(entry.bytes!);
-    if (batchIsControl(bytes)) return;
+    if (batchIsControl(bytes) || batchIsContinued(bytes)) return;
     const low = batchSessionLow(bytes);
     const high = batchSessionHigh(bytes);
     if (low === 0 && high === 0) return;

@@ -1,7 +1,7 @@
 import { ClusterMetadata, keptCopies } from '#cluster';
 import { META_GROUP, nodeOfCopy, type GroupId, type NodeId } from '#kernel';
 import type { Configuration } from '#raft';
-import { batchHasBookmark, batchIsControl, decodeRecords } from '#wire';
+import { batchHasBookmark, batchIsControl, decodeRecords, batchIsOfRound } from '#wire';
 import type { CopyFolder } from '#storage';
 import { decodeConfiguration } from '../configuration-of.js';
 import type { Checker } from '../observer.js';
@@ -91,7 +91,8 @@ export class TopicFoldersChecker implements Checker {
     if (configuration !== null) this.configurations.set(id, configuration);
     if (batchIsControl(bytes!)) return;
     if (id === META_GROUP) this.follow(bytes!);
-    else if (!this.isLasting(id) && !batchHasBookmark(bytes!)) {
+    // The records of an aborted round are written again, perhaps after a split.
+    else if (!this.isLasting(id) && !batchHasBookmark(bytes!) && !batchIsOfRound(bytes!)) {
       for (const { value } of decodeRecords(bytes!)) {
         if (value === null) continue;
         const text = String(value);

@@ -25,6 +25,7 @@ export interface StoredRecord {
   readonly offset: number;
   readonly key: string;
   readonly value: string;
+  readonly op: Uint8Array | undefined;
   /** Null for a record outside transactions. */
   readonly part: Readonly<Part> | null;
 }
@@ -46,8 +47,8 @@ class TransactionLog {
       if (batchIsMarker(batch)) this.mark(batchMarker(batch));
       if (batchIsControl(batch)) continue;
       const part = batchIsTransactional(batch) ? this.partOf(batch) : null;
-      for (const { offset, key, value } of decodeRecords(batch))
-        this.records.push({ offset, key: String(key), value: String(value), part });
+      for (const { offset, key, value, op } of decodeRecords(batch))
+        this.records.push({ offset, key: String(key), value: String(value), op, part });
     }
     return this;
   }

@@ -6,7 +6,7 @@ const SLOW_MS_MAX = 2500;
 const PAUSE_MS_MAX = 3000;
 const DOWN_MS_MAX = 1500;
 
-/** Strikes a coordinator before or after one of its steps: a read or a write of its state, a marker, or a listing. */
+/** Strikes a coordinator before or after one of its steps: a read or a write of its state, a marker, a listing, or a step of a round. */
 export class CoordinatorFaults {
   /** The chance of a fault at each step. */
   rate = 0;
@@ -33,6 +33,14 @@ export class CoordinatorFaults {
     store.write = struckAround('a write', store.write.bind(store));
     partitions.mark = struckAround('a marker', partitions.mark.bind(partitions));
     partitions.open = struckAround('a listing', partitions.open.bind(partitions));
+    const rounds = machine.gateway!.transactions['rounds']['parts'];
+    const { log } = rounds;
+    const steps = {
+      append: struckAround("a round's records", log.append.bind(log)),
+      barrier: struckAround("a round's barrier", log.barrier.bind(log)),
+      untilPartitions: log.untilPartitions?.bind(log),
+    };
+    Object.assign(rounds, { log: steps });
   }
 
   /** Keeps a coordinator from learning that another has taken over, unless it asks. Returns the function that ends this. */

@@ -9,7 +9,7 @@ import { oneOf } from '../swarm.js';
 import { must } from '../violation.js';
 import { COPIERS } from './applications.js';
 import { Caller, orNull } from './caller.js';
-import { BALANCES } from './topics.js';
+import { BALANCES, ACCOUNTS } from './topics.js';
 import type { Transactions } from './transactions.js';
 
 const THINK_MS_MAX = 100;
@@ -63,7 +63,11 @@ export class TransactionReader {
   /** Returns a partition, and the offset of one of its batches, often the last. */
   private place(): { readonly target: Target; readonly from: Offset } {
     const { rng, run } = this;
-    const topic = oneOf(rng, run.topics.names);
+    // The model of the logs knows no failed conditions, which `accounts` has.
+    const topic = oneOf(
+      rng,
+      run.topics.names.filter((name) => name !== ACCOUNTS),
+    );
     const partition = randomBelow(rng, run.topics.countOf(topic));
     const { committed } = run.world.record(run.topics.groupsOf(topic)[partition]);
     const entry = committed.at(randomChance(rng, 0.5) ? -1 : randomBelow(rng, Math.max(1, committed.length)));

@@ -9,6 +9,10 @@ export const PAYMENTS = 'payments';
 export const COPIES = 'copies';
 /** A map view, whose log is trimmed and split. */
 export const BALANCES = 'balances';
+/** A map view that keeps its log and is split. Tideline's own transactions contend for its keys. */
+export const ACCOUNTS = 'accounts';
+/** A log to which those transactions append. */
+export const OUTBOX = 'outbox';
 export const PAYMENT_PARTITIONS = 2;
 
 const OPERATE_EVERY_MS = 300;
@@ -17,6 +21,8 @@ const SPECS: readonly TopicSpec[] = [
   { name: PAYMENTS, partitions: PAYMENT_PARTITIONS, ...LOG },
   { name: COPIES, partitions: 1, ...LOG },
   { name: BALANCES, partitions: 1, retention: 'state', view: { kind: 'map', ...VIEW_DEFAULTS, archive: false } },
+  { name: ACCOUNTS, partitions: 2, retention: LOG.retention, view: { kind: 'map', ...VIEW_DEFAULTS, archive: false } },
+  { name: OUTBOX, partitions: 1, ...LOG },
 ];
 
 /** The topics in which transactions write, and the operator who creates and splits them. */

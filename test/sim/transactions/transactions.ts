@@ -12,7 +12,8 @@ import { Caller, orNull } from './caller.js';
 import { CoordinatorFaults } from './coordinator-faults.js';
 import { KafkaProducer, TIMEOUT_MS_MAX } from './kafka-producer.js';
 import { TransactionReader } from './reader.js';
-import { BALANCES, PAYMENTS, TransactionTopics } from './topics.js';
+import { RoundClients } from './round-clients.js';
+import { BALANCES, PAYMENTS, TransactionTopics, ACCOUNTS } from './topics.js';
 
 /** The owner of the events of all clients here. */
 export const OWNER = 800;
@@ -35,6 +36,7 @@ export class Transactions {
   readonly whole: WholeTransactionsChecker;
   readonly copies: CopiedOnceChecker;
   readonly reader: TransactionReader;
+  readonly rounds: RoundClients;
   readonly faults: CoordinatorFaults;
   readonly caller: Caller;
   /** Whether producers die and stand still, and their requests are delayed. */
@@ -58,6 +60,8 @@ export class Transactions {
     this.caller = new Caller(world, OWNER, rng.fork());
     this.reader = new TransactionReader(this, rng.fork());
     this.reader.start(OWNER);
+    this.rounds = new RoundClients(this, rng.fork());
+    this.rounds.start(OWNER);
     for (const id of Object.keys(APPLICATIONS)) this.startProcess(id);
   }
 
@@ -66,6 +70,8 @@ export class Transactions {
       committedTransactions: this.commits,
       abortedTransactions: this.aborts,
       failedTransactions: this.whole.attempts.size - this.commits - this.aborts,
+      serializableTransactions: this.rounds.commits,
+      conflictingTransactions: this.rounds.conflicts,
       strayTransactions: this.strays,
       coordinatorFaults: this.faults.struck,
       transactionPages: this.logs.pages,
@@ -91,7 +97,8 @@ export class Transactions {
     };
     sometimes(() => this.openStray().catch(orNull));
     // Gateways remember an old count by their wall clocks.
-    if (world.swarm.everyMs.clockJump === 0) for (let i = 0; i < 2; i++) sometimes(() => this.topics.split(BALANCES));
+    if (world.swarm.everyMs.clockJump === 0)
+      for (const name of [BALANCES, BALANCES, ACCOUNTS]) sometimes(() => this.topics.split(name));
   }
 
   /** Notes the answer to the end of a transaction. */
@@ -149,6 +156,13 @@ export class Transactions {
   /** Waits until payers and copiers have committed again. */
   serves(): void {
     const first = this.whole.attempts.size;
+    const { commits } = this.rounds;
+    this.within(
+      SERVED_MS,
+      27,
+      () => "none of Tideline's own transactions commits",
+      () => this.rounds.commits > commits,
+    );
     const hasCommitted = (kind: string): boolean =>
       [...this.whole.attempts.values()]
         .slice(first)
@@ -195,6 +209,7 @@ export class Transactions {
     );
     for (const { metadata } of offsets) this.whole.saw('the last reader of offsets', metadata, 75);
     this.whole.end();
+    this.finish('the check of rounds', this.rounds.check(caller));
     this.copies.end(offsets);
     this.finish('a read of the view', this.reader.checkView(caller));
   }

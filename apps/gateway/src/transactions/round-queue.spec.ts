@@ -19,8 +19,8 @@ const start = () => {
     const entrant = {
       plan,
       arrivedMs: time.monotonicMs(),
-      reject: (error) => void refusals.set(name, error),
-    } as Entrant;
+      reject: (error: TidelineError) => void refusals.set(name, error),
+    } as unknown as Entrant;
     names.set(entrant, name);
     queue.add(entrant);
     return entrant;
