@@ -85,8 +85,8 @@ export const groupServiceV1 = {
   /** Runs a transaction that a gateway has checked. The digest tells a repeat from another request under the same key. Level 6. */
   runInRound: requestCall(0x0705, message({ request: transactionRequest, digest: text }), transactionOutcome),
   /** Adds partitions to the transaction of a Kafka producer, which sends its batches to any gateway. */
-  addPartitions: requestCall(0x0710, addedPartitions, nothing),
-  abortTransaction: requestCall(0x0711, message({ transactionalId: text }), message({ wasOpen: bool })),
+  addPartitions: requestCall(0x0706, addedPartitions, nothing),
+  abortTransaction: requestCall(0x0707, message({ transactionalId: text }), message({ wasOpen: bool })),
 } as const;
 
 /** Returns bytes that are equal for equal requests. */
