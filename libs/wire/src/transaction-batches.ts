@@ -100,9 +100,12 @@ export const encodeRound = (
 };
 
 /** Returns the control batch that readers get in place of the aborted batch at `at`. */
-export const abortedBatchFor = (bytes: Uint8Array, at: number): Buffer => {
+export const abortedBatchFor = (bytes: Uint8Array, at: number): Buffer => emptyBatchFor(ControlKind.Aborted, bytes, at);
+
+/** Returns a control batch without a payload that has the offsets, term and log time of the batch at `at`. */
+export const emptyBatchFor = (kind: ControlKind, bytes: Uint8Array, at = 0): Buffer => {
   const logTime = batchLogTime(bytes, at);
-  const batch = encodeControlBatch(ControlKind.Aborted, NO_BYTES, logTime, batchRecordCount(bytes, at));
+  const batch = encodeControlBatch(kind, NO_BYTES, logTime, batchRecordCount(bytes, at));
   const place = { firstOffset: batchFirstOffset(bytes, at), term: batchTerm(bytes, at), group: batchGroup(bytes, at) };
   stampBatch(batch, { ...place, logTime });
   return batch;

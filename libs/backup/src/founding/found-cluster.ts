@@ -1,6 +1,17 @@
 import { successionRecords, type ClusterMetadata } from '#cluster';
 import { successorIdOf } from '#command-log';
-import { LEVEL_OF, META_GROUP, asLogTime, type Clock, type GroupId, type NodeId, type Rng } from '#kernel';
+import {
+  GROUPS_TOPIC,
+  LEVEL_OF,
+  META_GROUP,
+  TRANSACTIONAL_ID_MIN,
+  asLogTime,
+  type Clock,
+  type GroupId,
+  type NodeId,
+  type Rng,
+  type TransactionMarker,
+} from '#kernel';
 import { LOG_TIME_LEAD_MS, OfflineLog, REVIVAL_OFFSETS, REVIVAL_TERMS } from '#replica';
 import {
   UNFINISHED_FILE,
@@ -13,7 +24,7 @@ import {
   type FileSystem,
   type OpenPartitionLog,
 } from '#storage';
-import { encodeBatch } from '#wire';
+import { encodeBatch, encodeMarker } from '#wire';
 import { completeSplits } from './split-logs.js';
 
 /** The rate at which the old cluster may have written to a partition since the copy's last batch, in offsets per ms. */
@@ -41,6 +52,8 @@ export interface Founding {
   readonly copies: ReadonlyMap<GroupId, NodeId>;
   /** The highest log time and offset of all logs and snapshots in the directory. */
   readonly latest: { readonly logTime: number; readonly offset: number };
+  /** The commit markers that logs lack, because they are cut before them. */
+  readonly commits?: ReadonlyMap<GroupId, readonly TransactionMarker[]>;
 }
 
 export const levelOf = ({ members }: ClusterMetadata): number => Math.max(members.level, LEVEL_OF.backups);
@@ -114,12 +127,20 @@ const reviveAll = async (site: Site, founding: Founding, directory: DataDirector
     const offsets = Math.min(lost, SKIPPED_OFFSETS_MAX) + (log.logTime === 0 ? latest.offset : 0);
     return { terms: REVIVAL_TERMS, offsets, logTime };
   };
-  for (const topic of metadata.topics.values()) {
+  const groups = metadata.topics.get(GROUPS_TOPIC);
+  const [groupsLog] = groups?.partitions ?? [];
+  const groupsEnd =
+    groups === undefined
+      ? 0
+      : await withLog(site, { group: groupsLog, name: copies.get(groupsLog)! }, async (log) => log.lastOffset);
+  // The groups come last, so that a run after an interruption finds their former end.
+  for (const topic of [...metadata.topics.values()].toSorted((a, b) => Number(a === groups) - Number(b === groups))) {
     for (const [partition, group] of topic.partitions.entries()) {
       await withLog(site, { group, name: copies.get(group)! }, async (log) => {
         const revival = revivalOf(log);
         await completeSplits(log, { topic, partition, logTime });
         await log.revive(revival);
+        await endTransactions(log, founding.commits?.get(group) ?? [], groupsEnd);
         await log.commit(level);
       });
     }
@@ -132,4 +153,19 @@ const reviveAll = async (site: Site, founding: Founding, directory: DataDirector
     await log.commit(level);
     directory.noteCreated(log.lastOffset);
   });
+};
+
+/** The coordinator ends the transactions that remain open here. It would never start if the groups end before its first write. */
+const endTransactions = async (
+  log: OfflineLog,
+  commits: readonly TransactionMarker[],
+  groupsEnd: number,
+): Promise<void> => {
+  for (const { producerId, epoch, number, isRound } of log.openTransactions) {
+    const commit = commits.find((each) => each.producerId === producerId && each.number === number);
+    const openedAt = isRound ? producerId - TRANSACTIONAL_ID_MIN : number;
+    if (commit === undefined && openedAt <= groupsEnd) continue;
+    const marker = commit ?? { step: 'abort', producerId, epoch, number, decision: 0, transactionalId: '' };
+    await log.appendOwn(encodeMarker(marker, log.logTime));
+  }
 };

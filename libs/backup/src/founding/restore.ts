@@ -31,6 +31,7 @@ import {
   listRunFolders,
   listRuns,
   type BackedUpLog,
+  type LogFile,
   type SnapshotFile,
 } from '../format/manifest-v1.js';
 import { readManifest, type Manifest } from '../format/manifest-v2.js';
@@ -38,6 +39,7 @@ import { foundCluster, levelOf, markUnfinished, unfinishedCommand, withLog, type
 import { RestorePlan, completedBy, timeText, type Deviation, type PlannedLog } from './restore-plan.js';
 import { archiveNameOf, hostNameOf, snapshotFileOf, topicFolderOf } from './snapshot-folders.js';
 import { isUnpublishedFence } from './split-logs.js';
+import { TransactionCut, decisionOf } from './transaction-cut.js';
 
 const LOGS_AT_ONCE = 4;
 /** An upper bound of the difference between the log times of two partitions, even just after their leaders have changed. */
@@ -74,6 +76,13 @@ interface PlannedPartition extends PlannedLog {
   readonly topic: TopicEntry;
   readonly topicId: string;
   readonly partition: PartitionId;
+}
+
+/** One reading of a log's files. Only the first has these. */
+interface LogPass {
+  readonly onRead?: (bytes: number) => void;
+  /** Sees each batch up to the wanted time. Once it has returned true it must go on doing so, and a later pass writes the rest. */
+  readonly mustWait?: (file: LogFile, batch: Buffer) => boolean;
 }
 
 /**
@@ -148,9 +157,10 @@ const viewSourceBytesOf = ({ topic, files: { snapshots, batches } }: PlannedPart
 class Restore {
   private readonly node: NodeId;
   private readonly partitions: readonly PlannedPartition[];
-  /** The earliest log time of all records that are left out. */
+  /** The earliest log time of all records and commit markers that are left out. */
   private firstDropped = Infinity;
   private readonly notes: string[] = [];
+  private readonly cut: TransactionCut;
 
   private constructor(
     private readonly options: RestoreOptions,
@@ -160,6 +170,7 @@ class Restore {
     lastNode: number,
   ) {
     this.node = asNodeId(lastNode + 1);
+    this.cut = new TransactionCut(options, plan.until - SKEW_MS_MAX);
     this.partitions = [...metadata.topics.values()].flatMap((topic) =>
       plan.logsOf(topic).map((log, partition) => ({
         ...log,
@@ -242,13 +253,9 @@ class Restore {
     const { options, node, metadata, plan } = this;
     // A directory gets its node.meta before its first log.
     openDataDirectory({ ...options, directory: options.dataDir, isLockedByFounder: true }).close();
-    await this.writeLog({ files: plan.metadata }, plan.until, onWritten);
+    await this.writeLog({ files: plan.metadata, until: plan.until }, { onRead: onWritten });
     this.firstDropped = Infinity;
-    const isGroups = ({ topic }: PlannedPartition): boolean => topic.name === GROUPS_TOPIC;
-    const others = this.partitions.filter((partition) => !isGroups(partition));
-    await forEachAtOnce(others, LOGS_AT_ONCE, (partition) => this.writeLog(partition, partition.until, onWritten));
-    for (const groups of this.partitions.filter(isGroups))
-      await this.writeLog(groups, this.groupsUntil(groups), onWritten);
+    await this.writePartitions(onWritten);
     for (const partition of this.partitions) {
       for (const file of partition.files.snapshots) await this.writeSnapshot(partition, file, catalog);
       await this.writeArchive(partition, catalog);
@@ -258,7 +265,57 @@ class Restore {
     const offset = this.logs.reduce((most, { batches }) => Math.max(most, batches.at(-1)?.lastOffset ?? 0), 0);
     const logTime = this.partitions.reduce((most, { until }) => Math.max(most, until), plan.until);
     const latest = { logTime, offset };
-    return foundCluster(options, { clusterId: this.manifest.clusterId, node, metadata, copies, latest });
+    return foundCluster(options, {
+      clusterId: this.manifest.clusterId,
+      node,
+      metadata,
+      copies,
+      latest,
+      commits: this.cut.owed,
+    });
+  }
+
+  /** The end of the groups depends on what the other logs leave out, and the ends of logs with transactions depend on the groups. */
+  private async writePartitions(onRead: (bytes: number) => void): Promise<void> {
+    const { cut } = this;
+    const groups = this.partitions.find(({ topic }) => topic.name === GROUPS_TOPIC);
+    const others = this.partitions.filter((partition) => partition !== groups);
+    const waiting = new Set<PlannedPartition>();
+    await forEachAtOnce(others, LOGS_AT_ONCE, async (partition) => {
+      await this.writeLog(partition, {
+        onRead,
+        mustWait: (file, batch) => {
+          if (cut.note(file, batch)) waiting.add(partition);
+          return waiting.has(partition);
+        },
+      });
+    });
+    const areGroupsAhead = groups !== undefined && this.isAheadOfLogs(groups);
+    const groupsEnd = groups ? await this.writeLog({ ...groups, until: this.groupsUntil(groups) }, { onRead }) : 0;
+    // Groups of a much earlier time would take all transactions since then back with them, and every write in between.
+    const isEarlier = groups?.deviation && (groups.deviation.time ?? 0) < this.plan.until;
+    const lastDecision = isEarlier ? Math.max(groupsEnd, cut.settledDecision) : groupsEnd;
+    const uncut = await cut.settle(
+      [...waiting].map(({ files }) => files),
+      lastDecision,
+    );
+    await forEachAtOnce([...waiting], LOGS_AT_ONCE, async (partition) => void (await this.writeLog(partition, {})));
+    const torn = others.filter(
+      ({ files, deviation }) =>
+        cut.hasCommits(files) && (areGroupsAhead || deviation !== null || uncut.includes(files)),
+    );
+    if (torn.length > 0) {
+      const names = torn.map(({ files }) => files.name).join(', ');
+      this.notes.push(
+        `transactions of ${names} may be torn, because the backup lacks the states that fit together at that time`,
+      );
+    }
+  }
+
+  /** Whether the groups may have the decision of a transaction that another log lacks in part. */
+  private isAheadOfLogs(groups: PlannedLog): boolean {
+    const isAtEnd = groups.deviation === null && this.plan.isAtEndOfRun(groups.files);
+    return !isAtEnd && this.plan.reachOf(groups) > this.firstDropped - SKEW_MS_MAX;
   }
 
   /**
@@ -271,31 +328,44 @@ class Restore {
     return Math.max(plan.reachOf(groups), Math.min(plan.until, this.firstDropped - SKEW_MS_MAX));
   }
 
+  /** Writes the log, or continues it after an earlier call. Resolves with its last offset. */
   private writeLog(
-    { files, topic }: { readonly files: BackedUpLog; readonly topic?: TopicEntry },
-    until: number,
-    onWritten: (bytes: number) => void,
-  ): Promise<void> {
-    const { options } = this;
+    { files, until, topic }: Pick<PlannedLog, 'files' | 'until'> & { readonly topic?: TopicEntry },
+    { onRead, mustWait }: LogPass,
+  ): Promise<number> {
+    const { options, cut } = this;
     return withLog(options, { group: files.group, name: this.node }, async (log) => {
-      if (files.base !== null) await log.install(readWhole(options, files.base));
-      const { baseOffset } = log;
-      let hasEnded = false;
-      const isKept = (batch: Buffer): boolean => {
-        hasEnded ||= batchLogTime(batch) > until || (topic !== undefined && isUnpublishedFence(batch, topic));
-        if (hasEnded && !batchIsControl(batch)) this.firstDropped = Math.min(this.firstDropped, batchLogTime(batch));
-        return !hasEnded && batchFirstOffset(batch) > baseOffset;
+      if (files.base !== null && log.lastOffset === 0) await log.install(readWhole(options, files.base));
+      const { lastOffset: writtenOffset } = log;
+      const replaced = cut.replacerFor(files);
+      let [hasEnded, isWaiting] = [false, false];
+      const isKept = (file: LogFile, batch: Buffer): boolean => {
+        hasEnded ||=
+          batchLogTime(batch) > until ||
+          cut.isPastEnd(files, batch) ||
+          (topic !== undefined && isUnpublishedFence(batch, topic));
+        if (hasEnded) this.noteDropped(files, batch);
+        else isWaiting = mustWait?.(file, batch) ?? false;
+        return !hasEnded && !isWaiting && batchFirstOffset(batch) > writtenOffset;
       };
       for (const file of files.batches) {
+        if (onRead === undefined && file.lastOffset <= writtenOffset) continue;
         await overlapping(itemsOf(options, file), (batches) => {
-          onWritten(batches.reduce((sum, { length }) => sum + length, 0));
-          return log.append(batches.filter(isKept));
+          onRead?.(batches.reduce((sum, { length }) => sum + length, 0));
+          return log.append(batches.filter((batch) => isKept(file, batch)).map(replaced));
         });
       }
-      if (files.snapshots.some(({ offset }) => offset > log.lastOffset))
+      if (!isWaiting && files.snapshots.some(({ offset }) => offset > log.lastOffset))
         throw new TidelineError('bad-option', `${files.name} was being split at that time: name a later one`);
       await log.commit(levelOf(this.metadata));
+      return log.lastOffset;
     });
+  }
+
+  private noteDropped(files: BackedUpLog, batch: Buffer): void {
+    this.cut.noteDropped(files, batch);
+    if (!batchIsControl(batch) || decisionOf(batch) > 0)
+      this.firstDropped = Math.min(this.firstDropped, batchLogTime(batch));
   }
 
   private async writeSnapshot(

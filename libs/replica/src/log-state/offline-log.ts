@@ -1,4 +1,14 @@
-import { NO_NODE, TidelineError, asOffset, asTerm, type LogTime, type NodeId, type Offset, type Term } from '#kernel';
+import {
+  NO_NODE,
+  TidelineError,
+  asOffset,
+  asTerm,
+  type LogTime,
+  type NodeId,
+  type Offset,
+  type OpenTransaction,
+  type Term,
+} from '#kernel';
 import { encodeConfiguration } from '#raft';
 import type { PartitionLog, PersistRequest } from '#storage';
 import { ControlKind, batchLastOffset, encodeControlBatch, forEachBatch, stampBatch } from '#wire';
@@ -66,6 +76,10 @@ export class OfflineLog {
   /** The log's last fence or birth. */
   get split(): LogState['split'] {
     return this.state.split;
+  }
+
+  get openTransactions(): readonly OpenTransaction[] {
+    return this.state.transactions.open;
   }
 
   /** The names of all copies in the log's last configuration. */
