@@ -14,6 +14,7 @@ import { registerRecordCommands } from './commands/records.js';
 import { registerSnapshotCommands } from './commands/snapshot.js';
 import { registerStartCommand, runStart } from './commands/start.js';
 import { registerTopicCommands } from './commands/topic.js';
+import { registerTransactionCommands } from './commands/transaction.js';
 import { registerUserCommands } from './commands/user.js';
 import { registerViewCommands } from './commands/view.js';
 import { registerVerifyCommand } from './commands/verify.js';
@@ -49,6 +50,7 @@ export const buildProgram = (): Command => {
   registerRecordCommands(program);
   registerEntryCommands(program);
   registerGroupCommands(program);
+  registerTransactionCommands(program);
   registerHistoryCommands(program);
   registerArchiveCommand(program);
   registerSnapshotCommands(program);

@@ -50,7 +50,7 @@ export interface MaterializerModuleOptions {
 export const VIEW_QUERY = Symbol('views of the cluster');
 
 const makeViewHost = (
-  { log, cluster, beats, bookmarks, localNode }: LogPorts,
+  { log, cluster, beats, bookmarks, localNode, transactions }: LogPorts,
   catalog: Catalog,
   { platform: { options, clock }, transport }: MaterializerModuleOptions,
   declared: DeclaredTopics,
@@ -86,6 +86,7 @@ const makeViewHost = (
     ...(bookmarks && { bookmarks }),
     ...(beats && { node: beats.node }),
     localNode,
+    transactions,
     archive: catalog.archive,
     snapshots: {
       store,

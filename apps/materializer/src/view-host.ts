@@ -7,6 +7,7 @@ import {
   type ClusterDescription,
   type CommandLog,
   type LocalNode,
+  type TransactionLog,
   type LogTopic,
   type NodeDescription,
   type PartitionDescription,
@@ -89,7 +90,8 @@ export interface ViewHostOptions extends Pick<DerivedViewsOptions, 'network' | '
   /** Without it, no entry goes to the topic of `expiredTo`. */
   readonly bookmarks?: BookmarkedLog;
   /** The log node of this process, if it has one. */
-  readonly localNode?: Pick<LocalNode, 'opening'> | undefined;
+  readonly localNode?: Pick<LocalNode, 'opening' | 'transactions'> | undefined;
+  readonly transactions?: TransactionLog | undefined;
   /** This node's id. Without it, all partitions are hosted. */
   readonly node?: NodeId;
   readonly clock: Clock;
@@ -151,7 +153,7 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
     const share = new TurnBudget(options, TURN_BUDGET_MS);
     const views = new HostedViews(log, clock);
     super(views, { clock, scheduler, share, archive: new ArchiveReader(archive) });
-    this.memoryMax = new ViewMemoryMax(views, clock, options.memoryMax);
+    this.memoryMax = new ViewMemoryMax(views, options, options.memoryMax);
     this.viewBytesMax = options.memoryMax?.bytes;
     const { events } = this;
     const planned = new PlannedViews((options.projections ?? []).map((view) => viewDefinitionOf(view)));
@@ -571,7 +573,7 @@ export class ViewHost extends ViewReader implements ViewQuery, VersionHost, View
   }
 
   get viewBytes(): number {
-    return Math.ceil(this.hosted.bytes);
+    return Math.ceil(this.memoryMax.bytes);
   }
 
   get viewNames(): string[] {

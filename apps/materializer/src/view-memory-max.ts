@@ -1,6 +1,7 @@
-import { MEMORY_REMEDY, roughByteSize, type Clock } from '#kernel';
+import { MEMORY_REMEDY, roughByteSize, transactionShareText } from '#kernel';
 import type { FullHost, MemoryUse } from '#wire';
 import type { HostedViews } from './hosted-views.js';
+import { TransactionMemory, type TransactionSources } from './transaction-memory.js';
 
 /** Minimum time between two sums of all views' bytes. */
 const MEASURE_EVERY_MS = 50;
@@ -22,30 +23,49 @@ export class ViewMemoryMax {
   private last = { bytes: 0, offsets: 0 };
   /** The views' recent growth, and the offsets that they have applied meanwhile. */
   private recent = { bytes: 0, offsets: 0 };
+  private readonly transactions: TransactionMemory;
 
   constructor(
     private readonly views: HostedViews,
-    private readonly clock: Clock,
+    private readonly sources: TransactionSources,
     private readonly limit: { readonly bytes: number; readonly say: (line: string) => void } | undefined,
-  ) {}
+  ) {
+    this.transactions = new TransactionMemory(sources, this);
+  }
+
+  /** The bytes that count towards the limit. */
+  get bytes(): number {
+    return this.views.bytes + this.transactions.bytes;
+  }
 
   /** Returns null if there is no limit. */
   use(): MemoryUse | null {
-    return this.limit === undefined ? null : { bytes: this.views.bytes, bytesMax: this.limit.bytes };
+    return this.limit === undefined ? null : { bytes: this.bytes, bytesMax: this.limit.bytes };
   }
 
   /** Returns null while the views have room. */
   fullness(): FullHost | null {
-    const nowMs = this.clock.monotonicMs();
+    const nowMs = this.sources.clock.monotonicMs();
     if (this.limit === undefined || nowMs - this.measuredAtMs < MEASURE_EVERY_MS) return this.full;
     this.measuredAtMs = nowMs;
-    const { bytes } = this.views;
+    this.transactions.refresh();
+    const [viewBytes, transactionBytes] = [this.views.bytes, this.transactions.bytes];
+    const bytes = viewBytes + transactionBytes;
     const { bytes: bytesMax, say } = this.limit;
-    const pendingBytes = this.pendingBytes(bytes);
-    this.full = bytes + pendingBytes < bytesMax ? null : { bytes, bytesMax, pendingBytes, topics: this.hostedTopics() };
+    const pendingBytes = this.pendingBytes(viewBytes);
+    this.full =
+      bytes + pendingBytes < bytesMax
+        ? null
+        : {
+            bytes,
+            bytesMax,
+            pendingBytes,
+            topics: this.hostedTopics(),
+            ...(transactionBytes > 0 && { transactionBytes }),
+          };
     const isReported = bytes >= bytesMax * (this.isReported ? RELIEVED_SHARE : 1);
     if (isReported !== this.isReported) {
-      const taken = `the views take ${roughByteSize(bytes)}, and --memory-max is ${roughByteSize(bytesMax)}`;
+      const taken = `the views take ${roughByteSize(bytes)}${transactionShareText(transactionBytes)}, and --memory-max is ${roughByteSize(bytesMax)}`;
       say(
         isReported
           ? `${taken}: writes that would grow them are refused. ${MEMORY_REMEDY}`
@@ -79,7 +99,7 @@ export class ViewMemoryMax {
     );
   }
 
-  private hostedTopics(): FullHost['topics'] {
+  hostedTopics(): FullHost['topics'] {
     return [...this.views.values()].map(({ topic, starts }) => ({ topic, partitions: [...starts.keys()] }));
   }
 }

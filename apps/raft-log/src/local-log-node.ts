@@ -54,6 +54,7 @@ import {
   type SplitStep,
 } from '#wire';
 import { Observable } from 'rxjs';
+import { NodeTransactions } from './node-transactions.js';
 
 /** Bytes of one chunk of a tail, unless a single batch is larger. */
 const TAIL_CHUNK_BYTES = 256 * 1024;
@@ -93,6 +94,7 @@ export class LocalLogNode implements LogNode, LocalNode {
   /** Answers the calls of `controller`; null until the log of group 0 is open. */
   leader: MetadataLeader | null = null;
   readonly channels: ChannelCalls;
+  readonly transactions: NodeTransactions;
   readonly groupService: LocalNode['groupService'];
   readonly groups: GroupCalls;
   readonly roster: RosterCalls;
@@ -106,6 +108,7 @@ export class LocalLogNode implements LogNode, LocalNode {
   constructor(private readonly options: LocalLogNodeOptions) {
     this.id = options.node.nodeId;
     this.holds = new AppendHolds(options.scheduler);
+    this.transactions = new NodeTransactions(options.node, this);
     const relay = new GroupRelay(options.scheduler);
     const roster = new Roster(this);
     this.groupService = lateGroups(this.id);

@@ -294,6 +294,7 @@ export class LogProcess implements LogCopies, LogNodes {
     this.beats.problemSources.add(() =>
       this.otherClusters.problems.map((detail) => ({ code: 'other-cluster', view: '', detail })),
     );
+    this.beats.problemSources.add(() => this.local.transactions.problems);
     this.beats.onAnswer((answer) => this.handleBeatAnswer(answer));
   }
 

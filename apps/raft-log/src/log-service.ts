@@ -3,6 +3,7 @@ import { LEVEL_OF, META_GROUP, NO_NODE, type GroupId, type Offset } from '#kerne
 import { ELECTION_GRACE_MS, FaultJudge, HealthRegistry, Metrics, MetricsHistory } from '#platform';
 import type { Group } from '#replica';
 import { LogProcess } from './log-process.js';
+import { openMsOf } from './node-transactions.js';
 
 const METADATA = '__meta';
 
@@ -26,6 +27,13 @@ const PARTITION_METRICS = {
   tideline_raft_proposals_pending: (group: Group) => group.appends.pending,
   tideline_storage_bytes_written_total: ({ counters }: Group) => counters.bytesPersisted,
   tideline_storage_segments: (group: Group) => group.log.segmentCount,
+};
+
+/** These exist only for partitions that have had transactions. */
+const TRANSACTION_METRICS = {
+  tideline_transactions_open: ({ state }: Group) => state.transactions.open.length,
+  tideline_transactions_open_seconds: (group: Group) => openMsOf(group) / 1000,
+  tideline_transactions_bytes: ({ state }: Group) => state.transactions.bytes,
 };
 
 /** Starts and stops the log with the app, and reports on it. */
@@ -101,12 +109,14 @@ export class LogService implements OnModuleInit, OnApplicationShutdown, BeforeAp
   private report(): void {
     const { metrics, log } = this;
     metrics.keepWhileExisting('topic', () => this.groups().map(({ topic }) => topic));
-    for (const [name, valueOf] of Object.entries(PARTITION_METRICS)) {
+    for (const [name, valueOf] of Object.entries({ ...PARTITION_METRICS, ...TRANSACTION_METRICS })) {
+      const isOfAll = name in PARTITION_METRICS;
       this.stopReporting.push(
         metrics.collect(name as keyof typeof PARTITION_METRICS, (series) => {
           for (const { id, topic, partition } of this.groups()) {
             const group = log.node.group(id);
-            if (group) series.set({ topic, partition }, valueOf(group));
+            if (group && (isOfAll || !group.state.transactions.isEmpty))
+              series.set({ topic, partition }, valueOf(group));
           }
         }),
       );

@@ -5,7 +5,7 @@ import type { ControllerCalls } from './cluster-admin.js';
 export const BEAT_EVERY_MS = 1_000;
 /** A beat has at most so many problems, with details of at most so many characters. */
 const PROBLEMS_MAX = 100;
-const DETAIL_CHARS_MAX = 1000;
+const DETAIL_CHARS_MAX = 2000;
 
 /** The facts about a node that do not change while it runs. */
 export type NodeIdentity = Pick<

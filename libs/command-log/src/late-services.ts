@@ -9,6 +9,8 @@ export interface LocalNode {
   readonly scriptService: LateService<typeof scriptServiceV1>;
   /** Resolves once the node has tried to open its copy of the group. Returns null if no copy waits to be opened. */
   opening?(group: GroupId): Promise<void> | null;
+  /** `bytes` is the size of the node's aborted ranges, and of its open records in the topics that have views. */
+  readonly transactions?: { bytes(hasViews: (topic: string) => boolean): number };
 }
 
 /** Callers retry this error. */

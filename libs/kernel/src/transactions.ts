@@ -1,6 +1,8 @@
 import type { LogTime, Offset } from './brand.js';
 import { TidelineError } from './errors.js';
 
+import { roughByteSize } from './byte-size.js';
+
 /** The id of a transactional producer is this plus an offset of the groups topic, so no id is issued twice. */
 export const TRANSACTIONAL_ID_MIN = 2 ** 51;
 /** The epoch of the producer that writes a coordinator's rounds. Kafka's epochs end at 32,767. */
@@ -36,12 +38,17 @@ export interface OpenTransaction extends Pick<
   readonly since: LogTime;
 }
 
-/** Returns the command line that aborts the open transaction of a transactional id, quoted for a POSIX shell. */
-export const abortCommand = (transactionalId: string): string => {
-  const word = /^[\w.:@%+=,/-]+$/.test(transactionalId)
-    ? transactionalId
-    : `'${transactionalId.replaceAll("'", String.raw`'\''`)}'`;
-  return `tideline transaction abort ${transactionalId.startsWith('-') ? '-- ' : ''}${word}`;
+/** Characters that a terminal or a page would obey, or would not show. */
+const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u;
+
+const shellWord = (text: string): string => {
+  if (/^[\w.:@%+,/-]+$/.test(text)) return text;
+  if (!UNPRINTABLE.test(text)) return `'${text.replaceAll("'", String.raw`'\''`)}'`;
+  const escaped = [...Buffer.from(text)].map((byte) => {
+    const character = String.fromCharCode(byte);
+    return /[\w .-]/.test(character) ? character : `\\${byte.toString(8).padStart(3, '0')}`;
+  });
+  return `$'${escaped.join('')}'`;
 };
 
 /** Returns the error for a request that a Kafka transaction holds up in a partition. */
@@ -53,3 +60,11 @@ export const waitsFor = (
   const message = `${topic}/${partition} waits for the transaction of ${JSON.stringify(transactionalId)}, which has been open since ${new Date(since).toISOString()}. To end it now: ${command}`;
   return new TidelineError('transaction-open', message, { details: { topic, partition, transactionalId, command } });
 };
+
+/** Returns the command line that aborts the open transaction of a transactional id. It is quoted for a shell, and is printable. */
+export const abortCommand = (transactionalId: string): string =>
+  `tideline transaction abort ${transactionalId.startsWith('-') ? '-- ' : ''}${shellWord(transactionalId)}`;
+
+/** Returns the words that follow the size of a node's views if transactions have a share in it. */
+export const transactionShareText = (bytes = 0): string =>
+  bytes === 0 ? '' : `, with ${roughByteSize(bytes)} of open and aborted transactions (tideline transaction list)`;

@@ -1,4 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
+import { KafkajsProducers } from '../transactions/kafkajs-producers.js';
 import { TEST_TIMEOUT_MS, expectSoon, lookAgain, startConsole, withBrowser, type Console } from './console-page.js';
 
 jest.setTimeout(TEST_TIMEOUT_MS);
@@ -38,6 +39,25 @@ withBrowser('the console for operators', () => {
   });
   afterEach(() => {
     expect(console.complaints()).toEqual([]);
+  });
+
+  test('names a transaction that holds reads, and shows the command that aborts it as text', async () => {
+    const id = '<img src=x onerror=alert(1)>  tideline transaction abort "x"';
+    const producers = new KafkajsProducers(Number(new URL(console.url).port) + 5);
+    try {
+      await console.call('POST', '/v1/topics', { name: 'held' });
+      await producers.open(id, 'open', ['held']);
+      await console.call('POST', '/v1/topics/held/records', { records: [{ key: 'behind', value: 1 }] });
+      const page = await console.open('#/cluster');
+      const command = page.getByLabel('Command that aborts the transaction');
+      expect(await command.innerText()).toBe(`tideline transaction abort '${id}'`);
+      await page.getByText('reads of held/0 wait for a transaction').waitFor();
+      await console.call('POST', '/v1/transactions/abort', { transactionalId: id });
+      await page.getByText('No problems').waitFor();
+    } finally {
+      await producers.close();
+      await console.call('DELETE', '/v1/topics/held');
+    }
   });
 
   test('asks before it drains, removes or replaces a node, and shows progress and problems', async () => {

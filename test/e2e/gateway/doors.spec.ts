@@ -69,6 +69,8 @@ const ROUTES: Readonly<Record<string, Needed | Request>> = {
     body: { topic: 'default', to: 'latest' },
   },
   'DELETE /v1/groups/:group': { needs: READ, path: '/v1/groups/default' },
+  'GET /v1/transactions': 'monitor',
+  'POST /v1/transactions/abort': { needs: WRITE, body: { transactionalId: 'default' } },
   'GET /v1/history': 'monitor',
   'GET /v1/cluster': 'monitor',
   'GET /v1/cluster/members/:node/may-stop': { needs: 'monitor', path: '/v1/cluster/members/self/may-stop' },

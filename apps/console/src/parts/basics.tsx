@@ -5,6 +5,7 @@ import type { Commands } from '../commands';
 import { figureText } from '../display';
 
 const COPIED_MS = 1500;
+const ABORT_COMMAND = 'tideline transaction abort ';
 
 export const Copy = ({
   text,
@@ -85,11 +86,20 @@ export const Problems = ({
   of: readonly { readonly code: string; readonly detail: string }[];
 }): JSX.Element => (
   <>
-    {problems.map(({ code, detail }) => (
-      <p class="notice bad" key={detail}>
-        <b>Problem</b> {detail} <code>{code}</code>
-      </p>
-    ))}
+    {problems.map(({ code, detail }) => {
+      // The command has a user's text, whose spaces a paragraph would collapse.
+      const at = code === 'transaction-open' ? detail.indexOf(ABORT_COMMAND) : -1;
+      return at < 0 ? (
+        <p class="notice bad" key={detail}>
+          <b>Problem</b> {detail} <code>{code}</code>
+        </p>
+      ) : (
+        <div class="notice bad" key={detail}>
+          <b>Problem</b> <code>{code}</code> {detail.slice(0, at)}
+          <Command text={detail.slice(at)} name="Command that aborts the transaction" />
+        </div>
+      );
+    })}
   </>
 );
 

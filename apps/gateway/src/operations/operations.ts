@@ -5,6 +5,7 @@ import { deadLetterOperations } from './dead-letters.js';
 import { entryOperations } from './entries.js';
 import { groupOperations } from './groups.js';
 import { historyOperations } from './history.js';
+import { openTransactionOperations } from './open-transactions.js';
 import type { AnyOperation } from './operation.js';
 import { recordOperations } from './records.js';
 import { snapshotOperations } from './snapshots.js';
@@ -23,6 +24,7 @@ export const operationsOf = (services: GatewayServices, users: UserAdministratio
   ...viewOperations(services),
   ...deadLetterOperations(services),
   ...groupOperations(services),
+  ...openTransactionOperations(services),
   ...historyOperations(services),
   ...snapshotOperations(services),
   ...userOperations(users),

@@ -28,6 +28,7 @@ export interface TransactionsParts extends Pick<LogPorts, 'cluster' | 'transacti
 /** Transactions across partitions. The gateway that coordinates the groups coordinates them too. Callers check the user's rights. */
 export class Transactions {
   readonly terms: CoordinatorTerms;
+  readonly partitions: LogPartitions;
   /** Kafka's transactions. Only the coordinator answers, except for `pendingOffsets`. */
   readonly producers: ProducerCoordinator;
   private readonly rounds: Rounds;
@@ -41,7 +42,8 @@ export class Transactions {
   constructor(private readonly parts: TransactionsParts) {
     const { system, level, leadership, limits, time, cluster } = parts;
     const store = new ViewTransactionStore(system, level);
-    this.terms = new CoordinatorTerms({ store, partitions: new LogPartitions(parts), leadership, time });
+    this.partitions = new LogPartitions(parts);
+    this.terms = new CoordinatorTerms({ store, partitions: this.partitions, leadership, time });
     this.producers = new ProducerCoordinator({
       terms: this.terms,
       store,

@@ -34,12 +34,16 @@ export const checkCount = (count: number, limit: number, code: ErrorCode, [whole
   if (count > limit) throw new TidelineError(code, `${whole} has at most ${limit} ${parts}`, { details: { limit } });
 };
 
-/** @throws TidelineError `bad-request` */
+/** No command line could name an id with a NUL. @throws TidelineError `bad-request` */
 export const checkTransactionalId = (id: string): void => {
-  if (id !== '' && Buffer.byteLength(id) <= TRANSACTIONAL_ID_BYTES_MAX) return;
-  throw new TidelineError('bad-request', `a transactional id has 1 to ${TRANSACTIONAL_ID_BYTES_MAX} bytes`, {
-    details: { parameter: 'transactionalId', limit: TRANSACTIONAL_ID_BYTES_MAX },
-  });
+  if (id !== '' && !id.includes('\0') && Buffer.byteLength(id) <= TRANSACTIONAL_ID_BYTES_MAX) return;
+  throw new TidelineError(
+    'bad-request',
+    `a transactional id has 1 to ${TRANSACTIONAL_ID_BYTES_MAX} bytes, and no NUL`,
+    {
+      details: { parameter: 'transactionalId', limit: TRANSACTIONAL_ID_BYTES_MAX },
+    },
+  );
 };
 
 /** @throws TidelineError `bad-request` */

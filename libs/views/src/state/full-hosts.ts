@@ -1,4 +1,12 @@
-import { MEMORY_REMEDY, TidelineError, roughByteSize, type Clock, type NodeId, type Scheduler } from '#kernel';
+import {
+  MEMORY_REMEDY,
+  TidelineError,
+  roughByteSize,
+  transactionShareText,
+  type Clock,
+  type NodeId,
+  type Scheduler,
+} from '#kernel';
 import type { FullHost, PartitionPlace } from '#wire';
 
 /** Views exceed their limit by what is written in this time. */
@@ -31,11 +39,11 @@ export class FullHosts {
     if (this.time.clock.monotonicMs() - this.askedAtMs >= ASK_EVERY_MS) this.askAll();
     const { local } = this.hosts;
     if (local !== null) this.note(local.node, local.fullness());
-    for (const [node, { bytes, bytesMax, pendingBytes, topics }] of this.full) {
+    for (const [node, { bytes, bytesMax, pendingBytes, topics, transactionBytes }] of this.full) {
       if (!topics.some((each) => each.topic === topic && each.partitions.includes(partition))) continue;
       const size =
         bytes < bytesMax ? `will soon take ${roughByteSize(bytes + pendingBytes)}` : `take ${roughByteSize(bytes)}`;
-      const taken = `the views of node ${node} ${size}, and --memory-max is ${roughByteSize(bytesMax)}`;
+      const taken = `the views of node ${node} ${size}${transactionShareText(transactionBytes)}, and --memory-max is ${roughByteSize(bytesMax)}`;
       return new TidelineError('storage-full', `${taken}: this write would grow them. ${MEMORY_REMEDY}`, {
         details: { option: 'memory-max', limit: bytesMax, node },
       });

@@ -1,17 +1,32 @@
-import { list, message, nothing, optional, text, u64, varint, type Decoded, type FieldValues } from '../codec.js';
+import { LEVEL_OF } from '#kernel';
+import {
+  joined,
+  optionalField,
+  list,
+  message,
+  nothing,
+  optional,
+  text,
+  u64,
+  varint,
+  type Decoded,
+  type FieldValues,
+} from '../codec.js';
 import { requestCall } from '../service-call.js';
 
 /** Bytes of all the host's views, and its `--memory-max`. */
 const memoryUse = { bytes: u64, bytesMax: u64 };
 export type MemoryUse = FieldValues<typeof memoryUse>;
 
-const fullHost = message({
+const fullness = message({
   ...memoryUse,
   /** The estimated growth from records that are committed and not applied yet. */
   pendingBytes: u64,
   /** The partitions from which the host builds views. */
   topics: list(message({ topic: text, partitions: list(varint) })),
 });
+/** `transactionBytes` is the part of `bytes` that open records and aborted ranges take. */
+const fullHost = joined(fullness, optionalField(LEVEL_OF.transactions, 'transactionBytes', u64));
 export type FullHost = Decoded<typeof fullHost>;
 
 export const memoryServiceV1 = {

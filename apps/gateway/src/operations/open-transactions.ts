@@ -1,0 +1,57 @@
+import { Type } from 'typebox';
+import type { ListedTransaction, TransactionAbort, TransactionList } from '#api';
+import type { PlacedTransaction } from '#command-log';
+import { array, boolean, integer, json, object, orNull, string } from '../json/answer-schemas.js';
+import { parameters } from '../json/request-schema.js';
+import type { GatewayServices } from '../service/gateway-services.js';
+import { operation } from './operation.js';
+
+/** Rounds are left out: they have no id, and the coordinator ends them by itself. */
+const listOf = (open: readonly PlacedTransaction[]): ListedTransaction[] => {
+  const byId = new Map<string, PlacedTransaction[]>();
+  for (const part of open.filter(({ isRound }) => !isRound).toSorted((a, b) => a.since - b.since)) {
+    if (!byId.has(part.transactionalId)) byId.set(part.transactionalId, []);
+    byId.get(part.transactionalId)!.push(part);
+  }
+  return [...byId].map(([transactionalId, parts]) => ({
+    transactionalId,
+    since: new Date(parts[0].since).toISOString(),
+    bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0),
+    partitions: parts
+      .map(({ topic, partition, firstOffset }) => ({ topic, partition, firstOffset: firstOffset || null }))
+      .toSorted((a, b) => a.topic.localeCompare(b.topic, 'en') || a.partition - b.partition),
+  }));
+};
+
+const listedTransaction = object({
+  transactionalId: string,
+  since: string,
+  bytes: integer,
+  partitions: array(object({ topic: string, partition: integer, firstOffset: orNull(integer) })),
+});
+
+/** Operations that list and abort Kafka's transactions. */
+export const openTransactionOperations = ({ transactions }: GatewayServices) => [
+  operation({
+    id: 'listTransactions',
+    route: 'GET /v1/transactions',
+    summary: "Lists Kafka's transactions that are open in partitions whose leaders answer, oldest first",
+    answers: { 200: json('The transactions', object({ transactions: array(listedTransaction) })) },
+    run: async (_asked, { user }) => {
+      user.allowEverywhere('monitor');
+      return { json: { transactions: listOf(await transactions.partitions.open()) } satisfies TransactionList };
+    },
+  }),
+  operation({
+    id: 'abortTransaction',
+    // The id is not in the path, where clients would drop one such as "..".
+    route: 'POST /v1/transactions/abort',
+    summary: 'Aborts the open transaction of a transactional id and fences its producer, as its timeout would',
+    body: parameters({ transactionalId: Type.String({ minLength: 1 }) }),
+    answers: { 200: json('Whether a transaction was open', object({ aborted: boolean })) },
+    run: async ({ transactionalId }, { user }) => {
+      user.allowAll('write', transactionalId);
+      return { json: { aborted: await transactions.abort(transactionalId) } satisfies TransactionAbort };
+    },
+  }),
+];
