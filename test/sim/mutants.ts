@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { STREAM_MUTANTS, STREAM_SCENARIO_OF } from './streams/mutants.js';
 import { ROUND_MUTANTS, ROUND_SCENARIO_OF } from './transactions/round-mutants.js';
+import { TRANSACTION_MUTANTS, TRANSACTION_SCENARIO_OF } from './transactions/mutants.js';
 
 /** The replacement of a text in a compiled file. */
 export interface Replacement {
@@ -20,6 +21,7 @@ const TOPIC_BOOKMARKS = 'apps/materializer/src/partition/topic-bookmarks.js';
 export const MUTANTS = {
   ...ROUND_MUTANTS,
   ...STREAM_MUTANTS,
+  ...TRANSACTION_MUTANTS,
   'ack-before-sync': [
     {
       file: 'libs/replica/src/group/held-messages.js',
@@ -643,6 +645,7 @@ export const MUTANTS = {
 export const SCENARIO_OF: Readonly<Record<string, string>> = {
   ...ROUND_SCENARIO_OF,
   ...STREAM_SCENARIO_OF,
+  ...TRANSACTION_SCENARIO_OF,
   'births-skip-no-time': 'split-late-snapshots',
   'parents-snapshotted-first': 'split-late-snapshots',
   'shares-of-another-count': 'split-late-host',

@@ -81,6 +81,8 @@ export interface AppendOptions {
   readonly keepsPartition?: boolean;
   /** True if the batch is worth storing compressed. Readers get it back as it was given. */
   readonly packs?: boolean;
+  /** True if full disks take the batch, because trimming waits for it. It needs LEVEL_OF.transactions. */
+  readonly usesReserve?: boolean;
 }
 
 export interface LogPage extends FetchResult {

@@ -11,6 +11,7 @@ import {
 import { ClusterMap } from './cluster-map.js';
 import type { AppendOptions, AppendResult, LogTopic, Target } from './command-log.js';
 import { LeaderCalls } from './leader-calls.js';
+import type { NodeAppendOptions } from './log-node.js';
 
 /** A count below that of any split. A leader answers a batch that states it only if the log has the batch already. */
 const ONLY_AS_REPEAT = 1;
@@ -34,7 +35,7 @@ export class LeaderAppends {
   async append(
     target: Target,
     batch: Buffer,
-    { packs, timeoutMs, ...placing }: AppendOptions & { readonly timeoutMs: number },
+    { packs, timeoutMs, usesReserve = false, ...placing }: AppendOptions & { readonly timeoutMs: number },
   ): Promise<AppendResult> {
     const { map, clock } = this.parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
@@ -46,7 +47,7 @@ export class LeaderAppends {
           ? 0
           : this.countFor(batch, topic, target.partition, placing);
       try {
-        return await this.send(target, sent, stated, leftMs);
+        return await this.send(target, sent, { partitions: stated, usesReserve }, leftMs);
       } catch (error) {
         const count = newCountIn(error);
         if (count === null) throw error;
@@ -67,7 +68,7 @@ export class LeaderAppends {
     return isStale ? ONLY_AS_REPEAT : topic.partitions;
   }
 
-  private send(target: Target, batch: Buffer, partitions: number, timeoutMs: number): Promise<AppendResult> {
+  private send(target: Target, batch: Buffer, options: NodeAppendOptions, timeoutMs: number): Promise<AppendResult> {
     const { map, calls } = this.parts;
     return calls.onLeader(target, {
       timeoutMs,
@@ -76,7 +77,7 @@ export class LeaderAppends {
       // A leader stamps the batch in place, and a log or socket may still hold the last attempt's bytes. So retries get a copy.
       run: async (node, group, attempt) => {
         if (this.followsRefused(group, batch)) throw repartitioned(map.topic(target.topic).partitions);
-        const appended = await node.append(group, attempt === 0 ? batch : Buffer.from(batch), { partitions });
+        const appended = await node.append(group, attempt === 0 ? batch : Buffer.from(batch), options);
         if (!appended.duplicate) map.learnLeader(group, appended);
         return appended;
       },

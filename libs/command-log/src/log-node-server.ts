@@ -33,7 +33,7 @@ export const serveLogNode = (
     ...servedCalls(logServiceV1, {
       describe: () => node.describe(),
       history: async () => ({ json: await node.history() }),
-      append: ({ group, batch, partitions }) => node.append(group, batch, { notifyFollowers: true, partitions }),
+      append: ({ group, batch, ...options }) => node.append(group, batch, { notifyFollowers: true, ...options }),
       sendPiece: async ({ id, bytes }) => pieces.add(id, bytes),
       appendPieces: async ({ group, id, partitions }) =>
         node.append(group, pieces.take(id), { notifyFollowers: true, partitions }),

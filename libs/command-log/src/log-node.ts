@@ -18,6 +18,8 @@ export interface NodeAppendOptions {
   readonly notifyFollowers?: boolean;
   /** The count of partitions that the batch's keys were checked against; 0 or absent if the topic was never split. */
   readonly partitions?: number;
+  /** See `AppendOptions`. */
+  readonly usesReserve?: boolean;
 }
 
 /**

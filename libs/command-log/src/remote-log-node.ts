@@ -68,8 +68,13 @@ export class RemoteLogNode implements LogNode {
     return this.nodeId;
   }
 
-  append(group: GroupId, batch: Buffer, { partitions = 0 }: NodeAppendOptions = {}): Promise<NodeAppendResult> {
-    if (batch.length <= BATCH_BYTES_MAX) return this.call(logServiceV1.append, { group, partitions, batch });
+  append(
+    group: GroupId,
+    batch: Buffer,
+    { partitions = 0, usesReserve = false }: NodeAppendOptions = {},
+  ): Promise<NodeAppendResult> {
+    if (batch.length <= BATCH_BYTES_MAX)
+      return this.call(logServiceV1.append, { group, partitions, usesReserve, batch });
     return this.appendInPieces(group, batch, partitions);
   }
 

@@ -34,6 +34,7 @@ import {
   setClocks,
 } from './stage.js';
 import { TRANSACTIONS_UNDER_FAULTS, TRANSACTION_STEPS } from './transactions.js';
+import { TRANSACTION_STALLS } from './transaction-stalls.js';
 
 /**
  * Runs with scripted faults. The roles of the nodes, the clients' operations and all timing still come from the seed.
@@ -51,6 +52,7 @@ export const SCENARIOS = {
   'stream-stalls': STREAM_STALLS,
   'stream-faults': STREAMS_UNDER_FAULTS,
   'transaction-steps': TRANSACTION_STEPS,
+  'transaction-stalls': TRANSACTION_STALLS,
   'transaction-faults': TRANSACTIONS_UNDER_FAULTS,
   'slow-leader': SLOW_LEADER,
   'split-crashes': CRASH_AFTER_EACH_STEP,

@@ -8,7 +8,7 @@ import { BALANCES, COPIES, PAYMENTS, PAYMENT_PARTITIONS } from './topics.js';
 import type { Transactions } from './transactions.js';
 
 export const COPIERS = 'copiers';
-const THINK_MS_MAX = 150;
+const THINK_MS_MAX = 400;
 const JOIN = {
   group: COPIERS,
   clientId: '',

@@ -1,16 +1,22 @@
 import { randomBelow, randomChance, type Rng } from '#kernel';
 import type { Machine } from '../machine.js';
 import type { World } from '../world.js';
+import { orNull } from './caller.js';
 
 const SLOW_MS_MAX = 2500;
 const PAUSE_MS_MAX = 3000;
 const DOWN_MS_MAX = 1500;
+/** A copy of a marker arrives late this many times as often as a step is struck. */
+const LATE_MARKERS = 10;
 
 /** Strikes a coordinator before or after one of its steps: a read or a write of its state, a marker, a listing, or a step of a round. */
 export class CoordinatorFaults {
   /** The chance of a fault at each step. */
   rate = 0;
   struck = 0;
+  /** The steps that are held back, each as the function that lets it go on. */
+  readonly held: (() => void)[] = [];
+  private holds: ((name: string, args: readonly unknown[]) => boolean) | null = null;
 
   constructor(
     private readonly world: World,
@@ -24,6 +30,7 @@ export class CoordinatorFaults {
     const struckAround =
       <Args extends unknown[], T>(name: string, step: (...args: Args) => Promise<T>) =>
       async (...args: Args): Promise<T> => {
+        if (this.holds?.(name, args)) await new Promise<void>((resolve) => this.held.push(resolve));
         await this.strike(machine, life, `before ${name}`);
         const answer = await step(...args);
         await this.strike(machine, life, `after ${name}`);
@@ -31,7 +38,13 @@ export class CoordinatorFaults {
       };
     store.read = struckAround('a read', store.read.bind(store));
     store.write = struckAround('a write', store.write.bind(store));
-    partitions.mark = struckAround('a marker', partitions.mark.bind(partitions));
+    const mark = partitions.mark.bind(partitions);
+    partitions.mark = struckAround('a marker', (place, marker) => {
+      const repeat = (): unknown => machine.life === life && mark(place, marker).catch(orNull);
+      if (randomChance(this.rng, LATE_MARKERS * this.rate))
+        this.world.queue.after(randomBelow(this.rng, SLOW_MS_MAX), machine.id, repeat);
+      return mark(place, marker);
+    });
     partitions.open = struckAround('a listing', partitions.open.bind(partitions));
     const rounds = machine.gateway!.transactions['rounds']['parts'];
     const { log } = rounds;
@@ -41,6 +54,15 @@ export class CoordinatorFaults {
       untilPartitions: log.untilPartitions?.bind(log),
     };
     Object.assign(rounds, { log: steps });
+  }
+
+  /** Holds back the steps of this name whose arguments have all the texts in their JSON. Returns the function that lets them go on. */
+  hold(step: 'a write' | 'a marker', ...texts: readonly string[]): () => void {
+    this.holds = (name, args) => name === step && texts.every((text) => JSON.stringify(args).includes(text));
+    return () => {
+      this.holds = null;
+      for (const goOn of this.held.splice(0)) goOn();
+    };
   }
 
   /** Keeps a coordinator from learning that another has taken over, unless it asks. Returns the function that ends this. */

@@ -31,7 +31,7 @@ export class KafkaProducer {
   /** True once another process has been started with its id. It then ends when it is fenced. */
   private isReplaced = false;
   private readonly raisesEpoch: boolean;
-  private readonly timeoutMs: number;
+  timeoutMs: number;
   private readonly producing: Caller;
   private current: ProducerEpoch | null = null;
   private needsEpoch = true;

@@ -12,7 +12,7 @@ import { Caller, orNull } from './caller.js';
 import { BALANCES, ACCOUNTS } from './topics.js';
 import type { Transactions } from './transactions.js';
 
-const THINK_MS_MAX = 100;
+const THINK_MS_MAX = 200;
 const PAGE = { limit: 12, maxBytes: 4096, waitMs: 0 };
 /** Reads of the view ask for one of this many last keys. */
 const RECENT_KEYS = 6;

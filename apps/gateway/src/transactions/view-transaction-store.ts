@@ -62,19 +62,31 @@ export class ViewTransactionStore implements TransactionStore {
   }
 
   /** Whether offsets expire depends on their group's record. A stale read of it suffices, because the write is conditional on it. */
-  async write({ conditions = [], puts = [], deletes = [], commits = [] }: StoreWrite): Promise<Offset> {
+  async write({
+    conditions = [],
+    puts = [],
+    deletes = [],
+    commits = [],
+    isUrgent = false,
+  }: StoreWrite): Promise<Offset> {
     const changes = [
       ...puts.map(({ key, ...put }) => ({ ...put, key: Buffer.from(key) })),
       ...deletes.map((key) => ({ key: Buffer.from(key), value: null })),
     ];
+    let usesReserve = false;
     for (let plans = await this.plan(commits, { kind: 'stale' }); ;) {
       const transaction = {
         conditions: [...conditions, ...plans].map(conditionOf),
         commands: [...changes, ...plans.flatMap(({ commands }) => commands)],
       };
       try {
-        return (await this.system.writes.transaction(SYSTEM_USER, GROUPS_TOPIC, transaction, null)).firstOffset;
+        const { writes } = this.system;
+        return (await writes.transaction(SYSTEM_USER, GROUPS_TOPIC, transaction, null, { usesReserve })).firstOffset;
       } catch (error) {
+        if (isUrgent && !usesReserve && isTidelineError(error, 'storage-full') && error.outcome === 'rejected') {
+          usesReserve = true;
+          continue;
+        }
         if (!isTidelineError(error, 'condition-failed')) throw error;
         const tried = plans;
         plans = await this.plan(commits, LINEARIZABLE);

@@ -96,7 +96,11 @@ export class CoordinatorTerms {
     this.unusedAfter = null;
     const [entry] = await store.read([TERM_KEY]);
     const conditions = [{ key: TERM_KEY, version: entry?.version ?? NO_OFFSET }];
-    const version = await store.write({ conditions, puts: [{ key: TERM_KEY, value: Buffer.from('{}') }] });
+    const version = await store.write({
+      conditions,
+      puts: [{ key: TERM_KEY, value: Buffer.from('{}') }],
+      isUrgent: true,
+    });
     return new CoordinatorTerm(this.parts, version);
   }
 }

@@ -113,8 +113,10 @@ export class ProducerTable {
     if (opens) this.underWay.add(id);
     const { puts, ...changes } = offsetChanges(id, before?.transaction ?? null, transaction);
     const put = { key: PRODUCER_PREFIX + id, value, ...(!isUnderWay(transaction) && { ttlMs: limits.idleMsMax }) };
+    const isUrgent = isEnding(transaction) && transaction!.partitions.length > 0;
     try {
-      return this.adopt(id, storedAt(record, await this.term.write({ ...changes, conditions, puts: [put, ...puts] })));
+      const offset = await this.term.write({ ...changes, conditions, puts: [put, ...puts], isUrgent });
+      return this.adopt(id, storedAt(record, offset));
     } catch (error) {
       if (opens) this.underWay.delete(id);
       throw error;

@@ -26,9 +26,9 @@ export class Sweep {
 
   async run(): Promise<void> {
     const listed = await this.partitions.open();
-    // If the term lasts after the listing, no successor has begun any of these, so the participants know each one that may commit.
-    await this.term.confirm();
     const unknown = listed.filter((open) => !this.participants.some((participant) => participant.knows(open)));
+    // If the term lasts after the listing, no successor has begun any of these, so the participants know each one that may commit.
+    if (unknown.length > 0) await this.term.confirm();
     // Reads wait behind a round, so it gets no second listing.
     for (const open of unknown) if (open.isRound || this.suspects.has(nameOf(open))) this.abort(open);
     this.suspects = new Set(unknown.map(nameOf));

@@ -26,6 +26,8 @@ export interface StoreWrite {
   readonly deletes?: readonly string[];
   /** Offsets to commit, whatever the groups' generations. A group that does not exist is created without members. */
   readonly commits?: readonly GroupCommits[];
+  /** True if markers wait for this write. Full disks take it, since no log is trimmed beyond an open transaction. */
+  readonly isUrgent?: boolean;
 }
 
 /**

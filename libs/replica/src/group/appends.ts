@@ -49,6 +49,8 @@ export interface AppendOptions {
   readonly partitions?: number;
   /** Whether followers get the new commit offset at once, because a caller waits to read the records on another node. */
   readonly notifyFollowers?: boolean;
+  /** Whether full disks take the batch, as they take markers. */
+  readonly usesReserve?: boolean;
 }
 
 /** Appends to a group, from the check of a batch to its answer. */
@@ -71,10 +73,10 @@ export class Appends {
    * `storage-full`, `shutting-down`, `repartitioned`, `not-ready`, the session errors, `producer-fenced`, `no-transaction`,
    * `leadership-lost` (outcome `rejected` when the entry was seen to be replaced).
    */
-  append(batch: Buffer, { notifyFollowers, partitions = 0 }: AppendOptions, done: AppendCallback): void {
+  append(batch: Buffer, { notifyFollowers, partitions = 0, usesReserve }: AppendOptions, done: AppendCallback): void {
     const batches = batchesOfTransaction(batch) ?? [batch];
     const isMarker = batchIsMarker(batch);
-    let error = this.rejection(isMarker);
+    let error = this.rejection(isMarker || usesReserve);
     for (const each of batches) error ??= this.rejectionOf(each);
     if (batchIsContinued(batches.at(-1)!))
       error ??= new TidelineError('bad-request', 'the rest of a transaction is missing');
@@ -183,13 +185,13 @@ export class Appends {
   }
 
   /** The error with which every proposal is rejected at present, or null. A full disk takes markers, since trimming waits for them. */
-  private rejection(isMarker = false): TidelineError | null {
+  private rejection(usesReserve = false): TidelineError | null {
     const { failure, core, id, host } = this.group;
     if (failure !== null) return failure;
     if (core.role !== 'leader') return notLeader(id, core.leader);
     const full = this.fullVoters();
     // A leader whose disk is full hands over while a majority has room.
-    if (full.length > 0 && !isMarker)
+    if (full.length > 0 && !usesReserve)
       return this.canCommitWithout(full) ? notLeader(id, NO_NODE) : storageFull(full, host.fullDisks.advice);
     return this.pending >= host.limits.pendingAppendsMax
       ? overloaded(`${host.limits.pendingAppendsMax} appends wait for this partition`)

@@ -122,6 +122,8 @@ const group = message({ group: groupId });
 
 /** The count of partitions that the keys of an append were checked against; 0 for a topic that was never split. */
 const statedCount = since(LEVEL_OF.splits, varint, 0);
+/** Whether full disks take the batch. */
+const usesReserve = since(LEVEL_OF.transactions, bool, false);
 
 /** A writer's number exceeds 32 bits only in a cluster of the later level. */
 const writerNumber: Codec<number> = {
@@ -143,7 +145,11 @@ export const logServiceV1 = {
   describe: requestCall(0x0201, nothing, clusterDescription),
   /** The node's metrics of the last hour, as JSON (libs/platform metrics-history.ts). */
   history: requestCall(0x020c, nothing, message({ json: rest })),
-  append: requestCall(0x0202, message({ group: groupId, partitions: statedCount, batch: rest }), message(appended)),
+  append: requestCall(
+    0x0202,
+    message({ group: groupId, partitions: statedCount, usesReserve, batch: rest }),
+    message(appended),
+  ),
   /** Sends one piece of an append that exceeds a frame. `appendPieces` appends all pieces with one id together. */
   sendPiece: requestCall(0x020a, message({ id: u64, bytes: rest }), nothing),
   appendPieces: requestCall(0x020b, message({ group: groupId, id: u64, partitions: statedCount }), message(appended)),

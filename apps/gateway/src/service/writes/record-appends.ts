@@ -1,8 +1,8 @@
 import { appendIdempotently, placeTogether, type IdempotentWrite, type RequestPart } from '#client';
-import { NO_SESSIONS, type AppendResult, type Target } from '#command-log';
+import { NO_SESSIONS, type AppendResult, type Target, type AppendOptions } from '#command-log';
 import { TidelineError, toTidelineError } from '#kernel';
 import { partitionOfKeys } from '#view-reads';
-import { encodeIdempotentBatch, keysOfRecord, type RecordInput } from '#wire';
+import { encodeIdempotentBatch, keysOfRecord, encodeBatch, type RecordInput } from '#wire';
 import { LongTransactions } from './long-transactions.js';
 import { appendRepeated, appendRepeatedBatch } from './repeated-append.js';
 import type { ProducedRecords, WriteAcks, WriteOptions, WritePathParts } from './write-path.js';
@@ -66,8 +66,9 @@ export class RecordAppends {
   step(
     target: Target,
     records: readonly RecordInput[],
-    { acks, idempotencyKey }: WriteOptions,
+    { acks, idempotencyKey, usesReserve }: WriteOptions & Pick<AppendOptions, 'usesReserve'>,
   ): Promise<ProducedRecords> {
+    if (usesReserve) return this.inReserve(target, records);
     const { longTransactions } = this;
     const isLong = longTransactions.isLong(records);
     if (!isLong && idempotencyKey === null) return this.parts.producer.append(target, records, acks);
@@ -83,6 +84,14 @@ export class RecordAppends {
         )
       : this.once(target.topic, records, idempotencyKey!, place);
     return parts.then((all) => allProduced(all)[0]);
+  }
+
+  /** The records get a batch of their own, so that no other write uses the reserve of a full disk. */
+  private async inReserve(target: Target, records: readonly RecordInput[]): Promise<ProducedRecords> {
+    const { log, limits, time } = this.parts;
+    const batch = encodeBatch(records, { createTime: time.clock.wallMs() });
+    const appended = await log.append(target, batch, { timeoutMs: limits.writeTimeoutMs, usesReserve: true });
+    return { ...appended, partition: target.partition };
   }
 
   private async byEachCount(

@@ -313,6 +313,7 @@ export class WritePath {
     viewName: string,
     transaction: Transaction,
     idempotencyKey: string | null,
+    { usesReserve = false } = {},
   ): Promise<TransactionAnswer> {
     const { topics, limits, level } = this.parts;
     const deadlineMs = this.deadlineMs();
@@ -334,7 +335,7 @@ export class WritePath {
     const target = { topic: topic.name, partition };
     this.parts.growth.allow(target, records);
     const [appended, results] = await this.awaited.withRoom([{ ...target, records }], async () => {
-      const written = await this.appends.step(target, signed, { acks: 'applied', idempotencyKey });
+      const written = await this.appends.step(target, signed, { acks: 'applied', idempotencyKey, usesReserve });
       return [written, await this.results(topic.name, written, deadlineMs)] as const;
     });
     const guards = conditions.length > 0 ? 1 : 0;
