@@ -209,7 +209,7 @@ const service = (name: string, define: () => void): void => {
 
 service('log-service-v1', () => {
   request('describe', log.describe, { request: undefined, answer: description });
-  request('append', log.append, { request: { group, partitions: 0, batch }, answer: appended });
+  request('append', log.append, { request: { group, partitions: 0, usesReserve: false, batch }, answer: appended });
   request('fetch', log.fetch, { request: { group, from, maxBytes: 1 << 20, maxWaitMs: 500 }, answer: fetched });
   request('barrier', log.barrier, { request: { group }, answer: barrier });
   request('openSession', log.openSession, { request: { group }, answer: offset });

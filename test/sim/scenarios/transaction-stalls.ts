@@ -53,7 +53,10 @@ const opened = (run: Transactions, id: string, { commits = true, timeoutMs = LON
   );
   return (balances = 0): boolean => {
     goOn!(balances);
-    return run.finish(`the transaction of ${id}`, ended);
+    const isCommitted = run.finish(`the transaction of ${id}`, ended);
+    // A new epoch aborts what a failure has left open.
+    run.finish(`the recovery of ${id}`, producer.prepare());
+    return isCommitted;
   };
 };
 
@@ -130,7 +133,11 @@ const fullWhileOpen = (run: Transactions): void => {
 
 /** The orders of events that random faults seldom reach, one after the other. */
 export const TRANSACTION_STALLS: Script = {
-  swarm: TRANSACTION_STEPS.swarm,
+  swarm: (given) => {
+    const swarm = TRANSACTION_STEPS.swarm(given);
+    // The checker of log time then expects full disks, which the nemesis still never causes.
+    return { ...swarm, everyMs: { ...swarm.everyMs, diskFull: Number.MAX_SAFE_INTEGER } };
+  },
   play(world) {
     const run = world.transactions!;
     run.serves();

@@ -32,6 +32,8 @@ interface Running {
 }
 
 const TICK_MS = 100;
+/** The pause after a timeout's write has been refused. */
+const RETRY_MS = 1_000;
 /** The longest time that a call waits for markers. It ends before a relayed call does. */
 export const MARKER_WAIT_MS = 2_000;
 /** An end is stored only to spare a successor the markers. A producer that goes on within this time makes that write needless. */
@@ -189,13 +191,12 @@ export class ProducerTable {
   private tick(): void {
     const { time, limits } = this.parts;
     const isDue = (id: string): boolean => (this.running.get(id)?.dueAtMs ?? Infinity) <= time.clock.monotonicMs();
-    for (const id of this.running.keys()) {
+    for (const [id, running] of this.running) {
       if (!isDue(id) || this.turns.has(id)) continue;
-      // The next tick repeats a write that fails.
       this.inTurn(id, async (record) => {
         if (!isDue(id)) return;
         await this.store(id, record!.transaction!.state === 'open' ? aborted(record!, this.context) : { ...record! });
-      }).catch(() => undefined);
+      }).catch(() => (running.dueAtMs = Math.max(running.dueAtMs, time.clock.monotonicMs() + RETRY_MS)));
     }
     for (const [id, { usedAtMs }] of this.records) {
       if (usedAtMs + limits.idleMsMax > time.clock.wallMs()) break;
