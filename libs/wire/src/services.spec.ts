@@ -122,7 +122,12 @@ test('bytes left over are an error', () => {
 
 test('a batch goes into a message without being copied', () => {
   const batch = Buffer.from('batch');
-  const pieces = logServiceV1.append.encodeRequest({ group: 1 as never, partitions: 0, usesReserve: false, batch }) as Uint8Array[];
+  const pieces = logServiceV1.append.encodeRequest({
+    group: 1 as never,
+    partitions: 0,
+    usesReserve: false,
+    batch,
+  }) as Uint8Array[];
   expect(pieces[1]).toBe(batch);
   const payload = Buffer.concat(pieces);
   const decoded = logServiceV1.append.decodeRequest(payload);

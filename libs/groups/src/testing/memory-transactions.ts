@@ -48,7 +48,12 @@ export class MemoryTransactionStore implements TransactionStore {
       throw new TidelineError('condition-failed', 'an entry has been changed');
     const first = asOffset(this.lastOffset + 1);
     for (const { key, value, ttlMs = Infinity } of puts)
-      this.entries.set(key, { key, value, version: asOffset(++this.lastOffset), expiresAtMs: this.clock.wallMs() + ttlMs });
+      this.entries.set(key, {
+        key,
+        value,
+        version: asOffset(++this.lastOffset),
+        expiresAtMs: this.clock.wallMs() + ttlMs,
+      });
     for (const key of deletes) this.entries.delete(key);
     this.commits.push(...commits);
     const { lostAnswer } = this;

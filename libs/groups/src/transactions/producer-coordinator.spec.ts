@@ -69,15 +69,18 @@ describe('a producer', () => {
 });
 
 describe('a transaction', () => {
-  test.each([false, true])('ends once if its end is repeated, and not the other way (raises epoch: %s)', async (raises) => {
-    const producer = await bench.opened();
-    await add(producer);
-    const next = await end(producer, true, raises);
-    expect(next.epoch).toBe(raises ? 1 : 0);
-    expect(await end(producer, true, raises)).toEqual(next);
-    await refused(end(producer, false, raises), 'no-transaction');
-    expect(bench.marked).toEqual(COMMITTED);
-  });
+  test.each([false, true])(
+    'ends once if its end is repeated, and not the other way (raises epoch: %s)',
+    async (raises) => {
+      const producer = await bench.opened();
+      await add(producer);
+      const next = await end(producer, true, raises);
+      expect(next.epoch).toBe(raises ? 1 : 0);
+      expect(await end(producer, true, raises)).toEqual(next);
+      await refused(end(producer, false, raises), 'no-transaction');
+      expect(bench.marked).toEqual(COMMITTED);
+    },
+  );
 
   test('has a higher number than the one before, and its end markers name its decision', async () => {
     const producer = await bench.opened();

@@ -26,7 +26,10 @@ test('a transaction that would be too large stays as it was, and can commit', as
   await tooLarge(producers.addPartitions({ ...producer, partitions: [{ ...MAILS, partition: 1 }] }), '2 partitions');
   await tooLarge(commit('audit', offsets(1)), '1 groups');
   await tooLarge(commit('billing', offsets(4)), '3 offsets');
-  await tooLarge(commit('billing', offsets(1, 'x'.repeat(2000))), '2000 bytes of partitions, offsets and their metadata');
+  await tooLarge(
+    commit('billing', offsets(1, 'x'.repeat(2000))),
+    '2000 bytes of partitions, offsets and their metadata',
+  );
   await producers.end({ ...producer, commits: true });
   expect(bench.store.commits).toEqual([{ group: 'billing', offsets: offsets(2) }]);
   expect(bench.marked).toHaveLength(4);
