@@ -58,13 +58,13 @@ describe('a producer', () => {
   });
 
   test('from before a restore is unknown, its transaction is aborted at once, and its successor gets a new id', async () => {
-    const before = await bench.opened();
+    const [before, idle] = [await bench.opened(), await bench.init('idle')];
     bench.takeOver('restored');
-    await refused(end(before, true), 'unknown-transaction');
+    await refused(add(idle), 'unknown-transaction');
     await bench.time.advance(200);
     expect(bench.marked).toEqual(ABORTED);
     await refused(end(before, true), 'producer-fenced');
-    expect((await bench.init()).producerId).toBeGreaterThan(before.producerId);
+    expect((await bench.init('idle', idle)).producerId).toBeGreaterThan(idle.producerId);
   });
 });
 
